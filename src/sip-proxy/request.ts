@@ -114,6 +114,12 @@ export interface OutsideReceiver {
   readonly listener?: ListenerNames | undefined;
   /** The 401 and 407 responses that this copy answers with the trunk's credentials. */
   readonly challenges?: readonly SipMessage[] | undefined;
+  /** Whether topology hiding must replace the host of the Request-URI. */
+  readonly hasInsideTarget?: boolean;
+  /** The settings that take an inside host out of From, and the inside host in To. */
+  readonly hiddenParties?:
+    | { readonly trunk: Trunk; readonly toHost: string | undefined }
+    | undefined;
 }
 
 /** Returns a request's message with the From and To that its sender has written. */

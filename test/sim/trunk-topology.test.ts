@@ -177,6 +177,79 @@ describe('a trunk with hideTopology', () => {
   });
 });
 
+describe('the inside stays hidden', () => {
+  const ownPeer = { serverSpread: 'fixed' } as const;
+  const viaTrunk = (rig: TrunkSite) => [`Route: <sip:${rig.servers[0]!.proxy};lr;trunk=acme>`];
+
+  function converse(rig: TrunkSite, uri: string, options: object = {}): void {
+    const ends = rig.establish(rig.servers[0]!.call(uri, undefined, options));
+    for (const method of ['UPDATE', 'INVITE'])
+      for (const end of ends) assert.equal(rig.send(end, method)?.status, 200);
+    assert.deepEqual(leaksOf(rig), []);
+  }
+
+  for (const host of ['10.0.1.1:5070', '10.0.2.1'])
+    it(`if a server dials a number at ${host}`, () => {
+      const rig = siteWith(hidden, ownPeer);
+      const headers = [`Call-Info: <sip:${host}>`, `Diversion: <sip:1,2@${host}>`];
+      converse(rig, `sip:1@${host}`, { headers: [...viaTrunk(rig), ...headers] });
+    });
+
+  it('if a server dials a sealed Contact through the trunk', () => {
+    const rig = siteWith(hidden, ownPeer);
+    const call = callIn(rig);
+    rig.establish(call);
+    converse(rig, uriOf(call.response!.first('contact')), { headers: viaTrunk(rig) });
+  });
+
+  it('from a host to which the carrier redirects a call', () => {
+    const rig = siteWith(hidden, ownPeer);
+    const rejectionHeaders = ['Contact: <sip:1@198.18.0.9>'];
+    for (const it of rig.gateways) it.behaviour = () => ({ rejection: 302, rejectionHeaders });
+    const far = rig.site.client('far', 'UDP', '198.18.0.9:5060');
+    far.behaviour = () => ({ ringMs: 100 });
+    far.admits = (it) => rig.atCarrier.push(it) > 0;
+    rig.gateways.push(far);
+    const options = { to: 'sip:1@acme.example', headers: viaTrunk(rig) };
+    const first = rig.servers[0]!.call(options.to, undefined, options);
+    rig.run(2_000);
+    converse(rig, uriOf(first.response!.first('contact')), options);
+  });
+
+  it('from an address of two trunks', () => {
+    const others = [{ name: 'other', advertise: 'b.example.com', sources: ['203.0.113.0/24'] }];
+    converse(siteWith(hidden, { others }), 'sip:1@203.0.113.1');
+  });
+
+  it('from a trunk that registers at a server', () => {
+    const rig = siteWith(hidden, { transport: 'TCP' });
+    for (const it of rig.servers)
+      it.reply = (request) => ({ headers: request.all('path').map((path) => `Path: ${path}`) });
+    const options = { to: 'sip:pbx@example.com', headers: ['Supported: path'] };
+    rig.gateways[0]!.send('REGISTER', 'sip:example.com', options, () => undefined);
+    rig.run(1_000);
+    const register = rig.atServers[0]!;
+    converse(rig, uriOf(register.first('contact')), {
+      headers: [`Route: ${register.first('path')}`],
+    });
+  });
+
+  it("if a server responds with its dialog's route set", () => {
+    const rig = siteWith(hidden);
+    const [caller, callee] = rig.establish(callIn(rig));
+    const headers = callee.invite!.message.all('record-route').map((it) => `Record-Route: ${it}`);
+    for (const it of rig.servers) it.reply = () => ({ headers });
+    const own = 'Record-Route: <sip:203.0.113.1;lr>, <sip:203.0.113.2;lr>';
+    assert.equal(leakIn(rig.send(caller, 'UPDATE', [own])!), undefined);
+  });
+
+  it("without a change of the carrier's own private address", () => {
+    const rig = siteWith({ ...hidden, domain: '172.20.0.1' });
+    sendAsServer(rig, 'REGISTER', '172.20.0.1');
+    assert.match(rig.atCarrier[0]!.first('from'), /@172\.20\.0\.1>/u);
+  });
+});
+
 describe('header removal', () => {
   for (const [changes, keys, isInResponses] of [
     [{ remove: ['X-Secret'] }, {}, false],

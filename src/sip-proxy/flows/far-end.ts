@@ -28,6 +28,8 @@ export interface FarEnd {
   readonly trunk?: string | undefined;
   /** Set if the call went to a carrier's address that belongs to no single trunk; see `SipTarget.isCarrier`. */
   readonly isCarrier?: boolean | undefined;
+  /** The trunk whose topology hiding applies, although its other settings do not. */
+  readonly border?: string | undefined;
 }
 
 /** The dialog and the party that a `fe` parameter is valid for. */
@@ -37,7 +39,7 @@ export interface FarEndScope {
   readonly tag: string;
 }
 
-/** Matches `;fe=<signature>~<listener>~<source>~<server name>~<trunk>~c`, where trailing empty parts are omitted. */
+/** Matches `;fe=<signature>~<listener>~<source>~<server name>~<trunk>~c~<border>`, where trailing empty parts are omitted. */
 const parameterPattern = /;fe=([\w-]{11})~([\w.!~-]+)/;
 const namePattern = /^[\w.-]{1,253}$/;
 
@@ -53,6 +55,7 @@ export function farEndParameter(farEnd: FarEnd, scope: FarEndScope, stamper: Sta
     safeName(serverName),
     safeName(trunk),
     isCarrier === true ? 'c' : '',
+    safeName(farEnd.border),
   ]
     .join('~')
     .replace(/~+$/, '');
@@ -75,13 +78,20 @@ export function readFarEnd(uri: string, scope: FarEndScope, stamper: Stamper): F
   const [, signature, text] = parameterPattern.exec(uri) ?? [];
   if (signature === undefined || text === undefined) return undefined;
   if (!stamper.verifyBrief('far-end', signedText(text, scope), signature)) return undefined;
-  const [listener, from = '', serverName, trunk, mark] = text
+  const [listener, from = '', serverName, trunk, mark, border] = text
     .split('~')
     .map((part) => part || undefined);
   const transport = flowTransports[from.charAt(0)];
   const address = readAddress(from.slice(1));
   const source = transport && address && { transport, ...address };
-  return { listener, source, serverName, trunk, ...(mark === 'c' && { isCarrier: true }) };
+  return {
+    listener,
+    source,
+    serverName,
+    trunk,
+    ...(mark === 'c' && { isCarrier: true }),
+    ...(border !== undefined && { border }),
+  };
 }
 
 /** Returns the scope of the party that receives an in-dialog request, or that has sent a response. */

@@ -129,7 +129,12 @@ export function routeOut(
   {
     routeInterface,
     target,
-  }: { routeInterface: RouteInterface; target?: Partial<SipTarget> | undefined },
+    border,
+  }: {
+    routeInterface: RouteInterface;
+    border?: { name: string };
+    target?: Partial<SipTarget> | undefined;
+  },
   tools: RecordTools,
 ): string {
   const { message } = request;
@@ -141,7 +146,7 @@ export function routeOut(
     return recordRoute(routeInterface, signed) + recordRoute(sender, signed);
   }
   const inner = innerInterface(instance, '', tools.config);
-  const callee = calleeParameter(target, message, tools);
+  const callee = calleeParameter(target, border, message, tools);
   if (inner === undefined) return recordRoute(routeInterface, signed + callee);
   // Without a trunk in the `fe` parameter, the stamp proves the dialog below level 5; see `trunks/trunk-dialogs.ts`.
   const isBare = isKnownToAll(routeInterface, tools) && target?.isCarrier !== true;
@@ -188,15 +193,16 @@ function callerParameter(request: SipRequest, { names, stamper }: RecordTools): 
  */
 function calleeParameter(
   target: Partial<SipTarget> | undefined,
+  hidingTrunk: { name: string } | undefined,
   { callId }: SipMessage,
   { stamper }: RecordTools,
 ): string {
-  if (target === undefined) return '';
-  const { transport, address, trunk, isCarrier } = target;
-  const isNamed = transport === 'TLS' && target.serverName !== address;
-  const serverName = isNamed ? target.serverName : undefined;
-  if ((serverName ?? trunk ?? isCarrier) === undefined) return '';
-  return farEndParameter({ serverName, trunk, isCarrier }, { callId, tag: '' }, stamper);
+  const { transport, address, trunk, isCarrier, serverName: name } = target ?? {};
+  const isNamed = transport === 'TLS' && name !== address;
+  const serverName = isNamed ? name : undefined;
+  const border = trunk === undefined ? hidingTrunk?.name : undefined;
+  if ((serverName ?? trunk ?? isCarrier ?? border) === undefined) return '';
+  return farEndParameter({ serverName, trunk, isCarrier, border }, { callId, tag: '' }, stamper);
 }
 
 function signedDialog(stamp: Stamp, { callId }: SipMessage, { stamper }: RecordTools): string {
@@ -237,7 +243,9 @@ function path(request: SipRequest, stamp: Stamp, tools: RecordTools): string {
   // RFC 5626 section 5.1: only the client's first hop may add `ob`.
   const outbound = isOutbound && isFirstHop(message, via) ? ';ob' : '';
   const signed = stampParameters(stamp, stamper.sign('path', stampText(stamp)));
-  const value = routeValue(outerInterface(request, user), `${outbound}${signed}`);
+  // A flow token does not show whose flow it is.
+  const border = request.trunk?.hideTopology === true ? `;bi=${request.trunk.name}` : '';
+  const value = routeValue(outerInterface(request, user), `${outbound}${signed}${border}`);
   // RFC 3327 section 5.3: registrars reject or ignore a Path unless Supported lists `path`.
   return `Path: ${value}\r\n${isAsked ? '' : 'Supported: path\r\n'}`;
 }

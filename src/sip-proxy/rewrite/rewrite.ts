@@ -24,7 +24,8 @@ import { translationParameterIn } from '../trunks/translation/parameters.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { tagOfDigest } from '../../ring/index.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
-import { borderParameters, hiddenReceiver, hiddenRequest } from '../trunks/border/border.ts';
+import { borderParameters, hiddenRequest } from '../trunks/border/border.ts';
+import { hiddenReceiver } from '../trunks/border/receiver.ts';
 
 /** The Max-Forwards value for a request that has none (RFC 3261 section 16.6 step 3). */
 const maxForwardsDefault = 70;
@@ -130,9 +131,9 @@ export function rewriteOutgoing(
   leg: OutgoingLeg,
   tools: RecordTools,
 ): Buffer {
-  const recorded = routeOut(request, stamp, instance, leg, tools);
-  const contacts = registeredContacts(request, instance, leg.routeInterface, tools);
   const hidden = hiddenReceiver(leg, request, tools);
+  const recorded = routeOut(request, stamp, instance, hidden ?? leg, tools);
+  const contacts = registeredContacts(request, instance, leg.routeInterface, tools);
   const bytes = rewrite(request, stamp, hidden ?? leg, recorded, tools, contacts);
   return hidden === undefined ? bytes : hiddenRequest(bytes, hidden, tools);
 }

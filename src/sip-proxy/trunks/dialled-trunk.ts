@@ -90,6 +90,7 @@ export function carrierRequestUri(
   trunk: string,
   hostPort: string,
   names: SipNames,
+  isInside = false,
 ): Readdress | undefined {
   const { message, recognised, route } = request;
   if (recognised.requestUri !== undefined) return undefined;
@@ -97,7 +98,7 @@ export function carrierRequestUri(
   const uri = readUri(text);
   if (uri?.scheme.startsWith('sip') !== true) return undefined;
   const isOfOther = route !== undefined && namedTrunk(request) !== trunk;
-  if (!isOfOther && !isTrunkHost(uri.hostPort) && !isOwn(names, uri)) return undefined;
+  if (!isInside && !isOfOther && !isTrunkHost(uri.hostPort) && !isOwn(names, uri)) return undefined;
   const hostStart = Math.max(text.lastIndexOf('@'), text.indexOf(':')) + 1;
   const parameters = text
     .slice(hostStart)

@@ -100,18 +100,15 @@ export function isRelayed({ message }: SipRequest): boolean {
   return message.headers('via').length > 1;
 }
 
-/** Returns the trunk with which the sender of an in-dialog request has set up its call, whatever its address is now. */
-export function trunkOfDialog(
-  request: SipRequest,
-  { trunks, stamper }: Pick<PipelineOptions, 'trunks' | 'stamper'>,
-): Trunk | undefined {
-  if (request.sender !== undefined || request.message.toTag === undefined) return undefined;
-  const farEnds = farEndsOf(request, stamper, request.message.fromTag ?? '');
-  return trunks?.named(farEnds.find(({ trunk }) => trunk !== undefined)?.trunk);
+/** Returns what a dialog records about the trunk of a request's sender, whatever its address is now. */
+export function senderFarEnd(request: SipRequest, stamper: Stamper): FarEnd | undefined {
+  const { toTag, fromTag = '' } = request.message;
+  if (request.sender !== undefined || toTag === undefined) return undefined;
+  return farEndsOf(request, stamper, fromTag).find((it) => (it.trunk ?? it.border) !== undefined);
 }
 
 /** Returns what the signed `fe` parameters in our Routes say about one party, by default the receiver. */
-function farEndsOf(
+export function farEndsOf(
   request: SipRequest,
   stamper: Stamper,
   partyTag = request.message.toTag ?? '',

@@ -7,9 +7,7 @@ import {
   type SipMessage,
 } from '../../sip/index.ts';
 import { edited } from './translation/edited.ts';
-import type { HeaderChanges, Trunk } from './trunks.ts';
-
-type HeaderKey = 'incomingHeaders' | 'outgoingHeaders';
+import { filtersResponses, type HeaderChanges, type HeaderKey, type Trunk } from './trunks.ts';
 
 /** Header changes in the form in which they are applied. */
 interface Compiled {
@@ -39,16 +37,6 @@ export function applyHeaderChanges(
     if (isRemoved) edits.remove(start, message.lineEnd(line));
   }
   edits.insert(message.bodyStart - 2, lines);
-}
-
-/** Whether `remove` applies to responses. A plain list of names must ask for that, because its responses may need them. */
-export function filtersResponses(trunk: Trunk, key: HeaderKey): boolean {
-  const { remove, removeFromResponses } = trunk[key];
-  if (remove.length === 0) return false;
-  return (
-    removeFromResponses ??
-    (trunk.hideTopology === true || remove.some((name) => name.includes('*')))
-  );
 }
 
 /** Applies a trunk's `remove` to a response. */

@@ -49,6 +49,7 @@ export function trunkStage(
         outside.trunk.name,
         carrierHost(outside.trunk, outside.gateway),
         names,
+        outside.hasInsideTarget,
       );
       if (uri !== undefined) edits.replace(uri.start, uri.end, uri.text);
     },

@@ -64,6 +64,18 @@ export interface Trunk {
     | undefined;
 }
 
+export type HeaderKey = 'incomingHeaders' | 'outgoingHeaders';
+
+/** Whether `remove` applies to responses. A plain list of names must ask for that, because its responses may need them. */
+export function filtersResponses(trunk: Trunk, key: HeaderKey): boolean {
+  const { remove, removeFromResponses } = trunk[key];
+  if (remove.length === 0) return false;
+  return (
+    removeFromResponses ??
+    (trunk.hideTopology === true || remove.some((name) => name.includes('*')))
+  );
+}
+
 /** Returns the `host` or `host:port` of each gateway. */
 export function gatewayNames({ gateways }: Pick<Trunk, 'gateways'>): string[] {
   return gateways.map((gateway) => (typeof gateway === 'string' ? gateway : gateway.address));
@@ -91,6 +103,8 @@ export class Trunks {
   hasBeenUsed = false;
   /** The same for a trunk with `accept`. */
   hasAccepted = false;
+  /** Whether a trunk hides the topology or removes headers from responses; see `border/`. */
+  hasBorder = false;
   #all: readonly Trunk[] = [];
   #byName = new Map<string, Trunk>();
   #bySource = new NetworkMap<Trunk[]>();
@@ -120,6 +134,12 @@ export class Trunks {
     this.#all = all;
     this.hasBeenUsed ||= all.length > 0;
     this.hasAccepted ||= all.some(({ accept }) => accept !== undefined);
+    this.hasBorder = all.some(
+      (it) =>
+        it.hideTopology === true ||
+        filtersResponses(it, 'incomingHeaders') ||
+        filtersResponses(it, 'outgoingHeaders'),
+    );
     this.#byName = new Map(all.map((trunk) => [trunk.name, trunk]));
     this.#bySource = indexOf(all, sourceNetworks);
     this.setResolvedSources(() => []);

@@ -15,7 +15,7 @@ import type { PipelineOptions, TrunkLogins } from '../../ports.ts';
 import { withMessage, type SipRequest } from '../../request.ts';
 import type { SipStage, Verdict } from '../../stage.ts';
 import { edited } from '../translation/edited.ts';
-import { trunkOfDialog } from '../trunk-dialogs.ts';
+import { senderFarEnd } from '../trunk-dialogs.ts';
 import type { Trunk } from '../trunks.ts';
 import { ClaimedTrunks } from './claimed-trunk.ts';
 import { isValidNonce, newNonce } from './nonce.ts';
@@ -74,7 +74,7 @@ function identify(request: SipRequest, hasLogin: boolean, parts: Parts): SipRequ
   const { message, recognised } = request;
   const isRegister = message.method === 'REGISTER';
   if (message.toTag !== undefined && recognised.stamp !== undefined && !isRegister) {
-    const trunk = trunkOfDialog(request, parts);
+    const trunk = parts.trunks?.named(senderFarEnd(request, parts.stamper)?.trunk);
     return onTrunk(request, trunk?.accept && trunk, parts);
   }
   if (followsAnother(message)) return followInvite(request, parts);

@@ -14,6 +14,7 @@ import type { ListenerNames } from '../../arrival.ts';
 import { withUri } from '../../flows/registered-contact.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import { routeValue } from '../../rewrite/route-uri.ts';
+import { hasDialogStamp } from '../../recognise.ts';
 import { contactAddress } from '../translation/advertised-contact.ts';
 import { publicUser } from './inside-hosts.ts';
 import { carrierParameters, seal, sealParameter } from './seals.ts';
@@ -53,7 +54,11 @@ export function hideRecordRoutes(
   stamper: Stamper,
 ): void {
   const values = valuesOf(message, HeaderId.recordRoute);
-  const inside = values.splice(0, values.length - outsideCount);
+  // A server may respond with the route set of its dialog instead of the request's values.
+  const isOfDialog =
+    values.length <= outsideCount &&
+    values.some((value) => hasDialogStamp(readRouteUri(value), message.callId, stamper));
+  const inside = values.splice(0, isOfDialog ? values.length : values.length - outsideCount);
   if (inside.length === 0) return;
   if (!message.isRequest) inside.reverse();
   const scheme = readRouteUri(inside[0]!)?.scheme === 'sips' ? 'sips' : 'sip';

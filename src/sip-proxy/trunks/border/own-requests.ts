@@ -1,7 +1,7 @@
 import type { ListenerNames } from '../../arrival.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { Trunk } from '../trunks.ts';
-import { hidesTopology, withPublicHost } from './border.ts';
+import { hidesTopology, withPublicHost } from './receiver.ts';
 import { open, seal } from './seals.ts';
 
 /* A probe and the cluster's REGISTER name their sender in the Call-ID, because the response may reach another process. */

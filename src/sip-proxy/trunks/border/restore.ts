@@ -89,6 +89,8 @@ function restoreRouting(edits: Edits, request: SipMessage, tools: Tools): void {
     edits.replace(next.start, next.end, routes.join('\r\nRoute: '));
     if (next.start !== routesOf(request).at(-1)!.start) return;
   }
+  // A server that follows a carrier's REFER or redirection may dial a sealed Contact through the trunk.
+  if (next === undefined && routesOf(request).some(({ text }) => /;trunk=/iu.test(text))) return;
   const contact = contactIn(target, tools);
   if (contact !== undefined) edits.replace(request.uriStart, request.uriEnd, contact);
 }

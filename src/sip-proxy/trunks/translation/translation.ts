@@ -93,7 +93,7 @@ export class Translation implements RequestTranslation {
       edits,
       message,
       asRouted(trunk, request),
-      routedHost(request, message),
+      replacedHost(request, message, outside),
     );
     const isFirstCopy = challenges.length === 0 && message.toTag === undefined;
     if (edits.isEmpty && !hasSettings(trunk)) return undefined;
@@ -112,7 +112,11 @@ export class Translation implements RequestTranslation {
   /** Returns the trunk by whose settings a request is translated, or undefined if it needs no translation. */
   #trunkOf(request: SipRequest, outside: OutsideReceiver | undefined): Trunk | undefined {
     if (!isTranslated(request, outside)) return undefined;
-    return outside?.trunk ?? withDomainOnly(this.#trunks?.named(trunkInTo(request)));
+    return (
+      outside?.hiddenParties?.trunk ??
+      outside?.trunk ??
+      withDomainOnly(this.#trunks?.named(trunkInTo(request)))
+    );
   }
 
   #senderValues({ message, outside }: Copy, { from, to }: Names, sequence: number): SenderValues {
@@ -139,8 +143,13 @@ export function asRouted(trunk: Trunk, { route }: Pick<SipRequest, 'route'>): Ro
   return route === undefined ? trunk : { ...trunk, serverCountry: route.country };
 }
 
-/** Returns the host that a server has written into the Request-URI, if a route has replaced it in a copy. */
-function routedHost({ route, message }: SipRequest, copy: SipMessage): string | undefined {
+/** Returns the host that To must not keep: a hidden one, or that of the Request-URI if a route has replaced it in a copy. */
+function replacedHost(
+  { route, message }: SipRequest,
+  copy: SipMessage,
+  { hiddenParties }: OutsideReceiver,
+): string | undefined {
+  if (hiddenParties?.toHost !== undefined) return hiddenParties.toHost;
   const [written, sent] = [message, copy].map((it) => hostIn(it, it.uriStart, it.uriEnd)?.text);
   return route === undefined || written === sent ? undefined : written;
 }
@@ -195,7 +204,7 @@ export function withSenderValues(message: SipMessage, values: SenderValues): Sip
 }
 
 /** A host to which a carrier has redirected a call gets none of the trunk's settings, but must not see `NAME.trunk.invalid`. */
-function withDomainOnly(trunk: Trunk | undefined): Trunk | undefined {
+export function withDomainOnly(trunk: Trunk | undefined): Trunk | undefined {
   const none = {
     credentials: undefined,
     numbers: undefined,
@@ -207,6 +216,7 @@ function withDomainOnly(trunk: Trunk | undefined): Trunk | undefined {
 
 function isTranslated(request: SipRequest, outside: OutsideReceiver | undefined): boolean {
   const { route, message } = request;
+  if (outside?.hiddenParties !== undefined) return true;
   if (outside?.trunk === undefined)
     return outside !== undefined && trunkInTo(request) !== undefined;
   return (
