@@ -113,7 +113,7 @@ export class Recovery implements SipFeature {
         },
         delivering: (request) => this.#recording?.request(request, 'party', request.trunk?.name),
         sent: (request, _, trunk) => this.#recording?.request(request, 'server', trunk),
-        responded: (response, via) => this.#recording?.responded(response, via),
+        responded: (response, via, flow) => this.#recording?.responded(response, via, flow),
       },
     ];
     dispatcher.serve(testimonyRequest, this.#witness.testify);

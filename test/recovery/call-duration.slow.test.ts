@@ -12,6 +12,7 @@ import { publicAddress } from '../../src/testing/configs.ts';
 import { announceLevel } from '../sim/announce-level.ts';
 import { StatelessProxy } from '../sim/site/stateless-proxy.ts';
 import type { Call, Dialog } from '../sim/site/strict-agent.ts';
+import { platformLogin } from '../sim/site/trunk-login.ts';
 import { RecoverySite, type RecoverySiteOptions } from './recovery-site.ts';
 
 const limitMs = 20_000;
@@ -185,6 +186,16 @@ describe('callDurationMs', () => {
         assert.equal(rig.count('sip_call_duration', 'ended'), 6);
       });
 
+  it("ends the carrier's side of a call whose BYE it has missed", () => {
+    const rig = new TimedSite({}, { callDurationMs: 60_000 });
+    const [caller, callee] = rig.callOut();
+    rig.gateway.intercepts = ({ method }) => method === 'BYE';
+    caller!.hangUp();
+    rig.run(40_000);
+    rig.gateway.intercepts = undefined;
+    rig.expectEnd([callee!], 60_000);
+  });
+
   it('holds at a peer that has no quorum', () => {
     const rig = new TimedSite({ peers: 2 });
     const dialogs = rig.callIn();
@@ -306,6 +317,49 @@ describe('callDurationMs', () => {
       [513, 200],
     );
     assert.equal(rig.count('sip_call_duration', 'too-large'), 1);
+  });
+
+  it('ends the call of a trunk that logs in over WebSocket', () => {
+    const trunks = [{ name: 'acme', accept: platformLogin, limits: { callDurationMs: limitMs } }];
+    const rig = new TimedSite({ keys: { trunks } });
+    const platform = Object.assign(rig.phone('platform', 'WS'), { login: platformLogin });
+    const dialogs = rig.endsOf(platform.call('sip:200@example.com'));
+    for (const dialog of dialogs) assert.equal(rig.request(dialog, 'INVITE').status, 200);
+    rig.expectEnd(dialogs);
+  });
+
+  for (const [name, callId, tag] of [
+    ['Call-ID', 'é', 'b'],
+    ['tag', 'a', 'é'],
+  ] as const)
+    it(`rejects a call whose ${name} would make its BYE fail`, () => {
+      const rig = new TimedSite();
+      const lines = [
+        'INVITE sip:200@x SIP/2.0',
+        'Via: SIP/2.0/UDP 203.0.113.1:5060;branch=z9hG4bK1',
+        `From: <sip:a@x>;tag=${tag}`,
+        'To: <sip:200@x>',
+        `Call-ID: ${callId}`,
+        'CSeq: 1 INVITE',
+        'Contact: <sip:a@203.0.113.1>',
+        'Max-Forwards: 70\r\n\r\n',
+      ];
+      rig.gateway.transactions.pool
+        .to('UDP', rig.gateway.proxy)
+        .send(Buffer.from(lines.join('\r\n'), 'latin1'));
+      rig.run(100);
+      assert.equal(rig.received.get(rig.gateway)!.at(-1)?.status, 400);
+    });
+
+  it("keeps the limit after a rejected BYE that imitates a peer's Via", () => {
+    const rig = new TimedSite();
+    const dialogs = rig.callIn();
+    const { transactions } = rig.gateway;
+    const send = transactions.request.bind(transactions);
+    transactions.request = (bye, ...rest) =>
+      send({ ...bye, cseq: 0, source: 'party.recovery.invalid:5060' }, ...rest);
+    dialogs[0]!.send('BYE', [], () => undefined);
+    rig.expectEnd(dialogs);
   });
 
   it('bounds its tables, and counts evictions', () => {

@@ -220,7 +220,7 @@ it('A call gets audio if its engine restarts while the new server rings', () => 
 
 for (const delayMs of [0, 50])
   it(`a new server's immediate re-INVITE harms no call if the tables take ${delayMs} ms longer`, () => {
-    const rig = new RecoverySite();
+    const rig = new RecoverySite({ remoteServers: delayMs === 0 ? 3 : 0 });
     const calls = [1, 2, 3, 4, 5, 6].flatMap((n) => rig.conference(2, `room${n}`));
     const { name } = rig.legOf(calls[0]!);
     const { clock, running } = rig.site.cluster;

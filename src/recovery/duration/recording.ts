@@ -1,3 +1,4 @@
+import { moduleFlow } from '../../sip-proxy/module-flow.ts';
 import { ownCauseOf } from '../../sip-proxy/own-response.ts';
 import type { PipelineOptions } from '../../sip-proxy/ports.ts';
 import { callName } from '../../calls/call-names.ts';
@@ -49,9 +50,12 @@ export class Recording {
     const tags = [tagsOf(request, sender).party, ''];
     const trunks = request.headers('route').map((it) => this.#trunkIn(it, request, tags));
     if (![trunk, ...trunks].some((it) => this.#isTimed(it))) return;
+    // A carrier that misses a server's BYE goes on charging, so only its response counts. The peers repeat their own BYE.
+    const hasLeft =
+      method === 'BYE' && (sender === 'party' || standInOf(request.topVia) !== undefined);
     this.#save(request, sender, {
       [`${sender}Sequence`]: [cseqNumber, 0, cseqNumber],
-      ...(method === 'BYE' && { [`${sender}Left`]: [cseqNumber, 0, true] }),
+      ...(hasLeft && { [`${sender}Left`]: [cseqNumber, 0, true] }),
       ...(flow !== undefined && { flow: [0, Math.round(this.#unixMs()), flow] }),
     });
   }
@@ -75,14 +79,18 @@ export class Recording {
     this.#save(response, sender, { [direction]: [-cseqNumber, 0, answer] });
   }
 
-  /** A caller must not lift the limit with a BYE that it has made invalid. A 481 or 408 ends the dialog (RFC 3261 section 15.1.1). */
-  responded(response: SipMessage, via: Via): void {
+  /** Takes the response to a BYE. A 481 ends the dialog too (RFC 3261 section 15.1.1). */
+  responded(response: SipMessage, via: Via, flow: string): void {
     const { status, cseqMethod, cseqNumber } = response;
-    if (cseqMethod !== 'BYE' || status < 300 || status === 481 || status === 408) return;
-    if ((ownCauseOf(response) ?? standInOf(via)) !== undefined) return;
+    if (cseqMethod !== 'BYE' || status < 200) return;
+    // A client could copy the host of a peer's own BYE, but not its flow.
+    const isOwn = flow === moduleFlow && standInOf(via) !== undefined;
+    if (isOwn || ownCauseOf(response) !== undefined) return;
     // The response shows neither its trunk nor its side. A fact for an unknown dialog has no effect.
-    this.#save(response, 'server', { partyLeft: [cseqNumber, 1, false] });
-    this.#save(response, 'party', { serverLeft: [cseqNumber, 1, false] });
+    if (status < 300 || status === 481)
+      this.#save(response, 'party', { serverLeft: [cseqNumber, 1, true] });
+    // A caller must not lift the limit with a BYE that it has made invalid.
+    else if (status !== 408) this.#save(response, 'server', { partyLeft: [cseqNumber, 1, false] });
   }
 
   limitOf(trunk: string | undefined, direction: TrunkDirection): number | undefined {

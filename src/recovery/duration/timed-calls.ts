@@ -39,7 +39,7 @@ export interface TimedCall extends Pick<
   readonly invite?: Ranked<TimedInvite>;
   /** A time for which the call had lasted before the latest change of its entry. */
   readonly elapsedMs?: Ranked<number>;
-  /** Whether a side has left the call. It has not if its latest BYE was rejected. */
+  /** Whether a side has left the call. The party has not if its BYE was rejected, and the server has only if its BYE was accepted. */
   readonly serverLeft?: Ranked<boolean>;
   readonly partyLeft?: Ranked<boolean>;
 }

@@ -1,6 +1,7 @@
 import { parseAddress } from '../../base/network.ts';
 import type { ListenerNames, SipNames } from '../arrival.ts';
 import type { SipRequest } from '../request.ts';
+import { hasCallDuration } from '../trunks/limits/settings.ts';
 import { usableVia, withoutBrackets } from './client-address.ts';
 import type { FarEnd } from './far-end.ts';
 
@@ -10,15 +11,21 @@ import type { FarEnd } from './far-end.ts';
  */
 export function callerFarEnd(request: SipRequest, names: SipNames): FarEnd | undefined {
   const { arrival, sender } = request;
+  if (sender !== undefined) return undefined;
   const { transport } = arrival;
   // A WebSocket client is reachable only on its connection (RFC 7118 section 5.2.4).
-  if (sender !== undefined || transport === 'WS' || transport === 'WSS') return undefined;
+  if (transport === 'WS' || transport === 'WSS') return webSocketFarEnd(request);
   const listener = listenerToRemember(arrival.listener, names);
   const serverName = transport === 'TLS' ? callerName(request) : undefined;
   const trunk = request.trunk?.name;
   return (listener ?? serverName ?? trunk) === undefined
     ? undefined
     : { listener, serverName, trunk };
+}
+
+/** Only `accept` and `callDurationMs` need the trunk of such a dialog. */
+function webSocketFarEnd({ trunk }: SipRequest): FarEnd | undefined {
+  return trunk && (trunk.accept || hasCallDuration(trunk)) ? { trunk: trunk.name } : undefined;
 }
 
 /** Returns the flow name of a listener, or undefined if no other listener could be selected in its place. */

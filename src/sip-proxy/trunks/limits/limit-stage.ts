@@ -1,7 +1,8 @@
+import { isUtf8 } from 'node:buffer';
 import { callName, inviteOf } from '../../../calls/call-names.ts';
 import { isNewCall } from '../../../calls/trunk-calls.ts';
 import type { TrunkDirection } from '../../../calls/trunk-legs.ts';
-import { hash64, type Rejection } from '../../../sip/index.ts';
+import { hash64, type Rejection, type SipMessage } from '../../../sip/index.ts';
 import { dialsEmergency, hasEmergencyMark } from '../../emergency-call.ts';
 import { trunkCallLimits } from '../../limits.ts';
 import type { PipelineOptions } from '../../ports.ts';
@@ -32,6 +33,11 @@ const reasons = {
 } as const;
 
 const tooLarge: Rejection = { status: 513, reason: 'Message Too Large', cause: 'trunk-limit' };
+const badDialog: Rejection = {
+  status: 400,
+  reason: 'Bad Call-ID Or Tag',
+  cause: 'trunk-limit',
+};
 
 const trunkWait: WaitKind = {
   dropReason: 'retransmitted-while-asking',
@@ -49,7 +55,8 @@ export function trunkLimitStage(
     name: 'trunk-limits',
     waitsFor: trunkWait,
     request: (request) => {
-      if (isTooLarge(request, options)) return { kind: 'answer', answer: tooLarge };
+      const answer = durationRejection(request, options);
+      if (answer !== undefined) return { kind: 'answer', answer };
       const limited = limitedCall(request, options);
       if (limited === undefined) return request;
       if (limited.call.isEmergency) {
@@ -78,7 +85,8 @@ export function admitToTrunk(
   admission: TrunkAdmission | undefined,
   done: (result: SipRequest | Rejection) => void,
 ): void {
-  if (isTooLarge(request, options)) return done(tooLarge);
+  const answer = durationRejection(request, options);
+  if (answer !== undefined) return done(answer);
   const limited = limitedCall(request, options);
   if (limited === undefined || admission === undefined) return done(request);
   admission.admit(limited.call, (exceeded) => {
@@ -107,14 +115,21 @@ function limitedCall(request: SipRequest, options: PipelineOptions): LimitedCall
   return { call: { ...found, call, invite, isEmergency, isMarked }, limits };
 }
 
-/** A caller must not escape `callDurationMs` with a dialog that is too large to be saved. */
-function isTooLarge(request: SipRequest, options: PipelineOptions): boolean {
+/** A caller must not escape `callDurationMs` with a dialog that the peers cannot save or end. */
+function durationRejection(request: SipRequest, options: PipelineOptions): Rejection | undefined {
   const found =
     options.trunks?.all.some(hasCallDuration) && trunkOfNewCall(request, options.trunks);
-  if (!found || limitsOf(found.trunk, found.direction).callDurationMs === undefined) return false;
+  if (!found || limitsOf(found.trunk, found.direction).callDurationMs === undefined)
+    return undefined;
+  if (dialsEmergency(request) || isExempt(request, found.direction, options)) return undefined;
   const values = ['call-id', 'from', 'to', 'record-route'].map((it) => request.message.headers(it));
-  if (values.join().length <= trunkCallLimits.dialogBytesMax) return false;
-  return !dialsEmergency(request) && !isExempt(request, found.direction, options);
+  if (values.join().length > trunkCallLimits.dialogBytesMax) return tooLarge;
+  return canBeEnded(request.message) ? undefined : badDialog;
+}
+
+/** A peer's BYE repeats the Call-ID and the tag as UTF-8. */
+function canBeEnded({ callId, fromTag }: SipMessage): boolean {
+  return isUtf8(Buffer.from(`${callId} ${fromTag}`, 'latin1'));
 }
 
 /** Whether a call dials an emergency number to which no limit applies. */
