@@ -73,10 +73,8 @@ export function acceptStage(options: PipelineOptions, logins?: TrunkLogins): Sip
 function identify(request: SipRequest, hasLogin: boolean, parts: Parts): SipRequest | Verdict {
   const { message, recognised } = request;
   const isRegister = message.method === 'REGISTER';
-  if (message.toTag !== undefined && recognised.stamp !== undefined && !isRegister) {
-    const trunk = parts.trunks?.named(senderFarEnd(request, parts.stamper)?.trunk);
-    return onTrunk(request, trunk?.accept && trunk, parts);
-  }
+  if (message.toTag !== undefined && recognised.stamp !== undefined && !isRegister)
+    return followDialog(request, parts);
   if (followsAnother(message)) return followInvite(request, parts);
   const isClaimed = hasLogin || (parts.claimed.of(request) ?? parts.claimed.ofContact(request));
   if (!isClaimed || answerOptions(request, parts) !== undefined) return request;
@@ -110,6 +108,11 @@ function challenge(request: SipRequest, isStale: boolean, { stamper, logins }: P
     headers: [['Proxy-Authenticate', digestChallenge(realm, nonce, 'MD5', isStale)]],
   };
   return { kind: 'answer', answer };
+}
+
+function followDialog(request: SipRequest, parts: Parts): SipRequest {
+  const trunk = parts.trunks?.named(senderFarEnd(request, parts.stamper)?.trunk);
+  return trunk?.accept === undefined ? request : onTrunk(request, trunk, parts);
 }
 
 function followInvite(request: SipRequest, parts: Parts): SipRequest {
