@@ -28,6 +28,11 @@ export function doubtAbout(text: string, schemas: readonly JsonSchema[]): Doubt 
       `looks like a pattern, but "${text}" is compared literally`,
       'list each one separately, without wildcards or regular expressions',
     ];
+  if (kind === 'wildcard' && text.includes('.*'))
+    return [
+      `looks like a pattern, but the dot in "${text}" is compared literally`,
+      'write * alone for any text',
+    ];
   if (kind === 'path-prefix' && /[*|(?]|\$$/u.test(text))
     return [
       `looks like a pattern, but "${text}" is compared literally`,

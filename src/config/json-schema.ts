@@ -12,6 +12,7 @@ export interface JsonSchema {
   readonly holds?:
     | 'trusted-network'
     | 'literal'
+    | 'wildcard'
     | 'path-prefix'
     | 'header-text'
     | 'header-template';

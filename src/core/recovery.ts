@@ -113,7 +113,7 @@ export class Recovery implements SipFeature {
         },
         delivering: (request) => this.#recording?.request(request, 'party', request.trunk?.name),
         sent: (request, _, trunk) => this.#recording?.request(request, 'server', trunk),
-        responded: (response, via, flow) => this.#recording?.responded(response, via, flow),
+        responded: (...event) => this.#recording?.responded(...event),
       },
     ];
     dispatcher.serve(testimonyRequest, this.#witness.testify);

@@ -3,6 +3,7 @@ import { withSdp } from '../media/sdp-body.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { stampParameters } from '../routing/stamp.ts';
 import { messageOf } from '../sip-proxy/transactions/transaction.ts';
+import { transactionLimits } from '../sip/limits.ts';
 import { withoutBrackets } from '../sip-proxy/flows/client-address.ts';
 import { messageWithSource } from '../sip-proxy/media/behind-nat.ts';
 import type { PipelineOptions } from '../sip-proxy/ports.ts';
@@ -70,11 +71,13 @@ export class ServerEdge {
     return parsed(fromServer(request, edits, translation)) ?? request;
   }
 
-  /** Whether a new server's request has overtaken its translation. The `rv` in its Route shows that it needs one. */
+  /** Whether a new server's request has overtaken its translation. The `rv` in its Route is the time of the recovery. */
   lacksTranslation(request: SipMessage): boolean {
     if (hasSequence(request) || standInOf(request.topVia) !== undefined) return false;
     const own = routeValues(request, HeaderId.route).find(({ text }) => text.includes(';besig='));
-    return own !== undefined && /;rv[;>]/u.test(own.text);
+    const seconds = Number(/;rv=(\d+)/u.exec(own?.text ?? '')?.[1]);
+    // Later, the translation has expired or is lost, and the party's 481 ends the server's leg.
+    return this.#parts.clock.unixMs() - seconds * 1_000 < 2 * transactionLimits.timeoutMs;
   }
 
   responseFromServer(response: SipMessage): SipMessage {
@@ -141,7 +144,7 @@ export class ServerEdge {
     const isSaved = this.#saving.appliesTo(envelope.instance);
     // A request in a server's name comes here if the party is a server too, and is then like any other.
     if (standInOf(received.topVia) === 'party' && isOfStandIn(messageOf(bytes)))
-      return withSavedRoutes(messageOf(bytes), received);
+      return withSavedRoutes(messageOf(bytes), received, this.#parts.clock.unixMs());
     if (toTag === undefined)
       return isSaved && method === 'INVITE'
         ? this.#saveInvite(bytes, received, envelope)
@@ -230,7 +233,11 @@ function fromServer(message: SipMessage, edits: Edits, translation: Translation)
  * A peer's own INVITE carries the route set of the former server, which leads to the party with its flow, its trunk and its
  * media session. Of the Record-Routes that the pipeline has added, only the address and the stamp of the first are needed.
  */
-function withSavedRoutes(invite: SipMessage, received: SipMessage): SipMessage | undefined {
+function withSavedRoutes(
+  invite: SipMessage,
+  received: SipMessage,
+  unixMs: number,
+): SipMessage | undefined {
   const values = routeValues(invite, HeaderId.recordRoute);
   const first = values[values.length - routeValues(received, HeaderId.recordRoute).length];
   const [added, saved] = [values[0], first].map((value) => readRouteUri(value?.text ?? ''));
@@ -249,7 +256,7 @@ function withSavedRoutes(invite: SipMessage, received: SipMessage): SipMessage |
   edits.replace(
     first.start,
     first.end,
-    `<${scheme}:${user}${hostPort}${transport};lr${stamp}${kept};rv>`,
+    `<${scheme}:${user}${hostPort}${transport};lr${stamp}${kept};rv=${Math.floor(unixMs / 1_000)}>`,
   );
   return parsed(edits.toBuffer());
 }

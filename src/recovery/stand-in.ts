@@ -186,7 +186,7 @@ export class StandIn {
     else edits.remove(response.lineStart(line), response.lineEnd(line));
     const deliver = (): void => {
       transactions.ringing.responded(via, response);
-      options.events.responded(response, via, moduleFlow);
+      options.events.responded(response, via, moduleFlow, false);
       this.take(edits.toBuffer());
     };
     const open = this.#openInvites.get(via.branch ?? '');

@@ -22,7 +22,7 @@ export interface SipEvents {
   /** A request is leaving the cluster, for a `host:port` or through the peer that holds a client's connection. */
   sent(request: SipRequest, destination: string, trunk: string | undefined): void;
   /** A response is returned to the sender of its request, whose Via is `sender`. */
-  responded(response: SipMessage, sender: Via, flow: FlowId): void;
+  responded(response: SipMessage, sender: Via, flow: FlowId, isForServer: boolean): void;
   /** The peer responds to a request itself. */
   rejected(request: SipRequest, rejection: Rejection): void;
   /** The peer rejects a request that another peer has relayed. The ingress peer then reports the response. */
@@ -104,7 +104,7 @@ export function requestMetrics(counts: RequestCounts, now: () => number): Partia
   };
 }
 
-type Listener = (first: unknown, second: unknown, third: unknown) => void;
+type Listener = (first: unknown, second: unknown, third: unknown, fourth: unknown) => void;
 
 /**
  * Combines observers into one. An event that no observer implements costs only an empty call.
@@ -120,10 +120,10 @@ export function combineEvents(
       (it) => (it?.[name] as Listener | undefined)?.bind(it) ?? [],
     );
     if (listeners.length === 0) return ignore;
-    return (first, second, third) => {
+    return (first, second, third, fourth) => {
       for (const listener of listeners) {
         try {
-          listener(first, second, third);
+          listener(first, second, third, fourth);
         } catch (error) {
           defect(error);
         }

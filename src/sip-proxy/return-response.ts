@@ -171,7 +171,7 @@ function isRepeatedFailure({ status, cseqMethod, topVia }: SipMessage): boolean 
 function answerHere(popped: Popped, path: ReturnPath, options: PipelineOptions): void {
   const { counters, events } = options;
   counters.count('sip_responses', 'answered');
-  events.responded(popped.response, popped.next, path.flow);
+  events.responded(popped.response, popped.next, path.flow, leadsToServer(path));
   if (!failsOver(popped, path, options)) answerClient(path, popped, options);
 }
 
@@ -210,13 +210,12 @@ function answerForLostPeer(
 ): string | undefined {
   const { counters } = options;
   const view = options.view();
-  options.events.responded(popped.response, popped.next, path.flow);
+  options.events.responded(popped.response, popped.next, path.flow, leadsToServer(path));
   const sentBy = popped.next.sentBy.toLowerCase();
   // A phone behind NAT may have the same private address as an application.
   const isClient = readAnsweredAt(path.stamp.beroute, popped.next) !== undefined;
   const isForApplication =
-    isApplicationFlow(path.flow) ||
-    readCallingServer(path.stamp.beroute, path.ingressPeer) !== undefined ||
+    leadsToServer(path) ||
     (!isClient && (view.applications.has(sentBy) || view.departed.has(sentBy)));
   if (isForApplication) {
     const isTaken = giveToApplication(popped, senderStamp(path, popped.response), options);
@@ -246,6 +245,10 @@ function failsOver(popped: Popped, path: ReturnPath, options: PipelineOptions): 
   const server = readCallingServer(path.stamp.beroute, path.ingressPeer);
   if (server === undefined || !isServerGone(server.instance, options)) return false;
   return giveToFailoverTarget(popped, senderStamp(path, popped.response), options);
+}
+
+function leadsToServer({ flow, stamp, ingressPeer }: ReturnPath): boolean {
+  return isApplicationFlow(flow) || readCallingServer(stamp.beroute, ingressPeer) !== undefined;
 }
 
 function isServerGone(name: string, { view, peer }: PipelineOptions): boolean {

@@ -56,7 +56,7 @@ describe('a network that trusts more addresses than it seems to', () => {
 it('warns about a pattern where names are compared literally', () => {
   const warnings = warningsOf({
     sip: { listeners: [{ transport: 'udp' }], protection: { droppedUserAgents: ['^sip', 'a.b'] } },
-    trunks: [{ name: 'a', sources: ['192.0.2.1'], incomingHeaders: { remove: ['X-A', 'X-*'] } }],
+    trunks: [{ name: 'a', sources: ['192.0.2.1'], incomingHeaders: { remove: ['X-*', 'X-.*'] } }],
     http: {
       listeners: [{ responseHeaders: { remove: ['Server|Via'] } }],
       cookies: { sessionCookies: ['ASPSESSIONID*'] },

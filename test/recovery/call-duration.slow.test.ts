@@ -362,6 +362,20 @@ describe('callDurationMs', () => {
     rig.expectEnd(dialogs);
   });
 
+  it('keeps the limit after a BYE whose From and To are swapped', () => {
+    const rig = new TimedSite();
+    const dialogs = rig.callIn();
+    const { transactions } = rig.gateway;
+    const send = transactions.request.bind(transactions);
+    transactions.request = (bye, ...rest) => {
+      const from = bye.headers.find((it) => it.startsWith('From: '))!;
+      const headers = bye.headers.map((it) => (it === from ? `From: ${bye.to}` : it));
+      send({ ...bye, to: from.slice('From: '.length), headers }, ...rest);
+    };
+    assert.equal(rig.request(dialogs[0]!, 'BYE').status, 481);
+    rig.expectEnd(dialogs);
+  });
+
   it('bounds its tables, and counts evictions', () => {
     const counters = new Counters();
     const define = ({ entriesMax, onEvicted }: { entriesMax: number; onEvicted: () => void }) => {

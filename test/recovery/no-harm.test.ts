@@ -251,3 +251,15 @@ for (const delayMs of [0, 50])
       assert.ok(rig.hasAudio(call));
     }
   });
+
+it('a new server that has missed the BYE gets 481 once the translation has expired', () => {
+  const rig = new RecoverySite();
+  const call = rig.conference(1)[0]!;
+  rig.crash(rig.legOf(call).name);
+  rig.run(8_000);
+  const { server, dialog } = rig.legOf(call);
+  server.intercepts = ({ method }) => method === 'BYE';
+  rig.dialogOf(call).hangUp();
+  rig.run(140_000);
+  assert.equal(rig.request(dialog, 'INVITE').status, 481);
+});

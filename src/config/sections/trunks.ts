@@ -55,7 +55,7 @@ const headerChanges = z.strictObject({
       'Headers to set, replacing all headers of the same name. Each value is treated as a secret, and may be `{ file: PATH }` or `{ env: NAME }`.',
     ),
   remove: z
-    .array(z.string())
+    .array(z.string().meta({ holds: 'wildcard' }))
     .max(trunkConfigLimits.headersMax)
     .default([])
     .describe('Names of the headers to remove. Case is ignored, and `*` stands for any text.'),

@@ -80,17 +80,19 @@ export class Recording {
   }
 
   /** Takes the response to a BYE. A 481 ends the dialog too (RFC 3261 section 15.1.1). */
-  responded(response: SipMessage, via: Via, flow: string): void {
+  responded(response: SipMessage, via: Via, flow: string, isForServer: boolean): void {
     const { status, cseqMethod, cseqNumber } = response;
     if (cseqMethod !== 'BYE' || status < 200) return;
     // A client could copy the host of a peer's own BYE, but not its flow.
     const isOwn = flow === moduleFlow && standInOf(via) !== undefined;
     if (isOwn || ownCauseOf(response) !== undefined) return;
-    // The response shows neither its trunk nor its side. A fact for an unknown dialog has no effect.
-    if (status < 300 || status === 481)
+    // The response does not show its trunk. A fact for an unknown dialog has no effect.
+    const hasEnded = status < 300 || status === 481;
+    if (hasEnded && isForServer)
       this.#save(response, 'party', { serverLeft: [cseqNumber, 1, true] });
     // A caller must not lift the limit with a BYE that it has made invalid.
-    else if (status !== 408) this.#save(response, 'server', { partyLeft: [cseqNumber, 1, false] });
+    if (!hasEnded && status !== 408)
+      this.#save(response, 'server', { partyLeft: [cseqNumber, 1, false] });
   }
 
   limitOf(trunk: string | undefined, direction: TrunkDirection): number | undefined {

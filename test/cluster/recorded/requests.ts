@@ -78,6 +78,9 @@ const latestReport: Partial<PeerReport> = {
   furtherRepairs: [{ instance: 'p2', outcome: 'cancelled', calls: 3, ageMs: 2_000 }],
   traffic: [failures],
   trunkTraffic: [failures],
+  trunks: [
+    { name: 'acme', inPerSecond: 0, outPerSecond: 0, gateways: [], border: 'topology hidden' },
+  ],
   hops: [{ from: 'p1', to: 'p2', status: 403, callee: '1HNeOiZeFu7', ageMs: 2_000 }],
   settings: { digests: { trunks: 'T1PNoYwr' }, ageMs: 61_000 },
   shards: [
@@ -99,6 +102,7 @@ const [traced] = recorded['GET /trace'].slice(1) as { reply: { hops: object[] } 
 const [logged] = recorded['POST /log-reports'][0]!.content.reports as { request?: object }[];
 const repair = { atMs: 1_800_000_000_000, instance: 'p2', newInstance: 'p3', status: 403 };
 const repairedHop = { ...traced!.reply.hops[0], repair: 'hang-up in the name of p2' };
+const hiddenHop = { ...traced!.reply.hops[0], border: 'trunk acme (topology hidden)' };
 const repairedReport = {
   ...logged,
   request: { ...logged!.request, isStandIn: true },
@@ -109,7 +113,7 @@ export const requests = {
   ...recorded,
   'GET /trace': [
     ...recorded['GET /trace'],
-    { ...traced, reply: { ...traced!.reply, hops: [repairedHop] } },
+    { ...traced, reply: { ...traced!.reply, hops: [repairedHop, hiddenHop] } },
   ],
   'POST /log-reports': [
     ...recorded['POST /log-reports'],
