@@ -57,6 +57,7 @@ import { digestAt, isPoolKnown } from '../routing/instance-pool.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { keyInPool, mayFollowCall, noPool, poolRejection } from './request-pool.ts';
 import type { Waiting, WaitKind, WaitQueue } from './waiting.ts';
+import { OfferedKeys } from './directory/offered-keys.ts';
 
 /*
  * Decides which instance gets a SIP request. The first of these steps that applies wins:
@@ -109,6 +110,7 @@ export class Decider {
   /** The round-robin position of each pool, by the pool's tag. */
   readonly #roundRobins = new Map<string, RoundRobin>();
   readonly #leastCalls: LeastCalls;
+  readonly #offered = new OfferedKeys();
   readonly #awaitingNumbers: WaitQueue;
   readonly #awaitingPeers: WaitQueue;
 
@@ -218,7 +220,8 @@ export class Decider {
     if (beginsWithKey(chosen) && this.#options.peer.isCatchingUp()) return waitForInstance;
     if (this.#mayBeInUse(request, chosen)) return this.#findKey(request, transaction, chosen);
     const doubted = this.#doubtedHome(request, chosen);
-    const isInUse = request.lookedUp?.isInUse;
+    const isInUse =
+      this.#offeredAt(request, chosen.keyDigest) !== undefined || request.lookedUp?.isInUse;
     if (doubted !== undefined && isInUse === undefined)
       return this.#findUse(request, transaction, {
         instance: doubted,
@@ -253,6 +256,8 @@ export class Decider {
     if (located === undefined) return this.#turnAway(wanted, request, transaction);
     const { instance } = located;
     if (instance === undefined) return routeTo(located, request, transaction, undefined);
+    if (request.isStandIn && beginsWithKey(located))
+      this.#offered.add(located.keyDigest, instance, this.#options.now());
     if (!this.#isCertain(request, located)) return this.#ask(request, transaction, located);
     // The request may be a retransmission that has crossed another peer's 503.
     return mayHaveCopies(request) && windows?.mayHaveRejected(instance) === true
@@ -364,13 +369,13 @@ export class Decider {
    * Returns the instance to which a new session's routing key belongs, if the session would go elsewhere although that
    * instance may still accept it: it is silent or suspect, its link is down, or only its HTTP server fails.
    */
-  #doubtedHome({ message, lookedUp }: SipRequest, chosen: Located): string | undefined {
+  #doubtedHome(request: SipRequest, chosen: Located): string | undefined {
     const { keyDigest, instance = '', disputedUntilMs } = chosen;
     const view = this.#options.view();
     if (!beginsWithKey(chosen) || !sharesTables(view)) return undefined;
     if (disputedUntilMs < Infinity)
       return this.#options.ports.linkTo(instance) === 'up' ? undefined : instance;
-    const home = this.#homeOf(keyDigest, message) ?? lookedUp?.holder ?? ownerOf(keyDigest, view);
+    const home = this.#homeFor(request, keyDigest) ?? ownerOf(keyDigest, view);
     return view.unavailable.get(home ?? '')?.extent === undefined ? undefined : home;
   }
 
@@ -531,8 +536,7 @@ export class Decider {
     if (follows || toTag !== undefined) return locateKey(key, view);
     const chosen = key.reason === 'fallback' ? this.#choose(key, message, view) : undefined;
     if (chosen !== undefined) return chosen;
-    const home = this.#homeOf(key.digest, message) ?? request.lookedUp?.holder;
-    return locateLeased(key, home, view) ?? locateNew(key, view);
+    return locateLeased(key, this.#homeFor(request, key.digest), view) ?? locateNew(key, view);
   }
 
   #keyOf(request: SipRequest, view: ClusterView, callId: string | undefined): Key | PendingKey {
@@ -587,6 +591,15 @@ export class Decider {
   #homeOf(digest: KeyDigest, request?: SipMessage): string | undefined {
     const { keyOverrides, view } = this.#options;
     return keyOverrides.size === 0 ? undefined : keyOverrides.homeOf(digest, view(), request);
+  }
+
+  #homeFor(request: SipRequest, digest: KeyDigest): string | undefined {
+    const { message, lookedUp } = request;
+    return this.#offeredAt(request, digest) ?? this.#homeOf(digest, message) ?? lookedUp?.holder;
+  }
+
+  #offeredAt({ isStandIn }: SipRequest, digest: KeyDigest): string | undefined {
+    return isStandIn && this.#offered.instanceOf(digest, this.#options.view(), this.#options.now());
   }
 
   /** Routes a request of a known transaction. If its instance is gone, a new call joins the other calls of its routing key. */

@@ -134,6 +134,26 @@ describe('a resume point', () => {
     assert.equal(rig.legOf(calls[0]!).name, rig.legOf(calls[at]!).name);
   });
 
+  it('keeps the legs together if their server returns while the first offers wait at a slow peer', () => {
+    const rig = new RecoverySite({ remoteServers: 0 });
+    rig.run(35_000);
+    const phone = rig.phone('phone');
+    const calls = Array.from({ length: 150 }, () => {
+      rig.run(20);
+      return phone.call('sip:room1@example.com');
+    });
+    rig.run(3_000);
+    const { name } = rig.legOf(calls[0]!);
+    const { ring } = rig.site.cluster.peer(name).core.view();
+    const [, next] = ring.successors(digestOf('room1'), 2);
+    rig.site.cluster.standStill(next!, 2_800, 5_000);
+    rig.crash(name);
+    rig.run(1_100);
+    rig.restart(name);
+    rig.untilAudio(calls, 15_000);
+    assert.deepEqual(new Set(calls.map((it) => rig.legOf(it).name)), new Set([next]));
+  });
+
   it('cannot be set by a client, even through its server', () => {
     const rig = new RecoverySite();
     const headers = ['X-Sailring-Resume: forged', 'x_sailring_resume: forged'];
