@@ -57,6 +57,8 @@ export class Recovery implements SipFeature {
   readonly repairLog: RepairLog = new RepairLog();
   /** Undefined while no call can need a repair, so that the feature costs nothing. It outlasts a reload, as its calls do. */
   running: Running | undefined;
+  /** The same parts, which `callDurationMs` alone creates too. */
+  #created: Running | undefined;
   readonly #node: ClusterNode;
   readonly #media: MediaService;
   readonly #parts: RecoveryParts;
@@ -96,10 +98,11 @@ export class Recovery implements SipFeature {
       resumePoints: ({ events }) =>
         resumeStage(this.#parts, events, new LimitedLog(world.log, clock.now)),
       recovery: (options) =>
-        this.running &&
+        this.#created &&
         recoveryStages(options, {
           ...this.#parts,
-          ...this.running,
+          ...this.#created,
+          repairsCalls: this.running !== undefined,
           recording: () => this.#recording,
         }),
     };
@@ -131,14 +134,20 @@ export class Recovery implements SipFeature {
     this.#recording =
       options && new Recording(this.#deadlines.tables, options, this.#parts.clock.unixMs);
     const modes: LostCallMode[] = Object.values(pools).flatMap((it) => it.lostCalls ?? []);
-    const isSet = isTimed || [sip.lostCalls, ...modes].some((mode) => mode !== 'ignore');
+    const isSet = [sip.lostCalls, ...modes].some((mode) => mode !== 'ignore');
     if (isSet || this.#parts.movesMedia() || !this.#parts.translations.isEmpty) this.#run();
+    else if (isTimed) this.#create();
   }
 
   stop(): void {
     this.#timer.stop();
     this.#deadlines.timer.stop();
-    this.running?.standIn.stop();
+    this.#created?.standIn.stop();
+  }
+
+  /** Takes the response to one of the peer's own requests, and returns whether it is one. */
+  takesResponse(bytes: Buffer): boolean {
+    return this.#created?.standIn.take(bytes) === true;
   }
 
   /** Describes one of the peer's own requests for the trace. */
@@ -165,16 +174,28 @@ export class Recovery implements SipFeature {
   #run(): void {
     const pipeline = this.#pipeline;
     if (pipeline === undefined || this.running !== undefined) return;
+    this.#create();
+    this.running = this.#created;
+    this.#timer.set(this.#parts.clock.now() + recoveryLimits.checkMs);
+    pipeline.registeredFlows.tracksPhones = true;
+    pipeline.reload();
+  }
+
+  #create(): void {
+    const pipeline = this.#pipeline;
+    if (pipeline === undefined || this.#created !== undefined) return;
     const { config, world, stamper } = this.#node;
     const seed = stamper.sign('nonce', `${config.name} ${world.epoch} ${world.random()}`);
     const saving = new Saving(this.#parts, stamper);
     const standIn = new StandIn(this.#parts, pipeline, () =>
       hash64(seed, ` ${++this.#tokenCount}`),
     );
-    this.running = { saving, standIn, edge: new ServerEdge(this.#parts, saving, pipeline.options) };
+    this.#created = {
+      saving,
+      standIn,
+      edge: new ServerEdge(this.#parts, saving, pipeline.options),
+    };
     this.#watchParts = this.#createWatchParts(standIn);
-    this.#timer.set(world.clock.now() + recoveryLimits.checkMs);
-    pipeline.registeredFlows.tracksPhones = true;
     pipeline.reload();
   }
 
@@ -220,8 +241,8 @@ export class Recovery implements SipFeature {
       limitOf: (trunk, direction) => this.#recording?.limitOf(trunk, direction),
       tools: () => {
         if (node.life.isEnding) return undefined;
-        this.#run();
-        return this.running && { ...this.running, ...this.#watchParts! };
+        this.#create();
+        return this.#created && { ...this.#created, ...this.#watchParts! };
       },
       onDefect: (error) => this.#watchParts?.onDefect(error),
     });

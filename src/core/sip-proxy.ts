@@ -469,9 +469,8 @@ export class SipProxy implements ApplicationOutlet {
         return sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true;
       },
       answer: (flow, target, response) => {
-        const { running } = recovery;
-        if (flow === moduleFlow && running?.standIn.take(target.message) === true) return;
-        const changed = running?.edge.responseToServer(target.message);
+        if (flow === moduleFlow && recovery.takesResponse(target.message)) return;
+        const changed = recovery.running?.edge.responseToServer(target.message);
         const final = changed === undefined ? target : { ...target, message: changed.bytes };
         if (isApplicationFlow(flow)) this.#respondOnFlow(flow, final, changed ?? response);
         else sockets.answer(flow, final);

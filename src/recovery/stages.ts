@@ -17,12 +17,15 @@ import type { RecoveryParts } from './parts.ts';
 import type { Saving } from './saving.ts';
 import type { ServerEdge } from './server-edge.ts';
 import type { StandIn } from './stand-in.ts';
+import { mayHaveFarEnd } from '../sip-proxy/flows/far-end.ts';
 
 export interface StageParts extends RecoveryParts {
   readonly edge: ServerEdge;
   readonly saving: Saving;
   readonly standIn: StandIn;
   readonly recording: () => Recording | undefined;
+  /** False if only `callDurationMs` needs the stages, so that no call is saved or translated. */
+  readonly repairsCalls: boolean;
 }
 
 const callTaken: Verdict = {
@@ -54,6 +57,7 @@ const waitingMethods: ReadonlySet<string> = new Set([
 ]);
 
 export function recoveryStages(options: PipelineOptions, parts: StageParts): RecoveryStages {
+  if (!parts.repairsCalls) return durationStages(options, parts);
   return {
     edge: {
       name: 'recovery-edge',
@@ -68,24 +72,53 @@ export function recoveryStages(options: PipelineOptions, parts: StageParts): Rec
       name: 'recovery',
       request: (request) =>
         isMisdirected(request) ? misdirected : toPresentServer(request, parts),
+      response: (response) => read(response, options, parts),
+    },
+  };
+}
+
+/** These stages see only the peers' own requests and the calls of trunks. */
+function durationStages(options: PipelineOptions, parts: StageParts): RecoveryStages {
+  return {
+    edge: {
+      name: 'recovery-edge',
+      request: (request) => (isReturned(request) ? handled : request),
+    },
+    route: {
+      name: 'recovery',
+      request: (request) => (isMisdirected(request) ? misdirected : request),
       response: (response) => {
         const { message } = response;
-        const isOwn = isOfStandIn(message);
-        // The next stage discards a response that is malformed or was not signed by this cluster.
-        const isRead = (isOwn || isSignificant(message)) && !isBadResponse(message);
-        const path = isRead ? readReturnPath(message, options.stamper) : undefined;
-        if (path === undefined) return response;
-        parts.saving.openOffers.responded(message);
-        return isOwn ? take(message, path, options, parts) : save(response, path, parts);
+        const isNeeded = isOfStandIn(message) || (isSignificant(message) && mayHaveFarEnd(message));
+        return isNeeded ? read(response, options, parts) : response;
       },
     },
   };
 }
 
+function read(
+  response: SipResponse,
+  options: PipelineOptions,
+  parts: StageParts,
+): Outcome<SipResponse> {
+  const { message } = response;
+  const isOwn = isOfStandIn(message);
+  // The next stage discards a response that is malformed or was not signed by this cluster.
+  const isRead = (isOwn || isSignificant(message)) && !isBadResponse(message);
+  const path = isRead ? readReturnPath(message, options.stamper) : undefined;
+  if (path === undefined) return response;
+  parts.saving.openOffers.responded(message);
+  return isOwn ? take(message, path, options, parts) : save(response, path, parts);
+}
+
+/** Whether an instance has returned the peer's own request undelivered. Its retransmission enters in the right way. */
+function isReturned({ message, arrival }: SipRequest): boolean {
+  return arrival.flow === moduleFlow && standInOf(message.topVia) !== undefined;
+}
+
 function fromServer(request: SipRequest, { edge, saving }: StageParts): Outcome<SipRequest> {
   const { message, sender, arrival } = request;
-  // An instance has returned the peer's own request undelivered. Its retransmission enters in the right way.
-  if (arrival.flow === moduleFlow && standInOf(message.topVia) !== undefined) return handled;
+  if (isReturned(request)) return handled;
   if (sender === undefined || message.toTag === undefined) return request;
   const shown = edge.requestFromServer(message);
   if (shown === undefined) return callTaken;

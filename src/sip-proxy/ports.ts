@@ -186,7 +186,7 @@ export interface TrunkLogins {
 }
 
 /** See `recovery/stages.ts`. */
-export type RecoveryStages = Readonly<Record<'edge' | 'wait' | 'route', SipStage>>;
+export type RecoveryStages = Readonly<Partial<Record<'edge' | 'wait' | 'route', SipStage>>>;
 
 /** The pipeline's queries for the tracked calls, and for the routing keys that they use. */
 export interface TrackedCalls {

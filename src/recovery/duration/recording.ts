@@ -6,7 +6,7 @@ import type { TrunkDirection } from '../../calls/trunk-legs.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { hashedShardOf } from '../../cluster/tables/index.ts';
 import { dialsEmergency } from '../../sip-proxy/emergency-call.ts';
-import { readFarEnd } from '../../sip-proxy/flows/far-end.ts';
+import { mayHaveFarEnd, readFarEnd } from '../../sip-proxy/flows/far-end.ts';
 import type { SipRequest } from '../../sip-proxy/request.ts';
 import { isExempt } from '../../sip-proxy/trunks/limits/limit-stage.ts';
 import { hash64, type SipMessage, type Via } from '../../sip/index.ts';
@@ -36,7 +36,8 @@ export class Recording {
     if (isStandIn && (sender === 'party' || message.method !== 'BYE')) return;
     if (message.toTag !== undefined) return this.inDialog(message, sender, trunk, movedTo);
     const direction = sender === 'party' ? 'incoming' : 'outgoing';
-    const limitMs = message.method === 'INVITE' ? this.limitOf(trunk, direction) : undefined;
+    const isCall = trunk !== '' && message.method === 'INVITE';
+    const limitMs = isCall ? this.limitOf(trunk, direction) : undefined;
     if (limitMs === undefined) return;
     // An incoming call to 112 may be meant for an extension, but to end a real emergency call would be far worse.
     if (dialsEmergency(request) || isExempt(request, direction, this.#options)) return;
@@ -46,7 +47,8 @@ export class Recording {
 
   inDialog(request: SipMessage, sender: Side, trunk = '', flow?: string): void {
     const { method, cseqNumber } = request;
-    if (method === 'ACK' || method === 'CANCEL' || isAtLimit(request)) return;
+    if (method === 'ACK' || method === 'CANCEL') return;
+    if ((trunk === '' && !mayHaveFarEnd(request)) || isAtLimit(request)) return;
     const tags = [tagsOf(request, sender).party, ''];
     const trunks = request.headers('route').map((it) => this.#trunkIn(it, request, tags));
     if (![trunk, ...trunks].some((it) => this.#isTimed(it))) return;
@@ -63,7 +65,8 @@ export class Recording {
   /** Takes a verified response that still has our Via. */
   response(instance: string, response: SipMessage, sender: Side): void {
     const { status, cseqMethod, cseqNumber, secondVia } = response;
-    if (cseqMethod !== 'INVITE' || status < 200 || status >= 300) return;
+    if (cseqMethod !== 'INVITE' || status < 200 || status >= 300 || !mayHaveFarEnd(response))
+      return;
     const dialog = dialogIn(response, sender);
     const tags = [tagsOf(response, sender).party, ...(sender === 'party' ? [''] : [])];
     const trunks = dialog.routes.map((it) => this.#trunkIn(it, response, tags));
@@ -82,7 +85,7 @@ export class Recording {
   /** Takes the response to a BYE. A 481 ends the dialog too (RFC 3261 section 15.1.1). */
   responded(response: SipMessage, via: Via, flow: string, isForServer: boolean): void {
     const { status, cseqMethod, cseqNumber } = response;
-    if (cseqMethod !== 'BYE' || status < 200) return;
+    if (status < (isForServer ? 200 : 300) || cseqMethod !== 'BYE') return;
     // A client could copy the host of a peer's own BYE, but not its flow.
     const isOwn = flow === moduleFlow && standInOf(via) !== undefined;
     if (isOwn || ownCauseOf(response) !== undefined) return;

@@ -94,6 +94,11 @@ export function readFarEnd(uri: string, scope: FarEndScope, stamper: Stamper): F
   };
 }
 
+/** A quick test that spares most messages the reading of their routes. */
+export function mayHaveFarEnd({ text }: SipMessage): boolean {
+  return text.includes(';fe=');
+}
+
 /** Returns the scope of the party that receives an in-dialog request, or that has sent a response. */
 export function scopeOfTo({ callId, toTag }: SipMessage): FarEndScope | undefined {
   return toTag === undefined ? undefined : { callId, tag: toTag };

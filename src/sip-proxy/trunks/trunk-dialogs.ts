@@ -1,7 +1,7 @@
 import { featureLevels } from '../../cluster/features.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 import { readRouteUri, type Rejection } from '../../sip/index.ts';
-import { readFarEnd, type FarEnd } from '../flows/far-end.ts';
+import { mayHaveFarEnd, readFarEnd, type FarEnd } from '../flows/far-end.ts';
 import type { PipelineOptions } from '../ports.ts';
 import { hasDialogStamp } from '../recognise.ts';
 import type { SipRequest } from '../request.ts';
@@ -113,6 +113,7 @@ export function farEndsOf(
   stamper: Stamper,
   partyTag = request.message.toTag ?? '',
 ): FarEnd[] {
+  if (!mayHaveFarEnd(request.message)) return [];
   const { callId } = request.message;
   return ownUris(request).flatMap((uri) =>
     [partyTag, ''].flatMap((tag) => readFarEnd(uri, { callId, tag }, stamper) ?? []),

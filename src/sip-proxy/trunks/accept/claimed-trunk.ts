@@ -37,7 +37,7 @@ export class ClaimedTrunks {
   of({ message, arrival: { listener } }: SipRequest): Trunk | undefined {
     const isServed = (trunk: Trunk): boolean => isServedOn(trunk, listener);
     return (
-      this.ofUser(userIn(message.first(HeaderId.from)), listener) ??
+      this.#namedIn(message.first(HeaderId.from), listener) ??
       this.#addressedBy(message)?.find(isServed) ??
       this.#byListener.get(listener.name ?? '')?.[0] ??
       (listener.trunksOnly === true ? this.#trunks.find(isServed) : undefined)
@@ -45,7 +45,14 @@ export class ClaimedTrunks {
   }
 
   ofContact({ message, arrival }: SipRequest): Trunk | undefined {
-    return this.ofUser(userIn(message.header('contact') ?? ''), arrival.listener);
+    return this.#namedIn(message.header('contact') ?? '', arrival.listener);
+  }
+
+  /** Most addresses contain no trunk's user, and need not be parsed. */
+  #namedIn(address: string, listener: ListenerNames): Trunk | undefined {
+    const mayName =
+      address.includes('%') || this.#trunks.some(({ accept }) => address.includes(accept!.user));
+    return mayName ? this.ofUser(userIn(address), listener) : undefined;
   }
 
   #addressedBy({ requestUri }: SipMessage): readonly Trunk[] | undefined {

@@ -55,6 +55,7 @@ export function trunkLimitStage(
     name: 'trunk-limits',
     waitsFor: trunkWait,
     request: (request) => {
+      if (trunkOfNewCall(request, options.trunks) === undefined) return request;
       const answer = durationRejection(request, options);
       if (answer !== undefined) return { kind: 'answer', answer };
       const limited = limitedCall(request, options);
