@@ -35,9 +35,13 @@ export class Recording {
     // The BYE for the former server of a recovered call does not end the call.
     if (isStandIn && (sender === 'party' || message.method !== 'BYE')) return;
     if (message.toTag !== undefined) return this.inDialog(message, sender, trunk, movedTo);
-    const direction = sender === 'party' ? 'incoming' : 'outgoing';
-    const isCall = trunk !== '' && message.method === 'INVITE';
-    const limitMs = isCall ? this.limitOf(trunk, direction) : undefined;
+    if (trunk !== '' && message.method === 'INVITE')
+      this.#invite(request, trunk, sender === 'party' ? 'incoming' : 'outgoing');
+  }
+
+  #invite(request: SipRequest, trunk: string, direction: TrunkDirection): void {
+    const { message } = request;
+    const limitMs = this.limitOf(trunk, direction);
     if (limitMs === undefined) return;
     // An incoming call to 112 may be meant for an extension, but to end a real emergency call would be far worse.
     if (dialsEmergency(request) || isExempt(request, direction, this.#options)) return;

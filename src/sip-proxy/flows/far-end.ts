@@ -94,9 +94,9 @@ export function readFarEnd(uri: string, scope: FarEndScope, stamper: Stamper): F
   };
 }
 
-/** A quick test that spares most messages the reading of their routes. */
+/** A quick test that spares most messages the reading of their routes. A rare character is much faster to search for. */
 export function mayHaveFarEnd({ text }: SipMessage): boolean {
-  return text.includes(';fe=');
+  return text.includes('~') && text.includes(';fe=');
 }
 
 /** Returns the scope of the party that receives an in-dialog request, or that has sent a response. */
