@@ -257,7 +257,7 @@ export class Decider {
     const { instance } = located;
     if (instance === undefined) return routeTo(located, request, transaction, undefined);
     if (request.isStandIn && beginsWithKey(located))
-      this.#offered.add(located.keyDigest, instance, this.#options.now());
+      this.#offered.add(request.message, located.keyDigest, instance, this.#options.now());
     if (!this.#isCertain(request, located)) return this.#ask(request, transaction, located);
     // The request may be a retransmission that has crossed another peer's 503.
     return mayHaveCopies(request) && windows?.mayHaveRejected(instance) === true
@@ -598,8 +598,9 @@ export class Decider {
     return this.#offeredAt(request, digest) ?? this.#homeOf(digest, message) ?? lookedUp?.holder;
   }
 
-  #offeredAt({ isStandIn }: SipRequest, digest: KeyDigest): string | undefined {
-    return isStandIn && this.#offered.instanceOf(digest, this.#options.view(), this.#options.now());
+  #offeredAt({ message, isStandIn }: SipRequest, digest: KeyDigest): string | undefined {
+    const { view, now } = this.#options;
+    return isStandIn && this.#offered.instanceOf(message, digest, view(), now());
   }
 
   /** Routes a request of a known transaction. If its instance is gone, a new call joins the other calls of its routing key. */

@@ -154,6 +154,19 @@ describe('a resume point', () => {
     assert.deepEqual(new Set(calls.map((it) => rig.legOf(it).name)), new Set([next]));
   });
 
+  it('leads back to the restarted server if the new one has rejected all legs', () => {
+    const rig = new RecoverySite({ remoteServers: 0 });
+    const calls = rig.conference(5);
+    const { name, server } = rig.legOf(calls[0]!);
+    for (const other of rig.servers.values())
+      if (other !== server)
+        other.behaviour = (_, { method }) => (method === 'INVITE' ? { status: 480 } : {});
+    rig.crash(name);
+    rig.until(() => calls.every((it) => rig.offersOf(it).length > 1), 5_000);
+    rig.restart(name);
+    rig.untilAudio(calls, 5_000);
+  });
+
   it('cannot be set by a client, even through its server', () => {
     const rig = new RecoverySite();
     const headers = ['X-Sailring-Resume: forged', 'x_sailring_resume: forged'];
