@@ -44,6 +44,7 @@ import { ServerRampUp } from './server-ramp-up.ts';
 import { SharedState } from './shared-state.ts';
 import type { World } from './world.ts';
 import { poolHealth, poolSettings } from '../config/index.ts';
+import { countsCalls } from '../sip-proxy/trunks/limits/settings.ts';
 
 /**
  * The subsystems that SIP and HTTP share, and the notifications between them. No subsystem calls back while it is being
@@ -291,8 +292,7 @@ export class ClusterNode {
       coverage: hasWorkers ? 'some' : 'all',
       keysOf: (name) => affinity.keysOf(name),
       hasRules,
-      mayBatch: () =>
-        !this.life.isStopping && config.trunks.every(({ limits }) => limits === undefined),
+      mayBatch: () => !this.life.isStopping && !config.trunks.some(countsCalls),
       hasLeases: () => view().level >= featureLevels.callLeases,
       onRestart: (name) => this.audit.serverChanged(name),
       onReturn: (name) => {

@@ -160,7 +160,7 @@ describe('a resume point', () => {
     const { name, server } = rig.legOf(calls[0]!);
     for (const other of rig.servers.values())
       if (other !== server)
-        other.behaviour = (_, { method }) => (method === 'INVITE' ? { status: 480 } : {});
+        other.behaviour = (_, { method }) => (method === 'INVITE' ? { rejection: 480 } : {});
     rig.crash(name);
     rig.until(() => calls.every((it) => rig.offersOf(it).length > 1), 5_000);
     rig.restart(name);

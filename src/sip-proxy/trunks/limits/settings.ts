@@ -30,6 +30,13 @@ export function limitsOf(
     : { ...limits, callsMax: Math.min(totalMax, limits.callsMax ?? Infinity) };
 }
 
+export function countsCalls({ limits }: LimitedTrunk): boolean {
+  if (limits === undefined) return false;
+  return [limits, limits.incoming, limits.outgoing, limits.total].some(
+    (it) => (it?.callsMax ?? it?.callsPerSecond) !== undefined,
+  );
+}
+
 export function hasCallDuration({ limits }: LimitedTrunk): boolean {
   return (
     (limits?.callDurationMs ??
