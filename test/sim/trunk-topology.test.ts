@@ -4,6 +4,7 @@ import { leakIn } from '../scenarios/invariants/topology.ts';
 import { announceLevel } from './announce-level.ts';
 import { account } from './site/account-carrier.ts';
 import { publicAddressOf } from './site/peer-sockets.ts';
+import { mediaKeys } from './site/simulated-engine.ts';
 import { StatelessProxy } from './site/stateless-proxy.ts';
 import { TextMessage, uriOf } from './site/text-message.ts';
 import { TrunkSite, type TrunkSiteOptions } from './site/trunk-site.ts';
@@ -276,4 +277,17 @@ describe('header removal', () => {
       );
       assert.equal(rig.atServers[0]!.first('x-sailring-trunk'), 'acme');
     });
+});
+
+it('hides the SDP of an answer that a dead engine cannot rewrite', () => {
+  const rig = siteWith(hidden, { engines: 1, keys: { media: mediaKeys(1) } });
+  const call = callIn(rig);
+  rig.run(200);
+  rig.site.engines[0]!.crash();
+  const [caller] = rig.establish(call);
+  assert.match(caller.remoteSdp!, /^c=IN IP4 192\.0\.2\.0\r$/mu);
+  assert.deepEqual(
+    rig.atCarrier.flatMap((it) => leakIn(it, true) ?? []),
+    [],
+  );
 });

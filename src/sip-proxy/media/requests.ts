@@ -23,6 +23,7 @@ import {
 } from './descriptions.ts';
 import type { AnchoringParts } from './parts.ts';
 import { planSession, warnIfDecrypted } from './plan.ts';
+import { unrelayedSdp } from '../trunks/border/unrelayed-sdp.ts';
 
 /** The result of anchoring a request: the SDP for its receiver, and the anchors for our Via. */
 export interface Anchored {
@@ -166,8 +167,9 @@ function rejectionOf(failure: Extract<Relayed, string>): Rejection {
 function answer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Done): void {
   const { sessions, options } = parts;
   sessions.relay(describe(carried, 'answer', anchor, parts), { home: anchor.engine }, (result) => {
-    if (typeof result === 'string') options.counters.count('media_unrelayed', result);
-    done({ sdp: typeof result === 'string' ? carried.sdp : result.sdp, anchors: [anchor] });
+    if (typeof result !== 'string') return done({ sdp: result.sdp, anchors: [anchor] });
+    options.counters.count('media_unrelayed', result);
+    done({ sdp: unrelayedSdp(carried.message, carried.sdp, options), anchors: [anchor] });
   });
 }
 

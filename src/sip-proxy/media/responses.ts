@@ -7,6 +7,7 @@ import { anchorParameterIn, type Anchor } from './anchor.ts';
 import { carriedBy, describe, isOfOtherFork, type Carried } from './descriptions.ts';
 import type { AnchoringParts } from './parts.ts';
 import { warnIfDecrypted } from './plan.ts';
+import { unrelayedSdp } from '../trunks/border/unrelayed-sdp.ts';
 
 type Done = (result: { readonly sdp: string } | Extract<Relayed, string>) => void;
 
@@ -29,7 +30,7 @@ export function anchorResponse(
     if (isInitial && response.status < 200) forks.keep('early', response, session, sdp);
     if (typeof result === 'string') options.counters.count('media_unrelayed', result);
     else if (isInitial) forks.keep('sent', response, session, result.sdp);
-    const written = typeof result === 'string' ? sdp : result.sdp;
+    const written = typeof result === 'string' ? unrelayedSdp(response, sdp, options) : result.sdp;
     anchorResponse(response, written, anchors.slice(0, -1), parts, done);
   };
   if (isInitial && forks.hasLost(response, session)) {

@@ -41,8 +41,9 @@ export function withRestoredVias(request: SipMessage, tools: Tools): SipMessage 
   return edited(request, edits);
 }
 
-function maybeSealed({ text }: SipMessage, { trunks }: Tools): boolean {
-  return trunks?.hasBeenUsed === true && /;\s*th\s*=/u.test(text);
+function maybeSealed(message: SipMessage, { trunks }: Tools): boolean {
+  if (trunks?.hasBeenUsed !== true) return false;
+  return /;\s*th\s*=/u.test(message.isRequest ? message.text : (message.topVia?.parameters ?? ''));
 }
 
 /** Returns whether the top Via had a seal. */
