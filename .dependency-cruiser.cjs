@@ -5,6 +5,7 @@ const cores = ['base', 'sip', 'http', 'dcr', 'ring', 'gossip'];
 
 /** Features: pure logic that combines the cores and may use other features. */
 const features = [
+  'acme',
   'routing',
   'availability',
   'overload',

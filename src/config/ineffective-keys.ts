@@ -1,8 +1,9 @@
 import type { Config } from './config.ts';
 import { valueError, type ConfigError } from './problem.ts';
+import { acmeWarnings } from './sections/acme.ts';
 
 /**
- * Returns a warning for each superseded key that a file sets in vain.
+ * Returns a warning for each key that a file sets in vain.
  * @param content the valid content of the file, which has no defaults
  */
 export function ineffectiveKeys(config: Config, content: unknown): ConfigError[] {
@@ -19,5 +20,5 @@ export function ineffectiveKeys(config: Config, content: unknown): ConfigError[]
     warn('sip.failover.silenceMs', 'with responseMs or empty statuses', 'set only responseMs');
   if (config.instances.countCalls !== undefined)
     warn('instances.countCalls', 'once all peers run 0.4.0 or newer', 'remove it if they do');
-  return warnings;
+  return [...warnings, ...acmeWarnings(config)];
 }

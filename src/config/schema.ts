@@ -46,6 +46,7 @@ import { resolveStamps, stampErrors, stamps, type StampConfig } from './sections
 import { resolveTrunks, trunkErrors, trunks, type TrunkConfig } from './sections/trunks.ts';
 import { listenAddresses, noListenerErrors, portErrors } from './sockets.ts';
 import type { Parsed, Resolved } from './values.ts';
+import { acme, acmeErrors, resolveAcme } from './sections/acme.ts';
 
 /*
  * Assembles the configuration from the files in `sections/`.
@@ -75,6 +76,11 @@ const schema = z.strictObject({
   outbound,
   media,
   http: http.prefault({}).describe('The HTTP proxy.'),
+  acme: acme
+    .exactOptional()
+    .describe(
+      "The ACME CA, such as Let's Encrypt, that issues the certificates of listeners with `tls.acme`.",
+    ),
   rules: rules.prefault({}).describe('Routing rules (Data Centric Rules).'),
   application: application.exactOptional(),
   instances: instances
@@ -149,6 +155,7 @@ export function checkRelations(settings: Settings): ConfigError[] {
     ...outboundErrors(settings),
     ...mediaErrors(settings),
     ...httpErrors(settings.http),
+    ...acmeErrors(settings),
     ...noListenerErrors(settings),
     ...applicationErrors(settings),
     ...instancesErrors(settings),
@@ -182,6 +189,7 @@ export function resolveSettings(settings: Settings, resolver: Resolver): Resolve
     sip: resolveSip(sip, resolver),
     trunks: resolveTrunks(settings.trunks, resolver),
     http: resolveHttp(http, resolver),
+    ...(rest.acme && { acme: resolveAcme(rest.acme, resolver) }),
     stamps: resolveStamps(stamps, resolver),
     rules: resolveRules(rules, resolver),
     application: resolveApplication(application, resolver),

@@ -21,6 +21,7 @@ import { type ConfigError, type KeyPath, type Problem, valueError } from './prob
 import { remoteLayers } from './sections/remote-settings.ts';
 import { YamlSource } from './yaml-source.ts';
 import { decodeYaml } from './yaml-text.ts';
+import { pairFilesOf } from './sections/tls.ts';
 
 export interface TlsFileProblems {
   readonly errors: readonly Problem[];
@@ -62,6 +63,7 @@ function checkFiles(config: Config, now: number): TlsFileCheck {
   if (serverCa !== undefined) check.authorities(['sip', 'connections', 'serverCa'], serverCa);
   for (const [at, { tls }] of config.http.listeners.entries())
     if (tls !== undefined) check.server(['http', 'listeners', at, 'tls'], tls);
+  check.client(['acme'], config.acme);
   check.etcd(config);
   check.upstreams(config);
   check.trunks(config);
@@ -101,7 +103,10 @@ class TlsFileCheck {
   }
 
   server(path: KeyPath, tls: ServerTlsConfig): void {
-    this.#ownCertificate(path, tls);
+    const files = pairFilesOf(tls);
+    // The files may expire once the CA has issued a certificate.
+    if (files && tls.acme) this.#pair(path, files);
+    else if (files) this.#ownCertificate(path, files);
     for (const [at, server] of tls.servers.entries()) {
       const own = this.#ownCertificate([...path, 'servers', at], server);
       // The wildcard stands for one label, so any label can be used to test it.

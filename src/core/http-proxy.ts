@@ -91,6 +91,8 @@ export class HttpProxy {
       algorithm: () => node.state.policy.httpAlgorithm,
       poolAlgorithm: (pool) => poolSettings(node.config, pool)?.http?.algorithm,
       poolHttp: (pool) => poolSettings(node.config, pool)?.http,
+      acmeResponse:
+        config.acme && ((host, target) => world.acme?.certificates.challengeResponse(host, target)),
       isOverloaded: () => world.sip.load.isOverloaded,
       windows: new HttpWindows(clock.now, view, {
         isSteering: http.overload.enabled,

@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import type { ChangeOutcome, StateVersion } from '../admin/index.ts';
 import type { Counters } from '../base/counters.ts';
 import {
+  acmePrefix,
   announcedDigest,
   CatchUp,
   ClusterState,
@@ -29,6 +30,7 @@ import { digestInPool } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
 import type { Log } from '../base/log.ts';
 import type { StateStore } from './world.ts';
+import type { Json } from '../cluster/state/json.ts';
 
 export interface SharedStateOptions {
   readonly config: Pick<Config, 'name' | 'instance'>;
@@ -49,6 +51,8 @@ export interface SharedStateOptions {
   readonly onPolicy: (policy: Policy) => void;
   /** Called when a server registration or the runtime override of any instance changes. */
   readonly onInstances: () => void;
+  /** Called when an entry of automatic certificates changes. */
+  readonly onAcme?: () => void;
   /** Called when the pins change. */
   readonly onPins: (pins: readonly Pin[]) => void;
 }
@@ -130,6 +134,11 @@ export class SharedState {
   /** Whether this peer has merged every version of the cluster state that a live member announces. */
   get isCaughtUp(): boolean {
     return this.#catchUp.isCaughtUp;
+  }
+
+  /** Whether every live member has the same cluster state as this peer. */
+  get isSpread(): boolean {
+    return this.#catchUp.isAnnouncedByAll(this.announced);
   }
 
   get rules(): ClusterRules | undefined {
@@ -228,6 +237,14 @@ export class SharedState {
     return this.#change(pinKey(digest), () => this.#state.setPin(digest, pin));
   }
 
+  acmeEntries(): ReadonlyMap<string, Json> {
+    return this.#state.acmeEntries();
+  }
+
+  setAcmeEntry(name: string, value: Json | undefined): Promise<ChangeOutcome> {
+    return this.#change(acmePrefix + name, () => this.#state.setAcmeEntry(name, value));
+  }
+
   async #change(key: string, set: () => ChangeFault | undefined): Promise<ChangeOutcome> {
     const { counters, log, hasJoined } = this.#options;
     const fault = hasJoined() ? set() : 'joining';
@@ -280,6 +297,7 @@ export class SharedState {
     if (keys.has(instanceKey(instanceOf(config)))) onFlags(this.flags);
     if ([...keys].some((key) => /^(?:server|pooled|instance)\//.test(key))) onInstances();
     if ([...keys].some(isPinKey)) onPins(this.pins());
+    if ([...keys].some((key) => key.startsWith(acmePrefix))) this.#options.onAcme?.();
     this.#lookAhead();
     gossip().shareState();
   }

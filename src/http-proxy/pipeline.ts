@@ -69,6 +69,7 @@ export interface HttpPipelineParts extends PoolRouterParts, ObserverParts {
   readonly polledRooms?: PolledRooms;
   /** The requests that wait for a link. If it is undefined, every request fails over at once. */
   readonly linkWaits?: LinkWaits;
+  readonly acmeResponse?: ((host: string, target: string) => string | undefined) | undefined;
   /** Returns whole seconds since 1970. */
   readonly epochSeconds: () => number;
   /** The generator of new trace IDs. If it is undefined, `traceparent` is passed on unchanged. */
@@ -136,6 +137,12 @@ export class HttpPipeline {
       this.#access = new AccessControl(routing, this.windows.now);
     this.#parts = { ...this.#parts, routing };
     this.#routers = new PoolRouters(this.#parts, this.issuedIds);
+  }
+
+  /** Returns the body for an ACME challenge. No access rule or redirect applies to it, because the CA's addresses are unknown. */
+  acmeResponse({ method, host, target }: ReceivedRequest): string | undefined {
+    const { acmeResponse } = this.#parts;
+    return acmeResponse !== undefined && method === 'GET' ? acmeResponse(host, target) : undefined;
   }
 
   /** Call this once for each request, before {@link decide}; see {@link AccessControl.admit}. */

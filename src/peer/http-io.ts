@@ -105,6 +105,10 @@ export class HttpIo implements HttpServers {
     return this.#listeners.all.flatMap((listener) => listener.certificates);
   }
 
+  async reloadCertificates(): Promise<void> {
+    await Promise.all(this.#listeners.all.map((listener) => listener.reloadCertificates()));
+  }
+
   poolOf(instance: string): UpstreamHttpPool | undefined {
     if (instance === this.#core.instance) return this.upstream;
     if (this.#core.upstreams.servesHttp(instance)) return this.adoptedPoolOf(instance);

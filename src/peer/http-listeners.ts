@@ -51,6 +51,7 @@ export function createHttpListeners(
       ...(http2 ? { openHttp2 } : {}),
       ...reloadableOptions(config.http, at),
       ...(serveElsewhere && { serveElsewhere }),
+      issued: (names) => world.acme?.pairFor(names),
       listen,
       proxyProtocol,
       counters: world.counters,

@@ -133,6 +133,7 @@ class Peer implements RunningPeer, World {
   readonly certificates: CertificateWatch;
   readonly reloader: Reload;
   bound: PeerAddresses | undefined;
+  acme: World['acme'];
   readonly #sipIo: SipIo;
   readonly #descriptors: DescriptorBudget;
   /** The services that were started, to be stopped in reverse order. */
@@ -255,7 +256,7 @@ class Peer implements RunningPeer, World {
     };
     this.#descriptors.report(connectionLimits(config));
     await this.rules.start();
-    await run(state, ...this.#loginFile(), this.application);
+    await run(state, ...(await this.#loadAcme()), ...this.#loginFile(), this.application);
     await abortable(this.#sipIo.resolveSources(), signal);
     // The kernel sends traffic to a process as soon as it binds a shared port, so such ports are bound after the join.
     const bindsLate = sharesPorts(config);
@@ -335,6 +336,18 @@ class Peer implements RunningPeer, World {
     const startMs = performance.now();
     const isAwaited = (): boolean => this.counters.requests.isAwaited(startMs - linkStopMs);
     while (isAwaited() && performance.now() < startMs + linkStopMs) await sleep(answersPollMs);
+  }
+
+  async #loadAcme(): Promise<Service[]> {
+    const { acme: settings } = this.core.config;
+    if (settings === undefined) return [];
+    const { PeerAcme } = await import('./acme.ts');
+    const acme = new PeerAcme(this.core, settings, () => {
+      void this.#sipIo.listeners.reloadCertificates();
+      void this.httpServers.reloadCertificates();
+    });
+    this.acme = acme;
+    return [acme];
   }
 
   #loginFile(): Service[] {

@@ -51,6 +51,7 @@ export class SipIo {
       descriptors,
       trustedProxies: new TrustedProxies(config.http.trustedProxies),
       trunks: () => config.trunks,
+      issued: (names) => core.world.acme?.pairFor(names),
       unlimitedSources: sip.protection.allow,
       receive: (message, arrival) => proxy.receive(message, arrival),
     }));

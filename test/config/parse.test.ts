@@ -596,7 +596,7 @@ const faults: readonly (readonly [name: string, text: string, line: string])[] =
   [
     'TLS without a key',
     'sip: { listeners: [{ transport: tls, tls: { certificate: a } }] }\napplication: { kind: embedded, module: demo }',
-    "peer.yaml:1:43: error: sip.listeners[0].tls.key is missing; add it (PEM file of the certificate's private key)",
+    'peer.yaml:1:43: error: sip.listeners[0].tls lacks key; set both certificate and key to PEM files, or write acme: [NAME]',
   ],
   [
     'a name server without a port',

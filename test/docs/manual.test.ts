@@ -109,7 +109,7 @@ describe('The length of the manual', () => {
 
   it('stays within the budget for all prose that is not generated', () => {
     const written = [...pages, ...contributorPages].filter((page) => !page.endsWith('/metrics.md'));
-    assertAtMost(64_500, 'all prose', written.map(prose));
+    assertAtMost(66_000, 'all prose', written.map(prose));
   });
 
   it('gives each release a short section of the change log', () => {

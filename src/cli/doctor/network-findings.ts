@@ -3,7 +3,7 @@ import type { Overview } from '../../admin/overview/shape.ts';
 import { NetworkSet, parseAddress } from '../../base/network.ts';
 import { canonicalHost } from '../../config/address.ts';
 import { expiresSoon } from '../../config/certificate-pair.ts';
-import { objectIdentifier } from '../../config/der.ts';
+import { objectIdentifier } from '../../base/der.ts';
 import { acceptLimits } from '../../io/accept/limits.ts';
 import { checkSipServer } from '../../io/sip-server-identity.ts';
 import { finding, type Finding } from './finding.ts';

@@ -42,7 +42,8 @@ interface Endpoint {
 }
 
 function socketOf({ address, port, tls, proxyProtocol }: Listener) {
-  const files = tls === undefined ? [] : [tls, ...tls.servers].map((one) => one.certificate);
+  const files =
+    tls === undefined || tls.acme ? [] : [tls, ...tls.servers].map((one) => one.certificate!);
   const isMutual = tls?.clientCertificates === 'required';
   const restrictions = [
     ...(proxyProtocol.length > 0 ? [proxyRestriction] : []),

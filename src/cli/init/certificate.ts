@@ -1,5 +1,5 @@
 import { type KeyObject, createHash, createPublicKey, randomBytes, sign } from 'node:crypto';
-import * as der from '../../config/der.ts';
+import * as der from '../../base/der.ts';
 
 /** The fields of a certificate (RFC 5280 section 4.1). All keys use the curve P-256. */
 export interface CertificateContent {
@@ -25,9 +25,9 @@ export function signCertificate(content: CertificateContent, authorityKey: KeyOb
     version3,
     der.integer(serialNumber()),
     ecdsaWithSha256,
-    commonName(issuer),
+    der.commonName(issuer),
     der.sequence(der.time(notBefore), der.time(notAfter)),
-    commonName(subject),
+    der.commonName(subject),
     spki(publicKey),
     der.tagged(0xa3, der.sequence(...extensions(content, createPublicKey(authorityKey)))),
   );
@@ -43,8 +43,8 @@ function extensions(content: CertificateContent, authorityKey: KeyObject): Buffe
   const { names, publicKey } = content;
   const own = keyIdentifier(publicKey);
   const both = [
-    extension('2.5.29.14', der.octets(own)),
-    extension('2.5.29.35', der.sequence(der.tagged(0x80, keyIdentifier(authorityKey)))),
+    der.extension('2.5.29.14', der.octets(own)),
+    der.extension('2.5.29.35', der.sequence(der.tagged(0x80, keyIdentifier(authorityKey)))),
   ];
   if (names.length === 0) {
     const signsPeersOnly = der.sequence(der.truth(), der.integer(Buffer.from([0])));
@@ -62,22 +62,14 @@ function extensions(content: CertificateContent, authorityKey: KeyObject): Buffe
   return [
     criticalExtension('2.5.29.19', der.sequence()),
     criticalExtension('2.5.29.15', digitalSignature),
-    extension('2.5.29.37', der.sequence(serverAuth, clientAuth)),
-    extension('2.5.29.17', der.sequence(...dnsNames)),
+    der.extension('2.5.29.37', der.sequence(serverAuth, clientAuth)),
+    der.extension('2.5.29.17', der.sequence(...dnsNames)),
     ...both,
   ];
 }
 
-function extension(identifier: string, value: Buffer): Buffer {
-  return der.sequence(der.objectIdentifier(identifier), der.octets(value));
-}
-
 function criticalExtension(identifier: string, value: Buffer): Buffer {
   return der.sequence(der.objectIdentifier(identifier), der.truth(), der.octets(value));
-}
-
-function commonName(text: string): Buffer {
-  return der.sequence(der.set(der.sequence(der.objectIdentifier('2.5.4.3'), der.utf8(text))));
 }
 
 /** Returns a positive, unique serial number without leading zeros (RFC 5280 section 4.1.2.2). */

@@ -40,6 +40,11 @@ export class CatchUp {
     return this.#ahead().length === 0;
   }
 
+  /** Whether every live member announces this digest. */
+  isAnnouncedByAll(announced: string): boolean {
+    return this.#members.every(({ digest }) => digest === announced);
+  }
+
   /** @param members the live members other than this peer */
   membersChanged(members: readonly AnnouncedState[], nowMs: number): void {
     this.#members = members;

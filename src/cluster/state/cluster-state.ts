@@ -41,6 +41,8 @@ export interface DecidedInstance {
   readonly flags: InstanceFlags;
 }
 
+export const acmePrefix = 'acme/';
+
 /** Typed access to the entries of the replicated state. */
 export class ClusterState {
   readonly #self: string;
@@ -156,6 +158,16 @@ export class ClusterState {
   /** @param digest the digest of the pinned routing key */
   setPin(digest: KeyDigest, pin: Pin | undefined): ChangeFault | undefined {
     return this.#set(pinKey(digest), pin && { ...pin });
+  }
+
+  /** Returns the entries of automatic certificates by the rest of their key. `acme/store.ts` reads their values. */
+  acmeEntries(): ReadonlyMap<string, Json> {
+    const keys = this.#map.keys().filter((key) => key.startsWith(acmePrefix));
+    return new Map(keys.map((key) => [key.slice(acmePrefix.length), this.#map.get(key) ?? null]));
+  }
+
+  setAcmeEntry(name: string, value: Json | undefined): ChangeFault | undefined {
+    return this.#set(acmePrefix + name, value);
   }
 
   /** Merges a state from another peer or from a file. A state that was merged before is skipped cheaply. */

@@ -1,15 +1,35 @@
+import { domainToASCII } from 'node:url';
 import { z } from 'zod';
-import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
+import { acmeLimits } from '../../acme/limits.ts';
+import { repeats, formatPath, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import type { Resolver } from '../resolve.ts';
-import { filePath, serverName, type Parsed } from '../values.ts';
+import { filePath, serverName, text, type Parsed } from '../values.ts';
+
+const acmeName = text(
+  (value) =>
+    /^(?:[a-z\d-]{1,63}\.)*[a-z][a-z\d-]*$/u.test(asciiName(value)) && !/[/\\?#]/u.test(value),
+  'is not a DNS name; write for example example.com, and use certificate files for a wildcard or an IP address',
+);
+
+function asciiName(name: string): string {
+  return domainToASCII(name).replace(/\.$/u, '');
+}
 
 /** The `tls` group of a SIP or HTTP listener. */
 export const serverTls = z
   .strictObject({
-    certificate: filePath.describe(
-      'PEM file of the certificate, followed by its intermediate certificates.',
-    ),
-    key: filePath.describe("PEM file of the certificate's private key."),
+    acme: z
+      .array(acmeName)
+      .min(1)
+      .max(acmeLimits.namesMax)
+      .exactOptional()
+      .describe('DNS names of a certificate that the peers get and renew themselves.'),
+    certificate: filePath
+      .exactOptional()
+      .describe(
+        'PEM file of the certificate, followed by its intermediate certificates. With `acme`, it is optional and serves only until the CA has issued one.',
+      ),
+    key: filePath.exactOptional().describe("PEM file of the certificate's private key."),
     servers: z
       .array(
         z.strictObject({
@@ -35,11 +55,20 @@ export const serverTls = z
   })
   .transform((configured) => ({
     ...configured,
+    ...(configured.acme && { acme: [...new Set(configured.acme.map(asciiName))] }),
     clientCertificates:
       configured.clientCertificates ?? (configured.clientCa === undefined ? 'none' : 'optional'),
   }));
 
 export type ServerTlsConfig = Parsed<typeof serverTls>;
+
+/** Returns the files of a listener's default certificate, which it need not have with `acme`. */
+export function pairFilesOf({
+  certificate,
+  key,
+}: Pick<ServerTlsConfig, 'certificate' | 'key'>): { certificate: string; key: string } | undefined {
+  return certificate === undefined || key === undefined ? undefined : { certificate, key };
+}
 
 /** Checks the relations between the keys of a listener's `tls` group, which is at `path`. */
 export function serverTlsErrors(tls: ServerTlsConfig, path: KeyPath): ConfigError[] {
@@ -50,6 +79,15 @@ export function serverTlsErrors(tls: ServerTlsConfig, path: KeyPath): ConfigErro
       'remove the duplicate',
     ),
   );
+  const missing = (['certificate', 'key'] as const).filter((name) => tls[name] === undefined);
+  if (missing.length === 1 || (missing.length === 2 && tls.acme === undefined))
+    errors.push(
+      valueError(
+        path,
+        `${formatPath(path)} lacks ${missing.join(' and ')}`,
+        'set both certificate and key to PEM files, or write acme: [NAME]',
+      ),
+    );
   if (tls.clientCertificates !== 'none' && tls.clientCa === undefined)
     errors.push(
       valueError(
@@ -75,7 +113,7 @@ export function resolveListeners<Listener extends { readonly tls?: ServerTlsConf
       ...listener,
       tls: {
         ...tls,
-        ...resolver.pemFiles(path, { certificate: tls.certificate, key: tls.key }),
+        ...resolver.pemFiles(path, pairFilesOf(tls) ?? {}),
         servers: tls.servers.map(({ name, ...files }, index) => ({
           name,
           ...resolver.pemFiles([...path, 'servers', index], files),

@@ -26,6 +26,7 @@ import {
   type OwnResponse,
   redirectResponse,
   statusOfReset,
+  textResponse,
 } from './error-response.ts';
 import type { ExchangeObserver } from './observer.ts';
 import type { ClientWriter, ExchangeHost, HttpTimeouts } from './ports.ts';
@@ -105,7 +106,10 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
 
   /** Makes the routing decision and starts the first attempt. */
   start(): void {
-    const admitted = this.#host.context.pipeline.admit(this.request, this.#remote);
+    const { pipeline } = this.#host.context;
+    const challenge = pipeline.acmeResponse(this.request);
+    if (challenge !== undefined) return this.#respond(textResponse(200, challenge));
+    const admitted = pipeline.admit(this.request, this.#remote);
     if (typeof admitted === 'object') return this.#deny(admitted);
     this.#bodyBytesLeft = admitted;
     this.decide();

@@ -71,8 +71,13 @@ export function redirectResponse({ status, location }: HttpRedirect): OwnRespons
 
 /** @param lines additional header lines, each with CRLF */
 function ownResponse(status: number, lines: string, cause = ''): OwnResponse {
+  const detail = cause === '' ? '' : `: ${cause}`;
+  return textResponse(status, `${status} ${texts[status] ?? 'Error'}${detail}\n`, lines);
+}
+
+export function textResponse(status: number, text: string, lines = ''): OwnResponse {
   const reason = texts[status] ?? 'Error';
-  const body = Buffer.from(`${status} ${reason}${cause === '' ? '' : `: ${cause}`}\n`);
+  const body = Buffer.from(text);
   const headers = plainText.followedBy(lines);
   return {
     head: { status, reason, headers, framing: { kind: 'length', bytes: body.length } },

@@ -7,7 +7,7 @@ import { Handshake, type Source } from './handshake.ts';
 import { plainAddress } from '../address.ts';
 import type { ConnectionLimit, SourceConnectionLimit } from './connection-limits.ts';
 import { ProxyGate } from './proxy-gate.ts';
-import { TlsCredentials } from './tls-credentials.ts';
+import { TlsCredentials, type IssuedPairs } from './tls-credentials.ts';
 import { TlsGate } from './tls-gate.ts';
 
 /*
@@ -47,6 +47,7 @@ export interface AcceptorOptions {
   /** The sources that must send a PROXY header. If the list is not empty, all other sources are rejected. */
   readonly proxyProtocol: readonly string[];
   readonly tls?: ServerTlsConfig;
+  readonly issued?: IssuedPairs | undefined;
   /** The path of the CA file that verifies servers on outgoing connections made with the same credentials. */
   readonly serverCa?: string;
   /** The protocols offered by ALPN (RFC 7301), in order of preference. Without any, ALPN is not used. */
@@ -99,7 +100,7 @@ export class Acceptor {
         passed: (handshake) => this.#admitSource(handshake.socket, handshake, handshake),
       });
     }
-    if (tls !== undefined) this.#credentials = new TlsCredentials(tls, serverCa);
+    if (tls !== undefined) this.#credentials = new TlsCredentials(tls, serverCa, options.issued);
     this.#server = createServer(options.sockets ?? {}, (socket) => this.#accept(socket));
   }
 
@@ -132,10 +133,10 @@ export class Acceptor {
 
   /** Reloads the TLS files that have changed. Existing connections are not affected. Never rejects. */
   async reloadCertificates(): Promise<void> {
-    if (this.#credentials === undefined) return;
+    if (this.#credentials === undefined || this.#tls === undefined) return;
     const { report } = this.#options;
     const { isNew, fault } = await this.#credentials.refresh();
-    if (isNew) this.#tls?.renew();
+    if (isNew) this.#tls.renew();
     if (isNew || (fault === undefined && this.#fault !== undefined)) report.reloaded();
     if (fault !== undefined) report.broken(fault, fault.message !== this.#fault);
     this.#fault = fault?.message;

@@ -11,6 +11,8 @@ import {
   type PairFiles,
   type ShownCertificate,
 } from '../certificate-files.ts';
+import { pairFilesOf } from '../../config/sections/tls.ts';
+import { selfSignedPair } from '../self-signed.ts';
 
 /** The material for TLS handshakes, built from the last usable content of each file. */
 interface Loaded {
@@ -37,7 +39,13 @@ export interface TlsRefresh {
   readonly fault?: FileError;
 }
 
-type TlsFiles = Pick<ServerTlsConfig, 'certificate' | 'key' | 'servers' | 'clientCa'>;
+/** Returns the certificate that a CA has issued for the names of `tls.acme`, if there is one. */
+export type IssuedPairs = (names: readonly string[]) => CertificatePair | undefined;
+
+/** The name of that certificate among the pairs. */
+const issuedName = 'acme';
+
+type TlsFiles = Pick<ServerTlsConfig, 'acme' | 'certificate' | 'key' | 'servers' | 'clientCa'>;
 
 const minVersion = 'TLSv1.2';
 
@@ -45,12 +53,14 @@ const minVersion = 'TLSv1.2';
 export class TlsCredentials {
   readonly #files: TlsFiles;
   readonly #serverCa: string | undefined;
+  readonly #issued: IssuedPairs | undefined;
   #loaded: Loaded | undefined;
   /** The error that the most recent check of the files found. */
   #fault: FileError | undefined;
 
   /** @param serverCa the CA file that verifies servers on outgoing connections; by default, Node's built-in CAs */
-  constructor(files: TlsFiles, serverCa: string | undefined) {
+  constructor(files: TlsFiles, serverCa: string | undefined, issued?: IssuedPairs) {
+    this.#issued = issued;
     this.#files = files;
     this.#serverCa = serverCa;
   }
@@ -72,8 +82,9 @@ export class TlsCredentials {
 
   /** Returns unread credentials for outgoing connections, in which the given files replace this listener's. */
   overriddenBy(files: Partial<PairFiles> & { readonly ca?: string }): TlsCredentials {
-    const { certificate = this.#files.certificate, key = this.#files.key } = files;
-    return new TlsCredentials({ certificate, key, servers: [] }, files.ca ?? this.#serverCa);
+    const { acme } = this.#files;
+    const own = pairFilesOf(files) ?? { ...pairFilesOf(this.#files), ...(acme && { acme }) };
+    return new TlsCredentials({ ...own, servers: [] }, files.ca ?? this.#serverCa, this.#issued);
   }
 
   /** Returns the TLS context for an SNI name. In a configured name, a leading `*.` matches one label. */
@@ -88,9 +99,11 @@ export class TlsCredentials {
     const pairs = this.#loaded?.pairs;
     if (pairs === undefined) return [];
     const fault = this.#fault?.message;
-    return [this.#files, ...this.#files.servers].map((files, index) => ({
-      file: files.certificate,
-      certificate: pairs.get(nameOf(files))!.certificate,
+    const { acme = [], servers } = this.#files;
+    const sources = pairs.has(issuedName) ? [undefined, ...servers] : this.#pairFiles;
+    return sources.map((files, index) => ({
+      file: files?.certificate ?? `acme:${acme.join()}`,
+      certificate: pairs.get(files ? nameOf(files) : issuedName)!.certificate,
       // The error message names the unusable file, so it is attached only to the first certificate in the list.
       ...(fault === undefined || index > 0 ? {} : { fault }),
     }));
@@ -118,12 +131,20 @@ export class TlsCredentials {
   }> {
     const pairs = new ReloadedFiles(isSamePair, old?.pairs);
     const authorities = new ReloadedFiles(isSameAuthority, old?.authorities);
-    const { servers, clientCa } = this.#files;
-    for (const files of [this.#files, ...servers])
-      pairs.take(nameOf(files), await readPairFiles(files));
-    for (const path of [clientCa, this.#serverCa])
+    for (const files of this.#pairFiles) pairs.take(nameOf(files), await readPairFiles(files));
+    for (const path of [this.#files.clientCa, this.#serverCa])
       if (path !== undefined) authorities.take(path, await readAuthorityFile(path));
+    const issued = this.#issuedPair ?? old?.pairs.get(issuedName);
+    if (issued !== undefined) pairs.take(issuedName, { ok: true, value: issued });
     return { pairs, authorities };
+  }
+
+  get #pairFiles(): readonly PairFiles[] {
+    return [pairFilesOf(this.#files) ?? [], this.#files.servers].flat();
+  }
+
+  get #issuedPair(): CertificatePair | undefined {
+    return this.#files.acme && this.#issued?.(this.#files.acme);
   }
 
   get #current(): Loaded {
@@ -143,7 +164,8 @@ export class TlsCredentials {
     ].filter((path) => path !== undefined);
     try {
       const seen = await Promise.all(paths.map((path) => stat(path)));
-      return seen.map(({ mtimeMs, size, ino }) => `${mtimeMs} ${size} ${ino}`).join('\n');
+      const ofFiles = seen.map(({ mtimeMs, size, ino }) => `${mtimeMs} ${size} ${ino}`);
+      return [...ofFiles, this.#issuedPair?.certificate.fingerprint256].join('\n');
     } catch {
       // A TLS file is missing or inaccessible. The caller then tries to read the files, and reports which one failed
       // and why.
@@ -157,26 +179,27 @@ export class TlsCredentials {
     authorities: ReadonlyMap<string, Authorities>,
   ): Loaded {
     const { servers, clientCa } = this.#files;
-    const contextOf = (files: PairFiles, ca: string | undefined): SecureContextOptions => {
-      const { cert, key } = pairs.get(nameOf(files))!;
-      return {
-        cert,
-        key,
-        minVersion,
-        ...(ca === undefined ? {} : { ca: authorities.get(ca)!.content }),
-      };
-    };
-    const outgoing = contextOf(this.#files, this.#serverCa);
-    const isForClients = allowsClientAuth(pairs.get(nameOf(this.#files))!.certificate);
+    const contextOf = (
+      pair: SecureContextOptions | undefined,
+      ca: string | undefined,
+    ): SecureContextOptions => ({
+      ...(pair && { cert: pair.cert, key: pair.key }),
+      minVersion,
+      ...(ca === undefined ? {} : { ca: authorities.get(ca)!.content }),
+    });
+    const own = pairs.get(issuedName) ?? pairs.get(nameOf(this.#files));
+    const outgoing = contextOf(own, this.#serverCa);
+    const isForClients = own === undefined || allowsClientAuth(own.certificate);
     return {
       signature,
       pairs,
       authorities,
-      server: contextOf(this.#files, clientCa),
+      // The listener must be up before the CA has issued, or the sprayer would withhold the challenge.
+      server: contextOf(own ?? selfSignedPair(), clientCa),
       named: new Map(
         servers.map((server) => [
           server.name.toLowerCase(),
-          createSecureContext(contextOf(server, clientCa)),
+          createSecureContext(contextOf(pairs.get(nameOf(server)), clientCa)),
         ]),
       ),
       outgoing: createSecureContext(outgoing),
@@ -185,7 +208,7 @@ export class TlsCredentials {
   }
 }
 
-function nameOf({ certificate, key }: PairFiles): string {
+function nameOf({ certificate, key }: Partial<PairFiles>): string {
   return `${certificate}\n${key}`;
 }
 

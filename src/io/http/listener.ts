@@ -37,6 +37,7 @@ import { http2Limits, tcpKeepAlive } from './limits.ts';
 import type { ListenerContext } from './listener-context.ts';
 import { openByPreface } from './preface-client.ts';
 import type { X509Certificate } from 'node:crypto';
+import type { IssuedPairs } from '../accept/tls-credentials.ts';
 
 /*
  * One HTTP or HTTPS port on which a peer accepts clients.
@@ -57,6 +58,7 @@ export interface HttpListenerOptions {
   readonly listen: ListenAddress;
   /** The TLS settings, which make this an HTTPS listener. */
   readonly tls?: ServerTlsConfig;
+  readonly issued?: IssuedPairs;
   /** The sources that must send a PROXY header. If any are listed, all other sources are rejected. Default: none. */
   readonly proxyProtocol?: readonly string[];
   /** Opens HTTP/2 connections. Without it, the listener serves only HTTP/1.x. */
@@ -146,7 +148,7 @@ export class HttpListener {
     this.#acceptor = new Acceptor({
       listen: options.listen,
       proxyProtocol: options.proxyProtocol ?? [],
-      ...(tls === undefined ? {} : { tls }),
+      ...(tls === undefined ? {} : { tls, issued: options.issued }),
       protocols: openHttp2 === undefined ? http1Protocols : ['h2', ...http1Protocols],
       // A half-closed client may still expect responses, so the connection decides when to close its own direction.
       sockets: { allowHalfOpen: true, noDelay: true },

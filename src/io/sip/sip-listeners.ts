@@ -89,6 +89,7 @@ export class SipListeners {
       descriptors,
       trustedProxies: options.trustedProxies,
       trunks: options.trunks,
+      issued: options.issued,
       floating: options.floating,
     };
     this.#routes = new ListenerRoutes(now);

@@ -59,7 +59,7 @@ export class StreamListener {
     this.#acceptor = new Acceptor({
       listen: listener,
       proxyProtocol,
-      ...(tls === undefined ? {} : { tls }),
+      ...(tls === undefined ? {} : { tls, issued: context.issued }),
       ...(serverCa === undefined ? {} : { serverCa }),
       connectionLimit: table.connectionLimit,
       // A connection from a trusted proxy is counted after its upgrade, when the client is known.

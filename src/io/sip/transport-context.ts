@@ -8,6 +8,7 @@ import type { sipSocketLimits } from '../../sip/limits.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
 import type { DescriptorBudget } from '../descriptor-budget.ts';
 import type { SipMirror } from '../sip-mirror.ts';
+import type { IssuedPairs } from '../accept/tls-credentials.ts';
 
 export type SipSocketLimits = Readonly<Record<keyof typeof sipSocketLimits, number>>;
 
@@ -35,6 +36,7 @@ export interface TransportContext {
   readonly trunks?: (() => readonly Pick<TrunkConfig, 'name' | 'tls'>[]) | undefined;
   /** The addresses of `sip.floating`, if it is set. */
   readonly floating?: FloatingSources | undefined;
+  readonly issued?: IssuedPairs | undefined;
   readonly limits: SipSocketLimits;
   /** The file descriptor budget that the whole peer shares. Without one, the file descriptor limit is not checked. */
   readonly descriptors?: DescriptorBudget | undefined;

@@ -3,7 +3,7 @@ import { readBoundedFile, readBoundedFileSync } from '../../config/bounded-file.
 import { pemFile, readCertificates } from '../../config/certificate-pair.ts';
 import { configLimits } from '../../config/limits.ts';
 import type { UpstreamTlsConfig } from '../../config/sections/server-settings.ts';
-import { selfSignedPair } from './self-signed.ts';
+import { selfSignedPair } from '../self-signed.ts';
 
 type Contents = readonly (Buffer | undefined)[];
 

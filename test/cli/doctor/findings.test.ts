@@ -21,7 +21,7 @@ import {
   type Settings,
   type Target,
 } from '../../../src/cli/doctor/targets.ts';
-import { objectIdentifier, octets } from '../../../src/config/der.ts';
+import { objectIdentifier, octets } from '../../../src/base/der.ts';
 import { parseConfig, shownConfig } from '../../../src/config/index.ts';
 import { overviewWith, peerWith } from '../../support/overview.ts';
 import { issue } from './certificates.ts';

@@ -18,8 +18,9 @@ const optional = [
   /\/src\/cli\/(?:commands|doctor|import|init|status)\//u,
   /\/src\/admin\/(?:dashboard|metrics|openapi)\//u,
   /\/src\/(?:demo\/|io\/application\/embedded)/u,
-  /\/node_modules\/(?:libphonenumber-js|prom-client|protobufjs)\//u,
+  /\/node_modules\/(?:jose|libphonenumber-js|prom-client|protobufjs)\//u,
   /internal\/deps\/undici/u,
+  /\/src\/acme\/(?!limits)/u,
 ];
 
 it('a plain peer loads no heavy optional module', async (t) => {

@@ -1,5 +1,5 @@
 /**
- * The subset of DER (ITU-T X.690) that certificates need. Each function returns a complete value with tag and length.
+ * The subset of DER (ITU-T X.690) that certificates need. Each encoder returns a complete value with tag and length.
  */
 
 const tags = {
@@ -70,6 +70,24 @@ export function time(ms: number): Buffer {
   const digits = new Date(ms).toISOString().replaceAll(/\.\d+|\D/gu, '');
   const isShort = digits < '2050';
   return tagged(isShort ? 0x17 : 0x18, Buffer.from(`${isShort ? digits.slice(2) : digits}Z`));
+}
+
+/** Encodes an extension that is not critical (RFC 5280 section 4.1). */
+export function extension(identifier: string, value: Buffer): Buffer {
+  return sequence(objectIdentifier(identifier), octets(value));
+}
+
+export function commonName(text: string): Buffer {
+  return sequence(set(sequence(objectIdentifier('2.5.4.3'), utf8(text))));
+}
+
+/** Reads the content of the value at the start of the bytes. It is empty if the value has another tag. */
+export function contentOf(tag: number, bytes: Buffer): Buffer {
+  const [found, first = 0] = bytes;
+  const start = first < 0x80 ? 2 : 2 + (first & 0x7f);
+  const length =
+    first < 0x80 ? first : bytes.subarray(2, start).reduce((sum, byte) => sum * 256 + byte, 0);
+  return bytes.subarray(start, found === tag ? start + length : start);
 }
 
 function lengthBytes(length: number): number[] {

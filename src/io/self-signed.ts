@@ -1,5 +1,5 @@
 import { generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto';
-import { bitString, objectIdentifier, sequence, set, tagged, utf8 } from '../../config/der.ts';
+import { bitString, commonName, objectIdentifier, sequence, tagged } from '../base/der.ts';
 
 /**
  * Creates a self-signed certificate (RFC 5280 section 4.1) and its private key, both as PEM. A TLS server cannot
@@ -8,8 +8,7 @@ import { bitString, objectIdentifier, sequence, set, tagged, utf8 } from '../../
 export function selfSignedPair(): { readonly cert: string; readonly key: string } {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const ecdsaWithSha256 = sequence(objectIdentifier('1.2.840.10045.4.3.2'));
-  const commonName = sequence(objectIdentifier('2.5.4.3'), utf8('sailring'));
-  const name = sequence(set(commonName));
+  const name = commonName('sailring');
   const serialNumber = tagged(0x02, Buffer.of(1), randomBytes(15));
   const validity = sequence(
     tagged(0x17, Buffer.from('200101000000Z')),

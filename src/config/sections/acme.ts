@@ -1,0 +1,115 @@
+import { z } from 'zod';
+import { acmeLimits } from '../../acme/limits.ts';
+import { valueError, type ConfigError } from '../problem.ts';
+import type { Resolver } from '../resolve.ts';
+import { filePath, pattern, text, type Parsed } from '../values.ts';
+import type { ServerTlsConfig } from './tls.ts';
+import { isLoopback } from '../address.ts';
+
+export const acme = z.strictObject({
+  email: pattern(
+    /^[^\s@,:?]+@[^\s@,?]+$/u,
+    'is not an email address; write for example ops@example.com',
+  )
+    .exactOptional()
+    .describe('Contact address with which the account at the CA is created.'),
+  agreeToTerms: z
+    .boolean()
+    .default(false)
+    .describe("Accepts the CA's terms of service. It must be `true`."),
+  directory: text(
+    (value) => URL.parse(value)?.protocol === 'https:',
+    "is not an https URL; write the URL of the CA's ACME directory",
+  )
+    .default('https://acme-v02.api.letsencrypt.org/directory')
+    .describe("URL of the CA's ACME directory."),
+  ca: filePath
+    .exactOptional()
+    .describe(
+      'PEM file of the CA that verifies the server of `directory`. Defaults to the public CAs.',
+    ),
+  keyType: z
+    .enum(['ecdsa', 'rsa'])
+    .default('ecdsa')
+    .describe("Type of the certificates' private keys: P-256, or 2048-bit RSA for old phones."),
+});
+
+export type AcmeConfig = Parsed<typeof acme>;
+
+type WithListeners = Readonly<
+  Record<
+    'sip' | 'http',
+    { readonly listeners: readonly { readonly address: string; readonly tls?: ServerTlsConfig }[] }
+  >
+>;
+
+interface Related extends WithListeners {
+  readonly acme?: AcmeConfig;
+  readonly dataDir?: string;
+  readonly stamps: { readonly keys: readonly unknown[] };
+}
+
+/** Returns the names of each certificate. Listeners with the same names share one. */
+export function acmeNamesOf({ sip, http }: WithListeners): (readonly string[])[] {
+  const lists = [...sip.listeners, ...http.listeners].flatMap(({ tls }) =>
+    tls?.acme ? [tls.acme] : [],
+  );
+  return [...new Map(lists.map((names) => [names.toSorted().join(), names])).values()];
+}
+
+export function acmeErrors(settings: Related): ConfigError[] {
+  const { length } = acmeNamesOf(settings);
+  if (length === 0) return [];
+  const { certificatesMax } = acmeLimits;
+  const needs = [
+    [
+      settings.acme?.agreeToTerms === true,
+      "tls.acme needs your consent to the CA's terms of service",
+      'add acme: { email: ADDRESS, agreeToTerms: true }',
+    ],
+    [
+      settings.dataDir !== undefined,
+      'tls.acme needs a folder in which the certificates outlast a restart',
+      'add dataDir: FOLDER',
+    ],
+    [
+      settings.stamps.keys.length > 0,
+      'tls.acme needs a secret that encrypts the private keys',
+      'add stamps.keys: [{id, secret}], the same on all peers',
+    ],
+    [
+      settings.http.listeners.some(({ tls }) => tls === undefined),
+      "tls.acme needs an HTTP listener without TLS, which gets the CA's requests to port 80",
+      'add { address: 0.0.0.0, port: 80 } to http.listeners',
+    ],
+    [
+      length <= certificatesMax,
+      `the listeners have ${length} different lists in tls.acme, but at most ${certificatesMax} are allowed`,
+      'give several listeners the same list',
+    ],
+  ] as const;
+  return needs.flatMap(([isMet, message, remedy]) =>
+    isMet ? [] : valueError(['acme'], message, remedy),
+  );
+}
+
+export function acmeWarnings(settings: Related): ConfigError[] {
+  if (settings.acme === undefined) return [];
+  if (acmeNamesOf(settings).length === 0)
+    return [
+      valueError(
+        ['acme'],
+        'acme has no effect without names',
+        'give a listener tls: { acme: [NAME] }',
+      ),
+    ];
+  if (settings.http.listeners.some(({ tls, address }) => tls === undefined && !isLoopback(address)))
+    return [];
+  const message =
+    "the CA's challenge cannot reach an HTTP listener on loopback, unless a sprayer runs on this host";
+  return [valueError(['acme'], message, 'add address: 0.0.0.0 to the listeners')];
+}
+
+export function resolveAcme({ ca, ...rest }: AcmeConfig, resolver: Resolver): AcmeConfig {
+  return { ...rest, ...(ca !== undefined && resolver.pemFiles(['acme'], { ca })) };
+}

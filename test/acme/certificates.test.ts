@@ -1,0 +1,242 @@
+import assert from 'node:assert/strict';
+import { X509Certificate } from 'node:crypto';
+import { describe, it } from 'node:test';
+import { acmeLimits } from '../../src/acme/limits.ts';
+import { renewalIdOf } from '../../src/acme/x509.ts';
+import { seededRandom } from '../../src/testing/seeded-random.ts';
+import { AcmeCluster } from './acme-cluster.ts';
+import { dayMs, json, problem } from './fake-ca.ts';
+
+const hourMs = 3_600_000;
+const all = ['p1', 'p2', 'p3'];
+
+async function issuedCluster(): Promise<AcmeCluster> {
+  const cluster = new AcmeCluster();
+  await cluster.run(5_000, 1_000);
+  assertServes(cluster, 1);
+  return cluster;
+}
+
+function assertServes({ served, ca, notice }: AcmeCluster, issuedCount: number): void {
+  assert.deepEqual([ca.issued.length, served, notice], [issuedCount, [ca.issued.at(-1)], '']);
+}
+
+describe('a certificate', () => {
+  it('is renewed once after two thirds of its lifetime', async () => {
+    const cluster = await issuedCluster();
+    await cluster.run(59 * dayMs);
+    assertServes(cluster, 1);
+    await cluster.run(2 * dayMs);
+    assertServes(cluster, 2);
+  });
+
+  for (const rejectsReplaces of [false, true])
+    it(`is renewed early if the CA asks for that${rejectsReplaces ? ', and rejects "replaces"' : ''}`, async () => {
+      const cluster = await issuedCluster();
+      const { ca } = cluster;
+      ca.renewalUnixMs = cluster.unixMs + 2 * dayMs;
+      await cluster.run(dayMs, hourMs);
+      assertServes(cluster, 1);
+      const id = renewalIdOf(new X509Certificate(ca.issued[0]!));
+      assert.equal(ca.requests.filter(({ url }) => url === `renewal/${id}`).length, 3 * 9);
+      let rejections = Number(rejectsReplaces);
+      ca.intercept = ({ url }) =>
+        url === 'new' && rejections-- > 0 ? problem(409, 'alreadyReplaced') : undefined;
+      await cluster.run(2 * dayMs);
+      assertServes(cluster, 2);
+      assert.equal(ca.orders[1]!.replaces, rejectsReplaces ? undefined : id);
+    });
+
+  it('is renewed before it expires, whatever the CA suggests', async () => {
+    const cluster = await issuedCluster();
+    cluster.ca.renewalUnixMs = cluster.unixMs + 200 * dayMs;
+    await cluster.run(85 * dayMs);
+    assertServes(cluster, 2);
+  });
+
+  it('has the renewal identifier of RFC 9773 section 4.1', () => {
+    const raw = Buffer.from(
+      '0603551d2304183016801469885b6b87464041e1b37b847ba0ae2cde01c8d4',
+      'hex',
+    );
+    assert.equal(
+      renewalIdOf({ raw, serialNumber: '87654321' } as never),
+      'aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE',
+    );
+  });
+
+  it('is served until all peers have a further name, and is removed once it has expired', async () => {
+    const cluster = await issuedCluster();
+    for (const name of all.toReversed()) {
+      assert.deepEqual(cluster.served, [cluster.ca.issued[0]]);
+      if (name === 'p1') assert.match(cluster.notice, /waits until you restart p1 with/u);
+      cluster.start(name, { names: ['example.com', 'www.example.com'] });
+      await cluster.run(60_000);
+    }
+    assertServes(cluster, 2);
+    assert.equal(cluster.ca.orders.length, 2);
+    await cluster.run(92 * dayMs);
+    assert.equal(String(cluster.disks.get('p1')).match(/BEGIN CERT/gu)!.length, 1);
+  });
+
+  it('outlasts a rotation of the stamp keys, and its private key is never shared in plain text', async () => {
+    const cluster = await issuedCluster();
+    for (const secrets of [['old', 'new'], ['new', 'old'], ['new']])
+      for (const name of all) {
+        cluster.start(name, { secrets });
+        await cluster.run(60_000);
+        assertServes(cluster, 1);
+      }
+    const { state, store, certificates, names } = cluster.peers.get('p1')!;
+    assert.ok(state.clock < 20);
+    for (const key of [store.accountKey!, certificates.issuedFor(names)!.key]) {
+      const plain = key.export({ type: 'pkcs8', format: 'der' }).toString('base64url');
+      assert.ok(!state.bytes.includes(plain.slice(48, 80)));
+    }
+  });
+
+  it('is ordered once more for a peer with other stamp keys', async () => {
+    const cluster = await issuedCluster();
+    cluster.start('p3', { secrets: ['other'] });
+    await cluster.run(dayMs);
+    assert.deepEqual([cluster.served, cluster.ca.issued.length], [cluster.ca.issued, 2]);
+  });
+});
+
+describe('an order', () => {
+  it('yields one certificate wherever its peer crashes', async () => {
+    for (let crashAt = 1; crashAt <= 11; crashAt++) {
+      const cluster = new AcmeCluster();
+      cluster.onResponse = (peer) =>
+        cluster.ca.requests.length === crashAt && cluster.peers.delete(peer);
+      await cluster.run(30_000);
+      assert.equal(cluster.peers.size, 2);
+      assertServes(cluster, 1);
+    }
+  });
+
+  it('is left to a live peer that works on it', async () => {
+    const cluster = new AcmeCluster();
+    cluster.onResponse = (_, { url }) =>
+      url === 'challenge/0' && cluster.run(acmeLimits.orderMs / 2);
+    await cluster.run(5_000);
+    assertServes(cluster, 1);
+  });
+
+  it('passes to a peer that can reach the CA', async () => {
+    const cluster = new AcmeCluster();
+    cluster.onResponse = (peer) => assert.equal(peer, 'p3');
+    await cluster.run(100_000);
+    assertServes(cluster, 1);
+  });
+
+  it('repeats a request after badNonce, but not for ever', async () => {
+    for (const further of [0, 1]) {
+      const cluster = new AcmeCluster();
+      let left = acmeLimits.nonceRetriesMax + further;
+      cluster.ca.intercept = ({ url }) =>
+        url === 'new' && left-- > 0 ? problem(400, 'badNonce') : undefined;
+      await cluster.run(5_000);
+      assert.equal(cluster.ca.issued.length, 1 - further);
+    }
+  });
+
+  for (const retryAfter of ['86400', 'Wed, 02 Jan 2030 00:00:01 GMT'])
+    it(`obeys Retry-After: ${retryAfter}, also after a restart`, async () => {
+      const cluster = new AcmeCluster();
+      cluster.ca.intercept = () =>
+        problem(429, 'rateLimited', { 'retry-after': retryAfter }, 'too\u001B\nmany');
+      await cluster.run(5_000);
+      assert.match(
+        cluster.notice,
+        /^critical cannot get .* 429: too many \(rateLimited\) The next attempt is at 2030-01-02T00:00/u,
+      );
+      cluster.ca.intercept = () => undefined;
+      for (const name of all) cluster.start(name);
+      await cluster.run(23 * hourMs);
+      assert.equal(cluster.ca.requests.length, 1);
+      await cluster.run(2 * hourMs);
+      assertServes(cluster, 1);
+    });
+
+  for (const [step, orders, issued] of [
+    ['challenge', 5, 0],
+    ['chain', 1, 1],
+  ] as const)
+    it(`stays within the CA's limits if a peer crashes at each ${step}`, async () => {
+      const cluster = new AcmeCluster(1);
+      cluster.onResponse = (peer, { url }) => url.startsWith(step) && cluster.start(peer);
+      await cluster.run(hourMs, 5_000);
+      assert.deepEqual([cluster.ca.orders.length, cluster.ca.issued.length], [orders, issued]);
+    });
+
+  it('waits for an hour if no attempt can be stored', async () => {
+    const cluster = new AcmeCluster(1, { hasDisk: false });
+    await cluster.run(acmeLimits.unstoredMs);
+    assert.match(cluster.notice, /p1 cannot write to its dataDir/u);
+    assert.deepEqual(cluster.ca.requests, []);
+    await cluster.run(hourMs);
+    assertServes(cluster, 1);
+  });
+
+  for (const skewDays of [70, 400])
+    it(`stays within the CA's limits if a clock is ${skewDays} days ahead`, async () => {
+      const cluster = await issuedCluster();
+      cluster.start('p1', { skewMs: skewDays * dayMs });
+      await cluster.run(6 * dayMs);
+      assert.ok(cluster.ca.issued.length <= acmeLimits.duplicatesMax + 1);
+      cluster.start('p1');
+      const { length } = cluster.ca.issued;
+      await cluster.run(62 * dayMs);
+      assertServes(cluster, length + 1);
+    });
+
+  it('never replaces a certificate by the nonsense of a CA', async () => {
+    const foreign = (await issuedCluster()).ca.issued[0]!;
+    for (const step of ['directory', 'account', 'new', 'authorization', 'order', 'chain'])
+      for (const body of ['', 'null', '<html>', '{"status":7}', foreign, foreign.slice(0, 200)]) {
+        const cluster = await issuedCluster();
+        cluster.ca.intercept = ({ url }) =>
+          url.startsWith(step) ? { ...json({}), body } : undefined;
+        cluster.unixMs += 61 * dayMs;
+        await cluster.run(2_000, 1_000);
+        assert.deepEqual(cluster.served, [cluster.ca.issued[0]]);
+        assert.match(cluster.notice, /^warning cannot renew/u);
+      }
+  });
+});
+
+it('responds only to the challenges of its own names', async () => {
+  const { certificates, store } = (await issuedCluster()).peers.get('p2')!;
+  const token = 'a'.repeat(43);
+  const path = `/.well-known/acme-challenge/${token}`;
+  assert.equal(
+    certificates.challengeResponse('Example.com:80', path),
+    `${token}.${store.thumbprint}`,
+  );
+  assert.equal(certificates.challengeResponse('example.org', path), undefined);
+  assert.equal(certificates.challengeResponse('example.com', `${path}<b>`), undefined);
+});
+
+it('serves a valid certificate through a year of crashes, lost disks, partitions and outages of the CA', async () => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const [cluster, random] = [await issuedCluster(), seededRandom(seed)];
+    const pick = () => all[Math.floor(random() * all.length)]!;
+    cluster.onResponse = (peer) => random() < 0.05 && cluster.start(peer);
+    for (let day = 0; day < 365; day += 2) {
+      const [isDown, peer] = [random() < 0.3, pick()];
+      cluster.ca.intercept = () => (isDown ? problem(503, 'serverInternal') : undefined);
+      cluster.cutOff.clear();
+      if (random() < 0.2) cluster.disks.delete(peer);
+      cluster.start(peer);
+      if (random() < 0.3) cluster.cutOff.add(pick());
+      await cluster.run(2 * dayMs, dayMs / 2);
+      for (const chain of cluster.served)
+        assert.ok(
+          new X509Certificate(chain!).validToDate.getTime() > cluster.unixMs,
+          `seed ${seed}`,
+        );
+    }
+    assert.ok(cluster.ca.issued.length <= 13, `seed ${seed}`);
+  }
+});
