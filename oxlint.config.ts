@@ -9,6 +9,7 @@ const pure = [
   'ring',
   'gossip',
   'cluster',
+  'acme',
   'routing',
   'availability',
   'overload',

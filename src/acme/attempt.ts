@@ -1,6 +1,7 @@
 import type { KeyObject } from 'node:crypto';
 import type { Counters } from '../base/counters.ts';
 import type { Log } from '../base/log.ts';
+import { isoText } from '../base/time-text.ts';
 import { acmeLimits } from './limits.ts';
 import { chainOf, isResumable, newKey, validatedOrder, type KeyType } from './order.ts';
 import { CaError, readDirectory, Session, type CaTransport } from './session.ts';
@@ -57,10 +58,10 @@ export async function attempt(
   } catch (thrown) {
     const error = errorText(thrown);
     const nextUnixMs =
-      clock.unixMs() + Math.max(waitMs, thrown instanceof CaError ? thrown.retryAfterMs : 0);
+      clock.unixMs() + Math.max(waitMs, thrown instanceof CaError ? (thrown.retryAfterMs ?? 0) : 0);
     counters.count('acme', 'failed');
     log.warn(
-      { names, error, nextAttempt: new Date(nextUnixMs) },
+      { names, error, nextAttempt: isoText(nextUnixMs) },
       'the order of a certificate failed',
     );
     // Another peer may have taken over while this one was paused.

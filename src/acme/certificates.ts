@@ -1,6 +1,7 @@
 import { hostOf } from '../dcr/http-target.ts';
 import type { Notice } from '../diagnostics/overview/notice.ts';
 import { attempt, errorText, type AttemptParts, type Wanted } from './attempt.ts';
+import { isoText } from '../base/time-text.ts';
 import { acmeLimits } from './limits.ts';
 import { newKey } from './order.ts';
 import { RenewalTime } from './renewal-time.ts';
@@ -106,7 +107,7 @@ export class Certificates {
       return `The order waits until you restart ${awaited} with the same acme settings and names, for up to ${acmeLimits.rolloutMs / 60_000} minutes.`;
     const { nextUnixMs, peer } = store.attempts(id);
     const isWaiting = peer === undefined && nextUnixMs > clock.unixMs();
-    return `The next attempt is ${isWaiting ? `at ${new Date(nextUnixMs).toISOString()}` : 'under way'}.`;
+    return `The next attempt is ${isWaiting ? `at ${isoText(nextUnixMs)}` : 'under way'}.`;
   }
 
   #idOf(names: readonly string[]): string {

@@ -1,7 +1,6 @@
 /** Limits of automatic certificates. Those of the orders stay below the rate limits of Let's Encrypt. */
 export const acmeLimits = {
-  /** The number of certificates of a peer, and of names in one. */
-  certificatesMax: 32,
+  /** The number of names in one certificate. */
   namesMax: 100,
   /** The interval at which a peer checks whether it has to act. */
   stepMs: 1_000,

@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import { z } from 'zod';
+import { unixMsOf } from '../base/time-text.ts';
 import { acmeLimits } from './limits.ts';
 import {
   CaError,
@@ -11,7 +12,7 @@ import {
 } from './session.ts';
 import { lifetimeMsOf, renewalIdOf } from './x509.ts';
 
-const time = z.string().transform(Date.parse);
+const time = z.string().transform(unixMsOf);
 const renewalInfoSchema = z.object({
   suggestedWindow: z.object({ start: time, end: time }).refine(({ start, end }) => start < end),
 });
@@ -37,7 +38,7 @@ export class RenewalTime {
     const { adviceMs, adviceMsMin, adviceMsMax } = acmeLimits;
     const askAfter = (waitMs: number | undefined): void => {
       this.#askUnixMs =
-        transport.unixMs() + Math.min(adviceMsMax, Math.max(adviceMsMin, waitMs || adviceMs));
+        transport.unixMs() + Math.min(adviceMsMax, Math.max(adviceMsMin, waitMs ?? adviceMs));
     };
     try {
       askAfter(await this.#read(directory, transport));

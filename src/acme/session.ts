@@ -1,6 +1,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { FlattenedSign } from 'jose/jws/flattened/sign';
+import { FlattenedSign } from 'jose';
 import { z } from 'zod';
+import { unixMsOf } from '../base/time-text.ts';
 import { acmeLimits } from './limits.ts';
 
 export interface CaRequest {
@@ -26,9 +27,9 @@ export interface CaTransport {
 export class CaError extends Error {
   /** Whether the request itself is wrong, so that it would be rejected again. */
   readonly isFinal: boolean;
-  readonly retryAfterMs: number;
+  readonly retryAfterMs: number | undefined;
 
-  constructor(message: string, status: number, retryAfterMs = 0) {
+  constructor(message: string, status: number, retryAfterMs?: number) {
     super(message);
     this.isFinal = status >= 400 && status < 500 && status !== 429;
     this.retryAfterMs = retryAfterMs;
@@ -71,7 +72,7 @@ export function retryAfterMsOf(
   transport: CaTransport,
 ): number | undefined {
   const value = String(headers['retry-after']);
-  const ms = /^\d+$/u.test(value) ? Number(value) * 1_000 : Date.parse(value) - transport.unixMs();
+  const ms = /^\d+$/u.test(value) ? Number(value) * 1_000 : unixMsOf(value) - transport.unixMs();
   return Number.isNaN(ms) ? undefined : Math.min(ms, acmeLimits.retryAfterMsMax);
 }
 

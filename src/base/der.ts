@@ -1,4 +1,6 @@
-/**
+import { isoText } from './time-text.ts';
+
+/*
  * The subset of DER (ITU-T X.690) that certificates need. Each encoder returns a complete value with tag and length.
  */
 
@@ -67,7 +69,7 @@ export function objectIdentifier(dotted: string): Buffer {
 
 /** Encodes whole seconds as UTCTime until 2049 and as GeneralizedTime from 2050 (RFC 5280 section 4.1.2.5). */
 export function time(ms: number): Buffer {
-  const digits = new Date(ms).toISOString().replaceAll(/\.\d+|\D/gu, '');
+  const digits = isoText(ms).replaceAll(/\.\d+|\D/gu, '');
   const isShort = digits < '2050';
   return tagged(isShort ? 0x17 : 0x18, Buffer.from(`${isShort ? digits.slice(2) : digits}Z`));
 }

@@ -125,7 +125,9 @@ describe('an order', () => {
 
   it('passes to a peer that can reach the CA', async () => {
     const cluster = new AcmeCluster();
-    cluster.onResponse = (peer) => assert.equal(peer, 'p3');
+    cluster.onResponse = (peer) => {
+      if (peer !== 'p3') throw new Error('no route');
+    };
     await cluster.run(100_000);
     assertServes(cluster, 1);
   });
@@ -165,7 +167,9 @@ describe('an order', () => {
   ] as const)
     it(`stays within the CA's limits if a peer crashes at each ${step}`, async () => {
       const cluster = new AcmeCluster(1);
-      cluster.onResponse = (peer, { url }) => url.startsWith(step) && cluster.start(peer);
+      cluster.onResponse = (peer, { url }) => {
+        if (url.startsWith(step)) cluster.start(peer);
+      };
       await cluster.run(hourMs, 5_000);
       assert.deepEqual([cluster.ca.orders.length, cluster.ca.issued.length], [orders, issued]);
     });
@@ -222,7 +226,9 @@ it('serves a valid certificate through a year of crashes, lost disks, partitions
   for (let seed = 1; seed <= 8; seed++) {
     const [cluster, random] = [await issuedCluster(), seededRandom(seed)];
     const pick = () => all[Math.floor(random() * all.length)]!;
-    cluster.onResponse = (peer) => random() < 0.05 && cluster.start(peer);
+    cluster.onResponse = (peer) => {
+      if (random() < 0.05) cluster.start(peer);
+    };
     for (let day = 0; day < 365; day += 2) {
       const [isDown, peer] = [random() < 0.3, pick()];
       cluster.ca.intercept = () => (isDown ? problem(503, 'serverInternal') : undefined);

@@ -244,7 +244,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Failures of the instances that hold a session', `${sessionLimits.deathsMax} in ${time(sessionLimits.deathsMs)}`, 'The session is ended, because it may be causing the crashes.', 'sessions{ended}'],
   ],
   cluster: [
-    ['Automatic certificates of a peer', `${count(acmeLimits.certificatesMax)}, with ${count(acmeLimits.namesMax)} names each`, 'The file is rejected.'],
+    ['Names in `tls.acme`', count(acmeLimits.namesMax), 'The file is rejected.'],
     ['Equal automatic certificates', `${count(acmeLimits.duplicatesMax)} in ${days(acmeLimits.duplicatesMs)}, or in the lifetime of one`, 'The next order waits.', 'acme{duplicates}'],
     ['Order of a certificate', `${time(acmeLimits.orderMs)}, and ${time(acmeLimits.requestMs)} and ${bytes(acmeLimits.responseBytesMax)} for each response`, 'The attempt fails.', 'acme{failed}'],
     ['Gossip members, including failed ones', count(gossipLimits.membersMax), 'Further members are ignored. Each worker process is a member.', 'gossip_drops{members-full}'],

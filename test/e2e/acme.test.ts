@@ -28,7 +28,7 @@ async function startSite(t: TestContext, keyType: string) {
   const folder = await mkdtemp(join(tmpdir(), 'sailring-acme-'));
   t.after(() => rm(folder, { recursive: true, force: true, maxRetries: 5 }));
   const peers = new Map<string, PeerProcess & { ports: number[] }>();
-  const opened = Promise.withResolvers<void>();
+  const opened: PromiseWithResolvers<void> = Promise.withResolvers();
   const seen = { challenges: 0, log: '' };
   const sprayer = createServer((socket) => {
     const turn = seen.challenges++;

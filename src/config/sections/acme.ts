@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { acmeLimits } from '../../acme/limits.ts';
 import { valueError, type ConfigError } from '../problem.ts';
 import type { Resolver } from '../resolve.ts';
 import { filePath, pattern, text, type Parsed } from '../values.ts';
@@ -58,9 +57,7 @@ export function acmeNamesOf({ sip, http }: WithListeners): (readonly string[])[]
 }
 
 export function acmeErrors(settings: Related): ConfigError[] {
-  const { length } = acmeNamesOf(settings);
-  if (length === 0) return [];
-  const { certificatesMax } = acmeLimits;
+  if (acmeNamesOf(settings).length === 0) return [];
   const needs = [
     [
       settings.acme?.agreeToTerms === true,
@@ -81,11 +78,6 @@ export function acmeErrors(settings: Related): ConfigError[] {
       settings.http.listeners.some(({ tls }) => tls === undefined),
       "tls.acme needs an HTTP listener without TLS, which gets the CA's requests to port 80",
       'add { address: 0.0.0.0, port: 80 } to http.listeners',
-    ],
-    [
-      length <= certificatesMax,
-      `the listeners have ${length} different lists in tls.acme, but at most ${certificatesMax} are allowed`,
-      'give several listeners the same list',
     ],
   ] as const;
   return needs.flatMap(([isMet, message, remedy]) =>
