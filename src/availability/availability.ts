@@ -35,6 +35,8 @@ export interface AvailabilityOptions {
    * `Ejection`).
    */
   readonly isHttpEjected: (instance: string) => boolean;
+  /** Whether an instance's HTTP server responds to its probes with one of `health.drainStatuses`. */
+  readonly isHttpDraining: (instance: string) => boolean;
   /** Whether `FullInstances` lists the instance because it has reached `callsMax`. */
   readonly isFull: (instance: string) => boolean;
   /** Whether this peer's configuration differs from the cluster's in a way that would break sessions. */
@@ -56,12 +58,14 @@ function localSources(options: AvailabilityOptions): readonly AvailabilitySource
     avoidWhile('http-ejected', options.isHttpEjected),
     avoidWhile('calls-max', options.isFull),
     avoidWhile('config-differs', (instance) => isOwn(instance) && options.hasHarmfulDifference()),
+    avoidWhile('http-draining', options.isHttpDraining),
   ];
 }
 
 const extentOf: Readonly<Record<string, Extent>> = {
   'sip-silent': 'suspicion',
   'http-ejected': 'http',
+  'http-draining': 'http',
 };
 
 function avoidWhile(cause: string, applies: (instance: string) => boolean): AvailabilitySource {

@@ -21,6 +21,7 @@ export interface HttpHealthRules {
   readonly port?: number;
   readonly statuses: readonly number[];
   readonly expectedStatuses?: StatusRanges;
+  readonly drainStatuses?: StatusRanges;
   readonly timeoutMs: number;
   readonly rise: number;
   readonly fall?: number;
@@ -28,6 +29,10 @@ export interface HttpHealthRules {
 
 /** The outcome of a request or probe. An `unjudged` one reveals nothing about the server. */
 export type Verdict = 'answered' | 'unjudged' | EjectionCause;
+
+function includes(ranges: StatusRanges, status: number): boolean {
+  return parseStatusRanges(ranges).some(([from, to]) => status >= from && status <= to);
+}
 
 /** The active and passive health check of one HTTP server. It drives the server's {@link Ejection}. */
 export class HttpHealth {
@@ -48,6 +53,8 @@ export class HttpHealth {
   /** The number of consecutive probes that have passed during the current ejection. */
   #passedProbes = 0;
   #hasEverPassed = false;
+  /** The status of the latest probe that passed. A failed probe does not end a drain. */
+  #passedStatus = 0;
   #servedAtMs = -Infinity;
   #returnedByProbeAtMs = -Infinity;
   /** Whether a probe ended the last ejection and the server then failed its clients again, without serving any. */
@@ -60,10 +67,12 @@ export class HttpHealth {
 
   /**
    * SIP shares `probeUp`, so it applies to HTTP only together with a key that describes an HTTP probe. Otherwise a
-   * configuration that was written for SIP would judge its HTTP servers by a page that nobody chose.
+   * configuration that was written for SIP would judge its HTTP servers by a page that nobody chose. `drainStatuses`
+   * needs no `probeUp`, because only an active check can find a drain.
    */
   get #isActive(): boolean {
-    const { probeUp, path, host, port, expectedStatuses } = this.rules;
+    const { probeUp, path, host, port, expectedStatuses, drainStatuses } = this.rules;
+    if ([drainStatuses ?? []].flat().length > 0) return true;
     return probeUp && (path ?? host ?? port ?? expectedStatuses) !== undefined;
   }
 
@@ -74,6 +83,16 @@ export class HttpHealth {
   get isDown(): boolean {
     const { isEjected, cause } = this.#ejection;
     return isEjected && cause !== 'status' && (this.#failedProbes > 0 || this.#isProbeMisleading);
+  }
+
+  /** Whether the server's health page asks for no new sessions. */
+  get isDraining(): boolean {
+    return this.meansDrain(this.#passedStatus);
+  }
+
+  meansDrain(status: number): boolean {
+    const { drainStatuses } = this.rules;
+    return drainStatuses !== undefined && includes(drainStatuses, status);
   }
 
   /** Whether the operator has described the probe, but left open which statuses it may get. */
@@ -89,10 +108,9 @@ export class HttpHealth {
    */
   verdictOf(status: number, isProbe: boolean): Verdict {
     const { path, statuses, expectedStatuses } = this.rules;
-    if (isProbe && expectedStatuses !== undefined) {
-      const ranges = parseStatusRanges(expectedStatuses);
-      return ranges.some(([from, to]) => status >= from && status <= to) ? 'answered' : 'status';
-    }
+    if (isProbe && this.meansDrain(status)) return 'answered';
+    if (isProbe && expectedStatuses !== undefined)
+      return includes(expectedStatuses, status) ? 'answered' : 'status';
     const counts = status >= 500 || (isProbe && path !== undefined);
     return counts && statuses.includes(status) ? 'status' : 'answered';
   }
@@ -133,10 +151,10 @@ export class HttpHealth {
   }
 
   /** Records the outcome of the latest probe. */
-  probed(admission: Admission, verdict: Verdict, nowMs: number): void {
+  probed(admission: Admission, verdict: Verdict, nowMs: number, status = 0): void {
     const ejection = this.#ejection;
     if (verdict === 'unjudged') return ejection.unjudged(admission);
-    if (verdict === 'answered') return this.#passed(admission, nowMs);
+    if (verdict === 'answered') return this.#passed(admission, nowMs, status);
     const hasHung = verdict === 'silent' && this.#servedAtMs < this.#probedAtMs;
     this.#hungProbes = hasHung ? this.#hungProbes + 1 : 0;
     this.#failedProbes++;
@@ -155,10 +173,11 @@ export class HttpHealth {
     return this.#failedProbes >= (fall ?? healthLimits.httpProbeFailures);
   }
 
-  #passed(admission: Admission, nowMs: number): void {
+  #passed(admission: Admission, nowMs: number, status: number): void {
     // A probe that began before the ejection does not end it.
     const isTrial = this.#ejection.isEjected && admission !== 'normal';
     this.#hasEverPassed = true;
+    this.#passedStatus = status;
     this.#hungProbes = 0;
     this.#unconfirmed = undefined;
     if (isTrial && ++this.#passedProbes < this.rules.rise) return;

@@ -10,6 +10,8 @@ export interface Server {
   readonly weight: number;
   /** The server's pool; omitted for the default pool. */
   readonly pool?: string;
+  /** The server's machine, for `hashBy: machine`. The default is the host of its address. */
+  readonly machine?: string;
   /** New sessions go to the servers with the lowest priority number. The default is 1; a standby has 2. */
   readonly priority?: number;
   /** When the server fails, instances of the same group are the first choice for its sessions. */
@@ -20,6 +22,12 @@ export interface Server {
   readonly heir?: string;
   /** A `draining` server keeps its sessions but gets no new ones. The sessions of a `disabled` server fail over. */
   readonly status?: 'draining' | 'disabled';
+}
+
+/** A remote server that DNS lists. */
+export interface FoundServer extends Server {
+  /** Set if the server is named after its SRV target: the name by which older peers know it. */
+  readonly nameByAddress?: string;
 }
 
 /** The transports towards a SIP server, as a Via header spells them. */

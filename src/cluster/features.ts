@@ -191,6 +191,10 @@ export const featureLevels = {
   directMedia: 7,
   /** `rampUp` applies to remote servers. An older peer would build another ring. */
   serverRampUp: 7,
+  /** A pool's `hashBy` applies. An older peer would build another ring. */
+  machineRings: 7,
+  /** `instances.dns.nameBy` applies. An older peer knows the same servers by other names. */
+  targetNames: 7,
   /** A trunk's `callDurationMs` applies. An older peer lacks its tables. */
   callDuration: 7,
   /** A resume point applies. An older peer would not save a later one, which may restrict the caller. */

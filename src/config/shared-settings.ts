@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
 import { isRecord } from '../base/is-record.ts';
 import type { Config } from './config.ts';
+import { dnsNamesOf } from './sections/instances.ts';
 
 /** A configuration as `shownConfig` returns it. Its secrets are masked, so a digest cannot reveal one. */
 type Shown = Pick<Config, 'sip' | 'http'> &
-  Partial<Pick<Config, 'application' | 'media' | 'pools'>>;
+  Partial<Pick<Config, 'application' | 'instances' | 'media' | 'pools'>>;
 
 /** A digest of the value of each shared key that has an effect on a peer. */
 export type SharedDigests = Readonly<Record<string, string>>;
@@ -48,6 +49,16 @@ const sharedParts: Readonly<Record<string, (shown: Shown) => string[]>> = {
     ),
 };
 
+/** The settings that place instances on the ring, for SIP and HTTP alike. */
+const ringParts: typeof sharedParts = {
+  'pools.*.hashBy': ({ pools = {} }) =>
+    Object.keys(pools).filter((name) => pools[name]!.hashBy === 'machine'),
+  'instances.list[].machine': ({ instances }) =>
+    instances?.list.flatMap(({ name, machine }) => (machine ? `${name} ${machine}` : [])) ?? [],
+  'instances.dns.nameBy': ({ instances }) =>
+    dnsNamesOf(instances).flatMap(({ name, nameBy }) => (nameBy === 'target' ? name : [])),
+};
+
 /** The paths of a trunk's TLS files, and the address by which it knows a host, may differ between hosts. */
 const hostMembers: ReadonlySet<string> = new Set(['ca', 'certificate', 'key', 'advertise']);
 
@@ -56,7 +67,9 @@ export function sharedDigests(shownConfig: object): SharedDigests {
   const shown = shownConfig as Shown;
   const values = [
     ...sharedKeys.map((key) => [key, valueAt(key, shown) ?? false] as const),
-    ...Object.entries(sharedParts).map(([key, read]) => [key, read(shown).sort()] as const),
+    ...Object.entries({ ...sharedParts, ...ringParts }).map(
+      ([key, read]) => [key, read(shown).sort()] as const,
+    ),
   ];
   return Object.fromEntries(
     values.filter(([key]) => isUsed(key, shown)).map(([key, value]) => [key, digestOf(value)]),
@@ -65,7 +78,7 @@ export function sharedDigests(shownConfig: object): SharedDigests {
 
 /** A key has no effect on a peer that does not serve its protocol. */
 function isUsed(key: string, { sip, http, application }: Shown): boolean {
-  if (key.startsWith('rules.')) return true;
+  if (key.startsWith('rules.') || key in ringParts) return true;
   if (key.startsWith('application.')) return application?.kind === 'upstream';
   return (key.startsWith('http.') ? http : sip).listeners.length > 0;
 }

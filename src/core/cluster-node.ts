@@ -327,6 +327,7 @@ export class ClusterNode {
       ...common,
       checkSipServer: (name) => world.sipServers?.check(name),
       isHttpEjected: (name) => world.httpServers.poolOf(name)?.health === 'avoided',
+      isHttpDraining: (name) => world.httpServers.poolOf(name)?.isDraining === true,
       isFull: (name) => this.calls.isFull(name),
       hasHarmfulDifference: () => membership.differences.isHarmful,
       changed: healthChanged,

@@ -1,7 +1,13 @@
 import { healthLimits } from '../availability/limits.ts';
 import type { Extent, Health } from '../base/health.ts';
 import { viaTransports, type Server } from '../base/server.ts';
-import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../config/address.ts';
+import {
+  canonicalHost,
+  formatHostPort,
+  isLoopback,
+  isWildcard,
+  parseHostPort,
+} from '../config/address.ts';
 import { applicationAddresses } from '../config/sections/application.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
 import type { SipServers } from './world.ts';
@@ -354,7 +360,7 @@ export class DirectUpstreams {
       sipTransport: viaTransports[transport],
       applications: host === '' ? [] : [formatHostPort(host, port).toLowerCase(), ...nodes],
     };
-    return { ...memberNamed(name, host), announced };
+    return { ...memberNamed(name, host), machine: machineOf(server), announced };
   }
 
   /**
@@ -410,6 +416,10 @@ function hasLevel(members: readonly AnnouncedMember[], level: number): boolean {
 
 function sipInternalOf(peer: string, members: readonly AnnouncedMember[]): string | undefined {
   return members.find(({ name }) => name === peer)?.announced?.sipInternal;
+}
+
+function machineOf({ machine, http, sip }: Server): string {
+  return machine ?? canonicalHost((http ?? sip)?.host ?? '');
 }
 
 function memberNamed(name: string, address: string): Omit<AnnouncedMember, 'announced'> {

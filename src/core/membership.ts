@@ -33,6 +33,7 @@ import {
   sharesPorts,
   type Config,
 } from '../config/index.ts';
+import { machineSettingsOf } from '../config/sections/pools.ts';
 import { joinsRunningCluster, Minority, RampUp } from '../ring/index.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { Stamper } from '../routing/stamp.ts';
@@ -348,7 +349,11 @@ export class Membership {
   refresh(members: readonly AnnouncedMember[] = this.members()): void {
     const { config, world, absent, upstreams, onView, onPeers } = this.#options;
     absent.follow(members);
-    this.#keeper.membersChanged(upstreams.withInstances(members), this.#now());
+    this.#keeper.membersChanged(
+      upstreams.withInstances(members),
+      this.#now(),
+      machineSettingsOf(config),
+    );
     this.#timers.ring.set(this.#keeper.dueMs);
     const living = livingPeers(members);
     const peers = living

@@ -5,7 +5,7 @@ import { NetworkSet, parseAddress } from '../base/network.ts';
 import type { Health } from '../base/health.ts';
 import { isAlike } from '../base/is-alike.ts';
 import { defaultPool } from '../base/pool.ts';
-import type { Server } from '../base/server.ts';
+import type { FoundServer, Server } from '../base/server.ts';
 import {
   serverAddressText,
   Renewals,
@@ -66,7 +66,7 @@ export class RemoteServers {
   #misplaced: readonly RegisteredServer[] = [];
   #decided: readonly DecidedInstance[] = [];
   /** The servers behind each DNS name. */
-  readonly #found = new Map<string, readonly Server[]>();
+  readonly #found = new Map<string, readonly FoundServer[]>();
   #servers: readonly Server[] = [];
   #text = '[]';
 
@@ -86,7 +86,7 @@ export class RemoteServers {
   }
 
   /** Replaces the servers that a DNS name resolves to. */
-  discovered(servers: readonly Server[], dnsName = ''): void {
+  discovered(servers: readonly FoundServer[], dnsName = ''): void {
     this.#found.set(dnsName, servers);
     this.membersChanged();
   }
@@ -121,8 +121,14 @@ export class RemoteServers {
     const registered = this.#registered.map(({ server }): Server =>
       hidesTls && server.sip?.transport === 'tls' ? { ...server, status: 'draining' } : server,
     );
+    const hidesTargets = this.#peerBelow(featureLevels.targetNames) !== undefined;
     // The names are sorted, so that the order in which lookups finish cannot make peers differ.
-    const found = [...this.#found.keys()].sort().flatMap((name) => this.#found.get(name)!);
+    const found = [...this.#found.keys()]
+      .sort()
+      .flatMap((name) => this.#found.get(name)!)
+      .map(({ nameByAddress: name, ...server }) =>
+        hidesTargets && name !== undefined ? { ...server, name } : server,
+      );
     // A server that sends heartbeats without a pool must not leave the pool of its DNS name.
     const pooled = found.filter(({ pool }) => pool !== undefined);
     const inPool = new Set(pooled.map(serverAddressText));

@@ -203,6 +203,8 @@ export interface HttpPool {
   readonly healthState?: HealthState;
   /** Whether the server has failed so that none of its sessions can stay. */
   readonly isDown?: boolean;
+  /** Whether the server's health page asks for no new sessions. */
+  readonly isDraining?: boolean;
   readonly lastProbe?: ProbeResult | undefined;
   /** A sentence for the operator if the health check is probably misconfigured. */
   readonly warning?: string | undefined;

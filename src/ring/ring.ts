@@ -3,6 +3,7 @@ import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { OldestFirstMap } from '../base/oldest-first-map.ts';
 import { ringLimits } from './limits.ts';
 import { pointsOf, type Points } from './points.ts';
+import { endOfDigest } from './pool-digest.ts';
 
 /**
  * The consistent-hash ring that maps routing keys to instances.
@@ -40,6 +41,11 @@ export interface RingMember {
   readonly weight: number;
   /** The member's pool; omitted for the default pool. It is part of the ring's version. */
   readonly pool?: string;
+  /**
+   * Determines the member's points in place of its name, and is unique on a ring. Either all members have a slot or none.
+   * The rings of two pools with the same slots and weights give each routing key to the same slot.
+   */
+  readonly slot?: string;
 }
 
 /**
@@ -62,7 +68,8 @@ export function createRing(members: readonly RingMember[]): Ring {
 
 function makeRing(sorted: readonly RingMember[], version: string): Ring {
   const names = sorted.map(({ name }) => name);
-  const points = pointsOf(sorted);
+  const hasSlots = sorted[0]?.slot !== undefined;
+  const points = hasSlots ? pointsOfSlots(sorted) : pointsOf(sorted);
   // The last lookup is cached, because a new call looks up one routing key twice: for its owner, and for the two peers
   // that hold its directory entry.
   let lastDigest = noDigest;
@@ -71,7 +78,8 @@ function makeRing(sorted: readonly RingMember[], version: string): Ring {
     if (names.length < 2) return names;
     const wanted = Math.min(count, names.length);
     if (keyDigest !== lastDigest || lastFound.length < wanted) {
-      lastFound = ownersFrom(positionOf(keyDigest), points, Math.max(wanted, 2));
+      const position = positionOf(hasSlots ? endOfDigest(keyDigest) : keyDigest);
+      lastFound = ownersFrom(position, points, Math.max(wanted, 2));
       lastDigest = keyDigest;
     }
     return lastFound.length === wanted ? lastFound : lastFound.slice(0, wanted);
@@ -83,6 +91,13 @@ function makeRing(sorted: readonly RingMember[], version: string): Ring {
     owner: (keyDigest: KeyDigest) => successors(keyDigest, 1)[0],
     successors,
   });
+}
+
+function pointsOfSlots(members: readonly RingMember[]): Points {
+  // Sorting by slot resolves equal points in the same way in every pool.
+  const bySlot = members.toSorted((a, b) => (a.slot! < b.slot! ? -1 : 1));
+  const points = pointsOf(bySlot.map(({ slot, weight }) => ({ name: slot!, weight })));
+  return { ...points, names: bySlot.map(({ name }) => name) };
 }
 
 /** Returns the first `count` distinct owners of the points at or after a position. */
@@ -127,7 +142,10 @@ function enabled(members: readonly RingMember[]): RingMember[] {
 
 function versionOf(sorted: readonly RingMember[]): string {
   const text = sorted
-    .map(({ name, weight, pool }) => `${name}=${weight}${pool === undefined ? '' : ` ${pool}`}`)
+    .map(({ name, weight, pool, slot }) => {
+      const place = slot === undefined ? name : `${name}@${slot}`;
+      return `${place}=${weight}${pool === undefined ? '' : ` ${pool}`}`;
+    })
     .join('\n');
   return hash('sha256', text, 'buffer').toString('base64url', 0, 9);
 }

@@ -122,7 +122,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     isStale: (): boolean => false,
   };
   /** The results of HTTP health checks by instance. A test sets one and calls `core.healthChanged`. */
-  readonly httpHealth = new Map<string, Pick<HttpPool, 'health' | 'isDown'>>();
+  readonly httpHealth = new Map<string, Pick<HttpPool, 'health' | 'isDown' | 'isDraining'>>();
   readonly #listener: ListenerNames;
   readonly #hosted: Hosted<Handle>;
   readonly #rules: World['rules'] & { keys: KeyDeriver };
@@ -301,7 +301,8 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
       this.#deliver(instance, message, envelope);
     const send: World['sip']['send'] = ({ address, port }, message) =>
       network.send(this.address, `${address}:${port}`, message, name);
-    const isServer = (it: string): boolean => config.instances.list.some((one) => one.name === it);
+    const isServer = (it: string): boolean =>
+      this.core.servers.servers.some((one) => one.name === it);
     const poolOf = (it: string): HttpPool | undefined => {
       const serve = this.#hosted.http;
       return (

@@ -9,6 +9,7 @@ function optionsWith(overrides: Partial<AvailabilityOptions> = {}): Availability
     instance: 'a',
     checkSipServer: () => undefined,
     isHttpEjected: () => false,
+    isHttpDraining: () => false,
     isFull: () => false,
     hasHarmfulDifference: () => false,
     view: () => clusterView('a', { a: 'ready', b: 'ready' }),
@@ -27,6 +28,7 @@ describe('Availability', () => {
 
   for (const [cause, overrides] of [
     ['http-ejected', { isHttpEjected: () => true }],
+    ['http-draining', { isHttpDraining: () => true }],
     ['calls-max', { isFull: () => true }],
     ['config-differs', { hasHarmfulDifference: () => true }],
   ] as const) {

@@ -310,7 +310,9 @@ const table = {
     rules: {
       plan: (plan) => {
         plan.webPrefix = '/shop';
-        plan.config['pools'] = Object.fromEntries(hostPools(plan).map((pool) => [pool, {}]));
+        plan.config['pools'] = Object.fromEntries(
+          hostPools(plan).map((pool) => [pool, { hashBy: 'machine' }]),
+        );
         const access = { deny: ['203.0.113.99'], requestsPerSecond: 1_000, bodyBytesMax: 100 };
         const contextRoots = [
           { path: '/', kind: 'converged', access },

@@ -38,6 +38,25 @@ for (const [mode, prefix, workers] of [
       config: () => ({ ...remote, http: { affinityKeys: ['room'], ...http } }),
     });
 
+  it(`a server whose health page drains it keeps its users, and gets no others (${mode})`, () => {
+    const site = siteOf();
+    const [room, session] = [`?room=${site.roomAt(server)}`, site.sessionAt(server)];
+    const open = [...connect(site, room), ...connect(site, '', session)];
+    for (const isDraining of [true, false]) {
+      for (const peer of site.cluster.running) {
+        if (mode !== 'remote' && peer.core.instance !== server) continue;
+        peer.httpHealth.set(server, { health: 'up', isDraining });
+        peer.run(() => peer.core.healthChanged(server));
+      }
+      site.run(30_000);
+      const others = Array.from({ length: 6 }, () => site.fetch('p3', '/page').instance);
+      assert.equal(others.includes(server), !isDraining);
+      assert.equal(site.fetch('p3', '/page', session).instance, server);
+      assert.equal(site.fetch('p3', `/page${room}`).instance, server);
+      assert.ok(open.every(({ status }) => status === undefined));
+    }
+  });
+
   describe(`an ejected HTTP server (${mode})`, () => {
     it('loses its connections when it is down, and no other server does', () => {
       const site = siteOf();

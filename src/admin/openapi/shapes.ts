@@ -153,7 +153,10 @@ const peerStatus = z.object({
   level: count.describe('cluster protocol level in effect: the lowest of all live peers'),
   members: z.array(member),
   health: count.max(8).describe('local gossip health score: 0 is healthy, 8 is the worst'),
-  ring: z.object({ version: text, members: z.array(z.object({ name: text, weight, pool })) }),
+  ring: z.object({
+    version: text,
+    members: z.array(z.object({ name: text, weight, pool, slot: text.exactOptional() })),
+  }),
   pools: z
     .array(
       z.object({

@@ -36,6 +36,8 @@ interface Instance {
   readonly peer?: JudgedPeer;
 }
 
+const drainCause = 'http-draining';
+
 /** The state, the text and the remedy for each cause that a check reports. `%` stands for the server. */
 const causes: Readonly<Record<string, readonly [InstanceFinding['state'], string, string]>> = {
   refused: ['down', 'connection refused by its %', 'Start the server, or correct its address.'],
@@ -238,12 +240,22 @@ function checkFinding(
   reports: Reports,
 ): InstanceFinding | undefined {
   const { name, peer } = instance;
-  const { unavailable } = reports.of(name);
+  const reported = reports.of(name).unavailable;
+  // A drain must not hide a failure that only some peers see.
+  const failures = new Map([...reported].filter(([, { cause }]) => cause !== drainCause));
+  const unavailable = failures.size > 0 ? failures : reported;
   const all = [...unavailable.values()];
   const why = all.find(({ health }) => health === 'gone') ?? all[0];
   const forMs = known.forMs('instance', name);
   if (why === undefined)
     return peer?.row.isReporting === false ? gossipFinding(name, known) : undefined;
+  if (why.cause === drainCause)
+    return {
+      state: 'draining',
+      severity: 'ok',
+      cause: 'its health page asks for no new sessions',
+      forMs,
+    };
   const finding = causeFinding(instance, why);
   // Every process checks a remote server. If only a few of them fail, the fault is on their way to the server.
   if (peer !== undefined || unavailable.size * 2 >= reports.byProcess.size)

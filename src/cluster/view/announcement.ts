@@ -386,6 +386,10 @@ export interface AnnouncedMember extends Member {
    * Set for a remote server, which has no peer. Every peer delivers to it directly and judges its health separately.
    */
   readonly isServer?: true;
+  /** The machine of a remote server. That of a peer is its gossip address. */
+  readonly machine?: string;
+  /** See `RingMember.slot`. */
+  readonly slot?: string;
   /** For a server without a peer, the sent-by address that all peers write into their Via. */
   readonly sentBy?: string | undefined;
   /** The worker processes of the instance, if it has several; see `workers.ts`. */

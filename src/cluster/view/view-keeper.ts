@@ -4,6 +4,7 @@ import { transactionLimits } from '../../sip/limits.ts';
 import { ChangeBatch, ringVersion, type RingMember } from '../../ring/index.ts';
 import type { AnnouncedMember } from './announcement.ts';
 import { featureLevels } from '../features.ts';
+import { withMachineSlots, type MachineSettings } from './machines.ts';
 import { clusterRingOf, type PoolFallbacks } from './pools.ts';
 import { asInstances } from './workers.ts';
 import {
@@ -55,8 +56,8 @@ export class ViewKeeper {
    *
    * @param all the members that gossip knows
    */
-  membersChanged(all: readonly AnnouncedMember[], nowMs: number): void {
-    const members = withPoolsRefused(asInstances(all));
+  membersChanged(all: readonly AnnouncedMember[], nowMs: number, machines?: MachineSettings): void {
+    const members = withMachineSlots(withPoolsRefused(asInstances(all)), machines);
     this.#members = members;
     const onRing = ringMembersOf(members);
     const wanted = ringVersion(onRing);

@@ -251,6 +251,7 @@ export function ringMembersOf(members: readonly AnnouncedMember[]): RingMember[]
     onRing.push({
       name: member.name,
       weight: weight * share,
+      ...(member.slot === undefined ? {} : { slot: member.slot }),
       ...(pool === undefined ? {} : { pool }),
     });
   }
@@ -461,8 +462,8 @@ function poolMembersOf(members: readonly AnnouncedMember[]): PoolMember[] {
   return members.flatMap((member) => {
     if (member.announced === undefined) return [];
     const { pool, priority = 1 } = member.announced;
-    const weight = ringMembersOf([member])[0]?.weight ?? 0;
-    return [{ name: member.name, weight, priority, ...(pool === undefined ? {} : { pool }) }];
+    const [onRing = { name: member.name, weight: 0 }] = ringMembersOf([member]);
+    return [{ ...onRing, priority, ...(pool === undefined ? {} : { pool }) }];
   });
 }
 

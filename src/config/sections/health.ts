@@ -13,8 +13,6 @@ const statusRanges = z
   .union([status, z.string(), z.array(z.union([status, z.string()])).max(healthLimits.statusesMax)])
   .superRefine((ranges, context) => {
     const isList = Array.isArray(ranges);
-    if (isList && ranges.length === 0)
-      context.addIssue('is empty, so every probe would fail; add a status, or remove the key');
     for (const [at, input] of (isList ? ranges : [ranges]).entries()) {
       const message = statusRangeError(input);
       if (message !== undefined)
@@ -88,9 +86,18 @@ export const health = z.strictObject({
       "Port that gets the HTTP probes, with the server's protocol and TLS settings. Defaults to the server's port.",
     ),
   expectedStatuses: statusRanges
+    .refine(
+      (ranges) => !Array.isArray(ranges) || ranges.length > 0,
+      'is empty, so every probe would fail; add a status, or remove the key',
+    )
     .exactOptional()
     .describe(
       'Statuses with which an HTTP probe passes: `200`, `200-399`, `2xx`, or a list of these. By default, any status outside `statuses` passes.',
+    ),
+  drainStatuses: statusRanges
+    .exactOptional()
+    .describe(
+      'Statuses of an HTTP probe with which a server keeps its sessions and gets no new ones, such as `404`. They take precedence over `expectedStatuses` and `statuses`, and turn active HTTP checks on. `[]` sets none.',
     ),
   timeoutMs: milliseconds(250, 3_600_000)
     .default(healthLimits.httpProbeMs)

@@ -56,6 +56,11 @@ const server = z
   .strictObject({
     name: nameText.describe('Name of the instance, unique among all peers and servers.'),
     ...serverKeys,
+    machine: nameText
+      .exactOptional()
+      .describe(
+        'Machine of the server, in a pool with `hashBy: machine`. Defaults to the host in `http`, or else in `sip`.',
+      ),
   })
   .transform(({ name, ...given }): Server => ({ name, ...withAddresses(given) }));
 
@@ -104,6 +109,13 @@ const dns = z
       ),
     httpPort: port.min(1).exactOptional().describe('HTTP port at the same addresses.'),
     pool: poolName.exactOptional().describe('Pool of the servers. Defaults to `default`.'),
+    nameBy: z
+      .enum(['address', 'target'])
+      .exactOptional()
+      .describe(
+        'With `target`, a server is named after its SRV target, and keeps its routing keys and sessions when its address changes. Only for `srv`. It must be the same on all peers.',
+      )
+      .meta({ default: 'address' }),
   })
   .transform((configured) => ({
     ...configured,
@@ -283,6 +295,15 @@ function dnsErrors(instances: InstancesConfig): ConfigError[] {
   });
   return [
     ...names.flatMap((one, at) => dnsPortErrors(pathOf(at), one, remedy)),
+    ...names.flatMap(({ type, nameBy }, at) =>
+      type === 'address' && nameBy === 'target'
+        ? valueError(
+            [...pathOf(at), 'nameBy'],
+            'only SRV records have a target',
+            'use type: srv, or remove nameBy',
+          )
+        : [],
+    ),
     ...repeats(targets).map((at) =>
       valueError(
         [...pathOf(at), 'name'],

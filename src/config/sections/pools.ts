@@ -27,6 +27,13 @@ const pool = z.strictObject({
       'Whether the pool may be empty or down on purpose, so that this raises no warning or alert. Set it on all peers.',
     )
     .meta({ default: false }),
+  hashBy: z
+    .enum(['name', 'machine'])
+    .exactOptional()
+    .describe(
+      "What determines an instance's routing keys. All pools with `machine` send a routing key to the same machine, if they have the same machines and weights. It must be the same on all peers, and a change moves most routing keys of the pool.",
+    )
+    .meta({ default: 'name' }),
   sip: z
     .strictObject({
       algorithm: z.enum(algorithms).exactOptional().describe('Replaces `sip.algorithm`.'),
@@ -85,6 +92,18 @@ export function poolFallbacksOf(
 /** Returns the names of the pools that may be empty or down on purpose. */
 export function optionalPoolsOf({ pools = {} }: WithPools): ReadonlySet<string> {
   return new Set(Object.keys(pools).filter((name) => pools[name]!.optional === true));
+}
+
+/** Returns the names of the pools with `hashBy: machine` and of the listed servers, or undefined if no pool has it. */
+export function machineSettingsOf({
+  pools = {},
+  instances,
+}: WithPools & { readonly instances?: InstancesConfig }):
+  | Record<'pools' | 'listed', ReadonlySet<string>>
+  | undefined {
+  const names = Object.keys(pools).filter((name) => pools[name]!.hashBy === 'machine');
+  if (names.length === 0) return undefined;
+  return { pools: new Set(names), listed: new Set(instances?.list.map(({ name }) => name)) };
 }
 
 /** The configuration keys and sections that are needed to validate pools. */

@@ -92,7 +92,7 @@ export class ServerLookup {
     const fault = await this.#resolveTargets(new Set(targets.map(({ target }) => target)), run);
     if (this.#addresses.size === 0 && fault !== undefined) return { ok: false, fault };
     const value = targets.flatMap(({ target, port, priority, weight }) =>
-      (this.#addresses.get(target) ?? []).map((host) => ({ host, port, priority, weight })),
+      (this.#addresses.get(target) ?? []).map((host) => ({ target, host, port, priority, weight })),
     );
     return { ok: true, value };
   }

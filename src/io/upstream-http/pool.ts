@@ -76,7 +76,7 @@ export interface UpstreamHttpOptions {
   readonly contextRoots?: readonly ContextRoot[];
   /** Whether the concurrency is limited while the server is overloaded. Default false. */
   readonly limitsOverload?: boolean;
-  /** Called when {@link UpstreamHttpPool.health} or {@link UpstreamHttpPool.isDown} changes. */
+  /** Called when {@link UpstreamHttpPool.health}, `isDown` or `isDraining` changes. */
   readonly healthChanged?: () => void;
   /** The file descriptor budget, which the whole peer shares. Default: the file descriptor limit is not checked. */
   readonly descriptors?: DescriptorBudget | undefined;
@@ -160,6 +160,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   #nowMs = performance.now();
   #isReachable = true;
   #wasDown = false;
+  #wasDraining = false;
   readonly #limitWarning: LimitWarning;
 
   constructor(options: UpstreamHttpOptions) {
@@ -200,6 +201,11 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** See {@link HttpHealth.isDown}. */
   get isDown(): boolean {
     return this.#check?.isDown === true;
+  }
+
+  /** See {@link HttpHealth.isDraining}. */
+  get isDraining(): boolean {
+    return this.#check?.isDraining === true;
   }
 
   /** A sentence for the operator if the health check is probably misconfigured. */
@@ -599,8 +605,10 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   protected sweep(): void {
     this.#nowMs = performance.now();
     this.#probe?.sweep(this.#nowMs);
-    if (this.isDown !== this.#wasDown) this.options.healthChanged?.();
+    if (this.isDown !== this.#wasDown || this.isDraining !== this.#wasDraining)
+      this.options.healthChanged?.();
     this.#wasDown = this.isDown;
+    this.#wasDraining = this.isDraining;
     this.sweepQueue();
     this.#failOverHeld();
     this.#overload?.sweep(this.#nowMs);

@@ -27,6 +27,9 @@ export interface UpstreamHttpProbeOptions {
 const errorPassesMessage =
   'Upstream HTTP server responds to its health check with an error, which passes because health.expectedStatuses is not set';
 
+const drainMessage =
+  'Upstream HTTP server responds to its health check with one of health.drainStatuses, so it gets no new sessions';
+
 interface Running {
   readonly exchange: UpstreamExchange;
   readonly sinceMs: number;
@@ -111,7 +114,7 @@ export class UpstreamHttpProbe {
   }
 
   #sendProbe(): void {
-    const { config, health, count, dispatch } = this.#options;
+    const { config, health, count, dispatch, instance, log } = this.#options;
     const { port = config.port, timeoutMs } = health.rules;
     const request = this.#request(port);
     // A response that never ends would otherwise hold one more connection for each probe.
@@ -121,7 +124,9 @@ export class UpstreamHttpProbe {
         if (status < 200) return;
         const verdict = health.verdictOf(status, true);
         this.#warning = undefined;
-        if (status >= 400 && verdict === 'answered' && health.lacksExpectedStatuses)
+        if (health.meansDrain(status)) {
+          if (!health.isDraining) log.warn({ instance, host: config.host, status }, drainMessage);
+        } else if (status >= 400 && verdict === 'answered' && health.lacksExpectedStatuses)
           this.#warnOfError(status, withoutUrlSecrets(request.target), port);
         this.#ends(running, verdict, status);
       },
@@ -166,6 +171,6 @@ export class UpstreamHttpProbe {
     this.#running = undefined;
     if (verdict !== 'unjudged') this.last = { status, atMs: this.#nowMs };
     if (verdict !== 'answered' && verdict !== 'unjudged') this.#options.count('probe-failed');
-    this.#options.health.probed(running.admission, verdict, this.#nowMs);
+    this.#options.health.probed(running.admission, verdict, this.#nowMs, status);
   }
 }

@@ -279,3 +279,37 @@ describe('The passive check of an HTTP server', () => {
     assert.equal(pool.changes.at(-1), 'returned');
   });
 });
+
+describe('health.drainStatuses', () => {
+  for (const status of [404, 503]) {
+    it(`drains a server for as long as its probes get ${status}, and does not eject it`, () => {
+      const pool = new Pool({ path: '/healthz', expectedStatuses: 200, drainStatuses: status });
+      for (const reaction of [status, 200, status]) {
+        pool.reaction = reaction;
+        pool.pass(10 * probeMs);
+        assert.equal(pool.health.isDraining, reaction === status);
+      }
+      assert.deepEqual(pool.changes, []);
+      assert.equal(pool.warnings.length, 2);
+    });
+  }
+
+  it('gives a draining server no new sessions when it begins to fail, and then ejects it', () => {
+    const pool = new Pool({ ...active, drainStatuses: 404 });
+    pool.reaction = 404;
+    pool.pass(probeMs);
+    assert.equal(pool.probe.warning, undefined);
+    pool.reaction = 503;
+    pool.pass(10 * probeMs);
+    assert.ok(pool.health.isDraining && pool.ejection.isEjected);
+  });
+
+  it('ends a drain and the probes when a reload empties it', () => {
+    const pool = new Pool({ drainStatuses: '4xx' });
+    pool.reaction = 404;
+    pool.pass(probeMs);
+    pool.health.rules = { ...healthDefaults, drainStatuses: [] };
+    pool.pass(10 * probeMs);
+    assert.deepEqual([pool.health.isDraining, pool.probes.length], [false, 1]);
+  });
+});
