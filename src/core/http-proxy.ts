@@ -222,7 +222,7 @@ export class HttpProxy {
     return own === pool || fallbacks.includes(own);
   }
 
-  readonly #serve: ServeHttp = (instance, request, envelope, response, isBound) => {
+  readonly #serve: ServeHttp = (instance, request, envelope, response, isBound, movable) => {
     const { world, membership, affinity } = this.#node;
     const { view } = membership;
     if (instance === view.instance) return this.serveLocally(request, envelope, response);
@@ -233,7 +233,7 @@ export class HttpProxy {
     if (pool !== undefined) {
       const counted = affinity.keysOf(instance).httpRequest(envelope, response, world.clock.now);
       paths.toServer++;
-      return pool.serve(request, envelope, counted);
+      return pool.serve(request, envelope, counted, movable);
     }
     if (target.isServer === true && (isBound !== true || this.#peersOf(instance).length === 0))
       return undefined;

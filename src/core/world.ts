@@ -14,6 +14,7 @@ import type { UnknownSource } from '../cluster/state/differences.ts';
 import type { RecordOutputs } from '../diagnostics/logs/line.ts';
 import type { Member } from '../gossip/index.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/index.ts';
+import type { MovableRequest } from '../http-proxy/exchange/ports.ts';
 import type { TraceIdSource } from '../http-proxy/traceparent.ts';
 import type { Links } from '../io/link/link.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
@@ -210,7 +211,12 @@ export interface HttpPool {
   readonly warning?: string | undefined;
   /** Undefined for a pool that does not limit an overloaded server. */
   readonly limit?: HttpLimit | undefined;
-  serve(request: RequestHead, envelope: Envelope, response: ResponseReceiver): RequestReceiver;
+  serve(
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+    movable?: MovableRequest,
+  ): RequestReceiver;
   clientGone(client: string): void;
 }
 

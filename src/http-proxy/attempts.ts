@@ -13,18 +13,20 @@ export class HttpAttempts {
   /** The error of the latest failed attempt; undefined if no attempt could be sent. */
   latestFailure: ResetCode | undefined;
   readonly #attemptsMax: number;
+  #candidates: readonly string[];
   #asked = 0;
   #made = 0;
 
   /** @param attemptsMax the number of instances that may receive the request, including the first; at least 1 */
   constructor(route: HttpRoute, attemptsMax: number) {
     this.route = route;
+    this.#candidates = route.candidates;
     this.#attemptsMax = attemptsMax;
   }
 
   /** The instance of the current or last attempt; empty before the first {@link next}. */
   get instance(): string {
-    return this.route.candidates[this.#asked - 1] ?? '';
+    return this.#candidates[this.#asked - 1] ?? '';
   }
 
   /** Whether another candidate was tried before the current one. */
@@ -34,7 +36,7 @@ export class HttpAttempts {
 
   /** Whether the request may be sent to another candidate instance. */
   get hasNext(): boolean {
-    return this.#asked < this.route.candidates.length && this.#made < this.#attemptsMax;
+    return this.#asked < this.#candidates.length && this.#made < this.#attemptsMax;
   }
 
   /** Advances to the next candidate, or returns false if no attempt is left. */
@@ -43,6 +45,21 @@ export class HttpAttempts {
     this.#asked++;
     this.#made++;
     return true;
+  }
+
+  hasTried(instance: string): boolean {
+    return this.#candidates.lastIndexOf(instance, this.#asked - 1) >= 0;
+  }
+
+  /** Gives the current attempt to another instance. The replaced one becomes the next candidate. */
+  moveTo(instance: string): void {
+    const untried = this.#candidates.slice(this.#asked - 1).filter((name) => name !== instance);
+    this.#candidates = [...this.#candidates.slice(0, this.#asked - 1), instance, ...untried];
+  }
+
+  /** Removes the untried candidates that are not suitable. */
+  keepOnly(isSuitable: (instance: string) => boolean): void {
+    this.#candidates = this.#candidates.filter((name, at) => at < this.#asked || isSuitable(name));
   }
 
   /** Makes {@link next} select the current candidate again. */

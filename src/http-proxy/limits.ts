@@ -70,6 +70,9 @@ export const linkWaitLimits = {
   idleCheckIntervalMs: 250,
 } as const;
 
+/** The limits of a response that is held back while its request is retried. A larger one goes to the client. */
+export const statusRetryLimits = { bodyBytesMax: 65_536, chunksMax: 256 } as const;
+
 /** The limits of the rooms of long-polling clients. */
 export const pollLimits = {
   /** The time after which a request without a response counts as accepted. A server rejects a request sooner. */

@@ -3,7 +3,12 @@ import type { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
 import { defaultPool } from '../base/pool.ts';
 import { httpDefaults } from '../http/limits.ts';
 import type { HeaderBlock, ReceivedRequest, RequestHead, ResponseHead } from '../http/index.ts';
-import { type ClusterView, isOptionalPool, viewOfPool } from '../cluster/view/index.ts';
+import {
+  acceptsNewSessions,
+  type ClusterView,
+  isOptionalPool,
+  viewOfPool,
+} from '../cluster/view/index.ts';
 import type { OpenConnections } from '../affinity/open-connections.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { Poll, PolledRooms } from './polled-rooms.ts';
@@ -123,6 +128,7 @@ export class HttpPipeline {
   #parts: HttpPipelineParts;
   #routers: PoolRouters;
   #access: AccessControl;
+  readonly #available = new WeakMap<ClusterView, ReadonlySet<string>>();
   readonly #searchedBodies = new SourceQuota(Infinity, bodyKeyLimits.bufferedBytesMax);
 
   constructor(parts: HttpPipelineParts) {
@@ -155,6 +161,10 @@ export class HttpPipeline {
     return this.#parts.routing.attemptsMax;
   }
 
+  get retryStatuses(): readonly number[] {
+    return this.#parts.routing.retryStatuses;
+  }
+
   /** The Retry-After value of every 503 response. */
   get retryAfterSeconds(): number {
     return this.#parts.routing.retryAfterSeconds;
@@ -178,6 +188,23 @@ export class HttpPipeline {
   /** The table of which instance issued each session ID. */
   get issuedIds(): IssuedIds {
     return this.#routers.issuedIds;
+  }
+
+  /** Returns the instances that get the new sessions of a pool: the available ones of the best priority. */
+  availableIn(pool: string): ReadonlySet<string> {
+    const view = viewOfPool(this.#parts.view(), pool);
+    if (view === undefined) return new Set();
+    let names = this.#available.get(view);
+    if (names === undefined) {
+      const isAvailable = (name: string): boolean =>
+        view.instances.get(name)?.status === 'ready' && acceptsNewSessions(view, name);
+      const rotations = (view.priorities ?? [view.ring]).map(({ rotation }) =>
+        rotation.filter(isAvailable),
+      );
+      names = new Set(rotations.find((rotation) => rotation.length > 0));
+      this.#available.set(view, names);
+    }
+    return names;
   }
 
   /** Creates the observer to which an exchange reports the events of its request. */

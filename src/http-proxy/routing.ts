@@ -24,6 +24,8 @@ export interface HttpRouting extends StampCookieNames, SessionCookieNames {
   readonly trustedProxies: readonly string[];
   /** The number of instances that may receive one request, including the first. */
   readonly attemptsMax: number;
+  /** The statuses after which an idempotent request without affinity is retried. */
+  readonly retryStatuses: readonly number[];
   /** With `session`, stamps are set when a response starts a session; with `always`, on any response. */
   readonly stampMode: 'session' | 'always';
   /** With `reject`, a request with a forged stamp gets 403. */
@@ -45,6 +47,7 @@ export const defaultHttpRouting: HttpRouting = {
   trustedProxies: [],
   viaName: '',
   attemptsMax: httpDefaults.attemptsMax,
+  retryStatuses: [],
   stampMode: 'session',
   sessionCookies: undefined,
   onInvalidStamp: 'ignore',
@@ -62,7 +65,7 @@ export interface HttpRoutingSettings {
     readonly issue: HttpRouting['stampMode'];
     readonly sessionCookies?: readonly string[];
   };
-  readonly retries: { readonly attemptsMax: number };
+  readonly retries: { readonly attemptsMax: number; readonly statuses?: readonly number[] };
   readonly unavailableHost?: UnavailableHost;
   readonly via?: string;
   readonly hashBalanceFactor?: number;
@@ -88,6 +91,7 @@ export function httpRoutingOf(
     sessionIds: http.sessionIds,
     trustedProxies,
     attemptsMax: retries.attemptsMax,
+    retryStatuses: retries.statuses ?? [],
     stampMode: cookies.issue,
     sessionCookies: cookies.sessionCookies,
     onInvalidStamp,

@@ -26,6 +26,7 @@ import {
   type UpstreamHttpOptions,
   type UpstreamHttpPool,
 } from '../io/upstream-http/pool.ts';
+import { SharedQueue } from '../io/upstream-http/shared-queue.ts';
 import { UpstreamTls } from '../io/upstream-tls/upstream-tls.ts';
 import { digestOfPool } from '../ring/index.ts';
 import { createHttpListeners, type HttpListeners } from './http-listeners.ts';
@@ -67,6 +68,7 @@ export class HttpIo implements HttpServers {
   readonly #fallback: UpstreamHttpPool | undefined;
   /** The connection pools of the remote servers, by instance. */
   readonly #servers = new Map<string, { settings: ServerSettings; pool: UpstreamHttpPool }>();
+  readonly #sharedQueue = new SharedQueue((instance) => this.#servers.get(instance)?.pool);
   /** The connection pools of the other sidecar peers' web servers, by address. */
   readonly #adoptedPools = new Map<string, UpstreamHttpPool>();
   #adopted: ReadonlyMap<string, WebServer> = new Map();
@@ -163,7 +165,7 @@ export class HttpIo implements HttpServers {
       if (this.#servers.has(name)) continue;
       this.#servers.set(name, {
         settings,
-        pool: this.#createPool(settings.config, name, settings.health),
+        pool: this.#createPool(settings.config, name, settings.health, this.#sharedQueue),
       });
     }
   }
@@ -213,6 +215,7 @@ export class HttpIo implements HttpServers {
     config: UpstreamHttpConfig,
     instance?: string,
     health?: HealthConfig,
+    sharedQueue?: SharedQueue,
   ): UpstreamHttpPool {
     const { world, membership, config: peer } = this.#core;
     const log = new LimitedLog(world.log, world.clock.now);
@@ -254,6 +257,6 @@ export class HttpIo implements HttpServers {
         : undefined;
     const checks = { health, healthChanged, hasAlternative, isKeyActive, createPoolAt };
     const limitsOverload = peer.http.overload.enabled;
-    return createUpstreamHttp({ ...options, ...checks, contextRoots, limitsOverload });
+    return createUpstreamHttp({ ...options, ...checks, contextRoots, limitsOverload, sharedQueue });
   }
 }

@@ -26,13 +26,14 @@ import {
   linkWaitLimits,
   pollLimits,
   poolCookieLimits,
+  statusRetryLimits,
 } from '../../src/http-proxy/limits.ts';
 import { concurrencyLimits, queueGrowthLimits } from '../../src/overload/http-limits.ts';
 import { acceptLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
 import { http2Limits } from '../../src/io/http/limits.ts';
 import { descriptorLimits } from '../../src/io/limits.ts';
-import { softLimits } from '../../src/io/upstream-http/limits.ts';
+import { sharedQueueLimits, softLimits } from '../../src/io/upstream-http/limits.ts';
 import { mediaLimits } from '../../src/media/limits.ts';
 import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { applicationLimits } from '../../src/module/limits.ts';
@@ -213,11 +214,13 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Connections to an upstream server', count(httpLimits.upstreamConnectionsMax), 'Further requests wait in a queue.', 'application.http.connectionsMax'],
     ['Requests in that queue', count(backend.queueMax), 'The request gets 503.', 'application.http.queueMax http_upstream{queue-full}'],
     ['Time in that queue', time(backend.timeouts.queueMs), 'The request gets 504.', 'application.http.timeouts.queueMs http_upstream{queue-timeout}'],
+    ['Consecutive failures of a server that takes requests from the queues of others', count(sharedQueueLimits.failuresMax), 'The server gets only its own share until it succeeds.', 'http_upstream{queue-withheld}'],
     ['HTTP/1.1 connections to a server without a configured `connectionsMax` (soft limit)', 'As many as the server accepts', `Further requests wait, and one tries a new connection after ${time(softLimits.retryMs)}.`, 'http_upstream{soft-limit-reached} http_upstream{soft-limit-raised} http_upstream{soft-limit-held}'],
     [`Of those, connection attempts at once over TLS or beyond ${count(softLimits.initial)} connections`, count(softLimits.connectingMax), 'Further requests wait.', 'http_upstream{soft-limit-reached}'],
     ['Wait for that soft limit', time(softLimits.queueMsMin), 'The request gets 504. A longer `timeouts.queueMs` takes precedence.', 'http_upstream{queue-timeout}'],
     ['Wait for the response headers', time(backend.timeouts.responseMs), 'The request gets 504. Raise `http.timeouts.responseMs` together with this key.', 'application.http.timeouts.responseMs http_upstream{timeout-response}'],
     ['Tunnels to an upstream server', `${count(httpLimits.upstreamTunnelsMax)}, or \`http.connections.max\` if that is higher`, 'The upgrade request gets 503.', 'http.connections.max http_upstream{tunnels-full}'],
+    ['Response that is held back for a retry', `${bytes(statusRetryLimits.bodyBytesMax)} in ${count(statusRetryLimits.chunksMax)} chunks`, 'The client gets the response.', 'http_retry_budget{response-size}'],
     ['Instances tried for one request', count(http.retries.attemptsMax), 'The client gets an error.', 'http.retries.attemptsMax'],
     ['Retries', `${http.retries.budgetPercent} % of requests`, `The request is not retried. ${httpLimits.freeRetriesPerSecond} retries per second are always allowed.`, 'http.retries.budgetPercent http_retry_budget{exhausted}'],
     ['Request body buffered for a retry', bytes(httpLimits.replayBytesMax), 'Once more has been sent, the request cannot be retried.'],

@@ -326,7 +326,8 @@ const table = {
             hashBalanceFactor: 1.25,
           },
         ];
-        plan.config['http'] = { ...(plan.config['http'] as object), contextRoots };
+        const retries = { statuses: [429, 503] };
+        plan.config['http'] = { ...(plan.config['http'] as object), contextRoots, retries };
       },
     },
   },

@@ -350,6 +350,8 @@ async function failOver(rig: Rig, kill: (server: Party) => void): Promise<void> 
   const browsers = Array.from({ length: several }, () => rig.browser());
   const homes = [];
   for (const browser of browsers) homes.push(await browser.visit('/login'));
+  // The rows with a prefix also set `http.retries.statuses`.
+  if (rig.plan.webPrefix !== '') await rig.browser().visit('/busy');
   await rig.pass(1_000);
   kill(conversations.at(-1)!.to);
   await rig.pass(spreadMs);
@@ -784,6 +786,8 @@ scenario('cookie-session', async (rig) => {
   const browsers = Array.from({ length: several }, () => rig.browser());
   const homes: (string | undefined)[] = [];
   for (const browser of browsers) homes.push(await browser.visit('/login'));
+  // The rows with a prefix also set `http.retries.statuses`.
+  if (rig.plan.webPrefix !== '') await rig.browser().visit('/busy');
   const expectSticky = async (): Promise<void> => {
     for (const [at, browser] of [...browsers.entries(), ...browsers.entries()].reverse()) {
       const instance = await browser.visit('/page');

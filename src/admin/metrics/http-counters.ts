@@ -53,9 +53,9 @@ export const httpCounters: CounterTexts = {
   http_resets: `HTTP requests that an instance did not complete.
     ${resets}`,
   http_retries: `HTTP requests that were retried on another instance, by the failure of the previous attempt.
-    ${resets}`,
-  http_retry_budget: `HTTP requests that were not retried because the retry budget was exhausted.
-    exhausted`,
+    ${resets} status`,
+  http_retry_budget: `HTTP requests that were not retried because the retry budget was exhausted, or their response was too large to hold back.
+    exhausted response-size`,
   http_routed: `HTTP requests routed to an instance, by routing reason.
     jvm-route issuer affinity-key rule plugin claim stamp stamp-key session-id fallback login round-robin least-connections bounded-load`,
   http_spills: `New HTTP sessions that went to another instance because the chosen one was slow, at its concurrency limit or above its bounded load.
@@ -73,7 +73,7 @@ export const httpCounters: CounterTexts = {
   http_upstream: `Connection, error and health check events of upstream HTTP servers.
     connect unreachable not-http2 stale unasked goaway session-error refused-stream reset-stream unwritable
     soft-limit-reached soft-limit-raised soft-limit-held overload-limited overload-ended overload-lifted
-    connections-full queue-full queue-timeout tunnels-full turned-away wrong-pool timeout-connect timeout-response timeout-body timeout-tunnel
+    connections-full queue-full queue-timeout queue-moved queue-withheld tunnels-full turned-away wrong-pool timeout-connect timeout-response timeout-body timeout-tunnel
     timeout-idle timeout-login timeout-rest timeout-ping truncated HTTP_UPGRADE_UNASKED ${badHeads} probe ejected
     probe-failed trial returned`,
 };

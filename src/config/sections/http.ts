@@ -178,6 +178,13 @@ const retries = z.strictObject({
     .max(8)
     .default(httpDefaults.attemptsMax)
     .describe('Maximum number of instances that are tried for one request, including the first.'),
+  statuses: z
+    .array(z.int().min(400).max(599))
+    .max(16)
+    .default([])
+    .describe(
+      'Response statuses, such as 503, after which an idempotent request without affinity is retried on another instance, within the retry budget.',
+    ),
   budgetPercent: z
     .int()
     .min(0)

@@ -1,3 +1,4 @@
+import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import {
   bringsConnectionLogin,
   type HeaderList,
@@ -7,6 +8,7 @@ import {
   type ResponseHead,
   type ResponseReceiver,
 } from '../../http/index.ts';
+import type { Envelope } from '../../routing/envelope.ts';
 import { HttpAttempts } from '../attempts.ts';
 import type { Verdict, WaitingRequest } from '../link-waits.ts';
 import { type ConnectionKind, isGrpc, type LongConnection } from '../long-connection.ts';
@@ -15,8 +17,9 @@ import type { Poll } from '../polled-rooms.ts';
 import { mayRetry } from '../retry.ts';
 import type { HttpRoute } from '../route.ts';
 import { statusOfReset } from './error-response.ts';
+import { HeldResponse } from './held-response.ts';
 import type { ExchangeObserver } from './observer.ts';
-import type { ExchangeHost } from './ports.ts';
+import type { ExchangeHost, MovableRequest } from './ports.ts';
 import { ReplayBody } from './replay-body.ts';
 
 /** The exchange whose request is delivered. It receives the response directly from the server. */
@@ -38,7 +41,7 @@ export interface DeliveryOwner extends ResponseReceiver {
  * A request is never retried once any response, even a 1xx, has been passed to the client. A retry of a request that
  * may already have been processed is charged to the retry budget.
  */
-export class Delivery {
+export class Delivery implements MovableRequest {
   readonly body = new ReplayBody();
   /** Undefined before the request is routed, at the fallback server, and in an open tunnel. */
   attempts: HttpAttempts | undefined;
@@ -52,8 +55,10 @@ export class Delivery {
   readonly #host: ExchangeHost;
   readonly #observer: ExchangeObserver;
   #isAttempting = false;
-  /** The reset code of the current or latest attempt, if that attempt failed and the request may be retried. */
-  #failure: ResetCode | undefined;
+  /** How the current or latest attempt has failed, if the request may be retried. */
+  #failure: ResetCode | 'status' | undefined;
+  /** The latest response that caused a retry. The client gets it if no later attempt has a response. */
+  #held: { readonly instance: string; readonly response: HeldResponse } | undefined;
   /** Whether any response, even 100 Continue, has been sent to the client. */
   #hasAnswer = false;
   /** Set once an attempt of a request with affinity has failed. */
@@ -80,6 +85,26 @@ export class Delivery {
     if (!this.#hasTaken(serveElsewhere?.(head, this.#owner))) this.#owner.fail(503);
   }
 
+  get pool(): string {
+    return this.attempts!.route.pool;
+  }
+
+  available(): ReadonlySet<string> {
+    return this.#host.context.pipeline.availableIn(this.pool);
+  }
+
+  hasTried(instance: string): boolean {
+    return this.attempts!.hasTried(instance);
+  }
+
+  movedTo(instance: string): Envelope {
+    const attempts = this.attempts!;
+    attempts.moveTo(instance);
+    this.#observer.attemptMoved(attempts.route, instance);
+    if (this.connection !== undefined) this.openConnection('grpc');
+    return this.#host.context.pipeline.envelope(attempts.route, instance, !attempts.hasNext);
+  }
+
   requestData(chunk: Uint8Array): void {
     this.body.data(chunk, this.serving !== undefined, this.serving?.isBuffering);
     this.serving?.data(chunk);
@@ -94,6 +119,7 @@ export class Delivery {
   /** Records that the client gets a response, after which the request cannot be replayed to another instance. */
   responseBegan(): void {
     this.#hasAnswer = true;
+    this.#held = undefined;
     this.body.forget();
   }
 
@@ -105,11 +131,11 @@ export class Delivery {
     this.#host.context.counters.count('http_resets', code);
     this.#observer.attemptFailed(code);
     const verdict = this.#mayTryAgain(code) ? this.#verdictOn(code) : 'reject';
-    if (verdict === 'reject') return this.#owner.fail(statusOfReset[code]);
+    if (verdict === 'reject')
+      return this.#held === undefined ? this.#owner.fail(statusOfReset[code]) : this.#forwardHeld();
     if (verdict === 'stay') this.attempts?.repeat();
-    this.#failure = code;
     this.attempts?.failed(code);
-    if (!this.#isAttempting) this.#owner.guard(() => this.#attempt());
+    this.#retry(code);
   }
 
   /** Returns whether the request waits in vain, because its server has gone down. */
@@ -162,6 +188,11 @@ export class Delivery {
     this.attempts = undefined;
   }
 
+  #retry(failure: ResetCode | 'status'): void {
+    this.#failure = failure;
+    if (!this.#isAttempting) this.#owner.guard(() => this.#attempt());
+  }
+
   /** @param hasWaited the attempt at the current candidate has begun, but the request has not been sent */
   #attempt(hasWaited = false): void {
     const attempts = this.attempts!;
@@ -178,7 +209,9 @@ export class Delivery {
       isTaken = this.#sendTo(attempts);
     }
     this.#isAttempting = false;
-    if (!isTaken) this.#owner.undelivered(attempts);
+    if (isTaken) return;
+    if (this.#held === undefined) this.#owner.undelivered(attempts);
+    else this.#forwardHeld();
   }
 
   /** Sends the request to the current candidate. Returns false if the next candidate should be tried. */
@@ -188,13 +221,48 @@ export class Delivery {
     this.#beginAttempt();
     if (bringsConnectionLogin(route.head.headers)) route.remote.login?.begin(instance);
     const envelope = pipeline.envelope(route, instance, !hasNext);
-    const serving = serve(instance, route.head, envelope, this.#owner, route.isBound);
+    const isFree = !route.isBound && envelope.client === undefined;
+    // With bounded load, a routing key binds nothing, but its request still waits for the warm cache.
+    const movable = isFree && route.reason !== 'rule' ? this : undefined;
+    const receiver =
+      isFree && pipeline.retryStatuses.length > 0 ? this.#holdingReceiver(attempts) : this.#owner;
+    const serving = serve(instance, route.head, envelope, receiver, route.isBound, movable);
     // Beginning the attempt reads more of the body, which ends the exchange if that body is invalid or too large.
     if (serving === undefined) return this.#owner.isOver || this.#staysUnsent(attempts);
     const isTaken = this.#hasTaken(serving);
     // A gRPC server may send no response headers until it has a message, so the request opens the connection.
     if (isTaken && isGrpc(route.head)) this.openConnection('grpc');
     return isTaken;
+  }
+
+  /** Returns the receiver for an attempt that may be retried because of its status. */
+  #holdingReceiver(attempts: HttpAttempts): ResponseReceiver {
+    const { pipeline, counters } = this.#host.context;
+    const { method, framing } = this.#owner.request;
+    // The server may have processed the request, as if its connection had broken.
+    if (mayRetry(method, 'broken') === 'never' || framing.kind === 'tunnel') return this.#owner;
+    const response: HeldResponse = new HeldResponse(this.#owner, {
+      isWanted: (status) =>
+        pipeline.retryStatuses.includes(status) && attempts.hasNext && this.body.canReplay,
+      tooLarge: () => counters.count('http_retry_budget', 'response-size'),
+      start: (status) => {
+        attempts.keepOnly((instance) => acceptsNewSessions(attempts.route.view, instance));
+        if (this.#owner.isOver || !this.#mayTryAgain('broken')) return false;
+        this.#held = { instance: attempts.instance, response };
+        this.#observer.responseReceived(status);
+        this.release('cancelled');
+        this.#retry('status');
+        return true;
+      },
+    });
+    return response;
+  }
+
+  #forwardHeld(): void {
+    if (this.#owner.isOver) return;
+    const { instance, response } = this.#held!;
+    this.movedTo(instance);
+    response.forward();
   }
 
   #beginAttempt(): void {
@@ -207,6 +275,7 @@ export class Delivery {
    * so that the next instance may be tried.
    */
   #hasTaken(serving: RequestReceiver | undefined): boolean {
+    if (this.#failure === 'status') serving?.reset('cancelled');
     if (serving === undefined || this.#hasFailed()) return false;
     if (this.#owner.isOver) {
       if (this.body.isComplete) this.body.replayTo(serving);

@@ -83,6 +83,17 @@ export class ExchangeObserver {
     this.#window.connections++;
   }
 
+  /** Attributes the latest attempt to another instance. */
+  attemptMoved(route: HttpRoute, instance: string): void {
+    const wasSent = this.#sequence !== 0;
+    if (this.#window !== undefined && this.#traceId !== undefined)
+      this.#parts.traceBuffer?.failed(this.#traceId, 'cancelled');
+    this.attemptEnded();
+    this.#attempts--;
+    this.attemptBegan(route, instance);
+    if (wasSent) this.requestSent();
+  }
+
   /** Records an attempt at the fallback server, which is no instance and has no window. */
   fallbackBegan(): void {
     this.#attempts++;

@@ -18,6 +18,17 @@ import type { RetryBudget } from '../retry.ts';
 
 /* The interfaces through which an exchange reaches its client and the instances, in a real or a simulated peer. */
 
+/** A request without affinity, which may move to another instance while it waits for a connection. */
+export interface MovableRequest {
+  readonly pool: string;
+  /** Returns the instances that get the new sessions of the pool at present. */
+  available(): ReadonlySet<string>;
+  /** Returns whether the current attempt or an earlier one has gone to an instance. */
+  hasTried(instance: string): boolean;
+  /** Records that the current attempt has moved, and returns its new envelope. */
+  movedTo(instance: string): Envelope;
+}
+
 /**
  * Sends a request to an instance, either to the local application or over the link to the instance's peer. Returns
  * undefined if the instance is unreachable and the request was not sent. The response may begin before this returns.
@@ -30,6 +41,7 @@ export type ServeHttp = (
   envelope: Envelope,
   response: ResponseReceiver,
   isBound?: boolean,
+  movable?: MovableRequest,
 ) => RequestReceiver | undefined;
 
 /**

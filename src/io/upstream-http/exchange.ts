@@ -11,6 +11,7 @@ import {
   upgradedRequest,
 } from '../../http/index.ts';
 import { errorResponse } from '../../http-proxy/exchange/error-response.ts';
+import type { MovableRequest } from '../../http-proxy/exchange/ports.ts';
 import { isUnknownName } from '../upstream-tls/upstream-tls.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { Admission } from '../../availability/ejection.ts';
@@ -54,15 +55,19 @@ const idempotentMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'PUT', 'D
  */
 export class UpstreamExchange implements RequestReceiver, Waiting {
   request: RequestHead;
-  readonly envelope: Envelope;
+  envelope: Envelope;
   readonly response: ResponseReceiver;
   waiting: QueueEntry | undefined;
   /** The timeouts of the request's context root; undefined if those of the server apply. */
   timeouts: UpstreamHttpTimeoutsConfig | undefined;
   /** The TLS server name that the connection must have. It is set only with `tls.serverNameFromHost`, and never for a probe. */
-  declare serverName?: string;
+  declare serverName?: string | undefined;
   /** The time at which the request first had to wait for a connection. */
   declare queuedAtMs?: number;
+  /** The position of the request among all that have had to wait at this peer. */
+  declare arrival?: number;
+  /** Set if the request may move to another server until it is sent. */
+  movable: MovableRequest | undefined;
   /** Whether a full server has rejected a connection that was opened for this request. */
   declare hasMetFullServer?: boolean;
   /** The time at which the request passed the overload queue or, if that was later, at which its body ended. */
@@ -84,8 +89,8 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   #isRequesterPaused = false;
   #isResponsePaused = false;
   #hasAnswered = false;
-  readonly #admission: Admission;
-  readonly #judge: Judge;
+  #admission: Admission;
+  #judge: Judge;
   #isJudged = false;
 
   constructor(
@@ -152,6 +157,19 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
     if (instance === '') return '';
     if (keyDigest === '') return `proxy-beroute: ${instance}\r\n`;
     return `proxy-beroute: ${instance}\r\nproxy-bekey: ${keyDigest}\r\n`;
+  }
+
+  /**
+   * Assigns the unsent request to another server, whose health check then gets its outcome. Returns the function that
+   * frees its place at the previous server. That may dispatch further requests, so call it last.
+   */
+  moveTo(instance: string, admission: Admission, judge: Judge): () => void {
+    this.waiting?.leave();
+    const release = this.#judge.bind(undefined, this.#admission, 'unjudged', 0, this);
+    this.#admission = admission;
+    this.#judge = judge;
+    this.envelope = this.movable!.movedTo(instance);
+    return release;
   }
 
   /** Attaches the connection or stream that has written the request headers, and passes it the body received so far. */

@@ -156,7 +156,7 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
       own.begin(exchange);
     } else if (!exchange.asksForTunnel) {
       super.dispatch(exchange);
-    } else if (this.leaving.size >= this.#tunnelsMax()) {
+    } else if (!this.takesUpgrades()) {
       this.limitReached('tunnels-full', this.#tunnelsMax());
       exchange.giveUp('limit');
     } else if (this.#hasRoom()) {
@@ -184,6 +184,10 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     if (longest !== undefined) this.#evicted = this.#takeLoggedIn(longest);
     void this.#evicted?.close();
     return undefined;
+  }
+
+  protected override takesUpgrades(): boolean {
+    return this.tunnels < this.#tunnelsMax();
   }
 
   protected override retireOne(): boolean {

@@ -34,6 +34,15 @@ export const upstreamHttp2Limits = {
   pingAgainMs: 310_000,
 } as const;
 
+/** The limits of `shared-queue.ts`. */
+export const sharedQueueLimits = {
+  /**
+   * The number of consecutive failures or 5xx responses after which a server takes no requests from other servers. A
+   * server that fails at once is always free, and would otherwise empty the whole queue.
+   */
+  failuresMax: 2,
+} as const;
+
 /** The soft limit on HTTP/1.1 connections to a server without a configured `connectionsMax`. See `soft-limit.ts`. */
 export const softLimits = {
   /** The number of connections that every server is assumed to accept from all peers together. */

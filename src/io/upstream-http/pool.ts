@@ -21,13 +21,16 @@ import type { DescriptorBudget } from '../descriptor-budget.ts';
 import { Ejection, reportEjection } from '../../availability/ejection.ts';
 import { HttpHealth, type Verdict } from '../../availability/http-health.ts';
 import type { ContextRoot } from '../../http-proxy/context-root.ts';
+import type { MovableRequest } from '../../http-proxy/exchange/ports.ts';
 import { asksForConnection } from '../../http-proxy/long-connection.ts';
 import { addressedBy, timeoutsByRoot, type TimeoutsOf } from '../../http-proxy/root-timeouts.ts';
 import { serverNameOfHost } from '../upstream-tls/server-name.ts';
 import { type Judge, UpstreamExchange } from './exchange.ts';
+import { sharedQueueLimits } from './limits.ts';
 import { type Outcome, OverloadQueue } from './overload-queue.ts';
 import { UpstreamHttpProbe } from './probe.ts';
 import { UpstreamQueue } from './queue.ts';
+import type { SharedQueue } from './shared-queue.ts';
 
 /*
  * The connection pool for one upstream HTTP server. The subclasses add the details of HTTP/1.1 and HTTP/2.
@@ -36,6 +39,7 @@ import { UpstreamQueue } from './queue.ts';
  * in a FIFO queue that is bounded in length and time. One periodic sweep enforces all timeouts, so a request costs no
  * timer. An HTTP/1.1 pool without a configured `connectionsMax` also has a soft limit: see `soft-limit.ts`. While the
  * server is overloaded, requests wait before they reach the connections: see `overload-queue.ts`.
+ * A request without affinity leaves the queue if another server is free first: see `shared-queue.ts`.
  *
  * Each admitted request reports its outcome exactly once to the passive health check, which ejects a failing server.
  * While the server is ejected, requests are reset with `refused` without being sent, so that the ingress peer can
@@ -72,6 +76,8 @@ export interface UpstreamHttpOptions {
   readonly hasAlternative?: () => boolean;
   /** Returns whether a routing key has calls or connections at the server, or undefined if older peers hide that. */
   readonly isKeyActive?: (digest: KeyDigest) => boolean | undefined;
+  /** The queue that all remote servers of the peer share. It needs `instance`. */
+  readonly sharedQueue?: SharedQueue | undefined;
   /** The context roots, whose `timeouts` take precedence over those of the server. */
   readonly contextRoots?: readonly ContextRoot[];
   /** Whether the concurrency is limited while the server is overloaded. Default false. */
@@ -155,12 +161,15 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     } else if (verdict === 'unjudged') this.#ejection.unjudged(admission);
     else if (check === undefined) this.#ejection.failed(admission, nowMs, verdict);
     else check.failed(admission, verdict, nowMs, witnessOf(exchange));
+    if (outcome !== 'unjudged') this.#countFailures(status === 0 || status >= 500);
     this.#overload?.ended(exchange, outcomeOf(exchange, outcome, status), performance.now());
   };
   #nowMs = performance.now();
   #isReachable = true;
   #wasDown = false;
   #wasDraining = false;
+  /** The number of consecutive requests that have failed or got a 5xx. */
+  #failures = 0;
   readonly #limitWarning: LimitWarning;
 
   constructor(options: UpstreamHttpOptions) {
@@ -171,7 +180,9 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.followsHost =
       options.connectTls !== undefined && options.config.tls?.serverNameFromHost === true;
     this.#limitWarning = new LimitWarning(options.log, () => this.#nowMs);
-    this.#queue = new UpstreamQueue(options.config.queueMax);
+    this.#queue = new UpstreamQueue(options.config.queueMax, (left) =>
+      options.sharedQueue?.delete(left),
+    );
     this.#overload = options.limitsOverload === true ? this.#createOverloadQueue() : undefined;
     this.#ejection = new Ejection(options.config.ejection, reportEjection(options), this.#nowMs);
     this.#check = options.health && new HttpHealth(options.health, this.#ejection);
@@ -276,7 +287,12 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
    * - `timeout` if the server does not respond in time
    * - `broken` for any other failure
    */
-  serve(request: RequestHead, envelope: Envelope, response: ResponseReceiver): RequestReceiver {
+  serve(
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+    movable?: MovableRequest,
+  ): RequestReceiver {
     const mustStay = this.#mustStay(request, envelope);
     const admission = this.isStopped ? undefined : this.#ejection.admit(this.#nowMs, mustStay);
     if (admission === undefined) {
@@ -285,8 +301,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
       return discardBody;
     }
     const exchange = new UpstreamExchange(request, envelope, response, admission, this.#judge);
-    if (this.#timeoutsOf !== undefined)
-      exchange.timeouts = this.#timeoutsOf(addressedBy(envelope.contextRoot ?? request.target));
+    if (this.options.sharedQueue !== undefined) exchange.movable = movable;
+    this.#setTimeouts(exchange);
     if (this.followsHost) exchange.serverName = this.#serverNameOf(request);
     const overload = this.#overload;
     const nowMs = (exchange.sentAtMs = performance.now());
@@ -294,6 +310,34 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
       this.dispatch(exchange);
     else overload.admit(exchange, nowMs);
     return exchange;
+  }
+
+  /** See `SharingServer`. */
+  accepts(exchange: UpstreamExchange): boolean {
+    return this.#isTaking && (!exchange.asksForTunnel || this.takesUpgrades());
+  }
+
+  /** See `SharingServer`. */
+  takeOver(exchange: UpstreamExchange): boolean {
+    const serverName = this.followsHost ? this.#serverNameOf(exchange.request) : undefined;
+    const connection = this.connectionWithRoom(serverName);
+    if (connection === undefined) return false;
+    this.count('queue-moved');
+    const release = exchange.moveTo(
+      this.options.instance!,
+      this.#ejection.admit(this.#nowMs, true)!,
+      this.#judge,
+    );
+    exchange.serverName = serverName;
+    this.#setTimeouts(exchange);
+    connection.begin(exchange);
+    release();
+    return true;
+  }
+
+  /** Returns whether a connection of this pool can become another tunnel. */
+  protected takesUpgrades(): boolean {
+    return false;
   }
 
   /** Closes the connection reserved for a client ({@link Envelope.client}) after that client has disconnected. */
@@ -352,11 +396,25 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
 
   /** Dispatches queued requests while connections have free capacity. */
   fill(): void {
-    while (!this.isStopped && this.#queue.length > 0) {
-      const connection = this.connectionWithRoom(this.#queue.oldest!.serverName);
-      if (connection === undefined) return this.overtake?.(this.#queue);
-      connection.begin(this.#queue.shift()!);
+    const { sharedQueue: shared, instance = '' } = this.options;
+    while (!this.isStopped) {
+      const next =
+        shared?.isEmpty === false
+          ? shared.nextFor(instance, this.#queue.items(), this.#isTaking)
+          : this.#queue.oldest;
+      if (next === undefined) return;
+      const isOwn = next.movable === undefined || next.envelope.instance === instance;
+      if (!(isOwn ? this.#sendQueued(next) : this.takeOver(next)))
+        return this.overtake?.(this.#queue);
     }
+  }
+
+  #sendQueued(exchange: UpstreamExchange): boolean {
+    const connection = this.connectionWithRoom(exchange.serverName);
+    if (connection === undefined) return false;
+    exchange.waiting!.leave();
+    connection.begin(exchange);
+    return true;
   }
 
   /** Dispatches the queued requests that can use a connection although the oldest one cannot. */
@@ -460,23 +518,25 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
 
   /** Queues a request for which no connection is free, or rejects it if the queue is full. */
   protected enqueue(exchange: UpstreamExchange): void {
-    const { config, descriptors } = this.options;
+    const { config, descriptors, sharedQueue } = this.options;
+    if (sharedQueue?.divert(exchange) === true) return;
     // A request that only the soft limit holds back takes one of the unused places of `connectionsMax`.
     const extraPlaces = this.mayConnect() ? this.#connectionsMax - this.open.size : 0;
     if (extraPlaces > 0) this.count('soft-limit-reached');
     else if (this.#hasDescriptor()) this.limitReached('connections-full', this.#connectionsMax);
     else descriptors?.reached('outgoing');
     exchange.queuedAtMs ??= this.#nowMs;
-    if (!this.#queue.push(exchange, this.#nowMs, extraPlaces)) {
-      this.limitReached('queue-full', config.queueMax);
-      exchange.giveUp('limit');
-    }
+    if (this.#queue.push(exchange, this.#nowMs, extraPlaces)) return sharedQueue?.add(exchange);
+    this.limitReached('queue-full', config.queueMax);
+    exchange.giveUp('limit');
   }
 
   /** Returns a request to its place in the queue after the server has not kept its connection. */
   protected requeue(exchange: UpstreamExchange): void {
     exchange.dropped();
-    if (!exchange.isOver) this.#queue.putBack(exchange, (exchange.queuedAtMs ??= this.#nowMs));
+    if (exchange.isOver) return;
+    this.#queue.putBack(exchange, (exchange.queuedAtMs ??= this.#nowMs));
+    this.options.sharedQueue?.add(exchange);
   }
 
   /** Lets the waiting requests try another instance, without counting that against this server's health. */
@@ -501,6 +561,29 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
         this.defect(error);
       }
     }
+  }
+
+  /** Whether the server takes requests that wait at other servers. */
+  get #isTaking(): boolean {
+    if (this.isStopped || this.#ejection.isEjected) return false;
+    return (
+      this.#failures < sharedQueueLimits.failuresMax &&
+      (this.#overload?.size ?? Infinity) === Infinity
+    );
+  }
+
+  #countFailures(hasFailed: boolean): void {
+    this.#failures = hasFailed ? this.#failures + 1 : 0;
+    if (
+      this.#failures === sharedQueueLimits.failuresMax &&
+      this.options.sharedQueue?.isEmpty === false
+    )
+      this.count('queue-withheld');
+  }
+
+  #setTimeouts(exchange: UpstreamExchange): void {
+    const { envelope, request } = exchange;
+    exchange.timeouts = this.#timeoutsOf?.(addressedBy(envelope.contextRoot ?? request.target));
   }
 
   #serverNameOf({ headers }: RequestHead): string {
@@ -609,6 +692,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
       this.options.healthChanged?.();
     this.#wasDown = this.isDown;
     this.#wasDraining = this.isDraining;
+    // The health check decides when an ejected server is fit again.
+    if (this.#ejection.isEjected) this.#failures = 0;
     this.sweepQueue();
     this.#failOverHeld();
     this.#overload?.sweep(this.#nowMs);

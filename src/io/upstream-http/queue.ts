@@ -36,9 +36,11 @@ export class UpstreamQueue<T extends Waiting> {
   #first: Entry<T> | undefined;
   #last: Entry<T> | undefined;
   #length = 0;
+  readonly #onLeave: ((item: T) => void) | undefined;
 
   /** @param lengthMax the capacity; 0 disables queueing */
-  constructor(lengthMax: number) {
+  constructor(lengthMax: number, onLeave?: (item: T) => void) {
+    this.#onLeave = onLeave;
     this.lengthMax = lengthMax;
   }
 
@@ -126,5 +128,6 @@ export class UpstreamQueue<T extends Waiting> {
     if (entry.behind === undefined) this.#last = entry.before;
     else entry.behind.before = entry.before;
     this.#length--;
+    this.#onLeave?.(entry.item);
   }
 }

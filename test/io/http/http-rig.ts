@@ -7,6 +7,7 @@ import type { UpstreamHttpConfig } from '../../../src/config/config.ts';
 import { upstreamHttp } from '../../../src/config/sections/application.ts';
 import type { Rules } from '../../../src/dcr/index.ts';
 import { UpstreamHttp } from '../../../src/io/upstream-http/http1.ts';
+import { SharedQueue } from '../../../src/io/upstream-http/shared-queue.ts';
 import {
   HttpListener,
   type HttpListenerOptions,
@@ -39,6 +40,8 @@ export interface Rig {
 
 export interface RigOptions {
   readonly instances: Readonly<Record<string, Instance>>;
+  /** Returns the current view. By default, all instances are ready. */
+  readonly view?: () => ClusterView;
   readonly rules?: Rules;
   readonly routing?: Partial<HttpRouting>;
   readonly listener?: Partial<HttpListenerOptions>;
@@ -84,6 +87,7 @@ export async function startRig(t: TestContext, options: RigOptions): Promise<Rig
   const view = viewOf(Object.keys(options.instances));
   const keys = new KeyDeriver(options.rules);
   const upstreams = new Map<string, UpstreamHttp>();
+  const sharedQueue = new SharedQueue((name) => upstreams.get(name));
   const serving = new Map<string, ServeHttp>();
   for (const [name, instance] of Object.entries(options.instances)) {
     if (typeof instance === 'function') {
@@ -92,6 +96,8 @@ export async function startRig(t: TestContext, options: RigOptions): Promise<Rig
     }
     const upstream = new UpstreamHttp({
       config: upstreamConfig(instance, options.upstream),
+      instance: name,
+      sharedQueue,
       counters,
       log: { warn: write },
       ...(options.upstream?.sweepIntervalMs === undefined
@@ -102,15 +108,15 @@ export async function startRig(t: TestContext, options: RigOptions): Promise<Rig
         : { tunnelsMax: options.upstream.tunnelsMax }),
     });
     upstreams.set(name, upstream);
-    serving.set(name, (_, request, envelope, response) =>
-      upstream.serve(request, envelope, response),
+    serving.set(name, (_, request, envelope, response, _isBound, movable) =>
+      upstream.serve(request, envelope, response, movable),
     );
   }
   const listener = new HttpListener({
     listen: { address: host, port: 0 },
     pipeline: new HttpPipeline({
       ...withoutExtras(),
-      view: () => view,
+      view: options.view ?? (() => view),
       keys: () => keys,
       stamper: new Stamper([{ id: 'a', secret: Buffer.alloc(32, 7) }]),
       counters,
@@ -119,8 +125,7 @@ export async function startRig(t: TestContext, options: RigOptions): Promise<Rig
       epochSeconds: () => 1_800_000_000,
       ...(options.traceBuffer === undefined ? {} : { traceBuffer: options.traceBuffer }),
     }),
-    serve: (name, request, envelope, response) =>
-      serving.get(name)!(name, request, envelope, response),
+    serve: (name, ...rest) => serving.get(name)!(name, ...rest),
     whenNumberKnown: () => Promise.resolve(),
     counters,
     log: { info: write, warn: write, error: write },

@@ -117,6 +117,16 @@ export interface Deployment {
   defects(): string[];
 }
 
+/** Returns a test for the requests that a web server rejects with 429: the first one for each page below `/busy`. */
+export function busyPages(): (target: string) => boolean {
+  const rejected = new Set<string>();
+  return (target) => {
+    if (!target.startsWith('/busy') || rejected.has(target)) return false;
+    rejected.add(target);
+    return true;
+  };
+}
+
 /** Returns the headers with which every web server responds. The page `/login` starts a session. */
 export function pageHeaders(instance: string, target: string): [string, string][] {
   const cookie: [string, string] = [

@@ -23,6 +23,7 @@ import { makeCertificate } from '../../support/certificate.ts';
 import { stop } from '../../support/cluster.ts';
 import { DnsServer } from '../../support/dns-server.ts';
 import {
+  busyPages,
   pageHeaders,
   type Deployment,
   type Headers,
@@ -80,6 +81,7 @@ export class RealDeployment implements Deployment {
   /** The running peers to which neither the sprayer nor the operator sends anything. */
   readonly #avoided = new Set<string>();
   readonly #agents = new Map<string, StrictAgent>();
+  readonly #isBusy = busyPages();
   readonly #webServers = new Map<string, Server>();
   readonly #webSockets = new Map<string, WebSocketServer>();
   readonly #records: Record<string, unknown>[] = [];
@@ -401,7 +403,9 @@ export class RealDeployment implements Deployment {
       return pageHeaders(name, url);
     };
     const server = createServer((request, response) =>
-      response.writeHead(200, serve(request)).end(),
+      this.#isBusy(request.url!)
+        ? response.writeHead(429).end()
+        : response.writeHead(200, serve(request)).end(),
     );
     const webSockets = new WebSocketServer({ server }).on('headers', (lines, request) =>
       lines.push(...serve(request).map((pair) => pair.join(': '))),

@@ -24,6 +24,7 @@ import { loopback, splitAddress } from '../../sim/site/wire.ts';
 import { rulesOf } from '../../sim/tenants.ts';
 import { RoomClient, RoomServers } from '../../sim/web-rooms.ts';
 import {
+  busyPages,
   pageHeaders,
   type Deployment,
   type Headers,
@@ -63,6 +64,7 @@ export class SimulatedDeployment implements Deployment {
   readonly carrier: AccountCarrier | undefined;
   readonly engines: Deployment['engines'];
   readonly browserHost = '198.51.100.200';
+  readonly #isBusy = busyPages();
   /** The ingress peer of each web request. */
   readonly visits: { readonly atMs: number; readonly peer: string }[] = [];
   observer: Observer | undefined;
@@ -412,13 +414,14 @@ export class SimulatedDeployment implements Deployment {
       const isDead = this.#deadServers.has(instance);
       const header = (name: string): string | undefined =>
         headers.all(name.toLowerCase()).join(', ') || undefined;
-      if (!isDead) this.observer?.webRequest(instance, target, header);
+      const status = this.#isBusy(target) ? 429 : 200;
+      if (!isDead && status === 200) this.observer?.webRequest(instance, target, header);
       if (framing.kind === 'tunnel') return rooms(request, envelope, response);
       const respond = (): void => {
         if (isDead) return response.reset('refused');
         const lines = pageHeaders(instance, target).map((pair) => `${pair.join(': ')}\r\n`);
         const block = HeaderBlock.empty.followedBy(lines.join(''));
-        response.head({ status: 200, reason: 'OK', headers: block, framing: { kind: 'chunked' } });
+        response.head({ status, reason: 'OK', headers: block, framing: { kind: 'chunked' } });
         response.end([]);
       };
       peer.environment.clock.after(1, () => peer.run(respond));

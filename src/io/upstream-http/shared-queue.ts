@@ -1,0 +1,94 @@
+import type { UpstreamExchange } from './exchange.ts';
+
+/*
+ * Lets a request without affinity take the first free connection to any remote server of its pool.
+ *
+ * The request keeps its place in the queue of the server that was chosen for it, so that server's `queueMax` and `queueMs`
+ * apply. It is also listed here. A server with a free connection takes the oldest request among its own queue and this
+ * list, so neither kind can starve the other. Nothing has been sent yet, so a move is safe for any method and any body.
+ */
+
+/** The connections to one server, as the shared queue uses them. */
+export interface SharingServer {
+  /** Returns whether the server is fit to take a request from another server, once it has a free connection. */
+  accepts(exchange: UpstreamExchange): boolean;
+  /** Sends a request of another server. Returns false if no connection is free. */
+  takeOver(exchange: UpstreamExchange): boolean;
+}
+
+/** The waiting requests of one peer that may move to another server. */
+export class SharedQueue {
+  readonly #serverOf: (instance: string) => SharingServer | undefined;
+  /** The requests of each pool, oldest first. No set is empty. */
+  readonly #byPool = new Map<string, Set<UpstreamExchange>>();
+  #arrivals = 0;
+
+  constructor(serverOf: (instance: string) => SharingServer | undefined) {
+    this.#serverOf = serverOf;
+  }
+
+  get isEmpty(): boolean {
+    return this.#byPool.size === 0;
+  }
+
+  /** Numbers a request whose own server is full, and sends it to a free one if it may move. Returns false if it must wait. */
+  divert(exchange: UpstreamExchange): boolean {
+    const arrival = (exchange.arrival ??= ++this.#arrivals);
+    const others = this.#othersFor(exchange);
+    // The start rotates, so that the overflow is spread over all free servers.
+    return others.some((_, at) => others[(arrival + at) % others.length]!.takeOver(exchange));
+  }
+
+  add(exchange: UpstreamExchange): void {
+    if (exchange.movable === undefined || exchange.wasSent) return;
+    const { pool } = exchange.movable;
+    this.#byPool.set(pool, (this.#byPool.get(pool) ?? new Set<UpstreamExchange>()).add(exchange));
+  }
+
+  delete(exchange: UpstreamExchange): void {
+    for (const [pool, waiting] of this.#byPool)
+      if (waiting.delete(exchange) && waiting.size === 0) this.#byPool.delete(pool);
+  }
+
+  /**
+   * Returns the oldest request that a server may take.
+   * @param own the server's own queue, oldest first
+   * @param isTaking whether the server takes requests of other servers at present
+   */
+  nextFor(
+    instance: string,
+    own: Iterable<UpstreamExchange>,
+    isTaking: boolean,
+  ): UpstreamExchange | undefined {
+    let next = this.#oldestOf(own, instance);
+    if (!isTaking) return next;
+    for (const waiting of this.#byPool.values()) {
+      for (const exchange of waiting) {
+        const isNewer = next !== undefined && (exchange.arrival ?? 0) >= (next.arrival ?? 0);
+        if (isNewer || !exchange.movable!.available().has(instance)) break;
+        if (this.#takerOf(exchange, instance) !== undefined) next = exchange;
+      }
+    }
+    return next;
+  }
+
+  #oldestOf(own: Iterable<UpstreamExchange>, instance: string): UpstreamExchange | undefined {
+    for (const exchange of own) if (!this.#avoids(exchange, instance)) return exchange;
+    return undefined;
+  }
+
+  /** Returns whether a request waits only for other servers, because its own has stopped getting new sessions. */
+  #avoids(exchange: UpstreamExchange, own: string): boolean {
+    return exchange.movable?.available().has(own) === false && this.#othersFor(exchange).length > 0;
+  }
+
+  #othersFor(exchange: UpstreamExchange): SharingServer[] {
+    if (exchange.movable === undefined || exchange.wasSent) return [];
+    return [...exchange.movable.available()].flatMap((name) => this.#takerOf(exchange, name) ?? []);
+  }
+
+  #takerOf(exchange: UpstreamExchange, instance: string): SharingServer | undefined {
+    const server = exchange.movable!.hasTried(instance) ? undefined : this.#serverOf(instance);
+    return server?.accepts(exchange) === true ? server : undefined;
+  }
+}

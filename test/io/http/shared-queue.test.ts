@@ -1,0 +1,167 @@
+import assert from 'node:assert/strict';
+import type { ServerResponse } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { describe, it, type TestContext } from 'node:test';
+import type { ClusterView } from '../../../src/cluster/view/index.ts';
+import { sharedQueueLimits } from '../../../src/io/upstream-http/limits.ts';
+import { createRing } from '../../../src/ring/index.ts';
+import { useIdleClock } from '../../support/idle-clock.ts';
+import { clusterView } from '../../support/pipeline-parts.ts';
+import { asked } from '../../support/waiting.ts';
+import { RawClient, startOrigin, startRig, type UpstreamOverrides, viewOf } from './http-rig.ts';
+
+useIdleClock();
+
+/** Starts the servers `a` and `b` with one connection each, and occupies both. Round robin continues with `a`. */
+async function busyServers(t: TestContext, upstream: UpstreamOverrides = {}) {
+  const jobs: { url: string; route: unknown; body: string }[] = [];
+  const running = new Map<string, ServerResponse>();
+  const origin = (name: string): Promise<number> =>
+    startOrigin(t, (request, response) => {
+      void text(request).then((body) => {
+        jobs.push({ url: request.url!, route: request.headers['proxy-beroute'], body });
+        running.set(name, response);
+      });
+    });
+  const cluster = { view: viewOf(['a', 'b']) };
+  const rig = await startRig(t, {
+    instances: { a: await origin('a'), b: await origin('b') },
+    view: () => cluster.view,
+    routing: { stampMode: 'always' },
+    upstream: { connectionsMax: 1, timeouts: { queueMs: 600_000 }, ...upstream },
+  });
+  const send = async (path: string, headers = '', body = ''): Promise<RawClient> => {
+    const before = rig.counters.get('http_requests', 'received');
+    const client = new RawClient(t, rig.port);
+    client.send(
+      `POST ${path} HTTP/1.1\r\nHost: x\r\n${headers}Content-Length: ${body.length}\r\n\r\n${body}`,
+    );
+    await asked(() => rig.counters.get('http_requests', 'received') > before);
+    return client;
+  };
+  const end = (name: string, status = 200): void => {
+    running.get(name)!.writeHead(status).end();
+    running.delete(name);
+  };
+  /** Ends the job of a server, and returns the path of its next one. */
+  const next = async (name: string, status?: number): Promise<string> => {
+    end(name, status);
+    await asked(() => running.has(name));
+    return jobs.at(-1)!.url;
+  };
+  const waiting = (): number => rig.upstreams.get('a')!.waiting + rig.upstreams.get('b')!.waiting;
+  const [atA, atB] = [await send('/a'), await send('/b')];
+  await asked(() => running.size === 2);
+  return { ...rig, cluster, jobs, send, end, next, waiting, atA, atB };
+}
+
+async function stampOf(client: RawClient): Promise<string> {
+  return `Cookie: ${/BEROUTE=[^;]+/.exec(await client.until(/\r\n\r\n/))![0]}\r\n`;
+}
+
+describe('A request without affinity at a full server', () => {
+  it('goes to the first free server, in the order of arrival', async (t) => {
+    const { send, next, counters } = await busyServers(t);
+    const paths = ['/1', '/2', '/3', '/4'];
+    for (const path of paths) await send(path);
+    for (const path of paths) assert.equal(await next('b'), path);
+    assert.equal(counters.get('http_upstream', 'queue-moved'), 2);
+    assert.equal(counters.entries().has('http_retries'), false);
+  });
+
+  it('does not wait while another server is free', async (t) => {
+    const { send, end, atB, jobs } = await busyServers(t, { queueMax: 0 });
+    end('b');
+    await atB.until(/200 OK/);
+    await send('/1');
+    await asked(() => jobs.length === 3);
+    assert.equal(jobs[2]!.route, 'b');
+  });
+
+  it('brings its whole body, and gets the stamp of the server that responds', async (t) => {
+    const { send, next, end, jobs, atB } = await busyServers(t);
+    const body = '0123456789'.repeat(100_000);
+    const client = await send('/1', '', body);
+    await next('b');
+    assert.deepEqual(jobs[2], { url: '/1', route: 'b', body });
+    end('b');
+    assert.equal(await stampOf(client), await stampOf(atB));
+  });
+
+  it('takes turns with requests of sessions, which never move', async (t) => {
+    const { send, next, atA } = await busyServers(t);
+    await send('/0');
+    await next('a');
+    const stamp = await stampOf(atA);
+    await send('/1');
+    await send('/session-1', stamp);
+    await send('/session-2', stamp);
+    await send('/2');
+    await send('/3');
+    assert.deepEqual(
+      [await next('a'), await next('a'), await next('b'), await next('a'), await next('a')],
+      ['/1', '/session-1', '/2', '/session-2', '/3'],
+    );
+  });
+
+  it('reaches no server after its client has left', async (t) => {
+    const { send, next, waiting } = await busyServers(t);
+    (await send('/1')).socket.resetAndDestroy();
+    await asked(() => waiting() === 0);
+    await send('/2');
+    assert.equal(await next('b'), '/2');
+  });
+
+  it('is bounded by queueMax', async (t) => {
+    const { send } = await busyServers(t, { queueMax: 1 });
+    await send('/1');
+    await send('/2');
+    await (await send('/3')).until(/^HTTP\/1.1 503/);
+  });
+
+  it('is bounded by queueMs', async (t) => {
+    const { send, end, atB, counters } = await busyServers(t, { timeouts: { queueMs: 250 } });
+    await (await send('/1')).until(/^HTTP\/1.1 504/);
+    end('b');
+    await atB.until(/200 OK/);
+    assert.equal(counters.get('http_upstream', 'queue-moved'), 0);
+  });
+
+  const withoutB: Record<string, ClusterView> = {
+    drains: clusterView('a', { a: 'ready', b: 'draining' }),
+    'has left the pool': viewOf(['a']),
+    'is a standby': {
+      ...viewOf(['a', 'b']),
+      priorities: ['a', 'b'].map((name) => createRing([{ name, weight: 1 }])),
+    },
+  };
+  for (const [state, view] of Object.entries(withoutB)) {
+    it(`avoids a free server that ${state}`, async (t) => {
+      const { send, next, end, atB, cluster } = await busyServers(t);
+      await send('/1');
+      await send('/2');
+      cluster.view = view;
+      end('b');
+      await atB.until(/200 OK/);
+      assert.deepEqual([await next('a'), await next('a')], ['/1', '/2']);
+    });
+  }
+
+  it('stays with its server if all servers drain', async (t) => {
+    const { send, next, cluster } = await busyServers(t);
+    await send('/1');
+    cluster.view = clusterView('a', { a: 'draining', b: 'draining' });
+    assert.equal(await next('a'), '/1');
+  });
+
+  it('does not move to a server that keeps failing, until that server succeeds', async (t) => {
+    const { send, next, counters } = await busyServers(t);
+    for (const path of ['/1', '/2', '/3', '/4']) await send(path);
+    assert.equal(sharedQueueLimits.failuresMax, 2);
+    assert.deepEqual(
+      [await next('b', 500), await next('b', 500), await next('b', 500), await next('b')],
+      ['/1', '/2', '/4', '/3'],
+    );
+    assert.equal(counters.get('http_upstream', 'queue-withheld'), 1);
+  });
+});
