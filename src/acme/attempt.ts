@@ -50,6 +50,7 @@ export async function attempt(
     peer: self,
     beganUnixMs,
     nextUnixMs: beganUnixMs + waitMs,
+    ...(count % acmeLimits.resumesMax === 0 && { order: undefined }),
   });
   try {
     if (!isStored && clock.now() - startedMs < unstoredMs)
@@ -57,8 +58,8 @@ export async function attempt(
     await share(wanted, await order(wanted, accountKey, parts), parts);
   } catch (thrown) {
     const error = errorText(thrown);
-    const nextUnixMs =
-      clock.unixMs() + Math.max(waitMs, thrown instanceof CaError ? (thrown.retryAfterMs ?? 0) : 0);
+    const retryAfterMs = thrown instanceof CaError ? (thrown.retryAfterMs ?? 0) : 0;
+    const nextUnixMs = clock.unixMs() + Math.max(waitMs, retryAfterMs);
     counters.count('acme', 'failed');
     log.warn(
       { names, error, nextAttempt: isoText(nextUnixMs) },
@@ -66,7 +67,12 @@ export async function attempt(
     );
     // Another peer may have taken over while this one was paused.
     if (store.attempts(id).peer === self)
-      await store.changeAttempts(id, { peer: undefined, error, nextUnixMs });
+      await store.changeAttempts(id, {
+        peer: undefined,
+        error,
+        nextUnixMs,
+        isPostponed: retryAfterMs > 0,
+      });
   }
 }
 
@@ -92,7 +98,10 @@ async function order(
     issued.certificate.validToDate.getTime() > clock.unixMs();
   if (isUsable) return issued;
   await store.changeAttempts(id, { order: undefined });
-  const text = `the new certificate is damaged, lacks a name, or has expired by the clock of ${parts.self}`;
+  // A CA may give both sides of a partition the same order.
+  if (issued === undefined)
+    throw new Error('the new certificate is damaged, or has the key of another peer');
+  const text = `the new certificate lacks a name, or has expired by the clock of ${parts.self}`;
   // The CA counts this certificate too.
   throw new CaError(text, 200, acmeLimits.duplicatesMs / acmeLimits.duplicatesMax);
 }

@@ -67,10 +67,8 @@ export class Certificates {
     if (this.#isBusy || clock.now() < (this.#fault?.untilMs ?? 0)) return;
     this.#isBusy = true;
     try {
-      await store.setIds(
-        self,
-        this.#watched.map(({ id }) => id),
-      );
+      const ids = this.#watched.map(({ id }) => id);
+      await store.announce(self, ids, this.#parts.settings);
       await store.reseal();
       await store.removeUnused(peers(), clock.unixMs());
       for (const watched of this.#watched) await this.#review(watched);
@@ -107,7 +105,7 @@ export class Certificates {
       return `The order waits until you restart ${awaited} with the same acme settings and names, for up to ${acmeLimits.rolloutMs / 60_000} minutes.`;
     const { nextUnixMs, peer } = store.attempts(id);
     const isWaiting = peer === undefined && nextUnixMs > clock.unixMs();
-    return `The next attempt is ${isWaiting ? `at ${isoText(nextUnixMs)}` : 'under way'}.`;
+    return `The next attempt is ${isWaiting ? `at ${isoText(nextUnixMs)}` : 'due or under way'}.`;
   }
 
   #idOf(names: readonly string[]): string {

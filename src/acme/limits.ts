@@ -14,6 +14,8 @@ export const acmeLimits = {
   firstRetryMs: 15_000,
   retryStepMs: 600_000,
   retryMsMax: 86_400_000,
+  /** The number of attempts after which a stored order is abandoned, because the CA may never complete it. */
+  resumesMax: 12,
   /** The number of equal certificates that are ordered in this period, or in the lifetime of one if that is shorter. */
   duplicatesMax: 4,
   duplicatesMs: 7 * 86_400_000,

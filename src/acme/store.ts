@@ -21,7 +21,7 @@ export interface Issued {
 const accountSchema = z.object({ key: z.string(), thumbprint: z.string() });
 const certificateSchema = z.object({ key: z.string(), chain: z.string() });
 const sealedSchema = z.looseObject({ key: z.string() });
-const idsSchema = z.array(z.string());
+const peerSchema = z.object({ ids: z.array(z.string()), settings: z.string() });
 
 const attemptsSchema = z.object({
   /** The number of attempts since the last certificate, and the start of the latest one. */
@@ -32,6 +32,8 @@ const attemptsSchema = z.object({
   /** The peer whose attempt has not ended yet. */
   peer: z.string().optional(),
   error: z.string().optional(),
+  /** Whether the wait protects a limit of the CA, so that no change of the settings ends it. */
+  isPostponed: z.boolean().optional(),
   /** The URL and the private key of an order for which the CA may have issued the certificate. */
   order: z.object({ url: z.string(), key: z.string() }).optional(),
 });
@@ -111,12 +113,22 @@ export class AcmeStore {
 
   /** Returns the IDs of the certificates that a peer's listeners use. */
   idsOf(peer: string): readonly string[] {
-    return this.#read(`peer.${shortHash(peer)}`, idsSchema) ?? [];
+    return this.#read(`peer.${shortHash(peer)}`, peerSchema)?.ids ?? [];
   }
 
-  async setIds(peer: string, ids: readonly string[]): Promise<void> {
-    if (this.idsOf(peer).join() !== ids.join())
-      await this.#entries.write(`peer.${shortHash(peer)}`, ids);
+  /** Shares the certificates and settings of a peer. A change may have removed the cause of a failure, so it ends the wait. */
+  async announce(peer: string, ids: readonly string[], acmeSettings: object): Promise<void> {
+    const [name, settings] = [
+      `peer.${shortHash(peer)}`,
+      shortHash(JSON.stringify([ids, acmeSettings])),
+    ];
+    if (this.#read(name, peerSchema)?.settings === settings) return;
+    await this.#entries.write(name, { ids, settings });
+    for (const id of ids) {
+      const { peer: ordering, error, isPostponed } = this.attempts(id);
+      if (ordering === undefined && error !== undefined && isPostponed !== true)
+        await this.changeAttempts(id, { nextUnixMs: 0 });
+    }
   }
 
   /** Encrypts each private key with the first stamp key. It does so only once, because peers differ during a rotation. */

@@ -39,6 +39,8 @@ export function sendRequest(
     const request = send(url, {
       method,
       agent: false,
+      // By default, Node abandons each address but the last after 250 ms, which one lost SYN or a distant server exceeds.
+      ...{ autoSelectFamilyAttemptTimeout: Math.max(250, Math.floor(timeoutMs / 10)) },
       signal,
       headers: { ...headers, connection: 'close' },
       ...(credentials === undefined ? {} : { secureContext: credentials }),

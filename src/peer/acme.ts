@@ -7,6 +7,7 @@ import { AcmeStore } from '../acme/store.ts';
 import { acmeNamesOf, type AcmeConfig } from '../config/sections/acme.ts';
 import type { Core } from '../core/core.ts';
 import { livingPeers } from '../cluster/view/index.ts';
+import { peerNames } from '../diagnostics/overview/peer-names.ts';
 import type { Notice } from '../diagnostics/overview/notice.ts';
 import { fileError, readAuthorityFile, type CertificatePair } from '../io/certificate-files.ts';
 import { sendRequest } from '../io/single-request.ts';
@@ -44,21 +45,24 @@ export class PeerAcme {
       ...{ self: config.name, settings, clock, counters, log, store: this.#store },
       startedMs: clock.now(),
       lists: acmeNamesOf(config),
-      peers: () =>
-        livingPeers(membership.members()).flatMap(({ name, announced }) =>
-          announced.isFurtherWorker ? [] : name,
-        ),
+      peers: () => {
+        const members = membership.members();
+        const peerOf = peerNames(members);
+        return livingPeers(members).flatMap((it) => (peerOf(it) === it.name ? it.name : []));
+      },
       isSpread: () => state.isSpread,
       connect: () => transportTo(settings, this.#stopped.signal),
     });
   }
 
   start(): void {
-    const { config, life } = this.#core;
+    const { config, life, membership } = this.#core;
     this.#store.refresh();
     // A further worker process has no disk on which an attempt would outlast a restart.
     if (config.dataDir === undefined) return;
     this.#timer = setInterval(() => {
+      // A peer with wrong stamp keys would store private keys that the other peers cannot decrypt.
+      if (membership.differences.isHarmful) return;
       if (life.hasJoined && !life.isEnding) void this.certificates.step();
     }, acmeLimits.stepMs).unref();
   }

@@ -6,7 +6,13 @@ import { ClusterState } from '../../src/cluster/state/index.ts';
 import { Sealer } from '../../src/routing/sealer.ts';
 import { FakeCa } from './fake-ca.ts';
 
-const defaults = { names: ['example.com'], secrets: ['old'], skewMs: 0, hasDisk: true };
+const defaults = {
+  names: ['example.com'],
+  secrets: ['old'],
+  skewMs: 0,
+  hasDisk: true,
+  email: 'a@example.com',
+};
 
 interface Peer {
   readonly names: string[];
@@ -48,7 +54,7 @@ export class AcmeCluster {
 
   /** Starts or restarts a peer. */
   start(self: string, options: Partial<typeof defaults> = {}): void {
-    const { names, secrets, skewMs, hasDisk } = { ...defaults, ...options };
+    const { names, secrets, skewMs, hasDisk, email } = { ...defaults, ...options };
     const state = new ClusterState(self);
     state.receive(this.disks.get(self) ?? state.bytes);
     const mustRun = () => {
@@ -72,7 +78,7 @@ export class AcmeCluster {
     const clock = { now: () => this.unixMs, unixMs: () => this.unixMs + skewMs };
     const certificates = new Certificates({
       ...{ self, store, clock, counters: this.counters, startedMs: this.unixMs, lists: [names] },
-      settings: { directory: 'directory', keyType: 'ecdsa' },
+      settings: { directory: 'directory', keyType: 'ecdsa', email },
       log: { info: () => undefined, warn: () => undefined },
       peers: () => this.#sideOf(self),
       isSpread: () => true,

@@ -123,6 +123,35 @@ describe('an order', () => {
     assertServes(cluster, 1);
   });
 
+  it('follows the last restart of a slow rollout at once', async () => {
+    const cluster = await issuedCluster();
+    for (const name of all) {
+      await cluster.run(2 * acmeLimits.rolloutMs);
+      cluster.start(name, { names: ['example.org'] });
+    }
+    await cluster.run(5_000);
+    assertServes(cluster, 2);
+  });
+
+  it('is repeated at once with corrected settings', async () => {
+    const cluster = new AcmeCluster();
+    cluster.ca.intercept = () => problem(400, 'invalidContact');
+    await cluster.run(hourMs / 2);
+    cluster.ca.intercept = () => undefined;
+    cluster.start('p1', { email: 'b@example.com' });
+    await cluster.run(5_000);
+    assertServes(cluster, 1);
+  });
+
+  it('is abandoned if the CA never completes it', async () => {
+    const cluster = new AcmeCluster();
+    cluster.ca.intercept = ({ url }) =>
+      url === 'order/0' ? problem(500, 'serverInternal') : undefined;
+    await cluster.run(dayMs);
+    assertServes(cluster, 1);
+    assert.equal(cluster.counters.get('acme', 'failed'), acmeLimits.resumesMax - 1);
+  });
+
   it('passes to a peer that can reach the CA', async () => {
     const cluster = new AcmeCluster();
     cluster.onResponse = (peer) => {
@@ -154,7 +183,7 @@ describe('an order', () => {
         /^critical cannot get .* 429: too many \(rateLimited\) The next attempt is at 2030-01-02T00:00/u,
       );
       cluster.ca.intercept = () => undefined;
-      for (const name of all) cluster.start(name);
+      for (const name of all) cluster.start(name, { email: 'b@example.com' });
       await cluster.run(23 * hourMs);
       assert.equal(cluster.ca.requests.length, 1);
       await cluster.run(2 * hourMs);

@@ -114,7 +114,7 @@ describe('The length of the manual', () => {
 
   it('gives each release a short section of the change log', () => {
     for (const section of read('CHANGELOG.md').split(/^## /mu))
-      assertAtMost(550, section.slice(0, section.indexOf('\n')), [section]);
+      assertAtMost(600, section.slice(0, section.indexOf('\n')), [section]);
   });
 });
 

@@ -135,8 +135,17 @@ export class TlsCredentials {
     for (const path of [this.#files.clientCa, this.#serverCa])
       if (path !== undefined) authorities.take(path, await readAuthorityFile(path));
     const issued = this.#issuedPair ?? old?.pairs.get(issuedName);
-    if (issued !== undefined) pairs.take(issuedName, { ok: true, value: issued });
+    const ofFiles = pairs.values.get(nameOf(this.#files));
+    // A stored certificate for former names may serve fewer of them than the files do.
+    if (issued !== undefined && this.#servedCount(issued) >= this.#servedCount(ofFiles))
+      pairs.take(issuedName, { ok: true, value: issued });
+    else if (old?.pairs.has(issuedName) === true) pairs.isNew = true;
     return { pairs, authorities };
+  }
+
+  #servedCount(pair: CertificatePair | undefined): number {
+    if (pair === undefined || pair.certificate.validToDate.getTime() < Date.now()) return 0;
+    return this.#files.acme!.filter((name) => pair.certificate.checkHost(name)).length;
   }
 
   get #pairFiles(): readonly PairFiles[] {

@@ -12,8 +12,8 @@ import { unrelayedSdp } from '../trunks/border/unrelayed-sdp.ts';
 type Done = (result: { readonly sdp: string } | Extract<Relayed, string>) => void;
 
 /**
- * Passes the SDP of a response through the sessions in its Via, in reverse order. If an engine fails, the SDP stays
- * unchanged: the call can then still be ended, or repaired by a re-INVITE.
+ * Passes the SDP of a response through the sessions in its Via, in reverse order. If an engine fails, the SDP is
+ * passed on: the call can then still be ended, or repaired by a re-INVITE.
  */
 export function anchorResponse(
   response: SipMessage,
