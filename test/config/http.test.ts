@@ -90,7 +90,7 @@ http:
   traceparent: false
   connections: { max: 10, perSourceMax: 5, streamsMax: 7 }
   timeouts: { headMs: 1000, bodyMs: 1001, idleMs: 1002, responseMs: 1003, writeMs: 1004, tunnelIdleMs: 0, requestMs: 1005 }
-  retries: { attemptsMax: 1, budgetPercent: 0 }
+  retries: { attemptsMax: 1, budgetPercent: 0, statuses: [503] }
   overload: { enabled: false }
 application:
   kind: upstream
@@ -162,7 +162,7 @@ application:
         tunnelIdleMs: 0,
         requestMs: 1_005,
       },
-      retries: { attemptsMax: 1, budgetPercent: 0 },
+      retries: { attemptsMax: 1, budgetPercent: 0, statuses: [503] },
       overload: { enabled: false },
     });
     assert.deepEqual(application, {
