@@ -174,7 +174,14 @@ export class TlsCredentials {
     try {
       const seen = await Promise.all(paths.map((path) => stat(path)));
       const ofFiles = seen.map(({ mtimeMs, size, ino }) => `${mtimeMs} ${size} ${ino}`);
-      return [...ofFiles, this.#issuedPair?.certificate.fingerprint256].join('\n');
+      const issued = this.#issuedPair;
+      // The choice between the issued certificate and the files changes when either expires.
+      const counts =
+        issued &&
+        [issued, this.#loaded?.pairs.get(nameOf(this.#files))].map(
+          (it) => it && this.#servedCount(it),
+        );
+      return [...ofFiles, issued?.certificate.fingerprint256, counts].join('\n');
     } catch {
       // A TLS file is missing or inaccessible. The caller then tries to read the files, and reports which one failed
       // and why.
