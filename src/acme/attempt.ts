@@ -97,13 +97,24 @@ async function order(
     coveredCount(issued.certificate, names) === names.length &&
     issued.certificate.validToDate.getTime() > clock.unixMs();
   if (isUsable) return issued;
+  if (issued === undefined) return rejectDamaged(id, parts);
   await store.changeAttempts(id, { order: undefined });
-  // A CA may give both sides of a partition the same order.
-  if (issued === undefined)
-    throw new Error('the new certificate is damaged, or has the key of another peer');
   const text = `the new certificate lacks a name, or has expired by the clock of ${parts.self}`;
   // The CA counts this certificate too.
   throw new CaError(text, 200, acmeLimits.duplicatesMs / acmeLimits.duplicatesMax);
+}
+
+/**
+ * A CA may give both sides of a partition the same order, so the first unusable certificate is soon replaced. The CA
+ * counts each one, so further ones cause a long wait.
+ */
+async function rejectDamaged(id: string, { store, clock }: AttemptParts): Promise<never> {
+  const { duplicatesMax, duplicatesMs } = acmeLimits;
+  const { damagedUnixMs = -Infinity } = store.attempts(id);
+  await store.changeAttempts(id, { order: undefined, damagedUnixMs: clock.unixMs() });
+  const text = 'the new certificate is damaged, or has the key of another peer';
+  const isRepeated = clock.unixMs() - damagedUnixMs < duplicatesMs;
+  throw isRepeated ? new CaError(text, 200, duplicatesMs / duplicatesMax) : new Error(text);
 }
 
 interface OpenOrder {

@@ -68,7 +68,7 @@ export class Certificates {
     this.#isBusy = true;
     try {
       const ids = this.#watched.map(({ id }) => id);
-      await store.announce(self, ids, this.#parts.settings);
+      await store.announce(self, ids, this.#parts.settings, clock.unixMs());
       await store.reseal();
       await store.removeUnused(peers(), clock.unixMs());
       for (const watched of this.#watched) await this.#review(watched);

@@ -14,6 +14,9 @@ export const acmeLimits = {
   firstRetryMs: 15_000,
   retryStepMs: 600_000,
   retryMsMax: 86_400_000,
+  /** The number of waits that new settings may end in this period. A peer in a restart loop may have a new name each time. */
+  shortenedMax: 6,
+  shortenedMs: 86_400_000,
   /** The number of attempts after which a stored order is abandoned, because the CA may never complete it. */
   resumesMax: 12,
   /** The number of equal certificates that are ordered in this period, or in the lifetime of one if that is shorter. */

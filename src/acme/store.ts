@@ -2,6 +2,7 @@ import { createPrivateKey, hash, X509Certificate, type KeyObject } from 'node:cr
 import { z } from 'zod';
 import type { Json } from '../cluster/state/json.ts';
 import type { Sealer } from '../routing/sealer.ts';
+import { acmeLimits } from './limits.ts';
 import { coveredCount } from './x509.ts';
 
 /** The entries of the cluster state whose keys start with `acme/`, by the rest of their key. */
@@ -34,6 +35,10 @@ const attemptsSchema = z.object({
   error: z.string().optional(),
   /** Whether the wait protects a limit of the CA, so that no change of the settings ends it. */
   isPostponed: z.boolean().optional(),
+  /** The latest times at which new settings have ended a wait. */
+  shortenedUnixMs: z.array(z.number()).optional(),
+  /** The time of the latest certificate that was damaged or had another private key. */
+  damagedUnixMs: z.number().optional(),
   /** The URL and the private key of an order for which the CA may have issued the certificate. */
   order: z.object({ url: z.string(), key: z.string() }).optional(),
 });
@@ -117,18 +122,27 @@ export class AcmeStore {
   }
 
   /** Shares the certificates and settings of a peer. A change may have removed the cause of a failure, so it ends the wait. */
-  async announce(peer: string, ids: readonly string[], acmeSettings: object): Promise<void> {
+  async announce(
+    peer: string,
+    ids: readonly string[],
+    acmeSettings: object,
+    unixMs: number,
+  ): Promise<void> {
     const [name, settings] = [
       `peer.${shortHash(peer)}`,
       shortHash(JSON.stringify([ids, acmeSettings])),
     ];
     if (this.#read(name, peerSchema)?.settings === settings) return;
     await this.#entries.write(name, { ids, settings });
-    for (const id of ids) {
-      const { peer: ordering, error, isPostponed } = this.attempts(id);
-      if (ordering === undefined && error !== undefined && isPostponed !== true)
-        await this.changeAttempts(id, { nextUnixMs: 0 });
-    }
+    for (const id of ids) await this.#endWait(id, unixMs);
+  }
+
+  async #endWait(id: string, unixMs: number): Promise<void> {
+    const { peer, error, isPostponed, nextUnixMs, shortenedUnixMs = [] } = this.attempts(id);
+    const isWaiting = peer === undefined && error !== undefined && nextUnixMs > unixMs;
+    const recent = shortenedUnixMs.filter((it) => Math.abs(unixMs - it) < acmeLimits.shortenedMs);
+    if (isWaiting && isPostponed !== true && recent.length < acmeLimits.shortenedMax)
+      await this.changeAttempts(id, { nextUnixMs: 0, shortenedUnixMs: [...recent, unixMs] });
   }
 
   /** Encrypts each private key with the first stamp key. It does so only once, because peers differ during a rotation. */

@@ -203,6 +203,27 @@ describe('an order', () => {
       assert.deepEqual([cluster.ca.orders.length, cluster.ca.issued.length], [orders, issued]);
     });
 
+  it("stays within the CA's limits if each certificate is damaged", async () => {
+    const cluster = new AcmeCluster(1);
+    cluster.ca.intercept = ({ url }) => (url.startsWith('chain') ? json({}) : undefined);
+    await cluster.run(60_000);
+    assert.equal(cluster.ca.issued.length, 2);
+    await cluster.run(7 * dayMs - hourMs);
+    assert.equal(cluster.ca.issued.length, acmeLimits.duplicatesMax + 1);
+  });
+
+  it('is not repeated for each new name of a peer in a restart loop', async () => {
+    const cluster = new AcmeCluster(1);
+    cluster.ca.intercept = ({ url }) =>
+      url.startsWith('challenge') ? problem(400, 'connection') : undefined;
+    for (let at = 0; at < 30; at++) {
+      cluster.start(`pod-${at}`);
+      await cluster.run(60_000, 10_000);
+      cluster.peers.delete(`pod-${at}`);
+    }
+    assert.equal(cluster.ca.orders.length, 2 + acmeLimits.shortenedMax);
+  });
+
   it('waits for an hour if no attempt can be stored', async () => {
     const cluster = new AcmeCluster(1, { hasDisk: false });
     await cluster.run(acmeLimits.unstoredMs);
