@@ -128,10 +128,8 @@ export class AcmeStore {
     acmeSettings: object,
     unixMs: number,
   ): Promise<void> {
-    const [name, settings] = [
-      `peer.${shortHash(peer)}`,
-      shortHash(JSON.stringify([ids, acmeSettings])),
-    ];
+    const name = `peer.${shortHash(peer)}`;
+    const settings = shortHash(JSON.stringify([ids, acmeSettings]));
     if (this.#read(name, peerSchema)?.settings === settings) return;
     await this.#entries.write(name, { ids, settings });
     for (const id of ids) await this.#endWait(id, unixMs);

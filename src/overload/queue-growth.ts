@@ -63,6 +63,11 @@ export class QueueGrowth {
   /** The requests that were lost since the latest response, the requests sent since the first of them, its time, and the interval at that response. */
   readonly #stall = { losses: 0, sent: 0, sinceMs: 0, intervalMs: 0 };
 
+  /** Corrects the count of sent requests for one that has come from another server, or has left for one. */
+  moved(change: 1 | -1): void {
+    this.#sent += change;
+  }
+
   sent(): void {
     this.#sent++;
     this.#stall.sent = this.#stall.losses > 0 ? this.#stall.sent + 1 : 0;

@@ -6,7 +6,7 @@ import type { Json, JsonObject } from './json.ts';
 
 /** The cluster state entry of a server that registered itself. */
 export interface RegisteredServer {
-  readonly server: Server;
+  readonly server: Omit<Server, 'machine'>;
   /**
    * A counter that peers raise periodically while the server is alive. The registration is removed if it stops growing.
    */
@@ -18,7 +18,7 @@ const counts: readonly string[] = ['priority', 'callsMax'];
 
 /** Returns the value to store for a server. The name is omitted because it is part of the state key. */
 export function writeServer({ server, renewal }: RegisteredServer): JsonObject {
-  const members = Object.entries(server).filter(([name]) => name !== 'name');
+  const members = Object.entries(server as object).filter(([name]) => name !== 'name');
   return Object.fromEntries<Json | undefined>([...members, ['renewal', renewal]]);
 }
 

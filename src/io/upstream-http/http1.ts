@@ -186,6 +186,14 @@ export class UpstreamHttp extends UpstreamHttpPool<UpstreamHttpConnection> {
     return undefined;
   }
 
+  protected override newConnection(serverName?: string): UpstreamHttpConnection | undefined {
+    return this.#hasRoom() ? this.#connect(serverName) : undefined;
+  }
+
+  protected override isPacing(): boolean {
+    return this.#softLimit?.isFull === false && this.mayConnect();
+  }
+
   protected override takesUpgrades(): boolean {
     return this.tunnels < this.#tunnelsMax();
   }

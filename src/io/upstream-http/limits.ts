@@ -37,7 +37,7 @@ export const upstreamHttp2Limits = {
 /** The limits of `shared-queue.ts`. */
 export const sharedQueueLimits = {
   /**
-   * The number of consecutive failures or 5xx responses after which a server takes no requests from other servers. A
+   * The number of consecutive failures, 429 or 5xx responses after which a server takes no requests from other servers. A
    * server that fails at once is always free, and would otherwise empty the whole queue.
    */
   failuresMax: 2,

@@ -73,6 +73,10 @@ export class OverloadQueue<Request extends LimitedRequest> {
       this.#pool.reject((this.#overdue.shift() ?? this.#recent.shift())!, 'queue-full');
   }
 
+  moved(change: 1 | -1): void {
+    this.#growth.moved(change);
+  }
+
   /** Records the outcome of a request. */
   ended(request: Request, outcome: Outcome, nowMs: number): void {
     if (outcome === 'abandoned') return this.#abandoned(request, nowMs);

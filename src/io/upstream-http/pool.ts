@@ -161,14 +161,15 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     } else if (verdict === 'unjudged') this.#ejection.unjudged(admission);
     else if (check === undefined) this.#ejection.failed(admission, nowMs, verdict);
     else check.failed(admission, verdict, nowMs, witnessOf(exchange));
-    if (outcome !== 'unjudged') this.#countFailures(status === 0 || status >= 500);
+    if (outcome !== 'unjudged')
+      this.#countFailures(status === 0 || status === 429 || status >= 500);
     this.#overload?.ended(exchange, outcomeOf(exchange, outcome, status), performance.now());
   };
   #nowMs = performance.now();
   #isReachable = true;
   #wasDown = false;
   #wasDraining = false;
-  /** The number of consecutive requests that have failed or got a 5xx. */
+  /** The number of consecutive requests that have failed or got a 429 or a 5xx. */
   #failures = 0;
   readonly #limitWarning: LimitWarning;
 
@@ -320,9 +321,13 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** See `SharingServer`. */
   takeOver(exchange: UpstreamExchange): boolean {
     const serverName = this.followsHost ? this.#serverNameOf(exchange.request) : undefined;
-    const connection = this.connectionWithRoom(serverName);
+    const connection =
+      (exchange.asksForTunnel ? this.newConnection?.(serverName) : undefined) ??
+      this.connectionWithRoom(serverName);
     if (connection === undefined) return false;
     this.count('queue-moved');
+    this.#overload?.moved(1);
+    this.options.sharedQueue!.serverOf(exchange.envelope.instance)?.handedOver();
     const release = exchange.moveTo(
       this.options.instance!,
       this.#ejection.admit(this.#nowMs, true)!,
@@ -334,6 +339,14 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     release();
     return true;
   }
+
+  /** See `SharingServer`. */
+  handedOver(): void {
+    this.#overload?.moved(-1);
+  }
+
+  /** Opens a connection if there is room for one. An upgrade could not be retried on a stale idle connection. */
+  protected newConnection?(serverName: string | undefined): Connection | undefined;
 
   /** Returns whether a connection of this pool can become another tunnel. */
   protected takesUpgrades(): boolean {
@@ -516,9 +529,13 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     else connection.begin(exchange);
   }
 
+  /** Returns whether requests wait only for other handshakes. They then stay, so that a burst follows the weights. */
+  protected isPacing?(): boolean;
+
   /** Queues a request for which no connection is free, or rejects it if the queue is full. */
   protected enqueue(exchange: UpstreamExchange): void {
     const { config, descriptors, sharedQueue } = this.options;
+    if (this.isPacing?.() === true) exchange.movable = undefined;
     if (sharedQueue?.divert(exchange) === true) return;
     // A request that only the soft limit holds back takes one of the unused places of `connectionsMax`.
     const extraPlaces = this.mayConnect() ? this.#connectionsMax - this.open.size : 0;
@@ -535,6 +552,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   protected requeue(exchange: UpstreamExchange): void {
     exchange.dropped();
     if (exchange.isOver) return;
+    if (this.isPacing?.() === true) exchange.movable = undefined;
     this.#queue.putBack(exchange, (exchange.queuedAtMs ??= this.#nowMs));
     this.options.sharedQueue?.add(exchange);
   }

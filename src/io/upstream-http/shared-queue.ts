@@ -14,17 +14,19 @@ export interface SharingServer {
   accepts(exchange: UpstreamExchange): boolean;
   /** Sends a request of another server. Returns false if no connection is free. */
   takeOver(exchange: UpstreamExchange): boolean;
+  /** Records that another server has taken one of its requests. */
+  handedOver(): void;
 }
 
 /** The waiting requests of one peer that may move to another server. */
 export class SharedQueue {
-  readonly #serverOf: (instance: string) => SharingServer | undefined;
+  readonly serverOf: (instance: string) => SharingServer | undefined;
   /** The requests of each pool, oldest first. No set is empty. */
   readonly #byPool = new Map<string, Set<UpstreamExchange>>();
   #arrivals = 0;
 
   constructor(serverOf: (instance: string) => SharingServer | undefined) {
-    this.#serverOf = serverOf;
+    this.serverOf = serverOf;
   }
 
   get isEmpty(): boolean {
@@ -60,8 +62,8 @@ export class SharedQueue {
     own: Iterable<UpstreamExchange>,
     isTaking: boolean,
   ): UpstreamExchange | undefined {
-    let next = this.#oldestOf(own, instance);
-    if (!isTaking) return next;
+    if (!isTaking) return this.#oldestOf(own, instance);
+    let [next] = own;
     for (const waiting of this.#byPool.values()) {
       for (const exchange of waiting) {
         const isNewer = next !== undefined && (exchange.arrival ?? 0) >= (next.arrival ?? 0);
@@ -77,9 +79,11 @@ export class SharedQueue {
     return undefined;
   }
 
-  /** Returns whether a request waits only for other servers, because its own has stopped getting new sessions. */
+  /** Returns whether a request waits only for other servers, because its own is unfit and gets no new sessions. */
   #avoids(exchange: UpstreamExchange, own: string): boolean {
-    return exchange.movable?.available().has(own) === false && this.#othersFor(exchange).length > 0;
+    const available = exchange.movable?.available();
+    if (available === undefined || available.has(own) || exchange.wasSent) return false;
+    return [...available].some((name) => this.#takerOf(exchange, name) !== undefined);
   }
 
   #othersFor(exchange: UpstreamExchange): SharingServer[] {
@@ -88,7 +92,7 @@ export class SharedQueue {
   }
 
   #takerOf(exchange: UpstreamExchange, instance: string): SharingServer | undefined {
-    const server = exchange.movable!.hasTried(instance) ? undefined : this.#serverOf(instance);
+    const server = exchange.movable!.hasTried(instance) ? undefined : this.serverOf(instance);
     return server?.accepts(exchange) === true ? server : undefined;
   }
 }

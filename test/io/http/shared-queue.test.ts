@@ -136,14 +136,12 @@ describe('A request without affinity at a full server', () => {
     },
   };
   for (const [state, view] of Object.entries(withoutB)) {
-    it(`avoids a free server that ${state}`, async (t) => {
-      const { send, next, end, atB, cluster } = await busyServers(t);
+    it(`does not move to a server that ${state}, which still serves its own queue`, async (t) => {
+      const { send, next, cluster } = await busyServers(t);
       await send('/1');
       await send('/2');
       cluster.view = view;
-      end('b');
-      await atB.until(/200 OK/);
-      assert.deepEqual([await next('a'), await next('a')], ['/1', '/2']);
+      assert.deepEqual([await next('b'), await next('a')], ['/2', '/1']);
     });
   }
 
@@ -159,9 +157,37 @@ describe('A request without affinity at a full server', () => {
     for (const path of ['/1', '/2', '/3', '/4']) await send(path);
     assert.equal(sharedQueueLimits.failuresMax, 2);
     assert.deepEqual(
-      [await next('b', 500), await next('b', 500), await next('b', 500), await next('b')],
+      [await next('b', 500), await next('b', 429), await next('b', 500), await next('b')],
       ['/1', '/2', '/4', '/3'],
     );
     assert.equal(counters.get('http_upstream', 'queue-withheld'), 1);
   });
+});
+
+it('a burst follows the weights while no server is full', async (t) => {
+  const counts = { a: 0, b: 0 };
+  const origin = (name: 'a' | 'b') =>
+    startOrigin(t, (_, response) => {
+      counts[name]++;
+      response.end();
+    });
+  const view = {
+    ...viewOf(['a', 'b']),
+    ring: createRing([
+      { name: 'a', weight: 9 },
+      { name: 'b', weight: 1 },
+    ]),
+  };
+  const rig = await startRig(t, {
+    instances: { a: await origin('a'), b: await origin('b') },
+    view: () => view,
+  });
+  const clients = Array.from({ length: 400 }, () => new RawClient(t, rig.port));
+  // The peer responds to these itself, so all clients are accepted before any server has a connection.
+  for (const client of clients)
+    client.send('OPTIONS / HTTP/1.1\r\nHost: x\r\nMax-Forwards: 0\r\n\r\n');
+  await Promise.all(clients.map((client) => client.until(/200 OK/)));
+  for (const client of clients) client.send('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
+  await asked(() => counts.a + counts.b === clients.length);
+  assert.deepEqual(counts, { a: 360, b: 40 });
 });
