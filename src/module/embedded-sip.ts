@@ -8,7 +8,7 @@ import {
   type SipMessage,
   type TransactionEffect,
 } from '../sip/index.ts';
-import { checkField, responseFields } from './messages/content.ts';
+import { checkFields, responseFields } from './messages/content.ts';
 import type { DialogRequests } from './dialogs/dialog-requests.ts';
 import type { DigestAuthenticator } from './authentication/digest-authenticator.ts';
 import type { EmbeddedCalls } from './embedded-calls.ts';
@@ -57,7 +57,7 @@ export class EmbeddedSip {
     this.#options = options;
     const { newTag, application } = options;
     const headers = application.sipHeaders ?? [];
-    for (const field of headers) checkField(field, responseFields);
+    checkFields(headers, responseFields);
     this.#transactions = new ServerTransactions({ newTag, headers, isBehindPeers: true });
     this.#timer = new Timer(options, () =>
       this.#run(this.#transactions.handle({ kind: 'wake' }, options.now())),

@@ -1,6 +1,6 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { isToken, parseUri, type ResponseParts, type SipMessage } from '../sip/index.ts';
-import { checkedBody, checkField, responseFields, type Field } from './messages/content.ts';
+import { checkedBody, checkFields, responseFields, type Field } from './messages/content.ts';
 import type { DigestAuthenticator } from './authentication/digest-authenticator.ts';
 import type {
   Address,
@@ -260,6 +260,6 @@ function checkedParts(response: EmbeddedSipResponse): ResponseParts {
   if (toTag !== undefined && !isToken(toTag)) {
     throw new TypeError(`toTag ${JSON.stringify(toTag)} is not a valid SIP token`);
   }
-  for (const field of headers ?? []) checkField(field, responseFields);
+  checkFields(headers ?? [], responseFields);
   return { ...response, body: checkedBody(response.body) };
 }

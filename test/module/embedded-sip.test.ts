@@ -248,6 +248,12 @@ describe('a module that errs', () => {
     });
   }
 
+  it('shows the form of headers to a module that passes an object', async () => {
+    const bench = await answering({ status: 200, headers: { Subject: 'Hello' } as never });
+    assert.deepEqual(statuses(bench.send('INVITE')), [500]);
+    assert.match(bench.logs.join(), /headers must be an array of pairs/);
+  });
+
   it('answers 500 once when an asynchronous handler rejects', async () => {
     const sip = (async () => {
       await Promise.resolve();

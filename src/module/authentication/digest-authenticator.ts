@@ -7,7 +7,7 @@ import {
   type PresentedCredentials,
   type SipMessage,
 } from '../../sip/index.ts';
-import { checkField, responseFields, type Field } from '../messages/content.ts';
+import { checkFields, responseFields, type Field } from '../messages/content.ts';
 import type { Authentication, DigestAlgorithm } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 
@@ -93,7 +93,7 @@ export class DigestAuthenticator {
 function checkSettings(realm: unknown, algorithms: readonly DigestAlgorithm[]): void {
   if (typeof realm !== 'string' || realm === '')
     throw new TypeError('authenticate() needs a realm, for example your SIP domain');
-  checkField(['WWW-Authenticate', realm], responseFields);
+  checkFields([['WWW-Authenticate', realm]], responseFields);
   if (algorithms.length > 0 && algorithms.every((each) => knownAlgorithms.includes(each))) return;
   throw new TypeError(
     `authenticate() cannot offer [${algorithms.join(', ')}]; choose from ${knownAlgorithms.join(', ')}`,

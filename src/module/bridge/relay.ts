@@ -2,7 +2,7 @@ import { canonicalName, type ResponseParts, type SipMessage } from '../../sip/in
 import { withSdp } from '../dialogs/call-answer.ts';
 import {
   checkedBody,
-  checkField,
+  checkFields,
   hasField,
   relayedFields,
   requestFields,
@@ -116,7 +116,7 @@ export class Relay {
           'relayHeaders must return an array of [name, value] pairs, and cannot be async',
         );
       }
-      for (const field of returned) checkField(field, requestFields);
+      checkFields(returned, requestFields);
       kept = returned;
     });
     return [...kept, ...essential.filter(([name]) => !hasField(kept, canonicalName(name)))];

@@ -15,7 +15,7 @@ import { endingOf, RelayedRequest } from '../bridge/relayed-request.ts';
 import { localAnswer } from './call-answer.ts';
 import {
   checkedBody,
-  checkField,
+  checkFields,
   hasField,
   responseFields,
   type Field,
@@ -77,7 +77,7 @@ export class DialogRequests implements RequestActions {
       );
     }
     const { headers = [] } = answer;
-    for (const field of headers) checkField(field, responseFields);
+    checkFields(headers, responseFields);
     const body = checkedBody(answer.body);
     const known = request.dialog && this.#calls.dialogs.find(key, request.dialog.id);
     if (known === undefined) return this.#begin(request, method, { headers, body });

@@ -41,8 +41,14 @@ const perLegFields: ReadonlySet<string> = new Set([
 /** The headers that list option tags. `100rel` is removed from them, because each leg negotiates RFC 3262 itself. */
 const extensionFields: ReadonlySet<string> = new Set(['supported', 'require', 'unsupported']);
 
-/** @throws {TypeError} if the header is malformed or its name is in `reserved` */
-export function checkField([name, value]: Field, reserved: ReadonlySet<string>): void {
+/** @throws {TypeError} if a header is malformed or its name is in `reserved` */
+export function checkFields(fields: Iterable<Field>, reserved: ReadonlySet<string>): void {
+  if (typeof fields[Symbol.iterator] !== 'function')
+    throw new TypeError("headers must be an array of pairs, such as [['Subject', 'Hello']]");
+  for (const field of fields) checkField(field, reserved);
+}
+
+function checkField([name, value]: Field, reserved: ReadonlySet<string>): void {
   if (!isToken(name))
     throw new TypeError(`The header name ${JSON.stringify(name)} is not a valid SIP token`);
   if (reserved.has(canonicalName(name)))
@@ -75,7 +81,7 @@ export interface CheckedContent {
  * body.
  */
 export function checkedContent({ headers = [], body }: Content): CheckedContent {
-  for (const field of headers) checkField(field, requestFields);
+  checkFields(headers, requestFields);
   const isRoute = ([name]: Field): boolean => canonicalName(name) === 'route';
   return {
     headers: headers.filter((field) => !isRoute(field)),
