@@ -42,6 +42,22 @@ class Site {
   }
 }
 
+describe('sailring init with sidecar servers and no floating address', () => {
+  for (const [server, proxy] of [
+    ['self', '192.0.2.12'],
+    ['127.0.0.1', '127.0.0.1'],
+  ])
+    it(`names ${proxy} as the outbound proxy of a server on ${server}`, async () => {
+      const printed = await new Site().init(
+        `${hosts} --public 192.0.2.1 --sip-server ${server}:5062`,
+      );
+      assert.equal(
+        /outbound proxy.*\n.* on a\n {2}(.*) on b\n/u.exec(printed)?.[1],
+        `${proxy}:5070`,
+      );
+    });
+});
+
 describe('sailring init with the servers in --settings', () => {
   it('writes the balancers of docs/deploy/remote-servers.md', async () => {
     const [page, site] = [new ManualPage('deploy/remote-servers.md'), new Site()];

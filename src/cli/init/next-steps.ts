@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
+import { isWildcard } from '../../config/address.ts';
 import { prometheusToken } from './deploy-files.ts';
 import { enginePorts } from './engine-files.ts';
 import { hostOpenings, serverOpenings } from './firewall.ts';
@@ -177,12 +178,15 @@ export function stepsToConnect({ output, site, added, written, printed }: Outcom
 function outboundProxy({ hosts, setUp }: Site): string[] {
   const floating = hosts[0]!.config.sip.floating?.internal;
   if (floating !== undefined) return [floating];
-  if (!setUp.servers.remote?.includes('sip')) return [];
-  const proxies = hosts.map(
-    ({ address, config: { sip } }) =>
-      sip.internal.advertise ?? formatHostPort(address, sip.internal.port),
-  );
-  return [proxies.join(' or ')];
+  const isSidecar = setUp.servers.sip !== undefined;
+  if (!isSidecar && !setUp.servers.remote?.includes('sip')) return [];
+  const proxies = hosts.map(({ address, config }) => {
+    const { advertise, address: bound, port } = config.sip.internal;
+    return advertise ?? formatHostPort(isWildcard(bound) ? address : bound, port);
+  });
+  return isSidecar
+    ? proxies.map((proxy, at) => `${proxy} on ${hosts[at]!.name}`)
+    : [proxies.join(' or ')];
 }
 
 function unprinted(printed: PrintedRecord, lines: readonly string[]): string[] {
