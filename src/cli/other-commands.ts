@@ -70,6 +70,9 @@ function addCheck(program: Command, out: CliOutput, done: Done): void {
       'Validates a configuration file with its rules and TLS files. The exit code is 0 if it is valid.',
     )
     .requiredOption('-c, --config <file>', 'configuration file (YAML)')
+    .showHelpAfterError(
+      'Use "sailring check -c peer.yaml", or "sailring dcr check rules.xml" for a rule file.',
+    )
     .addHelpText('after', '\nExample:\n  sailring check -c peer.yaml && systemctl restart sailring')
     .action(async (options: { config: string }) => {
       const { check } = await import('./commands/check.ts');

@@ -81,6 +81,13 @@ export function parseConfig(
   fileName: string,
   world: ConfigWorld = machine,
 ): ConfigResult {
+  if (/^\s*<[?!a-z]/iu.test(text)) {
+    const remedy = 'name the configuration file; "sailring dcr check" checks a rule file';
+    return {
+      ok: false,
+      problems: [failure(fileName, 'the file is XML, not YAML', remedy).problem],
+    };
+  }
   const source = new YamlSource(text, fileName, 'typed', configLimits.yamlTokensMax);
   const broken = source.yamlProblems();
   if (broken.length > 0) return { ok: false, problems: blamePlaceholders(broken, text) };

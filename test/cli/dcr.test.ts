@@ -207,7 +207,10 @@ describe('dcr explain', () => {
     }
     const terminal = new Terminal();
     assert.equal(await dcrExplain(rules, join(folder, 'none'), {}, terminal), 1);
-    assert.match(terminal.errors, /cannot be read: ENOENT/);
+    assert.match(
+      terminal.errors,
+      /cannot be read: ENOENT.*; name a file with a SIP or HTTP request/,
+    );
     const broken = await explain(join(folder, 'none.xml'), call);
     assert.equal(broken.code, 1);
     assert.match(broken.errors, /none\.xml: error: the file cannot be read/);

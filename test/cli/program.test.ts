@@ -26,6 +26,15 @@ describe('the command line', () => {
     });
   });
 
+  it('points to "dcr" whichever other command is asked to check a rule file', async () => {
+    const rules = file('rules.xml', '<?xml version="1.0"?>\n<user-centric-rules/>');
+    for (const command of ['check', 'check -c', 'rules check']) {
+      const { exitCode, err } = await run([...command.split(' '), rules]);
+      assert.equal(exitCode, 1);
+      assert.match(err, /"sailring dcr/u, command);
+    }
+  });
+
   it('explains itself and every command', async () => {
     const { exitCode, out } = await run(['--help']);
     assert.equal(exitCode, 0);

@@ -19,6 +19,7 @@ export function addRules(program: Command, out: CliOutput, done: Done): void {
     .description(
       'Shows or replaces the routing rules (Data Centric Rules) of a running cluster, through any peer. Rules set here take precedence over rules.file on all peers, and survive restarts if peers have a dataDir. To check or test a rule file offline, use "sailring dcr".',
     )
+    .showHelpAfterError('To check or test a rule file offline, use "sailring dcr".')
     .addHelpText(
       'after',
       '\nExamples:\n  sailring rules show\n  sailring rules set conference.xml\n  sailring rules clear',

@@ -63,7 +63,8 @@ export async function dcrExplain(
         : await readBoundedFile(messageFile, cliLimits.savedRequestBytesMax);
   } catch (error) {
     const reason = error instanceof Error ? error.message : 'unknown error';
-    out.err(`${messageFile}: error: cannot be read: ${reason}\n`);
+    const advice = 'name a file with a SIP or HTTP request, or pass the request on standard input';
+    out.err(`${messageFile}: error: cannot be read: ${reason}; ${advice}\n`);
     return 1;
   }
   const read = readRequest(bytes, addressOf(options.remote)?.host);

@@ -135,6 +135,11 @@ async function loadPlugin(
   tools: RuleTools,
   onPluginFault: OnPluginFault,
 ): Promise<LoadedRules> {
+  if (!moduleExtensions.has(extname(file)))
+    return failure(
+      file,
+      'Node loads a module only with an extension in lower case; rename the file',
+    );
   const url = pathToFileURL(resolve(file));
   const digest = rulesDigest(bytes);
   url.searchParams.set('digest', digest);

@@ -45,6 +45,12 @@ describe('loading of rules', () => {
     assert.equal(loaded.errors[0]!.line, 1);
   });
 
+  it('says how to correct a plug-in whose extension is in capitals', async () => {
+    const loaded = await load('P.MJS', 'export const sipKey = () => "a";');
+    assert.ok(!loaded.ok);
+    assert.match(loaded.errors[0]!.text, /lower case; rename the file/);
+  });
+
   it('reports a file that cannot be read or is too large', async () => {
     const missing = await loadRules(join(folder, 'missing.xml'), toolsOf(), () => undefined);
     assert.ok(!missing.ok);
