@@ -80,6 +80,29 @@ for (const transport of ['UDP', 'TCP'] as const)
         );
       });
 
+    it('stops ringing after a CANCEL although its provisional responses were lost', () => {
+      const { site, run, calls, legs } = scene(transport, {});
+      site.wire.barriers.add((from) => (from.endsWith('-app') ? 'lost' : undefined));
+      for (const call of calls) call.cancel();
+      run(1_200);
+      site.wire.barriers.clear();
+      run(10_000);
+      assert.deepEqual(
+        legs().map(({ endedBy }) => endedBy),
+        calls.map(() => 'cancel'),
+      );
+    });
+
+    it('does not ring again once its server has forgotten the cancelled INVITE', () => {
+      const { run, servers, calls, legs } = scene(transport, { omitsTrying: true, delayMs: 2_000 });
+      for (const call of calls) call.cancel();
+      // Timer I ends the transaction 5 s after the ACK (RFC 3261 section 17.2.1).
+      run(7_100);
+      for (const server of servers) server.transactions.crash();
+      run(30_000);
+      assert.equal(legs().length, calls.length);
+    });
+
     it('gets 100 Trying within 2 s while a peer is dead', () => {
       const { site, run, statuses } = scene(
         transport,

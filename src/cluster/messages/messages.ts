@@ -178,7 +178,10 @@ export interface DetourOffer {
   readonly via: string;
 }
 
-/** Reports that the sender has forwarded a response to an INVITE in place of an ingress peer that it has no link to. */
+/**
+ * Reports a response that the other peers with a copy of its INVITE would miss. The sender has forwarded it in place of an
+ * ingress peer that it has no link to, or has absorbed it because the INVITE is cancelled.
+ */
 export interface InviteResponded {
   readonly kind: 'invite-responded';
   /** The branch of our Via, without the ID of the attempt. */

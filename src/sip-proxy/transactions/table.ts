@@ -226,6 +226,7 @@ export class TransactionTable {
     // The branch can be computed from the request, so only the signed return path proves who the response is from.
     const ingressPeer = readReturnPath(response, this.#options.stamper)?.ingressPeer;
     if (attempt === undefined || ingressPeer !== this.#options.names.self) return false;
+    if (endsRepetition(transaction, attempt, response)) this.#announceResponse(branch);
     return this.#responses.receive(transaction, attempt, response);
   }
 
@@ -285,15 +286,22 @@ export class TransactionTable {
     if ((status === 503 || status === 487) && topVia?.branch !== branch) return 'abandoned-attempt';
     this.#inherited.set(branch, 'responded');
     // The ingress peer may only lack a link to this one. A third peer then answers its query in `retains`.
-    const { view, ports } = this.#options;
-    for (const peer of known === undefined ? peersOf(view()) : [])
-      if (peer !== view().self) ports.notify(peer, { kind: 'invite-responded', branch });
+    if (known === undefined) this.#announceResponse(branch);
     return undefined;
+  }
+
+  #announceResponse(branch: string): void {
+    const { view, ports } = this.#options;
+    for (const peer of peersOf(view()))
+      if (peer !== view().self) ports.notify(peer, { kind: 'invite-responded', branch });
   }
 
   /** Records that a response has bypassed the ingress peer of its INVITE, which must then not try the next destination. */
   respondedElsewhere(name: string): void {
     if (this.#inherited.peek(name) === undefined) this.#inherited.set(name, 'responded');
+    const transaction = this.#store.named(name);
+    if (transaction?.status === 487 && !transaction.running.destination.isPinned)
+      transaction.probeAt = Infinity;
   }
 
   wasBypassed(name: string): boolean {
@@ -497,6 +505,15 @@ function isMereCopy(
   responding: Attempt | undefined,
 ): boolean {
   return attempts.length === 1 && (!hasYielded || responding !== undefined);
+}
+
+/** Each peer with a copy repeats a cancelled INVITE. The instance responds to one of them, and at most with 482 to the others. */
+function endsRepetition(
+  { status, running }: Transaction,
+  attempt: Attempt,
+  response: SipMessage,
+): boolean {
+  return status === 487 && attempt === running && !attempt.hasResponded && response.status !== 482;
 }
 
 function attemptOf({ attempts, hasYielded }: Transaction, via: Via): Attempt | undefined {

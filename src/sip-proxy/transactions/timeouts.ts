@@ -71,8 +71,11 @@ export class TransactionTimeouts {
     const goesOn = silent.length > 0 && nowMs + t2Ms < transaction.abandonedAt + timeoutMs;
     transaction.probeAt = goesOn ? nowMs + t2Ms : Infinity;
     this.#store.schedule(transaction);
+    // A further copy could undo the failover from an instance, but the last instance of a cancelled call has no successor.
+    const cancelled = transaction.status === 487 ? transaction.running.destination : undefined;
     for (const { destination } of silent) {
-      if (destination.isPinned) destination.send(transaction.request(this.#options));
+      if (destination.isPinned || destination === cancelled)
+        destination.send(transaction.request(this.#options));
     }
   }
 
