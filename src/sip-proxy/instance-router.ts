@@ -99,7 +99,7 @@ export class InstanceRouter {
       return this.#reject(request, isPostponed ? waitForInstance : decision);
     }
     const answer = rejectionOf(request, decision);
-    if (answer !== undefined) return this.#reject(request, { kind: 'answer', answer });
+    if (answer !== undefined) return this.#carryOut(request, { kind: 'answer', answer });
 
     if (isOvertaken(request, decision)) {
       this.#tools.table.ringing.rejected(request.message);

@@ -78,9 +78,11 @@ export class StrayCancels {
     return true;
   }
 
-  /** Whether a CANCEL whose pool is unknown waits for a peer that knows its INVITE, instead of getting 481. */
+  /** Whether a CANCEL whose pool or trunk is in doubt waits for a peer that knows its INVITE, instead of being rejected. */
   postpones(request: SipRequest, verdict: Verdict): boolean {
-    if (verdict.kind !== 'answer' || verdict.answer !== unknownCall) return false;
+    if (verdict.kind !== 'answer') return false;
+    if (verdict.answer !== unknownCall && verdict.answer !== request.rejectionIfUnknown)
+      return false;
     if (request.message.method !== 'CANCEL' || this.#isCalmFor(stableMs)) return false;
     if (!this.#options.peer.mayLackPeers()) return false;
     return this.#options.now() < this.#remember(request, true, 0).untilMs;
