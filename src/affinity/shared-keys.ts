@@ -63,9 +63,8 @@ export class SharedKeys {
   }
 
   /** Must be called when the use of a routing key at an instance has changed. */
-  readonly review = (instance: string, digest: KeyDigest): void => {
-    if (this.#parts.isEnabled()) this.#publisher.review(instance, digest);
-  };
+  readonly review = (instance: string, digest: KeyDigest): void =>
+    this.#review(instance, digest, true);
 
   /** @param sinceMs the time at which the room's first connection opened, or undefined if its last one has closed */
   roomChanged(instance: string, digest: KeyDigest, sinceMs: number | undefined): void {
@@ -115,11 +114,19 @@ export class SharedKeys {
     this.#scanTimer.stop();
   }
 
+  /** After a pause, this peer first reads old frames. What it concludes from them would replace the newer entries of other owners. */
+  #review(instance: string, digest: KeyDigest, mayChange: boolean): void {
+    const { isEnabled, tables } = this.#parts;
+    if (!isEnabled()) return;
+    if (tables.isCatchingUp()) this.rescan();
+    else this.#publisher.review(instance, digest, mayChange);
+  }
+
   /** The connections wait for the next tick, because the owner of their instance may be about to object. */
   #publishedChanged(digest: KeyDigest): void {
     if (!this.#parts.isEnabled()) return;
     this.#changed.add(digest);
-    for (const instance of this.#instances()) this.#publisher.review(instance, digest, false);
+    for (const instance of this.#instances()) this.#review(instance, digest, false);
   }
 
   #instances(): ReadonlySet<string> {
@@ -157,13 +164,15 @@ export class SharedKeys {
   #scanBatch(): void {
     const nowMs = this.#parts.clock.now();
     if (!this.#parts.isEnabled()) return;
+    if (this.#parts.tables.isCatchingUp())
+      return this.#scanTimer.set(nowMs + leaseLimits.batchPauseMs);
     if (this.#scan === undefined) {
       this.#scanAtMs = nowMs + leaseLimits.scanMs;
       this.#roomsStaleBeforeMs = Math.max(this.#roomsStaleBeforeMs, nowMs - leaseLimits.repeatMs);
       this.#scan = this.#steps();
     }
     for (let scanned = 0; scanned < leaseLimits.batchKeys; scanned++) {
-      if (this.#scan.next().done === true) return void (this.#scan = undefined);
+      if (this.#scan?.next().done === true) return void (this.#scan = undefined);
     }
     this.#scanAtMs = nowMs + leaseLimits.scanMs;
     this.#scanTimer.set(nowMs + leaseLimits.batchPauseMs);

@@ -714,6 +714,39 @@ const table: readonly Regression[] = [
       ['join', 6371, 6794, 0, 1],
     ],
   },
+  {
+    name: 'the CANCEL of a trunk with a password waits for the peer that knows its INVITE',
+    seed: 5,
+    hostCount: 3,
+    shutdown: 'drain',
+    hasOffice: false,
+    busyMs: 20000,
+    hasResumePoints: true,
+    row: 'instances=remote,sprayer=per-packet,key=rule,caller=trunk,knownBy=password,logs=on,media=anchored,lostCalls=recover',
+    faults: [
+      ['clock-step', 4175, 10894, 2, 1, -20000],
+      ['partition', 8940, 10579, 1, 2],
+      ['bad-frames', 10071, 5055, 0, 1],
+      ['server-crash', 12184, 7816, 0, 2],
+      ['server-crash', 2984, 5966, 0, 2],
+    ],
+  },
+  {
+    name: 'a peer that resumes publishes no routing key from its old frames',
+    seed: 26,
+    hostCount: 3,
+    shutdown: 'drain',
+    hasOffice: true,
+    busyMs: 27432,
+    isLoopback: true,
+    hasResumePoints: true,
+    row: 'transport=ws,key=rule,attempt=lost,logs=on,lostCalls=recover',
+    faults: [
+      ['pause', 5654, 21778, 1, 0],
+      ['server-crash', 7297, 895, 2, 1],
+      ['server-crash', 8302, 4390, 0, 1],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect, by name. */
