@@ -36,6 +36,7 @@ export class SharedKeys {
   readonly #parts: SharedKeysParts;
   readonly #tickTimer: Timer;
   readonly #scanTimer: Timer;
+  readonly #catchUpTimer: Timer;
   /** The routing keys about which something has been published since the last tick, and in the interval before. */
   #changed = new Set<KeyDigest>();
   #changedBefore = new Set<KeyDigest>();
@@ -58,6 +59,7 @@ export class SharedKeys {
     const { instanceKeys, published } = this;
     this.#publisher = new KeyPublisher({ ...parts, instanceKeys, published });
     this.#scanTimer = new Timer(clock, () => this.#scanBatch());
+    this.#catchUpTimer = new Timer(clock, () => this.#rescanAfterCatchUp());
     this.#tickTimer = new Timer(clock, () => this.#tick());
     this.#tickTimer.set(clock.now() + leaseLimits.reviewDelayMs);
   }
@@ -112,14 +114,24 @@ export class SharedKeys {
   stop(): void {
     this.#tickTimer.stop();
     this.#scanTimer.stop();
+    this.#catchUpTimer.stop();
   }
 
   /** After a pause, this peer first reads old frames. What it concludes from them would replace the newer entries of other owners. */
   #review(instance: string, digest: KeyDigest, mayChange: boolean): void {
-    const { isEnabled, tables } = this.#parts;
+    const { isEnabled, tables, view } = this.#parts;
     if (!isEnabled()) return;
-    if (tables.isCatchingUp()) this.rescan();
-    else this.#publisher.review(instance, digest, mayChange);
+    if (!tables.isCatchingUp()) return this.#publisher.review(instance, digest, mayChange);
+    this.#rescanAfterCatchUp();
+    // The ring no longer names a draining instance, so callers find its users only through published entries.
+    if (view().instances.get(instance)?.status === 'draining')
+      this.#publisher.review(instance, digest, false);
+  }
+
+  #rescanAfterCatchUp(): void {
+    const { tables, clock } = this.#parts;
+    if (tables.isCatchingUp()) this.#catchUpTimer.set(clock.now() + leaseLimits.batchPauseMs);
+    else this.rescan();
   }
 
   /** The connections wait for the next tick, because the owner of their instance may be about to object. */
@@ -164,8 +176,7 @@ export class SharedKeys {
   #scanBatch(): void {
     const nowMs = this.#parts.clock.now();
     if (!this.#parts.isEnabled()) return;
-    if (this.#parts.tables.isCatchingUp())
-      return this.#scanTimer.set(nowMs + leaseLimits.batchPauseMs);
+    if (this.#parts.tables.isCatchingUp()) this.#rescanAfterCatchUp();
     if (this.#scan === undefined) {
       this.#scanAtMs = nowMs + leaseLimits.scanMs;
       this.#roomsStaleBeforeMs = Math.max(this.#roomsStaleBeforeMs, nowMs - leaseLimits.repeatMs);
