@@ -12,7 +12,7 @@ import type { ActivityKind, PublishedKeys } from './published-keys.ts';
 import { isLater, type Registration } from './registrations.ts';
 
 export interface KeyPublisherParts {
-  readonly tables: Pick<SharedTables, 'owns' | 'isCaughtUp'>;
+  readonly tables: Pick<SharedTables, 'owns' | 'keepersOf' | 'isCaughtUp' | 'isCatchingUp'>;
   readonly keyOverrides: KeyOverrides;
   readonly instanceKeys: InstanceKeys;
   readonly published: PublishedKeys;
@@ -50,7 +50,7 @@ export class KeyPublisher {
   review(instance: string, digest: KeyDigest, mayChange = true): void {
     const { tables, view } = this.#parts;
     this.#reviewLease(instance, digest);
-    if (!tables.owns(instance)) return;
+    if (!this.#mayPublishFor(instance)) return;
     const isException = isServing(instance, view()) && this.#isException(instance, digest);
     const isSure = mayChange && tables.isCaughtUp(instance);
     // A stray connection is sent back to an unavailable instance only if all peers know that its room is there.
@@ -76,6 +76,16 @@ export class KeyPublisher {
     // them. If it cannot be asked, they only rank behind those that began elsewhere during the outage.
     const sinceMs = Math.max(this.#unixMsOf(use.sinceMs), returnedUnixMs(instance));
     return { basis: 'calls', sinceMs, isRinging: !use.answered || isUnverified(instance) };
+  }
+
+  /**
+   * A peer that resumes after a pause has no links, and so seems to own every shard that it keeps. What it concludes from
+   * its old frames must not replace the entries of the real owner.
+   */
+  #mayPublishFor(instance: string): boolean {
+    const { tables, view } = this.#parts;
+    if (!tables.owns(instance)) return false;
+    return tables.keepersOf(instance)[0] === view().self || !tables.isCatchingUp();
   }
 
   #isException(instance: string, digest: KeyDigest): boolean {

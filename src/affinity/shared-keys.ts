@@ -36,7 +36,6 @@ export class SharedKeys {
   readonly #parts: SharedKeysParts;
   readonly #tickTimer: Timer;
   readonly #scanTimer: Timer;
-  readonly #catchUpTimer: Timer;
   /** The routing keys about which something has been published since the last tick, and in the interval before. */
   #changed = new Set<KeyDigest>();
   #changedBefore = new Set<KeyDigest>();
@@ -59,14 +58,14 @@ export class SharedKeys {
     const { instanceKeys, published } = this;
     this.#publisher = new KeyPublisher({ ...parts, instanceKeys, published });
     this.#scanTimer = new Timer(clock, () => this.#scanBatch());
-    this.#catchUpTimer = new Timer(clock, () => this.#rescanAfterCatchUp());
     this.#tickTimer = new Timer(clock, () => this.#tick());
     this.#tickTimer.set(clock.now() + leaseLimits.reviewDelayMs);
   }
 
   /** Must be called when the use of a routing key at an instance has changed. */
-  readonly review = (instance: string, digest: KeyDigest): void =>
-    this.#review(instance, digest, true);
+  readonly review = (instance: string, digest: KeyDigest): void => {
+    if (this.#parts.isEnabled()) this.#publisher.review(instance, digest);
+  };
 
   /** @param sinceMs the time at which the room's first connection opened, or undefined if its last one has closed */
   roomChanged(instance: string, digest: KeyDigest, sinceMs: number | undefined): void {
@@ -114,31 +113,13 @@ export class SharedKeys {
   stop(): void {
     this.#tickTimer.stop();
     this.#scanTimer.stop();
-    this.#catchUpTimer.stop();
-  }
-
-  /** After a pause, this peer first reads old frames. What it concludes from them would replace the newer entries of other owners. */
-  #review(instance: string, digest: KeyDigest, mayChange: boolean): void {
-    const { isEnabled, tables, view } = this.#parts;
-    if (!isEnabled()) return;
-    if (!tables.isCatchingUp()) return this.#publisher.review(instance, digest, mayChange);
-    this.#rescanAfterCatchUp();
-    // The ring no longer names a draining instance, so callers find its users only through published entries.
-    if (view().instances.get(instance)?.status === 'draining')
-      this.#publisher.review(instance, digest, false);
-  }
-
-  #rescanAfterCatchUp(): void {
-    const { tables, clock } = this.#parts;
-    if (tables.isCatchingUp()) this.#catchUpTimer.set(clock.now() + leaseLimits.batchPauseMs);
-    else this.rescan();
   }
 
   /** The connections wait for the next tick, because the owner of their instance may be about to object. */
   #publishedChanged(digest: KeyDigest): void {
     if (!this.#parts.isEnabled()) return;
     this.#changed.add(digest);
-    for (const instance of this.#instances()) this.#review(instance, digest, false);
+    for (const instance of this.#instances()) this.#publisher.review(instance, digest, false);
   }
 
   #instances(): ReadonlySet<string> {
@@ -176,14 +157,13 @@ export class SharedKeys {
   #scanBatch(): void {
     const nowMs = this.#parts.clock.now();
     if (!this.#parts.isEnabled()) return;
-    if (this.#parts.tables.isCatchingUp()) this.#rescanAfterCatchUp();
     if (this.#scan === undefined) {
       this.#scanAtMs = nowMs + leaseLimits.scanMs;
       this.#roomsStaleBeforeMs = Math.max(this.#roomsStaleBeforeMs, nowMs - leaseLimits.repeatMs);
       this.#scan = this.#steps();
     }
     for (let scanned = 0; scanned < leaseLimits.batchKeys; scanned++) {
-      if (this.#scan?.next().done === true) return void (this.#scan = undefined);
+      if (this.#scan.next().done === true) return void (this.#scan = undefined);
     }
     this.#scanAtMs = nowMs + leaseLimits.scanMs;
     this.#scanTimer.set(nowMs + leaseLimits.batchPauseMs);
