@@ -36,6 +36,19 @@ function scene(
   };
 }
 
+it('a call ends at its server if the first response crosses the queries for its CANCEL', () => {
+  for (let delayMs = 1_000; delayMs <= 1_006; delayMs++) {
+    const { run, calls, legs } = scene('UDP', { omitsTrying: true, delayMs });
+    for (const call of calls) call.cancel();
+    run(10_000);
+    assert.deepEqual(
+      legs().map(({ endedBy }) => endedBy),
+      calls.map(() => 'cancel'),
+      `${delayMs} ms`,
+    );
+  }
+});
+
 for (const transport of ['UDP', 'TCP'] as const)
   describe(`a call over ${transport} without a response`, () => {
     it('gets 100 Trying after a second, and 408 after 32 s', () => {

@@ -132,6 +132,7 @@ export class SilentCalls {
     // One peer is enough to retransmit. This one keeps the call only because its copy may have to be cancelled.
     const call = this.#calls.get(name);
     if (call?.hasSentTrying === false) this.#schedule(call, call.sinceMs + timeoutMs);
+    this.#tools.table.keepForCancel(name);
     return this.#hasResponded(name);
   }
 

@@ -353,6 +353,11 @@ export class TransactionTable {
     this.#responses.receiveDeferred(transaction);
   }
 
+  /** Keeps a silent INVITE until its final response, because its first response may cross another peer's {@link cancel}. */
+  keepForCancel(name: string): void {
+    if (this.isSilent(name)) this.#store.named(name)!.mayBeEndedElsewhere = true;
+  }
+
   /** Gives up a transaction whose responses are no longer forwarded to its sender. */
   forget(name: string): void {
     const transaction = this.#store.named(name);

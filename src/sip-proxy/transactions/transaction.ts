@@ -61,6 +61,8 @@ export class Transaction implements Timed {
   /** Whether the sender has had a provisional response, after which it stops retransmitting an INVITE. */
   isProceeding = false;
   isCancelled = false;
+  /** Whether another peer may end the INVITE with 487, and then relies on this one to cancel it. */
+  mayBeEndedElsewhere = false;
   /** The To tag of a 2xx that has bypassed this peer, and that the sender has acknowledged. */
   acknowledgedTag: string | undefined;
   /** Whether the peer is waiting for other peers to confirm that none of them forwards the same request. */
@@ -123,7 +125,8 @@ export class Transaction implements Timed {
   get isHopByHop(): boolean {
     const { isPinned, isReliable } = this.running.destination;
     const hasLeftAttempt = this.attempts.length > 1 || this.running.hasTimedOut;
-    return isPinned || isReliable !== this.isSenderReliable || hasLeftAttempt;
+    const mayCancel = hasLeftAttempt || this.mayBeEndedElsewhere;
+    return isPinned || isReliable !== this.isSenderReliable || mayCancel;
   }
 
   /** Returns the stored request, or another one that is to be forwarded as if it came from the same sender. */
