@@ -50,15 +50,20 @@ export class KeyPublisher {
   review(instance: string, digest: KeyDigest, mayChange = true): void {
     const { tables, view } = this.#parts;
     this.#reviewLease(instance, digest);
-    if (!this.#mayPublishFor(instance)) return;
+    if (!tables.owns(instance)) return;
+    const isDraining = view().instances.get(instance)?.status === 'draining';
+    const isStale = this.#mayBeStale(instance);
+    // Callers find a draining instance's users only through published entries, so the missing ones cannot wait.
+    if (isStale && !isDraining) return;
+    const mayReplace = mayChange && !isStale;
     const isException = isServing(instance, view()) && this.#isException(instance, digest);
-    const isSure = mayChange && tables.isCaughtUp(instance);
+    const isSure = mayReplace && tables.isCaughtUp(instance);
     // A stray connection is sent back to an unavailable instance only if all peers know that its room is there.
     const isWanted = isException || !acceptsNewSessions(view(), instance);
     this.#reviewActivity({ instance, digest, kind: 'calls' }, isWanted, isSure);
     // The clients that a drain has sent away reconnect at once, so even a new owner must not lead them back.
-    const isDraining = mayChange && view().instances.get(instance)?.status === 'draining';
-    this.#reviewActivity({ instance, digest, kind: 'connections' }, isWanted, isSure || isDraining);
+    const isUrgent = mayReplace && isDraining;
+    this.#reviewActivity({ instance, digest, kind: 'connections' }, isWanted, isSure || isUrgent);
     this.#reviewRegistration(instance, digest, isException, isSure);
   }
 
@@ -82,10 +87,9 @@ export class KeyPublisher {
    * A peer that resumes after a pause has no links, and so seems to own every shard that it keeps. What it concludes from
    * its old frames must not replace the entries of the real owner.
    */
-  #mayPublishFor(instance: string): boolean {
+  #mayBeStale(instance: string): boolean {
     const { tables, view } = this.#parts;
-    if (!tables.owns(instance)) return false;
-    return tables.keepersOf(instance)[0] === view().self || !tables.isCatchingUp();
+    return tables.keepersOf(instance)[0] !== view().self && tables.isCatchingUp();
   }
 
   #isException(instance: string, digest: KeyDigest): boolean {

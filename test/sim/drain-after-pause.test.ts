@@ -4,9 +4,9 @@ import { Site } from './site/site.ts';
 
 const userOf = (to = ''): string => /sip:(\w+)@/.exec(to)?.[1] ?? '';
 
-it('callers find the users of a peer that is drained while it catches up after a pause', () => {
+function assertUsersAreFound(remoteServers: number, disturb: (site: Site) => void): void {
   const site = new Site({
-    ...{ seed: 1, peers: 4, remoteServers: 0, serverTransport: 'UDP' },
+    ...{ seed: 1, peers: remoteServers > 0 ? 3 : 4, remoteServers, serverTransport: 'UDP' },
     ...{ publicSpread: 'random', serverSpread: 'fixed' },
     rules: {
       kind: 'rule',
@@ -29,12 +29,7 @@ it('callers find the users of a peer that is drained while it catches up after a
   const users = Array.from({ length: 24 }, (_, index) => `u${index}`);
   for (const user of users) phone.register(user, () => undefined);
   cluster.clock.run(3_000);
-  site.pause('p1', 6_000);
-  cluster.clock.run(5_800);
-  // A silent neighbour prolongs the copy of the tables.
-  site.pause('p3', 2_400);
-  cluster.clock.run(300);
-  cluster.drain('p1');
+  disturb(site);
   cluster.clock.run(1_000);
   const calls = users.map((user) => phone.call(`sip:${user}@example.com`));
   cluster.clock.run(5_000);
@@ -42,4 +37,30 @@ it('callers find the users of a peer that is drained while it catches up after a
     calls.map(({ status }) => status),
     users.map(() => 200),
   );
+}
+
+it('callers find the users of a peer that is drained while it catches up after a pause', () => {
+  assertUsersAreFound(0, (site) => {
+    const { cluster } = site;
+    site.pause('p1', 6_000);
+    cluster.clock.run(5_800);
+    // A silent neighbour prolongs the copy of the tables.
+    site.pause('p3', 2_400);
+    cluster.clock.run(300);
+    cluster.drain('p1');
+  });
+});
+
+it('callers find the users of a draining server whose first keeper pauses while the second catches up', () => {
+  assertUsersAreFound(3, (site) => {
+    const { cluster } = site;
+    cluster.clock.run(20_000);
+    const [first, second] = cluster.peer('p1').core.tables.keepersOf('s3');
+    site.pause(second!, 2_700);
+    cluster.clock.run(2_500);
+    site.pause(first!, 2_400);
+    cluster.clock.run(300);
+    for (const peer of cluster.running)
+      peer.run(() => peer.core.state.setInstance('s3', { status: 'draining' }));
+  });
 });
