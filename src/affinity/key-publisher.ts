@@ -51,19 +51,22 @@ export class KeyPublisher {
     const { tables, view } = this.#parts;
     this.#reviewLease(instance, digest);
     if (!tables.owns(instance)) return;
-    const isDraining = view().instances.get(instance)?.status === 'draining';
-    const isStale = this.#mayBeStale(instance);
+    if (!this.#mayBeStale(instance)) return this.#reviewAsOwner(instance, digest, mayChange);
     // Callers find a draining instance's users only through published entries, so the missing ones cannot wait.
-    if (isStale && !isDraining) return;
-    const mayReplace = mayChange && !isStale;
+    if (view().instances.get(instance)?.status === 'draining')
+      this.#reviewAsOwner(instance, digest, false);
+  }
+
+  #reviewAsOwner(instance: string, digest: KeyDigest, mayChange: boolean): void {
+    const { tables, view } = this.#parts;
     const isException = isServing(instance, view()) && this.#isException(instance, digest);
-    const isSure = mayReplace && tables.isCaughtUp(instance);
+    const isSure = mayChange && tables.isCaughtUp(instance);
     // A stray connection is sent back to an unavailable instance only if all peers know that its room is there.
     const isWanted = isException || !acceptsNewSessions(view(), instance);
     this.#reviewActivity({ instance, digest, kind: 'calls' }, isWanted, isSure);
     // The clients that a drain has sent away reconnect at once, so even a new owner must not lead them back.
-    const isUrgent = mayReplace && isDraining;
-    this.#reviewActivity({ instance, digest, kind: 'connections' }, isWanted, isSure || isUrgent);
+    const isDraining = mayChange && view().instances.get(instance)?.status === 'draining';
+    this.#reviewActivity({ instance, digest, kind: 'connections' }, isWanted, isSure || isDraining);
     this.#reviewRegistration(instance, digest, isException, isSure);
   }
 
