@@ -61,6 +61,6 @@ it('callers find the users of a draining server whose first keeper pauses while 
     site.pause(first!, 2_400);
     cluster.clock.run(300);
     for (const peer of cluster.running)
-      peer.run(() => peer.core.state.setInstance('s3', { status: 'draining' }));
+      peer.run(() => void peer.core.state.setInstance('s3', { status: 'draining' }));
   });
 });
