@@ -4,15 +4,18 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
+import manifest from '../../package.json' with { type: 'json' };
 import { testedMajors } from '../../src/io/node-internals/tested-versions.ts';
-import { otherNode } from '../support/other-node.ts';
+import { nodePackageFor, otherNode } from '../support/other-node.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 import { suite } from '../support/suite.ts';
 import { asked } from '../support/waiting.ts';
 
+const pinned = manifest.devDependencies.node;
+
 /** The release that represents each tested major version. */
-const releases: Readonly<Record<number, string>> = { 24: '24.21.0', 26: '26.15.1' };
+const releases: Readonly<Record<number, string>> = { 24: pinned, 26: '26.15.1' };
 
 const root = join(import.meta.dirname, '../..');
 const canBatch = process.platform === 'linux' && existsSync(join(root, 'node_modules/koffi'));
@@ -69,6 +72,15 @@ for (const major of suite === 'release' ? testedMajors : []) {
     });
   });
 }
+
+// The lock file does not list these packages, and `npm ci` fails on a platform whose package lacks the pinned version.
+for (const platform of suite === 'release' ? ['linux', 'darwin'] : [])
+  for (const arch of ['x64', 'arm64'])
+    it(`the registry has the pinned Node for ${platform} on ${arch}`, async () => {
+      const release = `${nodePackageFor(platform, arch)}@${pinned}`;
+      const { stdout } = await promisify(execFile)('npm', ['view', release, 'version']);
+      assert.equal(stdout.trim(), pinned, `${release} is missing; pin another version of "node"`);
+    });
 
 describe('The tested versions of Node', () => {
   it('are named in a warning by a peer that starts on another version', async (t) => {

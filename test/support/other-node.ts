@@ -9,6 +9,11 @@ import { missing } from './tools.ts';
 const cache = join(import.meta.dirname, '../../node_modules/.cache/node-releases');
 const downloadTimeoutMs = 180_000;
 
+/** Returns the package that the install script of the package `node` fetches on a platform. */
+export function nodePackageFor(platform: string, arch: string): string {
+  return `${platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node'}-${platform}-${arch}`;
+}
+
 /**
  * Returns the path of a Node program of this version, and fetches it from the npm registry on first use. It is no
  * dependency of the project, so it neither slows `npm ci` nor competes for `node_modules/.bin/node`. If it cannot be
@@ -19,9 +24,7 @@ const downloadTimeoutMs = 180_000;
 export async function otherNode(version: string, t: TestContext): Promise<string | undefined> {
   const program = join(cache, `node-${version}`);
   if (existsSync(program)) return program;
-  // The install script of the package `node` selects the same name.
-  const { platform, arch } = process;
-  const name = `${platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node'}-${platform}-${arch}`;
+  const name = nodePackageFor(process.platform, process.arch);
   // The first attempt needs no registry if npm has the release in its cache. The second attempt covers a broken
   // download, which npm does not retry, and a cached list of versions that is older than the release.
   const sources = [
