@@ -7,13 +7,4 @@
  * When the next release is recorded, the entries match nothing and fail the test. Check then that `CHANGELOG.md` states
  * each of them, and empty the list.
  */
-export const differences: readonly (readonly [lines: RegExp, reason: string])[] = [
-  [
-    /^lost message server gets in-dialog (?:ACK|INFO) with CSeq 0 /u,
-    'Dialog probes harm some servers, so they need health.probeCalls.',
-  ],
-  [
-    /^new message (?:carrier|phone) gets 100 to INVITE over UDP from a peer during crash:/u,
-    'Carriers give up a destination that is silent for 2 s, so a peer sends 100 Trying after 1 s.',
-  ],
-];
+export const differences: readonly (readonly [lines: RegExp, reason: string])[] = [];
