@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
 import { BufferedOutput } from '../../src/cli/buffered-output.ts';
+import { needs } from '../support/abilities.ts';
 import { asked } from '../support/waiting.ts';
 
 async function written(output: BufferedOutput, line: string): Promise<void> {
@@ -50,7 +51,7 @@ describe('a log file', () => {
     assert.equal(existsSync(path), false);
   });
 
-  it('counts the lines that a full disk rejects', { skip: !existsSync('/dev/full') }, async () => {
+  it('counts the lines that a full disk rejects', needs.fullDevice, async () => {
     const counters = new Counters();
     await written(new BufferedOutput({ path: '/dev/full' }, counters), 'lost\n');
     assert.equal(counters.get('log_drops', 'write-failed'), 1);

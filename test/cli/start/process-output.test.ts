@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -11,6 +11,7 @@ import { programFile } from '../../../src/cli/package.ts';
 import type { ClusterAddresses } from '../../../src/cli/local-cluster/cluster-text.ts';
 import { Child } from '../child.ts';
 import { freeBasePort } from '../free-base-port.ts';
+import { needs } from '../../support/abilities.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-test-'));
 after(() => {
@@ -72,8 +73,7 @@ describe('a command whose output nobody reads', () => {
     assert.deepEqual(await child.closed, { code: 0, signal: null });
   });
 
-  const full = { skip: !existsSync('/dev/full') && 'this system has no /dev/full' };
-  it('says in one line why it cannot write, and fails', full, async (t) => {
+  it('says in one line why it cannot write, and fails', needs.fullDevice, async (t) => {
     const shell = ['-c', '"$0" "$@" >/dev/full', process.execPath, programFile(), 'schema'];
     const child = spawn('sh', shell);
     t.after(() => child.kill());
