@@ -94,3 +94,9 @@ export const bodyKeyLimits = {
   /** With bounded load, the number of characters at the start of the value that form the routing key. */
   prefixCharacters: 256,
 } as const;
+
+/** The limits of `takers.ts`. */
+export const takerLimits = {
+  /** The weight that a server needs to take another server's waiting requests, relative to that server's weight. */
+  weightRatioMin: 0.5,
+} as const;

@@ -3,12 +3,7 @@ import type { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
 import { defaultPool } from '../base/pool.ts';
 import { httpDefaults } from '../http/limits.ts';
 import type { HeaderBlock, ReceivedRequest, RequestHead, ResponseHead } from '../http/index.ts';
-import {
-  acceptsNewSessions,
-  type ClusterView,
-  isOptionalPool,
-  viewOfPool,
-} from '../cluster/view/index.ts';
+import { type ClusterView, isOptionalPool, viewOfPool } from '../cluster/view/index.ts';
 import type { OpenConnections } from '../affinity/open-connections.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { Poll, PolledRooms } from './polled-rooms.ts';
@@ -30,6 +25,7 @@ import type { IssuedIds } from './issuers/issued-ids.ts';
 import { type PoolRouterParts, PoolRouters } from './pool-routers.ts';
 import type { HeldStamps } from './stamp-cookies.ts';
 import { ExchangeObserver, type ObserverParts } from './exchange/observer.ts';
+import { takersFrom } from './takers.ts';
 import type { TraceIdSource } from './traceparent.ts';
 import { SourceQuota } from '../base/source-quota.ts';
 import { AccessControl, type HttpDenial } from './access-control.ts';
@@ -128,7 +124,6 @@ export class HttpPipeline {
   #parts: HttpPipelineParts;
   #routers: PoolRouters;
   #access: AccessControl;
-  readonly #available = new WeakMap<ClusterView, ReadonlySet<string>>();
   readonly #searchedBodies = new SourceQuota(Infinity, bodyKeyLimits.bufferedBytesMax);
 
   constructor(parts: HttpPipelineParts) {
@@ -190,21 +185,10 @@ export class HttpPipeline {
     return this.#routers.issuedIds;
   }
 
-  /** Returns the instances that get the new sessions of a pool: the available ones of the best priority. */
-  availableIn(pool: string): ReadonlySet<string> {
+  /** Returns the instances that may take a request of a pool which waits for a connection to `instance`. */
+  takersFrom(instance: string, pool: string): ReadonlySet<string> {
     const view = viewOfPool(this.#parts.view(), pool);
-    if (view === undefined) return new Set();
-    let names = this.#available.get(view);
-    if (names === undefined) {
-      const isAvailable = (name: string): boolean =>
-        view.instances.get(name)?.status === 'ready' && acceptsNewSessions(view, name);
-      const rotations = (view.priorities ?? [view.ring]).map(({ rotation }) =>
-        rotation.filter(isAvailable),
-      );
-      names = new Set(rotations.find((rotation) => rotation.length > 0));
-      this.#available.set(view, names);
-    }
-    return names;
+    return view === undefined ? new Set() : takersFrom(instance, view);
   }
 
   /** Creates the observer to which an exchange reports the events of its request. */

@@ -30,6 +30,7 @@ import {
   pollLimits,
   poolCookieLimits,
   statusRetryLimits,
+  takerLimits,
 } from '../../src/http-proxy/limits.ts';
 import { concurrencyLimits, queueGrowthLimits } from '../../src/overload/http-limits.ts';
 import { acceptLimits } from '../../src/io/accept/limits.ts';
@@ -217,6 +218,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Connections to an upstream server', count(httpLimits.upstreamConnectionsMax), 'Further requests wait in a queue.', 'application.http.connectionsMax'],
     ['Requests in that queue', count(backend.queueMax), 'The request gets 503.', 'application.http.queueMax http_upstream{queue-full}'],
     ['Time in that queue', time(backend.timeouts.queueMs), 'The request gets 504.', 'application.http.timeouts.queueMs http_upstream{queue-timeout}'],
+    ['Least weight of a server that takes requests from the queue of another', `${takerLimits.weightRatioMin} times the weight of that server`, 'The requests wait for their own server, or for one with enough weight.', 'http_upstream{connections-full}'],
     ['Consecutive failures of a server that takes requests from the queues of others', count(sharedQueueLimits.failuresMax), 'The server gets only its own share until it succeeds.', 'http_upstream{queue-withheld}'],
     ['HTTP/1.1 connections to a server without a configured `connectionsMax` (soft limit)', 'As many as the server accepts', `Further requests wait, and one tries a new connection after ${time(softLimits.retryMs)}.`, 'http_upstream{soft-limit-reached} http_upstream{soft-limit-raised} http_upstream{soft-limit-held}'],
     [`Of those, connection attempts at once over TLS or beyond ${count(softLimits.initial)} connections`, count(softLimits.connectingMax), 'Further requests wait.', 'http_upstream{soft-limit-reached}'],

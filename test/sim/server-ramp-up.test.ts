@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { featureLevels } from '../../src/cluster/features.ts';
+import { takersFrom } from '../../src/http-proxy/takers.ts';
 import { rulesOf, section } from '../dcr/request.ts';
 import { announceLevel } from './announce-level.ts';
 import { Site } from './site/site.ts';
@@ -36,12 +37,14 @@ function restartServer({ servers, wire, cluster }: Site): void {
 }
 
 function assertWeight({ cluster }: Site, weight: number): void {
-  for (const { name, view } of cluster.running)
+  for (const { name, view } of cluster.running) {
     assert.deepEqual(
       view.ring.members.map((it) => it.weight),
       [weight, 1],
       name,
     );
+    assert.equal(takersFrom('s2', view).has('s1'), weight === 1, 'it takes waiting web requests');
+  }
 }
 
 describe('The slow start of a remote server', () => {

@@ -139,6 +139,7 @@ function instanceOf(
     ...(jvmRoute === undefined ? {} : { jvmRoute }),
     ...(health === undefined ? {} : { health }),
     ...(announced.isHttpDown && { isHttpDown: true }),
+    ...((announced.share ?? 1) < 1 && { isRampingUp: true }),
     ...(isServer === undefined ? {} : { isServer }),
     ...(sentBy === undefined ? {} : { sentBy }),
   };

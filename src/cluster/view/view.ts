@@ -43,6 +43,8 @@ export interface InstanceView {
   readonly health?: Exclude<Health, 'up'>;
   /** Set while all requests for the instance's HTTP server fail over. */
   readonly isHttpDown?: true;
+  /** Set during slow start, while the instance has only a part of its weight. */
+  readonly isRampingUp?: true;
   /** Set for a remote server, which has no peer, so that this peer delivers to it directly. */
   readonly isServer?: true;
   /** The peer that delivers to the instance. The default is the peer with the instance's name. */

@@ -89,8 +89,8 @@ export class Delivery implements MovableRequest {
     return this.attempts!.route.pool;
   }
 
-  available(): ReadonlySet<string> {
-    return this.#host.context.pipeline.availableIn(this.pool);
+  takers(): ReadonlySet<string> {
+    return this.#host.context.pipeline.takersFrom(this.attempts!.instance, this.pool);
   }
 
   hasTried(instance: string): boolean {

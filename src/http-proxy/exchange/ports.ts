@@ -21,8 +21,8 @@ import type { RetryBudget } from '../retry.ts';
 /** A request without affinity, which may move to another instance while it waits for a connection. */
 export interface MovableRequest {
   readonly pool: string;
-  /** Returns the instances that get the new sessions of the pool at present. */
-  available(): ReadonlySet<string>;
+  /** Returns the instances that may serve the request at present; see `../takers.ts`. */
+  takers(): ReadonlySet<string>;
   /** Returns whether the current attempt or an earlier one has gone to an instance. */
   hasTried(instance: string): boolean;
   /** Records that the current attempt has moved, and returns its new envelope. */

@@ -1,7 +1,7 @@
 import type { UpstreamExchange } from './exchange.ts';
 
 /*
- * Lets a request without affinity take the first free connection to any remote server of its pool.
+ * Lets a request without affinity take the first free connection to another remote server of its pool.
  *
  * The request keeps its place in the queue of the server that was chosen for it, so that server's `queueMax` and `queueMs`
  * apply. It is also listed here. A server with a free connection takes the oldest request among its own queue and this
@@ -21,8 +21,8 @@ export interface SharingServer {
 /** The waiting requests of one peer that may move to another server. */
 export class SharedQueue {
   readonly serverOf: (instance: string) => SharingServer | undefined;
-  /** The requests of each pool, oldest first. No set is empty. */
-  readonly #byPool = new Map<string, Set<UpstreamExchange>>();
+  /** The requests by pool and server, so that those of one list have the same takers. The oldest is first, and no list is empty. */
+  readonly #lists = new Map<string, Set<UpstreamExchange>>();
   #arrivals = 0;
 
   constructor(serverOf: (instance: string) => SharingServer | undefined) {
@@ -30,7 +30,7 @@ export class SharedQueue {
   }
 
   get isEmpty(): boolean {
-    return this.#byPool.size === 0;
+    return this.#lists.size === 0;
   }
 
   /** Numbers a request whose own server is full, and sends it to a free one if it may move. Returns false if it must wait. */
@@ -43,13 +43,13 @@ export class SharedQueue {
 
   add(exchange: UpstreamExchange): void {
     if (exchange.movable === undefined || exchange.wasSent) return;
-    const { pool } = exchange.movable;
-    this.#byPool.set(pool, (this.#byPool.get(pool) ?? new Set<UpstreamExchange>()).add(exchange));
+    const name = `${exchange.movable.pool} ${exchange.envelope.instance}`;
+    this.#lists.set(name, (this.#lists.get(name) ?? new Set<UpstreamExchange>()).add(exchange));
   }
 
   delete(exchange: UpstreamExchange): void {
-    for (const [pool, waiting] of this.#byPool)
-      if (waiting.delete(exchange) && waiting.size === 0) this.#byPool.delete(pool);
+    for (const [name, waiting] of this.#lists)
+      if (waiting.delete(exchange) && waiting.size === 0) this.#lists.delete(name);
   }
 
   /**
@@ -64,10 +64,10 @@ export class SharedQueue {
   ): UpstreamExchange | undefined {
     if (!isTaking) return this.#oldestOf(own, instance);
     let [next] = own;
-    for (const waiting of this.#byPool.values()) {
+    for (const waiting of this.#lists.values()) {
       for (const exchange of waiting) {
         const isNewer = next !== undefined && (exchange.arrival ?? 0) >= (next.arrival ?? 0);
-        if (isNewer || !exchange.movable!.available().has(instance)) break;
+        if (isNewer || !exchange.movable!.takers().has(instance)) break;
         if (this.#takerOf(exchange, instance) !== undefined) next = exchange;
       }
     }
@@ -81,14 +81,14 @@ export class SharedQueue {
 
   /** Returns whether a request waits only for other servers, because its own is unfit and gets no new sessions. */
   #avoids(exchange: UpstreamExchange, own: string): boolean {
-    const available = exchange.movable?.available();
-    if (available === undefined || available.has(own) || exchange.wasSent) return false;
-    return [...available].some((name) => this.#takerOf(exchange, name) !== undefined);
+    const takers = exchange.movable?.takers();
+    if (takers === undefined || takers.has(own) || exchange.wasSent) return false;
+    return [...takers].some((name) => this.#takerOf(exchange, name) !== undefined);
   }
 
   #othersFor(exchange: UpstreamExchange): SharingServer[] {
     if (exchange.movable === undefined || exchange.wasSent) return [];
-    return [...exchange.movable.available()].flatMap((name) => this.#takerOf(exchange, name) ?? []);
+    return [...exchange.movable.takers()].flatMap((name) => this.#takerOf(exchange, name) ?? []);
   }
 
   #takerOf(exchange: UpstreamExchange, instance: string): SharingServer | undefined {

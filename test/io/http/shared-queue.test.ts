@@ -4,6 +4,7 @@ import type { ServerHttp2Stream } from 'node:http2';
 import { text } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import type { ClusterView } from '../../../src/cluster/view/index.ts';
+import { takerLimits } from '../../../src/http-proxy/limits.ts';
 import { sharedQueueLimits } from '../../../src/io/upstream-http/limits.ts';
 import { createRing } from '../../../src/ring/index.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
@@ -129,8 +130,45 @@ describe('A request without affinity at a full server', () => {
     assert.equal(counters.get('http_upstream', 'queue-moved'), 0);
   });
 
+  const weighted = (b: number, traits = {}): ClusterView => {
+    const view = viewOf(['a', 'b']);
+    return {
+      ...view,
+      instances: new Map(view.instances).set('b', { ...view.instances.get('b')!, ...traits }),
+      ring: createRing([
+        { name: 'a', weight: 1 },
+        { name: 'b', weight: b },
+      ]),
+    };
+  };
+
+  for (const [state, view] of Object.entries({
+    'has half the weight': weighted(takerLimits.weightRatioMin),
+    'has a higher weight': weighted(100),
+    'is light, but the only one left': { ...weighted(0.01), instances: viewOf(['b']).instances },
+  }))
+    it(`moves to a server that ${state}`, async (t) => {
+      const { send, next, cluster } = await busyServers(t);
+      await send('/1');
+      await send('/2');
+      cluster.view = view;
+      assert.equal(await next('b'), '/1');
+    });
+
+  it('waits although a canary is free', async (t) => {
+    const { send, end, next, atB, cluster, waiting } = await busyServers(t);
+    cluster.view = weighted(0.01);
+    end('b');
+    await atB.until(/200 OK/);
+    await send('/1');
+    assert.equal(waiting(), 1);
+    assert.equal(await next('a'), '/1');
+  });
+
   const withoutB: Record<string, ClusterView> = {
     drains: clusterView('a', { a: 'ready', b: 'draining' }),
+    'has less than half the weight': weighted(takerLimits.weightRatioMin - 0.01),
+    'ramps up': weighted(0.9, { isRampingUp: true }),
     'has left the pool': viewOf(['a']),
     'is a standby': {
       ...viewOf(['a', 'b']),
@@ -254,4 +292,25 @@ it('a burst follows the weights while no server is full', async (t) => {
   for (const client of clients) client.send('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
   await asked(() => counts.a + counts.b === clients.length);
   assert.deepEqual(counts, { a: 360, b: 40 });
+});
+
+it('light servers share their requests behind an older request of a heavy one', async (t) => {
+  const jobs: { job: string; response: ServerResponse }[] = [];
+  const origin = (name: string) =>
+    startOrigin(t, ({ url }, response) => void jobs.push({ job: name + url!, response }));
+  let view = viewOf(['a', 'b', 'c']);
+  const { port, counters } = await startRig(t, {
+    instances: { a: await origin('a'), b: await origin('b'), c: await origin('c') },
+    view: () => view,
+    upstream: { connectionsMax: 1, timeouts: { queueMs: 600_000 } },
+  });
+  for (let sent = 1; sent <= 6; sent++) {
+    new RawClient(t, port).send(`GET /${sent} HTTP/1.1\r\nHost: x\r\n\r\n`);
+    await asked(() => jobs.length + counters.get('http_upstream', 'connections-full') === sent);
+  }
+  const members = view.ring.members.map(({ name }) => ({ name, weight: name === 'a' ? 10 : 1 }));
+  view = { ...view, ring: createRing(members) };
+  jobs[2]!.response.end();
+  await asked(() => jobs.length === 4);
+  assert.equal(jobs[3]!.job, 'c/5');
 });
