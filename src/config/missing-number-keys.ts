@@ -1,3 +1,4 @@
+import { emergencyNumbersIn } from '../base/emergency-numbers.ts';
 import type { Config } from './config.ts';
 import { valueError, type ConfigError } from './problem.ts';
 
@@ -23,5 +24,19 @@ export function missingNumberKeys({ sip, trunks, outbound = [] }: Config): Confi
         'set sip.country to the country in which your servers dial, such as GB',
       ),
     );
-  return warnings;
+  return [...warnings, ...unknownEmergencyNumbers({ sip, trunks })];
+}
+
+/** Returns a warning if the built-in list lacks the site's country. Without `sip.country`, that may be any trunk's country. */
+function unknownEmergencyNumbers({ sip, trunks }: Pick<Config, 'sip' | 'trunks'>): ConfigError[] {
+  if (sip.emergencyNumbers !== undefined) return [];
+  const warn = (path: (string | number)[], country: string | undefined): ConfigError[] => {
+    if (country === undefined || emergencyNumbersIn(country).length > 0) return [];
+    const text = `the emergency numbers of ${country} are not built in, so they may count as extensions`;
+    return [valueError(path, text, 'list those that your phones dial in sip.emergencyNumbers')];
+  };
+  if (sip.country !== undefined) return warn(['sip', 'country'], sip.country);
+  return trunks.flatMap(({ numbers }, at) =>
+    warn(['trunks', at, 'numbers', 'country'], numbers?.country),
+  );
 }

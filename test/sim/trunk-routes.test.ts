@@ -657,12 +657,41 @@ describe('an emergency call', () => {
       assert.equal(call.status, 200);
     });
 
-  it('is not assumed for a busy extension of a named PBX', () => {
-    const routes = [{ prefixes: ['112'], trunks: [] }, { trunks: ['globex'] }];
-    const rig = new TwoCarriers({}, { numbers: undefined }, { outbound: routes });
-    reject(rig.gateways, 486);
-    const fates = ['110', '999', '112', '911'].map((it) => rig.fateOf(rig.dial(it, named)));
-    assert.deepEqual(fates, [486, 486, 486, 'globex']);
+  const general = { trunks: ['globex'] };
+  for (const [place, routes] of Object.entries({
+    'in no route': [general],
+    'routed only for its own block of numbers': [
+      { prefixes: ['+4420794601'], trunks: ['acme'] },
+      general,
+    ],
+  }))
+    it(`is not assumed for a busy or silent extension of a named PBX that is ${place}`, () => {
+      const keys = { outbound: routes, sip: { emergencyNumbers: ['933'] } };
+      const rig = new TwoCarriers({}, { numbers: undefined }, keys);
+      reject(rig.gateways, 486);
+      for (const user of ['110', '999', '112', '911', '933'])
+        assert.equal(rig.fateOf(rig.dial(user, named)), 486, user);
+      for (const gateway of rig.gateways) gateway.admits = () => false;
+      rig.dial('112', named);
+      rig.run(40_000);
+      assert.deepEqual(rig.atGlobex, []);
+      assert.equal(rig.fateOf(rig.dial('112')), 'globex');
+    });
+
+  it('leaves a named trunk that is in no route for its fallback', () => {
+    const rig = new TwoCarriers({ fallback: ['globex'] }, {}, { outbound: [general] });
+    reject(rig.gateways, 403);
+    assert.equal(rig.fateOf(rig.dial('112', named)), 'globex');
+  });
+
+  it('leaves any named trunk if it dials the service URN, which is no extension', () => {
+    const rig = new TwoCarriers({}, {}, { outbound: [general] });
+    reject(rig.gateways, 403);
+    const server = rig.servers[0]!;
+    const headers = [`Route: <sip:${server.proxy};lr;trunk=acme>`];
+    const call = server.call('urn:service:sos', undefined, { headers });
+    rig.run(9_000);
+    assert.equal(rig.fateOf(call), 'globex');
   });
 });
 

@@ -1,6 +1,7 @@
 import { checkTlsFiles, formatProblem, processConfig, type Config } from '../../config/index.ts';
 import { formatRuleWarning } from '../../dcr/index.ts';
 import { loadPrefixes } from '../../io/rules/index.ts';
+import { emergencySummary } from '../emergency-summary.ts';
 import { outdatedFiles } from '../init/outdated-files.ts';
 import type { CliOutput } from '../output.ts';
 import { readConfigWithTls } from '../read-config.ts';
@@ -25,6 +26,7 @@ export async function check(file: string, out: CliOutput): Promise<number> {
   if (!namesProcesses(file, config, out)) return 1;
   await loadPrefixes(config, (warning) => out.err(`${formatRuleWarning(warning)}\n`));
   for (const text of outdatedFiles(file, config)) out.err(`${file}: warning: ${text}\n`);
+  for (const text of emergencySummary(config)) out.out(`${file}: ${text}\n`);
   out.out(`${file}: ok\n`);
   return 0;
 }

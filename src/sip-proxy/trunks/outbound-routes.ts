@@ -1,4 +1,4 @@
-import { emergencyNumbersIn, reservedNumbersIn } from '../../base/emergency-numbers.ts';
+import { emergencyNumbersIn } from '../../base/emergency-numbers.ts';
 import {
   fromE164,
   internationalPrefix,
@@ -18,6 +18,13 @@ import type { SipRequest, TrunkRoute } from '../request.ts';
 import { RuleSubject } from '../rule-subject.ts';
 import type { OutboundRoute } from '../settings.ts';
 import { dialledTrunk, namedTrunk } from './dialled-trunk.ts';
+import {
+  isCarrier,
+  localEmergencyNumbers,
+  numbersInAnyCountry,
+  ownDigitsMin,
+  type EmergencySite,
+} from './emergency-routes.ts';
 import { hostIn, isSameHost, rangeOf } from './translation/user-parts.ts';
 import type { Trunk, Trunks } from './trunks.ts';
 
@@ -29,9 +36,6 @@ import type { Trunk, Trunks } from './trunks.ts';
 
 /** A shorter number is an extension or a room, unless it is an emergency number or a route lists it. */
 const fullNumber = /^(?:\+\d+|\d{7,})$/u;
-
-/** A prefix of this length is a block of the site's own numbers. A shorter one is a country or an area, where others live too. */
-const ownDigitsMin = 9;
 
 /** Returns the route of a request, or undefined if it takes none, or only the trunk that it names. */
 export function routeOf(request: SipRequest, options: PipelineOptions): TrunkRoute | undefined {
@@ -90,11 +94,23 @@ function byName(
     trunks,
     trunks.named(name)?.numbers?.country,
   );
-  const hasSpares =
-    dialsEmergency(request) && options.view().level >= featureLevels.emergencyRoutes;
-  const spares = hasSpares ? (byNumber(request, trunks, options)?.trunks ?? []) : [];
+  const spares = hasSpares(name, request, options)
+    ? (byNumber(request, trunks, options)?.trunks ?? [])
+    : [];
   const all = [...new Set([...own.trunks, ...spares])];
   return all.length > 1 ? { ...own, trunks: all, sparesAt: own.trunks.length } : undefined;
+}
+
+/** Whether a call that names a trunk is an emergency call, which may go on to the trunks of the routes. */
+function hasSpares(name: string, request: SipRequest, options: PipelineOptions): boolean {
+  if (!dialsEmergency(request) || options.view().level < featureLevels.emergencyRoutes)
+    return false;
+  const site = siteOf(options);
+  const dialled = dialledNumber(request.message);
+  // The service URN has no number, and is never an extension.
+  if (dialled === '' || isCarrier(name, site)) return true;
+  // A mistyped name in a dial plan must not block an emergency call.
+  return options.trunks?.named(name) === undefined && numbersInAnyCountry(site).has(dialled);
 }
 
 function byNumber(
@@ -112,7 +128,7 @@ function byNumber(
   const country = sip.country ?? firstCountryOf(general.length > 0 ? general : used);
   const [prefix, listed] = longestMatch(request, options, country);
   if (used.length === 0 || listed?.trunks.length === 0) return undefined;
-  if (listed === undefined ? isLocalEmergency(request, used, options) : dialsEmergency(request)) {
+  if (listed === undefined ? isLocalEmergency(request, options) : dialsEmergency(request)) {
     const names = forEmergency(dialled, listed, general, used);
     return routeThrough(names, 'emergency calls', trunks, country);
   }
@@ -170,25 +186,15 @@ function longestMatch(
   return [best.prefix, best.route];
 }
 
-/** Another country's emergency number, such as 110 in Britain, is an extension. If the site's numbers are in doubt, it is not. */
-function isLocalEmergency(
-  request: SipRequest,
-  used: readonly Trunk[],
-  { config: { sip }, trunks, view }: PipelineOptions,
-): boolean {
-  const countriesOf = (some: readonly Trunk[] = []): (string | undefined)[] =>
-    some.map(({ numbers }) => numbers?.country ?? sip.country).concat(sip.country ?? []);
-  // A trunk outside the routes may be a PBX that has extensions such as 100 or 101.
-  const named = namedTrunk(request);
-  const mayBePbx =
-    named !== undefined &&
-    !used.some(({ name, fallback = [] }) => [name, ...fallback].includes(named));
-  const national = mayBePbx ? [] : countriesOf(trunks?.all).flatMap(reservedNumbersIn);
-  const emergencyNumbers = new Set(['112', '911', ...national, ...(sip.emergencyNumbers ?? [])]);
-  if (dialsEmergency({ message: request.message, emergencyNumbers })) return true;
-  if (mayBePbx) return false;
-  const isUnknown = countriesOf(used).some((it) => reservedNumbersIn(it).length === 0);
-  return (isUnknown || view().level < featureLevels.emergencyRoutes) && dialsEmergency(request);
+function isLocalEmergency(request: SipRequest, options: PipelineOptions): boolean {
+  if (!dialsEmergency(request)) return false;
+  if (options.view().level < featureLevels.emergencyRoutes) return true;
+  const emergencyNumbers = localEmergencyNumbers(siteOf(options));
+  return dialsEmergency({ message: request.message, emergencyNumbers });
+}
+
+function siteOf({ config: { sip, outbound }, trunks }: PipelineOptions): EmergencySite {
+  return { sip, outbound, trunks: trunks?.all ?? [] };
 }
 
 /** An emergency call may try every trunk of the routes. Those that may be in a country with its number come early. */

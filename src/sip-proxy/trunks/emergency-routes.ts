@@ -1,0 +1,60 @@
+import { emergencyNumbersOf, reservedNumbersIn } from '../../base/emergency-numbers.ts';
+import type { OutboundRoute } from '../settings.ts';
+
+/*
+ * Separates emergency calls from calls to extensions, which may have the same short numbers. An emergency call may try
+ * every trunk of the `outbound` routes, and a call to an extension must never do that. The routes and `sailring check`
+ * both use these functions, so that the command prints what the peers do.
+ */
+
+/** The configuration keys that decide which calls are emergency calls. */
+export interface EmergencySite {
+  readonly sip: { readonly country?: string; readonly emergencyNumbers?: readonly string[] };
+  readonly outbound?: readonly OutboundRoute[] | undefined;
+  readonly trunks: readonly {
+    readonly name: string;
+    readonly fallback?: readonly string[] | undefined;
+    readonly numbers?: { readonly country: string } | undefined;
+  }[];
+}
+
+/** A prefix of this length is a block of the site's own numbers. A shorter one is a country or an area, where others live too. */
+export const ownDigitsMin = 9;
+
+/** Returns the numbers that are emergency numbers whatever the site's country is. */
+export function numbersInAnyCountry({ sip }: EmergencySite): ReadonlySet<string> {
+  return new Set(['112', '911', ...(sip.emergencyNumbers ?? [])]);
+}
+
+/**
+ * Returns the numbers that take the routes as emergency calls, although no route lists them. Another country's emergency
+ * number, such as 110 in Britain, is an extension. If the site's numbers are in doubt, it is not.
+ */
+export function localEmergencyNumbers(site: EmergencySite): ReadonlySet<string> {
+  const { sip, outbound = [], trunks } = site;
+  const numbersOf = (some: EmergencySite['trunks']): string[][] =>
+    some
+      .map(({ numbers }) => numbers?.country ?? sip.country)
+      .concat(sip.country ?? [])
+      .map((country) => reservedNumbersIn(country));
+  const routed = trunks.filter(({ name }) => outbound.some((it) => it.trunks.includes(name)));
+  const isInDoubt = numbersOf(routed).some((numbers) => numbers.length === 0);
+  const foreign = isInDoubt ? emergencyNumbersOf() : [];
+  return new Set([...numbersInAnyCountry(site), ...numbersOf(trunks).flat(), ...foreign]);
+}
+
+/**
+ * Whether a route sends public numbers to a trunk, directly or as a `fallback`. Any other trunk may lead to a PBX, where
+ * a number such as 112 is an extension.
+ */
+export function isCarrier(trunk: string, { sip, outbound = [], trunks }: EmergencySite): boolean {
+  const isPublic = (prefix: string): boolean =>
+    prefix.replace('+', '').length < ownDigitsMin ||
+    sip.emergencyNumbers?.includes(prefix) === true;
+  const routed = outbound
+    .filter(({ prefixes }) => prefixes?.some(isPublic) ?? true)
+    .flatMap((route) => route.trunks);
+  return trunks.some(
+    ({ name, fallback = [] }) => routed.includes(name) && [name, ...fallback].includes(trunk),
+  );
+}

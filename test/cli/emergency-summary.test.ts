@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, describe, it } from 'node:test';
+import { stringify } from 'yaml';
+import { run } from './recorded-output.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'sailring-emergency-'));
+after(() => rmSync(folder, { recursive: true }));
+
+const acme = { name: 'acme', gateways: ['198.51.100.1'] };
+const general = { trunks: ['acme'] };
+
+async function check(sip: object, keys: object = {}) {
+  const file = join(folder, 'peer.yaml');
+  const config = {
+    stamps: { keys: [{ id: 'a', secret: '0123456789abcdef' }] },
+    sip: { listeners: [{ transport: 'udp' }], ...sip },
+    application: { kind: 'upstream', sip: { host: '127.0.0.1', port: 5080 } },
+    trunks: [acme],
+    outbound: [general],
+    ...keys,
+  };
+  writeFileSync(file, stringify(config));
+  const { exitCode, out, err } = await run(['check', '-c', file]);
+  assert.equal(exitCode, 0, err);
+  return { lines: out.replaceAll(`${file}: `, '').trimEnd().split('\n'), err };
+}
+
+describe('sailring check', () => {
+  it('prints which emergency numbers go to the carriers', async () => {
+    assert.deepEqual(await check({ country: 'GB', emergencyNumbers: ['18000'] }), {
+      lines: [
+        'emergency numbers that go to the carriers: 112 18000 911 999; add others to sip.emergencyNumbers',
+        'emergency numbers that stay in the cluster as extensions: 000 08 110 118 119',
+        'ok',
+      ],
+      err: '',
+    });
+  });
+
+  it('follows the routes that list an emergency number', async () => {
+    const outbound = [
+      { prefixes: ['112'], trunks: [] },
+      { ...general, prefixes: ['110'] },
+      general,
+    ];
+    const { lines } = await check({ country: 'GB' }, { outbound });
+    assert.match(lines[0]!, /carriers: 110 911 999;/u);
+  });
+
+  it('names each trunk whose emergency calls have no spare', async () => {
+    const trunks = [
+      acme,
+      { name: 'branch', gateways: ['198.51.100.2'] },
+      { name: 'e911', gateways: ['198.51.100.3'], fallback: ['acme'] },
+    ];
+    const { lines } = await check({ country: 'US' }, { trunks });
+    const named = lines.flatMap((line) => /the trunk (\w+) tries no other/u.exec(line)?.[1] ?? []);
+    assert.deepEqual(named, ['branch']);
+  });
+
+  it('prints the emergency numbers of a site without routes, if its file affects them', async () => {
+    const keys = { outbound: undefined };
+    assert.match((await check({ country: 'NZ' }, keys)).lines[0]!, /^emergency numbers: .* 111 /u);
+    assert.deepEqual((await check({}, keys)).lines, ['ok']);
+  });
+
+  it("warns if it has no emergency numbers for the site's country", async () => {
+    const warning =
+      /warning: .*the emergency numbers of OM are not built in.*sip\.emergencyNumbers/u;
+    const trunks = [{ ...acme, numbers: { country: 'OM', format: 'national' } }];
+    assert.match((await check({ country: 'OM' })).err, warning);
+    assert.match((await check({}, { trunks })).err, warning);
+    assert.equal((await check({ country: 'GB' }, { trunks })).err, '');
+    assert.equal((await check({ country: 'OM', emergencyNumbers: ['9999'] })).err, '');
+  });
+});
