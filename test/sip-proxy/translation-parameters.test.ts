@@ -23,6 +23,9 @@ const change = fc.record({
 });
 type Change = typeof change extends fc.Arbitrary<infer Value> ? Value : never;
 
+const unchanged: Change = { kind: 'keep', at: 0, text: '' };
+const hugeSequence: Change = { kind: 'replace', at: 0, text: String(2 ** 32) };
+
 function corrupted(header: string, { kind, at, text }: Change): string {
   assert.match(header, /;t[rc]=/u);
   return header.replace(/(?<=;t[rc]=)[\w-]+/gu, (value) => {
@@ -77,6 +80,6 @@ it('forwards a BYE and its response without new headers or tags, whatever tr and
         assert.deepEqual([message.fromTag, message.toTag], ['from1', 'to1']);
       }
     }),
-    { numRuns: 200 },
+    { numRuns: 200, examples: [[unchanged, unchanged, hugeSequence]] },
   );
 });

@@ -71,6 +71,8 @@ function senderValuesIn(parameters: string): SenderValues | undefined {
   if (fields === undefined) return undefined;
   const field = (at: number): string => fields[at] ?? '';
   if (!/^(?:\d{1,10}(?:\.[12])?)?$/u.test(field(0))) return undefined;
+  // A CSeq number has 32 bits (RFC 3261 section 20.16), so a larger one would make the response unreadable.
+  if (Number(field(0)) >= 2 ** 32) return undefined;
   const [from, to] = [nameOf(field(1), field(6)), nameOf(field(2), field(5))];
   return { sequence: field(0), from, to, contact: field(3), channel: field(4) };
 }
