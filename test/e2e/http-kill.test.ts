@@ -74,17 +74,31 @@ async function gone(pid: number): Promise<number> {
   }
 }
 
-/** Sessions of instances that stayed never began anew: their counts grow one by one. */
+/**
+ * Asserts that each session stayed at its instance and never began anew, so that its count of visits grew one by one.
+ * @param mayRepeat whether a request may have reached its server twice
+ */
 function assertKept(
   outcomes: readonly Outcome[],
-  visitors: readonly Visitor[],
-  lost?: string,
+  mayRepeat: (outcome: Outcome) => boolean = () => false,
 ): void {
-  const kept = outcomes.filter(({ owner, fault }) => owner !== lost && fault === undefined);
-  for (const { owner, instance } of kept) assert.equal(instance, owner);
-  const total = (list: readonly { visits: number | undefined }[]): number =>
-    list.reduce((sum, { visits = 0 }) => sum + visits, 0);
-  assert.ok(total(visitors) > 0 && kept.length > 0);
+  assert.ok(outcomes.some(({ fault }) => fault === undefined));
+  for (const requests of Map.groupBy(outcomes, ({ visitor }) => visitor).values()) {
+    // The visit that opened the session was the first.
+    let [least, most] = [2, 2];
+    for (const outcome of requests) {
+      const { owner, instance, visits = 0, fault } = outcome;
+      // The server may have counted a request that failed.
+      if (fault !== undefined || mayRepeat(outcome)) most++;
+      if (fault !== undefined) continue;
+      assert.equal(instance, owner);
+      assert.ok(
+        visits >= least && visits <= most,
+        `${owner} counted ${visits}, not ${least} to ${most}`,
+      );
+      least = most = visits + 1;
+    }
+  }
 }
 
 function words(outcomes: readonly Outcome[]): string {
@@ -123,7 +137,9 @@ describe('200 requests a second with cookies, and their owner', () => {
         // Another peer that had handed it there sends it to the server itself: GET may be repeated.
         assert.equal(outcome.ingress, victim.name, `was not with it: ${words([outcome])}`);
       }
-      assertKept(outcomes, visitors);
+      const wasAtVictim = ({ owner, startedMs, tookMs }: Outcome): boolean =>
+        owner === victim.name && startedMs <= times.goneMs && startedMs + tookMs >= times.killedMs;
+      assertKept(outcomes, wasAtVictim);
     });
     assert.ok(visitors.some(({ instance }) => instance === victim.name));
   });
@@ -131,6 +147,7 @@ describe('200 requests a second with cookies, and their owner', () => {
   it('drains and leaves: none fails', async (t) => {
     const { peers, options, visitors } = await startRig(t);
     const [leaver, ...others] = peers as [PeerProcess, ...PeerProcess[]];
+    const staying = new Set(visitors.filter(({ instance }) => instance !== leaver.name));
     const drain = async (): Promise<void> => {
       await received(leaver, 50);
       process.kill(leaver.pid, 'SIGTERM');
@@ -145,7 +162,7 @@ describe('200 requests a second with cookies, and their owner', () => {
     t.diagnostic(`${failed.length} of ${outcomes.length} requests failed`);
     starvation.judge(t, () => {
       assert.equal(failed.length, 0, words(failed));
-      assertKept(outcomes, visitors, leaver.name);
+      assertKept(outcomes.filter(({ visitor }) => staying.has(visitor)));
     });
     for (const { instance } of visitors) assert.notEqual(instance, leaver.name);
   });

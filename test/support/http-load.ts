@@ -11,6 +11,7 @@ export interface Visitor {
 
 /** One request and what became of it. */
 export interface Outcome {
+  readonly visitor: Visitor;
   readonly startedMs: number;
   readonly tookMs: number;
   /** Peer that the connection went to; undefined: to none. */
@@ -101,7 +102,7 @@ async function visit(
     },
   );
   const tookMs = performance.now() - startedMs;
-  const common = { startedMs, tookMs, owner, ingress: spray.takenBy(port) };
+  const common = { visitor, startedMs, tookMs, owner, ingress: spray.takenBy(port) };
   if (answer instanceof Error) return { ...common, ...nothing, fault: answer.message };
   const { response, text } = answer;
   const status = response.statusCode ?? 0;

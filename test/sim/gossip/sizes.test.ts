@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { after, describe, it } from 'node:test';
 import { bySuite } from '../../support/suite.ts';
 import { Crew } from './crew.ts';
@@ -132,7 +133,7 @@ describe('a cluster of any size', () => {
     });
   }
 
-  it('gives these figures: median, 99th percentile (goal)', async (t) => {
+  it('gives the figures of internals/gossip.md: median, 99th percentile (goal)', async (t) => {
     const head = ['peers', 'crash, s', 'crash, `lan`, s', 'leave or join, s', 'B/s', 'third, s'];
     for (const line of markdownTable([head, ...rows]).split('\n')) t.diagnostic(line);
     for (const { size, fast } of runs.toReversed()) {
@@ -140,8 +141,40 @@ describe('a cluster of any size', () => {
       t.diagnostic(`trace of ${size} peers with seed ${first?.seed ?? 0}: ${first?.digest ?? ''}`);
     }
     t.diagnostic(crew.cost);
+    const documented = documentedFigures().filter(({ size }) => size <= sizeMax);
+    assert.notDeepEqual(documented, []);
+    for (const { size, crashSeconds, idleBytes } of documented) {
+      const run = runs.find((it) => it.size === size)!;
+      // The page comes from more seeds than a suite runs, so the medians agree only roughly.
+      for (const profile of ['fast', 'lan'] as const) {
+        const measured = Number(median(figuresOf(await run[profile], 'crashMs')));
+        assertNear(measured, crashSeconds[profile], 0.2, `${size} peers, crash, ${profile}`);
+      }
+      for (const measured of (await run.fast).flatMap((it) => it.idleBytes ?? []))
+        assertNear(measured, idleBytes, 0.05, `${size} peers, idle bytes`);
+    }
   });
 });
+
+/** Returns the medians in the table of simulated performance. */
+function documentedFigures() {
+  const page = readFileSync(new URL('../../../internals/gossip.md', import.meta.url), 'utf8');
+  const lines = page.split('## Simulated performance')[1]!.match(/^\| \d.*/gmu) ?? [];
+  return lines.map((line) => {
+    const cells = line.replaceAll(',', '').split('|');
+    const figure = (column: number): number => Number.parseFloat(cells[column]!);
+    return {
+      size: figure(1),
+      crashSeconds: { fast: figure(2), lan: figure(3) },
+      idleBytes: figure(5),
+    };
+  });
+}
+
+function assertNear(measured: number, documented: number, tolerance: number, what: string): void {
+  const isNear = Math.abs(measured / documented - 1) <= tolerance;
+  assert.ok(isNear, `${what}: measured ${measured}, but the page has ${documented}`);
+}
 
 function worst(all: readonly { readonly figure: number }[]): number {
   return percentile(
