@@ -8,7 +8,7 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const find = (pattern: string): string[] => globSync(pattern, { cwd: root });
 const manual = find('{docs,deploy,examples}/**/*.md');
 const pages = ['README.md', 'CHANGELOG.md', ...manual];
-const contributorPages = ['CONTRIBUTING.md', ...find('internals/*.md')];
+const contributorPages = ['CONTRIBUTING.md', 'SECURITY.md', ...find('internals/*.md')];
 const handbook = manual.filter((page) => /^docs\/(?!reference\/)/u.test(page));
 const { files } = JSON.parse(read('package.json')) as { files: string[] };
 const packaged = ['README.md', 'LICENSE', 'package.json', ...files];
