@@ -22,7 +22,7 @@ it('the public surface', async (t) => {
       return false;
     });
     await t.test(`keeps all that ${version} offers`, () => {
-      const lines = [`see "Releases" in CONTRIBUTING.md; ${version} is broken by:`, ...unexcused];
+      const lines = [`see internals/releases.md; ${version} is broken by:`, ...unexcused];
       assert.ok(unexcused.length === 0, lines.join('\n'));
     });
   }

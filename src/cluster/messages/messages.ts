@@ -13,7 +13,7 @@ import type { Assignment } from '../../sip/index.ts';
  *
  * Features use only these types. Each kind has one row with its wire format and its cluster protocol level, in
  * `notifications.ts` or `queries.ts`. A feature sends through the {@link Messenger}, and subscribes at the
- * `MessageDispatcher`. CONTRIBUTING.md has the steps to add a kind.
+ * `MessageDispatcher`. internals/recipes.md has the steps to add a kind.
  */
 
 /** Records in the receiver's transaction directory which instance has a transaction. */
