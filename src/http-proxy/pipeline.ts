@@ -185,8 +185,8 @@ export class HttpPipeline {
     return this.#routers.issuedIds;
   }
 
-  /** Returns the instances that may take a request of a pool which waits for a connection to `instance`. */
-  takersFrom(instance: string, pool: string): ReadonlySet<string> {
+  /** Returns the instances that may take a waiting request of a pool; see {@link takersFrom}. */
+  takersFrom(instance: string | undefined, pool: string): ReadonlySet<string> {
     const view = viewOfPool(this.#parts.view(), pool);
     return view === undefined ? new Set() : takersFrom(instance, view);
   }

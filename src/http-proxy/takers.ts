@@ -7,17 +7,18 @@ import { takerLimits } from './limits.ts';
  *
  * A server with a low weight is idle most of the time, so it would take most waiting requests. A canary or a server in
  * slow start would then get far more than its share. Requests therefore move only to servers of a similar or higher
- * weight.
+ * weight, unless they are urgent: any server is better than a timeout or a rejection.
  */
 
 /** The results for each view, by the instance at which the request waits. */
-const results = new WeakMap<ClusterView, Map<string, ReadonlySet<string>>>();
+const results = new WeakMap<ClusterView, Map<string | undefined, ReadonlySet<string>>>();
 
 /**
  * Returns the instances that may take a request from `instance`. They include that instance if it gets new sessions.
+ * @param instance undefined for an urgent request
  * @param view the view of the request's pool
  */
-export function takersFrom(instance: string, view: ClusterView): ReadonlySet<string> {
+export function takersFrom(instance: string | undefined, view: ClusterView): ReadonlySet<string> {
   const known = results.get(view)?.get(instance);
   if (known !== undefined) return known;
   const takers = findTakers(instance, view);
@@ -26,8 +27,9 @@ export function takersFrom(instance: string, view: ClusterView): ReadonlySet<str
   return takers;
 }
 
-function findTakers(instance: string, view: ClusterView): ReadonlySet<string> {
+function findTakers(instance: string | undefined, view: ClusterView): ReadonlySet<string> {
   const available = availableMembers(view);
+  if (instance === undefined) return new Set(available.map(({ name }) => name));
   // The requests of an unavailable instance must always find a taker.
   const reference =
     available.find(({ name }) => name === instance)?.weight ??

@@ -89,8 +89,9 @@ export class Delivery implements MovableRequest {
     return this.attempts!.route.pool;
   }
 
-  takers(): ReadonlySet<string> {
-    return this.#host.context.pipeline.takersFrom(this.attempts!.instance, this.pool);
+  takers(isUrgent = false): ReadonlySet<string> {
+    const instance = isUrgent ? undefined : this.attempts!.instance;
+    return this.#host.context.pipeline.takersFrom(instance, this.pool);
   }
 
   hasTried(instance: string): boolean {

@@ -22,7 +22,7 @@ import type { RetryBudget } from '../retry.ts';
 export interface MovableRequest {
   readonly pool: string;
   /** Returns the instances that may serve the request at present; see `../takers.ts`. */
-  takers(): ReadonlySet<string>;
+  takers(isUrgent?: boolean): ReadonlySet<string>;
   /** Returns whether the current attempt or an earlier one has gone to an instance. */
   hasTried(instance: string): boolean;
   /** Records that the current attempt has moved, and returns its new envelope. */

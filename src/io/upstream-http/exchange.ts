@@ -66,6 +66,8 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   declare queuedAtMs?: number;
   /** The position of the request among all that have had to wait at this peer. */
   declare arrival?: number;
+  /** Set once the request risks a timeout or a rejection, so that a server of any weight may take it. */
+  declare isUrgent?: true;
   /** Set if the request may move to another server until it is sent. */
   movable: MovableRequest | undefined;
   /** Whether a full server has rejected a connection that was opened for this request. */

@@ -41,6 +41,8 @@ export const sharedQueueLimits = {
    * server that fails at once is always free, and would otherwise empty the whole queue.
    */
   failuresMax: 2,
+  /** The part of `timeouts.queueMs` for which a request waits rather than going to a server with a much lower weight. */
+  weightedWaitShare: 0.5,
 } as const;
 
 /** The soft limit on HTTP/1.1 connections to a server without a configured `connectionsMax`. See `soft-limit.ts`. */

@@ -556,6 +556,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     else descriptors?.reached('outgoing');
     exchange.queuedAtMs ??= this.#nowMs;
     if (this.#queue.push(exchange, this.#nowMs, extraPlaces)) return sharedQueue?.add(exchange);
+    if (sharedQueue?.makeUrgent(exchange) === true) return;
     this.limitReached('queue-full', config.queueMax);
     exchange.giveUp('limit');
   }
@@ -573,6 +574,17 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   protected failOverWaiting(): void {
     for (const waiting of [...this.#queue.items()])
       if (waiting.envelope.isLastAttempt !== true) waiting.giveUp('refused');
+  }
+
+  /** Offers the requests that have waited for long to the light servers too. */
+  #markUrgent(): void {
+    const { sharedQueue, config } = this.options;
+    if (sharedQueue?.isEmpty !== false) return;
+    const untilMs = this.#nowMs - config.timeouts.queueMs * sharedQueueLimits.weightedWaitShare;
+    for (const exchange of this.#queue.items()) {
+      if (exchange.queuedAtMs! > untilMs) return;
+      if (exchange.waiting !== undefined) sharedQueue.makeUrgent(exchange);
+    }
   }
 
   protected sweepQueue(): void {
@@ -724,6 +736,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     this.#wasDraining = this.isDraining;
     // The health check decides when an ejected server is fit again.
     if (this.#ejection.isEjected) this.#failures = 0;
+    this.#markUrgent();
     this.sweepQueue();
     this.#failOverHeld();
     this.#overload?.sweep(this.#nowMs);

@@ -21,7 +21,7 @@ export interface SharingServer {
 /** The waiting requests of one peer that may move to another server. */
 export class SharedQueue {
   readonly serverOf: (instance: string) => SharingServer | undefined;
-  /** The requests by pool and server, so that those of one list have the same takers. The oldest is first, and no list is empty. */
+  /** The requests by pool and server, oldest first, so that the first of a list has the most takers. No list is empty. */
   readonly #lists = new Map<string, Set<UpstreamExchange>>();
   #arrivals = 0;
 
@@ -39,6 +39,13 @@ export class SharedQueue {
     const others = this.#othersFor(exchange);
     // The start rotates, so that the overflow is spread over all free servers.
     return others.some((_, at) => others[(arrival + at) % others.length]!.takeOver(exchange));
+  }
+
+  /** Lets servers of any weight take a request from now on. Returns whether one has taken it at once. */
+  makeUrgent(exchange: UpstreamExchange): boolean {
+    if (exchange.isUrgent === true) return false;
+    exchange.isUrgent = true;
+    return this.divert(exchange);
   }
 
   add(exchange: UpstreamExchange): void {
@@ -67,7 +74,7 @@ export class SharedQueue {
     for (const waiting of this.#lists.values()) {
       for (const exchange of waiting) {
         const isNewer = next !== undefined && (exchange.arrival ?? 0) >= (next.arrival ?? 0);
-        if (isNewer || !exchange.movable!.takers().has(instance)) break;
+        if (isNewer || !exchange.movable!.takers(exchange.isUrgent).has(instance)) break;
         if (this.#takerOf(exchange, instance) !== undefined) next = exchange;
       }
     }
@@ -81,14 +88,16 @@ export class SharedQueue {
 
   /** Returns whether a request waits only for other servers, because its own is unfit and gets no new sessions. */
   #avoids(exchange: UpstreamExchange, own: string): boolean {
-    const takers = exchange.movable?.takers();
+    const takers = exchange.movable?.takers(exchange.isUrgent);
     if (takers === undefined || takers.has(own) || exchange.wasSent) return false;
     return [...takers].some((name) => this.#takerOf(exchange, name) !== undefined);
   }
 
   #othersFor(exchange: UpstreamExchange): SharingServer[] {
     if (exchange.movable === undefined || exchange.wasSent) return [];
-    return [...exchange.movable.takers()].flatMap((name) => this.#takerOf(exchange, name) ?? []);
+    return [...exchange.movable.takers(exchange.isUrgent)].flatMap(
+      (name) => this.#takerOf(exchange, name) ?? [],
+    );
   }
 
   #takerOf(exchange: UpstreamExchange, instance: string): SharingServer | undefined {

@@ -165,6 +165,20 @@ describe('A request without affinity at a full server', () => {
     assert.equal(await next('a'), '/1');
   });
 
+  for (const [fate, upstream] of Object.entries({
+    'timing out': { timeouts: { queueMs: 5_000 } },
+    'being rejected': { queueMax: 0 },
+  }))
+    it(`goes to a free canary instead of ${fate}`, async (t) => {
+      const { send, end, atB, cluster, jobs } = await busyServers(t, upstream);
+      cluster.view = weighted(0.01);
+      end('b');
+      await atB.until(/200 OK/);
+      await send('/1');
+      await asked(() => jobs.length === 3);
+      assert.equal(jobs[2]!.route, 'b');
+    });
+
   const withoutB: Record<string, ClusterView> = {
     drains: clusterView('a', { a: 'ready', b: 'draining' }),
     'has less than half the weight': weighted(takerLimits.weightRatioMin - 0.01),
