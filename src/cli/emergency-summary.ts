@@ -23,16 +23,19 @@ function summaryOfRoutes(all: readonly string[], config: Config): string[] {
   };
   const routed = all.filter(isRouted).join(' ') || 'none';
   const kept = all.filter((number) => !isRouted(number)).join(' ') || 'none';
-  const withoutSpare = config.trunks.filter(
-    ({ name, gateways, fallback = [] }) =>
-      gateways.length > 0 && fallback.length === 0 && !isCarrier(name, config),
-  );
+  const byFate = Map.groupBy(config.trunks, (trunk) => fateAfter(trunk, config));
   return [
-    `emergency numbers that go to the carriers: ${routed}; add others to sip.emergencyNumbers`,
-    `emergency numbers that stay in the cluster as extensions: ${kept}`,
-    ...withoutSpare.map(
-      ({ name }) =>
-        `a call to these numbers that names the trunk ${name} tries no other trunk; if ${name} carries emergency calls, give it a fallback`,
-    ),
+    `emergency numbers that take the outbound routes: ${routed}; add others to sip.emergencyNumbers`,
+    `emergency numbers that the routes leave to your servers as extensions: ${kept}`,
+    ...Array.from(byFate, ([fate, trunks]) => {
+      const names = trunks.map(({ name }) => name).join(' or ');
+      return `if a call to an emergency number names the trunk ${names} and fails there, it tries ${fate}`;
+    }),
   ];
+}
+
+function fateAfter({ name, fallback = [] }: Config['trunks'][number], config: Config): string {
+  if (isCarrier(name, config)) return 'all trunks of the routes';
+  if (fallback.length > 0) return `the fallback ${fallback.join(', ')}, even if the callee is busy`;
+  return 'no other trunk; a trunk for emergency calls needs a fallback';
 }

@@ -29,11 +29,12 @@ async function check(sip: object, keys: object = {}) {
 }
 
 describe('sailring check', () => {
-  it('prints which emergency numbers go to the carriers', async () => {
+  it('prints which emergency numbers take the outbound routes', async () => {
     assert.deepEqual(await check({ country: 'GB', emergencyNumbers: ['18000'] }), {
       lines: [
-        'emergency numbers that go to the carriers: 112 18000 911 999; add others to sip.emergencyNumbers',
-        'emergency numbers that stay in the cluster as extensions: 000 08 110 118 119',
+        'emergency numbers that take the outbound routes: 112 18000 911 999; add others to sip.emergencyNumbers',
+        'emergency numbers that the routes leave to your servers as extensions: 000 08 110 118 119',
+        'if a call to an emergency number names the trunk acme and fails there, it tries all trunks of the routes',
         'ok',
       ],
       err: '',
@@ -47,18 +48,18 @@ describe('sailring check', () => {
       general,
     ];
     const { lines } = await check({ country: 'GB' }, { outbound });
-    assert.match(lines[0]!, /carriers: 110 911 999;/u);
+    assert.match(lines[0]!, /routes: 110 911 999;/u);
   });
 
-  it('names each trunk whose emergency calls have no spare', async () => {
+  it('says where an emergency call goes after each named trunk', async () => {
     const trunks = [
       acme,
       { name: 'branch', gateways: ['198.51.100.2'] },
       { name: 'e911', gateways: ['198.51.100.3'], fallback: ['acme'] },
     ];
     const { lines } = await check({ country: 'US' }, { trunks });
-    const named = lines.flatMap((line) => /the trunk (\w+) tries no other/u.exec(line)?.[1] ?? []);
-    assert.deepEqual(named, ['branch']);
+    assert.match(lines[3]!, /the trunk branch .* tries no other trunk/u);
+    assert.match(lines[4]!, /the trunk e911 .* tries the fallback acme/u);
   });
 
   it('prints the emergency numbers of a site without routes, if its file affects them', async () => {

@@ -660,8 +660,8 @@ describe('an emergency call', () => {
   const general = { trunks: ['globex'] };
   for (const [place, routes] of Object.entries({
     'in no route': [general],
-    'routed only for its own block of numbers': [
-      { prefixes: ['+4420794601'], trunks: ['acme'] },
+    'routed only for its own numbers': [
+      { prefixes: ['+44207946', '02079460', '201'], trunks: ['acme'] },
       general,
     ],
   }))
@@ -677,6 +677,16 @@ describe('an emergency call', () => {
       assert.deepEqual(rig.atGlobex, []);
       assert.equal(rig.fateOf(rig.dial('112')), 'globex');
     });
+
+  it('goes to a carrier before a PBX, whatever the order of the routes', () => {
+    const routes = [
+      { prefixes: ['+44207946'], trunks: ['acme'] },
+      { ...general, prefixes: ['+44'] },
+    ];
+    const plain = { numbers: undefined };
+    const rig = new TwoCarriers(plain, plain, { outbound: routes });
+    assert.equal(rig.fateOf(rig.dial('112')), 'globex');
+  });
 
   it('leaves a named trunk that is in no route for its fallback', () => {
     const rig = new TwoCarriers({ fallback: ['globex'] }, {}, { outbound: [general] });

@@ -18,8 +18,8 @@ export interface EmergencySite {
   }[];
 }
 
-/** A prefix of this length is a block of the site's own numbers. A shorter one is a country or an area, where others live too. */
-export const ownDigitsMin = 9;
+/** Matches a prefix that is a block of one site's numbers or an extension, and not a country or an area. */
+const privatePrefix = /^(?:\+?\d{8,}|[1-9]\d{2,})$/u;
 
 /** Returns the numbers that are emergency numbers whatever the site's country is. */
 export function numbersInAnyCountry({ sip }: EmergencySite): ReadonlySet<string> {
@@ -48,9 +48,9 @@ export function localEmergencyNumbers(site: EmergencySite): ReadonlySet<string> 
  * a number such as 112 is an extension.
  */
 export function isCarrier(trunk: string, { sip, outbound = [], trunks }: EmergencySite): boolean {
+  const emergencyNumbers = emergencyNumbersOf(trunks, sip.emergencyNumbers, sip.country);
   const isPublic = (prefix: string): boolean =>
-    prefix.replace('+', '').length < ownDigitsMin ||
-    sip.emergencyNumbers?.includes(prefix) === true;
+    !privatePrefix.test(prefix) || emergencyNumbers.has(prefix);
   const routed = outbound
     .filter(({ prefixes }) => prefixes?.some(isPublic) ?? true)
     .flatMap((route) => route.trunks);

@@ -22,7 +22,6 @@ import {
   isCarrier,
   localEmergencyNumbers,
   numbersInAnyCountry,
-  ownDigitsMin,
   type EmergencySite,
 } from './emergency-routes.ts';
 import { hostIn, isSameHost, rangeOf } from './translation/user-parts.ts';
@@ -36,6 +35,9 @@ import type { Trunk, Trunks } from './trunks.ts';
 
 /** A shorter number is an extension or a room, unless it is an emergency number or a route lists it. */
 const fullNumber = /^(?:\+\d+|\d{7,})$/u;
+
+/** A prefix of this length is a block of the site's own numbers. A shorter one is a country or an area, where others live too. */
+export const ownDigitsMin = 9;
 
 /** Returns the route of a request, or undefined if it takes none, or only the trunk that it names. */
 export function routeOf(request: SipRequest, options: PipelineOptions): TrunkRoute | undefined {
@@ -129,7 +131,10 @@ function byNumber(
   const [prefix, listed] = longestMatch(request, options, country);
   if (used.length === 0 || listed?.trunks.length === 0) return undefined;
   if (listed === undefined ? isLocalEmergency(request, options) : dialsEmergency(request)) {
-    const names = forEmergency(dialled, listed, general, used);
+    // A PBX comes after the carriers, because its extension with this number would answer the call.
+    const isPbx = ({ name }: Trunk): number => Number(!isCarrier(name, siteOf(options)));
+    const ordered = used.toSorted((one, other) => isPbx(one) - isPbx(other));
+    const names = forEmergency(dialled, listed, general, ordered);
     return routeThrough(names, 'emergency calls', trunks, country);
   }
   if (listed === undefined || selectsPool(request, options)) return undefined;
