@@ -3,6 +3,12 @@ import { X509Certificate } from 'node:crypto';
 import { mkdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 
+/** Makes `openssl req` generate a P-256 key. By default LibreSSL writes explicit curve parameters, which Node rejects. */
+export const newKeyOptions: readonly string[] = [
+  ...['-nodes', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256'],
+  ...['-pkeyopt', 'ec_param_enc:named_curve'],
+];
+
 /** PEM files of a server certificate that signs itself. */
 export interface CertificateFiles {
   readonly certificate: string;
@@ -26,7 +32,7 @@ export async function makeCertificate(
   execFileSync(
     'openssl',
     [
-      ...['req', '-x509', '-nodes', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256'],
+      ...['req', '-x509', ...newKeyOptions],
       ...['-days', String(days), '-subj', `/CN=${name}`, '-addext', `subjectAltName=${names}`],
       ...['-out', files.certificate, '-keyout', files.key],
     ],

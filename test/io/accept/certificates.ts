@@ -4,13 +4,47 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import type { ServerTlsConfig } from '../../../src/config/config.ts';
+import { newKeyOptions } from '../../support/certificate.ts';
 
-const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
+const version = spawnSync('openssl', ['version'], { encoding: 'utf8' });
+const hasOpenssl = version.status === 0;
 const isRequired = env['SAILRING_REQUIRE_TOOLS'] === '1';
 
 /** Why tests with TLS cannot run; false: they can. */
 export const withoutOpenssl: string | false =
   hasOpenssl || isRequired ? false : 'openssl is not installed';
+
+/** The `openssl` of macOS is LibreSSL. */
+export const isLibreSsl: boolean = hasOpenssl && version.stdout.startsWith('LibreSSL');
+
+/** Replaces the system's configuration, which in LibreSSL does not mark a self-signed certificate as a CA. */
+const configuration = `
+[req]
+distinguished_name = subject
+x509_extensions = authority
+string_mask = utf8only
+[subject]
+[authority]
+basicConstraints = critical,CA:true
+subjectKeyIdentifier = hash
+[ca]
+default_ca = issuer
+[issuer]
+database = issued
+serial = serial
+new_certs_dir = .
+default_md = sha256
+unique_subject = no
+policy = policy
+[policy]
+commonName = supplied
+`;
+
+/** Returns the time in so many days as YYMMDDHHMMSSZ. */
+function inDays(days: number): string {
+  const digits = new Date(Date.now() + days * 86_400_000).toISOString().replaceAll(/\D/gu, '');
+  return `${digits.slice(2, 14)}Z`;
+}
 
 export interface Pair {
   readonly certificate: string;
@@ -21,6 +55,12 @@ export interface Pair {
 export class Certificates {
   readonly #directory = mkdtempSync(join(tmpdir(), 'sailring-certificates-'));
 
+  constructor() {
+    writeFileSync(this.path('openssl.cnf'), configuration);
+    writeFileSync(this.path('issued'), '');
+    writeFileSync(this.path('serial'), '01\n');
+  }
+
   remove(): void {
     rmSync(this.#directory, { recursive: true });
   }
@@ -28,7 +68,7 @@ export class Certificates {
   /** Makes an authority. */
   authority(name: string): void {
     this.#openssl(
-      ...['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'],
+      ...['req', '-x509', ...newKeyOptions],
       ...['-subj', `/CN=${name}`, '-keyout', this.path(`${name}.key`)],
       ...['-out', this.path(`${name}.pem`)],
     );
@@ -56,12 +96,13 @@ export class Certificates {
     const key = this.path(`${file}.key`);
     const certificate = this.path(`${file}.pem`);
     this.#openssl(
-      ...['req', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'],
+      ...['req', ...newKeyOptions],
       ...['-subj', `/CN=${commonName}`, '-keyout', key, '-out', this.path(`${file}.csr`)],
     );
+    // LibreSSL's `x509` cannot issue an expired certificate, but its `ca` can.
     this.#openssl(
-      ...['x509', '-req', '-in', this.path(`${file}.csr`), '-CA', this.path(`${authority}.pem`)],
-      ...['-CAkey', this.path(`${authority}.key`), '-CAcreateserial', '-days', String(days)],
+      ...['ca', '-batch', '-notext', '-in', this.path(`${file}.csr`), '-enddate', inDays(days)],
+      ...['-cert', this.path(`${authority}.pem`), '-keyfile', this.path(`${authority}.key`)],
       ...['-extfile', extensions, '-out', certificate],
     );
     return { certificate, key };
@@ -72,7 +113,10 @@ export class Certificates {
   }
 
   #openssl(...parameters: string[]): void {
-    execFileSync('openssl', parameters, { stdio: 'pipe' });
+    execFileSync('openssl', [...parameters, '-config', 'openssl.cnf'], {
+      cwd: this.#directory,
+      stdio: 'pipe',
+    });
   }
 }
 

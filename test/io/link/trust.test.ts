@@ -1,78 +1,33 @@
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { env } from 'node:process';
 import type { LinkTlsFiles } from '../../../src/io/link/index.ts';
 import { isLoopback } from '../../../src/io/link/trust.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
+import { Certificates, withoutOpenssl } from '../accept/certificates.ts';
 import { TestPeer, envelope, linked, stopAll } from './test-peer.ts';
 
 useIdleClock();
 
-const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
-const isRequired = env['SAILRING_REQUIRE_TOOLS'] === '1';
-const skip = hasOpenssl || isRequired ? false : 'openssl is not installed';
-
-/** Certificate authorities and certificates made for one run, in a directory that goes with it. */
-class Certificates {
-  readonly #directory = mkdtempSync(join(tmpdir(), 'sailring-link-'));
-
-  remove(): void {
-    rmSync(this.#directory, { recursive: true });
-  }
-
-  authority(name: string): void {
-    this.#openssl(
-      ...['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'],
-      ...['-subj', `/CN=${name}`, '-keyout', this.#path(`${name}.key`)],
-      ...['-out', this.#path(`${name}.pem`)],
-    );
-  }
-
-  issue(file: string, authority: string, peer: string): LinkTlsFiles {
-    const extensions = this.#path(`${file}.cnf`);
-    writeFileSync(extensions, `subjectAltName=DNS:${peer}\n`);
-    const key = this.#path(`${file}.key`);
-    this.#openssl(
-      ...['req', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'],
-      ...['-subj', '/CN=peer', '-keyout', key, '-out', this.#path(`${file}.csr`)],
-    );
-    const ca = this.#path(`${authority}.pem`);
-    const certificate = this.#path(`${file}.pem`);
-    this.#openssl(
-      ...['x509', '-req', '-in', this.#path(`${file}.csr`), '-CA', ca],
-      ...['-CAkey', this.#path(`${authority}.key`), '-CAcreateserial', '-days', '1'],
-      ...['-extfile', extensions, '-out', certificate],
-    );
-    return { certificate, key, ca };
-  }
-
-  #path(name: string): string {
-    return join(this.#directory, name);
-  }
-
-  #openssl(...parameters: string[]): void {
-    execFileSync('openssl', parameters, { stdio: 'pipe' });
-  }
-}
-
-describe('links with mutual TLS', { skip }, () => {
+describe('links with mutual TLS', { skip: withoutOpenssl }, () => {
   let made: Certificates;
   let ofA: LinkTlsFiles;
   let ofB: LinkTlsFiles;
   let ofStranger: LinkTlsFiles;
   const started: TestPeer[] = [];
 
+  function issue(file: string, authority: string, peer: string): LinkTlsFiles {
+    const pair = made.issue(file, authority, `DNS:${peer}`, { commonName: 'peer' });
+    return { ...pair, ca: made.path(`${authority}.pem`) };
+  }
+
   before(() => {
     made = new Certificates();
     made.authority('ours');
     made.authority('theirs');
-    ofA = made.issue('a', 'ours', 'a');
-    ofB = made.issue('b', 'ours', 'b');
-    ofStranger = made.issue('stranger', 'theirs', 'a');
+    ofA = issue('a', 'ours', 'a');
+    ofB = issue('b', 'ours', 'b');
+    ofStranger = issue('stranger', 'theirs', 'a');
   });
   after(() => {
     made.remove();
@@ -150,7 +105,7 @@ describe('links with mutual TLS', { skip }, () => {
   });
 
   it('take a new certificate without a restart', async () => {
-    const rotating = made.issue('rotating', 'theirs', 'a');
+    const rotating = issue('rotating', 'theirs', 'a');
     const limits = { certificateRefreshMs: 10, reconnectBackoffMaxMs: 20 };
     const a = new TestPeer('a', { tls: { ...rotating, ca: ofA.ca }, limits });
     const b = new TestPeer('b', { tls: ofB, limits });
@@ -166,8 +121,8 @@ describe('links with mutual TLS', { skip }, () => {
   });
 
   it('use the old files until the new ones fit, and say why', async () => {
-    const live = made.issue('live', 'ours', 'b');
-    const fresh = made.issue('fresh', 'ours', 'b');
+    const live = issue('live', 'ours', 'b');
+    const fresh = issue('fresh', 'ours', 'b');
     const a = await start('a', ofA);
     const b = new TestPeer('b', { tls: live, limits: { certificateRefreshMs: 5 } });
     started.push(b);

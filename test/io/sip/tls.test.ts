@@ -18,9 +18,17 @@ import {
 import type { ServerTlsConfig } from '../../../src/config/config.ts';
 import { sipLimits } from '../../../src/sip/limits.ts';
 import type { SipTarget } from '../../../src/sip-proxy/sip-target.ts';
+import { asked } from '../../support/waiting.ts';
+import { freeTcpPort } from '../../support/free-port.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
-import { Certificates, tlsOf, withoutOpenssl, type Pair } from '../accept/certificates.ts';
+import {
+  Certificates,
+  isLibreSsl,
+  tlsOf,
+  withoutOpenssl,
+  type Pair,
+} from '../accept/certificates.ts';
 import {
   Inbox,
   closing,
@@ -214,7 +222,7 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
     await rig.counted('sip_handshake_failures', 'tls-reset');
 
     // Node's own client says nothing of it.
-    const theirs = ['-CAfile', made.path('theirs.pem'), '-verify_return_error'];
+    const theirs = ['-CAfile', made.path('theirs.pem'), '-verify', '1', '-verify_return_error'];
     spawn('openssl', ['s_client', '-connect', `${host}:${rig.port()}`, ...theirs]);
     await rig.counted('sip_handshake_failures', 'tls-refused-by-client');
 
@@ -455,10 +463,12 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
         '-CAfile',
         made.path('ours.pem'),
       ];
+      // LibreSSL takes no address, and does not choose a port.
+      const port = await freeTcpPort();
       const child = spawn('openssl', [
         's_server',
         '-accept',
-        `${host}:0`,
+        isLibreSsl ? String(port) : `${host}:${port}`,
         '-verify_return_error',
         ...files,
         ...options,
@@ -470,7 +480,17 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
         const line = await lines.take();
         return line.startsWith(start) ? line : printed(start);
       };
-      const port = Number((await printed('ACCEPT')).split(':')[1]);
+      await printed('ACCEPT');
+      // LibreSSL prints that line before it listens.
+      await asked(() => {
+        const probe = connectTcp({ host, port });
+        return once(probe, 'connect')
+          .then(
+            () => true,
+            () => false,
+          )
+          .finally(() => probe.destroy());
+      });
       const target: SipTarget = { transport: 'TLS', address: host, port, serverName: host };
       return { target, printed };
     }
