@@ -358,6 +358,12 @@ function statusOf(client: FrameClient): Verdict {
   return own === null ? 'served' : Number(own[1]);
 }
 
+/** Node with nghttp2 1.69 reports some connection errors as INTERNAL_ERROR, which RFC 9113 section 5.4 permits. */
+function assertGoawayCode(code: number, expected: number): void {
+  const mayBeGeneric = process.versions['nghttp2']!.startsWith('1.69.');
+  if (!mayBeGeneric || code !== errorCodes.internal) assert.equal(code, expected);
+}
+
 describe('RFC 9113, a request that is', () => {
   for (const one of cases) {
     it(`${one.section} ${one.what}: ${one.verdict}`, async (t) => {
@@ -369,7 +375,8 @@ describe('RFC 9113, a request that is', () => {
       if (one.code !== undefined) {
         const type = one.verdict === 'stream' ? 'reset' : 'goaway';
         const told = await client.first(type, one.verdict === 'stream' ? 1 : 0);
-        assert.equal(codeOf(told), one.code);
+        if (type === 'goaway') assertGoawayCode(codeOf(told), one.code);
+        else assert.equal(codeOf(told), one.code);
       }
       if (one.never !== undefined) assert.ok(!heardBy(stub).includes(one.never));
       if (one.verdict !== 'served') await assertUnharmed(t, rig, stub);
@@ -500,7 +507,7 @@ describe('a request of HTTP/2 that cannot be served', () => {
     for (const first of [headers(1, get()), frame('ping', 0, 0, Buffer.alloc(8))]) {
       const client = new FrameClient(t, rig.port, first);
       await client.closed();
-      assert.equal(codeOf(await client.first('goaway')), protocol);
+      assertGoawayCode(codeOf(await client.first('goaway')), protocol);
     }
     assert.equal(rig.counters.get('http_requests', 'received'), 0);
   });

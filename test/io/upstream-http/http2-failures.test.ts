@@ -426,9 +426,9 @@ describe('a session that its server ends', () => {
     const origin = await startHttp2Origin(t, (stream) => held.put(stream));
     const rig = new Http2Rig(t, origin.port);
     const askers = [rig.ask(), rig.ask(post)];
-    const stream = await held.take();
     await held.take();
-    stream.session!.socket.destroy();
+    await held.take();
+    origin.sockets[0]!.destroy();
     await Promise.all(askers.map(({ over }) => over));
     assert.deepEqual(
       askers.map(({ code }) => code),
@@ -440,7 +440,7 @@ describe('a session that its server ends', () => {
   it('that was kept too long gets a request a second time that may be repeated', async (t) => {
     let streams = 0;
     const origin = await startHttp2Origin(t, (stream) => {
-      if (++streams % 2 === 0) stream.session!.socket.destroy();
+      if (++streams % 2 === 0) origin.sockets.at(-1)!.destroy();
       else answer(stream);
     });
     const rig = new Http2Rig(t, origin.port);

@@ -166,6 +166,8 @@ export class Http2Origin {
   readonly server: Http2Server;
   readonly sessions: ServerHttp2Session[] = [];
   readonly opened: Inbox<ServerHttp2Session> = new Inbox<ServerHttp2Session>();
+  /** The TCP connections. Some versions of Node forbid destroying one through its session. */
+  readonly sockets: Socket[] = [];
   streams = 0;
   streamsMost = 0;
   #emptied: (() => void)[] = [];
@@ -175,6 +177,7 @@ export class Http2Origin {
     options: ServerOptions,
   ) {
     this.server = createServer(options);
+    this.server.on('connection', (socket: Socket) => this.sockets.push(socket));
     this.server.on('session', (session) => {
       this.sessions.push(session);
       this.opened.put(session);
