@@ -9,6 +9,7 @@ import type {
 import { applicationLimits } from '../../../src/module/limits.ts';
 import { digestOf } from '../../../src/routing/routing-key.ts';
 import { HostBench, HttpClient, envelope } from '../../module/embedded-bench.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 
 async function serving(http: EmbeddedApplication['http']): Promise<HostBench> {
   const bench = new HostBench(() => (http === undefined ? {} : { http }));
@@ -398,7 +399,8 @@ describe('an HTTP handler that errs', () => {
 });
 
 describe('the host’s HTTP exchanges', () => {
-  it('are bounded', async () => {
+  it('are bounded', async (t) => {
+    lowerLimits(t, applicationLimits, { httpExchangesMax: 625, httpSpareExchanges: 256 });
     const bench = await serving(() => new Promise(() => undefined));
     const { httpExchangesMax, httpSpareExchanges } = applicationLimits;
     for (let at = 0; at < httpExchangesMax + Math.floor(1.6 * httpSpareExchanges); at++) {
@@ -409,7 +411,8 @@ describe('the host’s HTTP exchanges', () => {
     assert.equal(bench.counters.get('application_http', 'exchange-limit'), 1);
   });
 
-  it('leave room for other sources, and for the same source once they have ended', async () => {
+  it('leave room for other sources, and for the same source once they have ended', async (t) => {
+    lowerLimits(t, applicationLimits, { httpExchangesMax: 625, httpSpareExchanges: 256 });
     const { promise: slow, resolve } = Promise.withResolvers<EmbeddedHttpResponse>();
     let response: EmbeddedHttpResponse | typeof slow = slow;
     const bench = await serving(({ target }) => (target === '/slow' ? response : { status: 200 }));

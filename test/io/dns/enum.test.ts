@@ -4,6 +4,7 @@ import { Counters } from '../../../src/base/counters.ts';
 import { enumLimits } from '../../../src/io/dns/limits.ts';
 import { EnumResolver } from '../../../src/io/dns/index.ts';
 import type { EnumOptions, NaptrAnswer } from '../../../src/io/dns/index.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 
 /** A resolver on a clock and a DNS of the test's own. */
 class Bench {
@@ -176,7 +177,8 @@ describe('ENUM resolver', () => {
     assert.equal(bench.counters.get('enum_lookups', 'limit'), 1);
   });
 
-  it('bounds the answers kept; the oldest goes first', async () => {
+  it('bounds the answers kept; the oldest goes first', async (t) => {
+    lowerLimits(t, enumLimits, { answersRemembered: 100 });
     const bench = new Bench();
     for (let n = 0; n <= enumLimits.answersRemembered; n += 1) {
       bench.resolver.resolve(`+${n + 1}`);

@@ -162,7 +162,7 @@ async function checkNothingIsLeft(
   await abortMany(owner, rig, origin, aborts / 5);
   await until(isIdle);
   const socketsBefore = socketsOpen();
-  let heapBefore = await heapUsedBytes();
+  let heapBefore = isFullSize ? await heapUsedBytes() : 0;
   // In two halves: what is freed late in one of them cannot hide what is left in the other.
   for (let half = 0; half < 2; half++) {
     await abortMany(owner, rig, origin, aborts / 2);

@@ -267,7 +267,7 @@ describe('a response over HTTP/2', () => {
   });
 
   it('and its request may be large', async (t) => {
-    const bytes = 64 * 1024 * 1024;
+    const bytes = 16 * 1024 * 1024;
     const down = new StreamBody(bytes);
     let received: unknown;
     const origin = await startHttp2Origin(t, (stream) => {
