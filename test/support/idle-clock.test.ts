@@ -62,6 +62,15 @@ describe('The idle clock', { timeout: 60_000 }, () => {
     assert.ok(performance.now() - startMs >= 11);
   });
 
+  it('is unchanged by a further file of the process, and rejects one with another speed', () => {
+    const nowMs = performance.now();
+    useIdleClock();
+    assert.equal(performance.now(), nowMs);
+    assert.throws(() => {
+      useIdleClock({ isFast: true });
+    }, /other speed/u);
+  });
+
   it('keeps the process alive only for a pending timer that is referenced', async () => {
     const timers = (): number =>
       process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length;

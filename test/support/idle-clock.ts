@@ -33,6 +33,7 @@ const referenced = new Set<IdleTimer>();
 let ticker: NodeJS.Timeout | undefined;
 let seen = { events: 0, idleTime: 0 };
 let hasFired = false;
+let isProcessFast: boolean | undefined;
 
 type Callback = (...args: unknown[]) => void;
 
@@ -171,12 +172,18 @@ function setSocketTimeout(this: Socket, delayMs: number, callback?: () => void):
 
 /**
  * Puts `performance.now`, `setTimeout`, `setInterval`, `AbortSignal.timeout` and `socket.setTimeout` on the idle clock
- * for the rest of the process. Call it once, at the top of a test file.
+ * for the rest of the process. Call it at the top of a test file. Files that share a process must use the same speed.
  *
  * @param isFast makes idle time pass up to ten times as fast. Use it only if all timeouts that must not expire are a
  *   second or longer, because a delayed ACK then takes 400 ms.
  */
 export function useIdleClock({ isFast = false } = {}): void {
+  isProcessFast ??= isFast;
+  if (isFast !== isProcessFast)
+    throw new Error(
+      'the idle clock already runs at the other speed; give this file another process',
+    );
+  if (ticker !== undefined) return;
   clock.run(Math.ceil(performance.now()));
   ticker = real.setInterval(tick, 1, isFast).unref();
   Object.assign(performance, { now: clock.now });
