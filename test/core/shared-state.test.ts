@@ -233,7 +233,8 @@ describe('what a peer does with the state that all share', () => {
     const owner = { cluster: 'blue', peer: 'a' };
     writeFileSync(join(folder, 'cluster-state'), serializeStateFile(owner, bytes));
     writeFileSync(join(folder, 'cluster-state.new'), '');
-    writeFileSync(join(folder, 'lock'), `{"pid":${process.pid},"started":"1"}`);
+    // No system gives a process this ID.
+    writeFileSync(join(folder, 'lock'), `{"pid":${2 ** 30},"started":"1"}`);
     return folder;
   }
 

@@ -4,15 +4,16 @@ import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { describe, it } from 'node:test';
 import { rejectSelfConnection } from '../../src/io/self-connection.ts';
+import { needs } from '../support/abilities.ts';
 import { freeTcpPort } from '../support/free-port.ts';
 
 const host = '127.0.0.1';
 
-describe(
-  'A connection from the port that it leads to',
-  { skip: process.platform !== 'linux' },
-  () => {
-    it('is refused when it leads to itself, and leaves the port free at once', async () => {
+describe('A connection from the port that it leads to', () => {
+  it(
+    'is refused when it leads to itself, and leaves the port free at once',
+    needs.procfs,
+    async () => {
       const port = await freeTcpPort();
       const inTable = `0100007F:${port.toString(16).toUpperCase()}`;
       const isHeld = (): boolean =>
@@ -25,17 +26,17 @@ describe(
       assert.equal(rejectSelfConnection(socket), true);
       await once(socket, 'close');
       assert.deepEqual([codes, isHeld()], [['ECONNREFUSED'], false]);
-    });
+    },
+  );
 
-    it('stays when it leads to another address', async (t) => {
-      const port = await freeTcpPort();
-      const server = createServer().listen(port, host);
-      t.after(() => server.close());
-      await once(server, 'listening');
-      const socket = connect({ host, port, localAddress: '127.0.0.2', localPort: port });
-      t.after(() => socket.destroy());
-      await once(socket, 'connect');
-      assert.deepEqual([rejectSelfConnection(socket), socket.destroyed], [false, false]);
-    });
-  },
-);
+  it('stays when it leads to another address', needs.loopbackAliases, async (t) => {
+    const port = await freeTcpPort();
+    const server = createServer().listen(port, host);
+    t.after(() => server.close());
+    await once(server, 'listening');
+    const socket = connect({ host, port, localAddress: '127.0.0.2', localPort: port });
+    t.after(() => socket.destroy());
+    await once(socket, 'connect');
+    assert.deepEqual([rejectSelfConnection(socket), socket.destroyed], [false, false]);
+  });
+});

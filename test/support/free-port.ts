@@ -39,11 +39,15 @@ async function freePort(checks: readonly ((port: number) => Promise<boolean>)[])
 
 /**
  * Tests in other processes look for ports at the same time: each is reserved by a socket in Linux's abstract
- * namespace, which goes with its process. Elsewhere chance has to do.
+ * namespace, which goes with its process. Other systems reserve a TCP port in the next range, which lies below the
+ * ephemeral ports of macOS.
  */
 async function isOurs(port: number): Promise<boolean> {
-  if (process.platform !== 'linux') return true;
-  const reservation = createServer().listen(`\0sailring-test-port-${port}`).unref();
+  const place =
+    process.platform === 'linux'
+      ? { path: `\0sailring-test-port-${port}` }
+      : { host: address, port: port + count };
+  const reservation = createServer().listen(place).unref();
   return once(reservation, 'listening').then(
     () => true,
     () => false,

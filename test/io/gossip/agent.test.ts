@@ -6,6 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { afterEach, describe, it } from 'node:test';
 import { encodeMessage } from '../../../src/gossip/wire/codec.ts';
 import { encodePacket, labelHeader } from '../../../src/gossip/wire/packet.ts';
+import { needs } from '../../support/abilities.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { stopAgents, Watched } from '../../support/watched-agent.ts';
@@ -133,7 +134,7 @@ describe('agents on loopback', { timeout: 60_000 }, () => {
     assert.equal(one.counters.get('gossip_drops', 'malformed'), 1);
   });
 
-  it('hold at most 64 streams of one source, and 128 in all', async () => {
+  it('hold at most 64 streams of one source, and 128 in all', needs.loopbackAliases, async () => {
     const one = new Watched('one');
     await one.agent.start();
     const dropped = (reason: string): number => one.counters.get('gossip_drops', reason);

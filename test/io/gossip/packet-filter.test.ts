@@ -10,6 +10,7 @@ import { Keyring } from '../../../src/gossip/keyring.ts';
 import { encodePacket, labelHeader } from '../../../src/gossip/wire/packet.ts';
 import { encodeStreamMessage } from '../../../src/gossip/wire/stream-codec.ts';
 import { PacketFilter, type PacketFilterOptions } from '../../../src/io/gossip/packet-filter.ts';
+import { needs } from '../../support/abilities.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { stopAgents, Watched } from '../../support/watched-agent.ts';
 
@@ -300,7 +301,7 @@ describe('streams that never end', { timeout: 60_000 }, () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  it('take no place of ours', async () => {
+  it('take no place of ours', needs.loopbackAliases, async () => {
     const { one, sync } = await pair([]);
     const sockets: Socket[] = [];
     for (let i = 0; i <= gossipLimits.streamsMax; i++) {

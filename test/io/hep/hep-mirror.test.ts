@@ -12,6 +12,7 @@ import { createServer as createTlsServer, setDefaultCACertificates } from 'node:
 import { Counters } from '../../../src/base/counters.ts';
 import { hepLimits } from '../../../src/io/hep/limits.ts';
 import { HepMirror } from '../../../src/io/hep/index.ts';
+import { needs } from '../../support/abilities.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
 import { readHep, startCapture, type HepPacket } from '../../support/hep.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
@@ -181,7 +182,7 @@ describe('A capture server', { timeout: 120_000 }, () => {
     return packets;
   }
 
-  it('is out of reach when a connection leads to itself', async (t) => {
+  it('is out of reach when a connection leads to itself', needs.selfConnection, async (t) => {
     const rig = new Rig(t, `tcp:127.0.0.1:${await portThatEchoes(t)}`);
     await asked(() => {
       rig.mirror.copy?.(message, 'udp', client, peer);

@@ -4,6 +4,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { NetworkSet } from '../../../src/base/network.ts';
 import { httpLimits } from '../../../src/http/limits.ts';
 import { SourceConnectionLimit } from '../../../src/io/accept/index.ts';
+import { needs } from '../../support/abilities.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { isFullSize } from '../../support/sizes.ts';
 import { exchange, RawClient, type Rig, startRig } from './http-rig.ts';
@@ -178,9 +179,9 @@ describe('very many clients', { timeout: 120_000 }, () => {
   /** Connects them all, each with the same first bytes. */
   async function crowd(t: TestContext, rig: Rig, first: string): Promise<RawClient[]> {
     const clients: RawClient[] = [];
-    // No more at once than the system lets wait for us.
+    // The listen queue of macOS holds only 128 connections.
     while (clients.length < count) {
-      for (let more = 0; more < 250; more++) clients.push(new RawClient(t, rig.port));
+      for (let more = 0; more < 125; more++) clients.push(new RawClient(t, rig.port));
       await until(() => rig.counters.get('http_connections', 'accepted') === clients.length);
     }
     for (const client of clients) if (first !== '') client.send(first);
@@ -214,14 +215,16 @@ describe('very many clients', { timeout: 120_000 }, () => {
     });
     const within = Array.from({ length: 100 }, () => new RawClient(t, rig.port));
     await until(() => rig.listener.connections === 100);
-    const above = Array.from({ length: 400 }, () => new RawClient(t, rig.port));
-    for (const client of above) assert.equal(await client.end(), '');
+    for (let round = 0; round < 4; round++) {
+      const above = Array.from({ length: 100 }, () => new RawClient(t, rig.port));
+      for (const client of above) assert.equal(await client.end(), '');
+    }
     assert.equal(rig.counters.get('http_connections', 'refused'), 400);
     within[0]!.send(get('/within'));
     await within[0]!.until(/GET \/within\n/);
   });
 
-  it('of one address take no place of another', async (t) => {
+  it('of one address take no place of another', needs.loopbackAliases, async (t) => {
     const sources = new SourceConnectionLimit(50, new NetworkSet([]));
     const rig = await startRig(t, { instances: { p1: echoing }, listener: { sources } });
     const many = Array.from({ length: 200 }, () => new RawClient(t, rig.port));

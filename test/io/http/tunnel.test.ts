@@ -394,6 +394,8 @@ describe('a tunnel of a client', () => {
         response!.data(Buffer.alloc(65_536));
         await new Promise(setImmediate);
       }
+      // The kernel may still enlarge its buffers, and would then take a small backlog.
+      response!.data(Buffer.alloc(8_388_608));
       if (hasEnded) response!.end([]);
       await body!.until(({ code }) => code !== undefined);
       assert.equal(body!.code, 'cancelled');

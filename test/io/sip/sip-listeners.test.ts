@@ -4,6 +4,7 @@ import { createSocket, type RemoteInfo } from 'node:dgram';
 import { connect } from 'node:net';
 import { describe, it } from 'node:test';
 import { sipSocketLimits } from '../../../src/sip/limits.ts';
+import { needs } from '../../support/abilities.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
 import { request } from '../../support/sip-text.ts';
@@ -257,13 +258,17 @@ describe('SipListeners', () => {
     assert.equal(rig.counters.get('sip_dials', 'refused'), 3);
   });
 
-  it('do not take a connection to itself for one to the target', { timeout: 30_000 }, async (t) => {
-    const rig = await listening(t, [listener({ transport: 'tcp' })]);
-    const port = await portThatEchoes(t);
-    const target = { transport: 'TCP', address: '127.0.0.1', port, serverName: '' } as const;
-    await new Promise<void>((failed) => rig.listeners.send(target, Buffer.from(text), failed));
-    assert.equal(rig.counters.get('sip_dials', 'refused'), 1);
-  });
+  it(
+    'do not take a connection to itself for one to the target',
+    { ...needs.selfConnection, timeout: 30_000 },
+    async (t) => {
+      const rig = await listening(t, [listener({ transport: 'tcp' })]);
+      const port = await portThatEchoes(t);
+      const target = { transport: 'TCP', address: '127.0.0.1', port, serverName: '' } as const;
+      await new Promise<void>((failed) => rig.listeners.send(target, Buffer.from(text), failed));
+      assert.equal(rig.counters.get('sip_dials', 'refused'), 1);
+    },
+  );
 
   it('look up no name to answer a client that is gone', async (t) => {
     const rig = await listening(t, [listener({ transport: 'tcp' })]);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import {
+  existsSync,
   appendFileSync,
   mkdirSync,
   mkdtempSync,
@@ -223,9 +224,11 @@ describe('the file of the gossip keys', () => {
   });
 
   it('does not write into a folder that another process has locked', async (t) => {
-    if (process.platform !== 'linux') return t.skip('needs /proc');
     const given = setUp(t);
-    const stat = readFileSync(`/proc/${process.ppid}/stat`, 'latin1');
+    // Without /proc, the process ID alone identifies the holder.
+    const stat = existsSync('/proc/self/stat')
+      ? readFileSync(`/proc/${process.ppid}/stat`, 'latin1')
+      : '';
     const started = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
     writeFileSync(join(given.folder, 'lock'), JSON.stringify({ pid: process.ppid, started }));
     assert.equal(await given.create(first).save([second]), false);

@@ -14,11 +14,12 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, it, type TestContext } from 'node:test';
+import { describe, it, type TestContext, type TestOptions } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { clusterLimits } from '../../../src/cluster/state/limits.ts';
 import { stateFolderLimits } from '../../../src/io/state/limits.ts';
 import { StateFolder } from '../../../src/io/state/index.ts';
+import { needs } from '../../support/abilities.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { breakDisk } from './failing-disk.ts';
 
@@ -244,13 +245,17 @@ describe('the folder of the cluster state', () => {
     assert.equal(await found(given), undefined);
   });
 
-  const leftovers: readonly (readonly [what: string, text: string])[] = [
+  const leftovers: readonly (readonly [what: string, text: string, options?: TestOptions])[] = [
     ['nothing', ''],
     ['no holder', '{"pid":-1}'],
-    ['a process id that another program has now', `{"pid":${process.pid},"started":"1"}`],
+    [
+      'a process id that another program has now',
+      `{"pid":${process.pid},"started":"1"}`,
+      needs.procfs,
+    ],
   ];
-  for (const [what, text] of leftovers) {
-    it(`is taken over when the lock of a crash holds ${what}`, async (t) => {
+  for (const [what, text, options] of leftovers) {
+    it(`is taken over when the lock of a crash holds ${what}`, options, async (t) => {
       const given = setUp(t);
       mkdirSync(given.folder);
       writeFileSync(join(given.folder, 'lock'), text);

@@ -25,6 +25,8 @@ async function bound(t: TestContext, address: string, sharedPort?: number): Prom
     reusePort,
     lookup: numericLookup,
     recvBufferSize: 4_194_304,
+    // On macOS a datagram must fit the send buffer, which has 9,216 bytes by default.
+    sendBufferSize: 4_194_304,
   });
   // The numeric lookup answers at once, so the event comes before `bind` returns.
   const listening = once(socket, 'listening');
@@ -82,6 +84,9 @@ const ways: readonly (readonly [name: string, calls: Libc | null])[] = [
   ['one by one', null],
   ...(libc === null ? [] : [['many at once', libc] as const]),
 ];
+
+/** The next test fails if the library is missing on a system that should have it. */
+const needsLibc = { skip: libc === null && 'batched UDP needs Linux and koffi' };
 
 describe('the C library', () => {
   it('can be called where koffi is installed and its structures are known', () => {
@@ -223,7 +228,7 @@ for (const [name, calls] of ways) {
   }
 }
 
-describe('many datagrams at once', { skip: libc === null }, () => {
+describe('many datagrams at once', needsLibc, () => {
   it('leave the event loop to others after a while', async (t) => {
     const [socket, sender] = [await bound(t, '127.0.0.1'), await bound(t, '127.0.0.1')];
     const count = 200;
@@ -247,7 +252,7 @@ describe('many datagrams at once', { skip: libc === null }, () => {
   });
 });
 
-describe('a port that two sockets share', { skip: libc === null }, () => {
+describe('a port that two sockets share', needsLibc, () => {
   it('loses nothing when one of them leaves, which answers what it took', async (t) => {
     const address = '127.0.0.1';
     const one = await bound(t, address, 0);
@@ -282,7 +287,7 @@ describe('a port that two sockets share', { skip: libc === null }, () => {
   });
 });
 
-describe('a system that has no room to write', { skip: libc === null }, () => {
+describe('a system that has no room to write', needsLibc, () => {
   it('gets the rest through Node, in the same order', async (t) => {
     const [socket, client] = [await bound(t, '127.0.0.1'), await bound(t, '127.0.0.1')];
     let turn = 0;

@@ -7,6 +7,7 @@ import { healthDefaults } from '../../config/defaults.ts';
 import { healthLimits } from '../../../src/availability/limits.ts';
 import { upstreamLimits } from '../../../src/io/upstream-sip/limits.ts';
 import type { SipServer } from '../../../src/io/upstream-sip/server.ts';
+import { needs } from '../../support/abilities.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { request } from '../../support/sip-text.ts';
 import { answerTo, datagram, instance, started, tcpNode, udpNode, UpstreamRig } from './rig.ts';
@@ -134,38 +135,42 @@ describe('Several upstream SIP servers behind one address', () => {
     extraServerNodes: [],
   });
 
-  it('each get their own, and are known by where they send from', async (t) => {
-    const nodes = {
-      [instance]: await udpNode(t, '127.0.0.1'),
-      b: await udpNode(t, '127.0.0.1'),
-      c: await udpNode(t, '127.0.0.2'),
-    };
-    const rig = new UpstreamRig({
-      port: nodes[instance].address().port,
-      local: { address: '0.0.0.0', port: 0 },
-    });
-    rig.sip.setServers([serverAt('b', nodes.b), serverAt('c', nodes.c)]);
-    await rig.sip.start();
-    t.after(() => rig.sip.stop());
-    for (const [name, node] of Object.entries(nodes)) {
-      const delivered = datagram(node);
-      assert.ok(rig.sip.deliver(name, request({ callId: name })));
-      const got = await delivered;
-      assert.match(got, new RegExp(`Call-ID: ${name}\r`));
-      node.send(answerTo(got, 200), rig.port, '127.0.0.1');
-      await rig.responses.take();
-      assert.equal(rig.responders.at(-1), name);
-      node.send(invite, rig.port, '127.0.0.1');
-      const { arrival } = await rig.requests.take();
-      const { address, port } = node.address();
-      assert.deepEqual([arrival.address, arrival.port], [address, port]);
-      const response = datagram(node);
-      rig.sip.answer(arrival.flow, { transport: 'UDP', address, port, message: invite });
-      assert.equal(await response, text);
-    }
-    assert.ok(!rig.sip.deliver('d', invite) && !rig.sip.deliverResponse('d', invite));
-    assert.equal(rig.sip.healthOf('d'), undefined);
-  });
+  it(
+    'each get their own, and are known by where they send from',
+    needs.loopbackAliases,
+    async (t) => {
+      const nodes = {
+        [instance]: await udpNode(t, '127.0.0.1'),
+        b: await udpNode(t, '127.0.0.1'),
+        c: await udpNode(t, '127.0.0.2'),
+      };
+      const rig = new UpstreamRig({
+        port: nodes[instance].address().port,
+        local: { address: '0.0.0.0', port: 0 },
+      });
+      rig.sip.setServers([serverAt('b', nodes.b), serverAt('c', nodes.c)]);
+      await rig.sip.start();
+      t.after(() => rig.sip.stop());
+      for (const [name, node] of Object.entries(nodes)) {
+        const delivered = datagram(node);
+        assert.ok(rig.sip.deliver(name, request({ callId: name })));
+        const got = await delivered;
+        assert.match(got, new RegExp(`Call-ID: ${name}\r`));
+        node.send(answerTo(got, 200), rig.port, '127.0.0.1');
+        await rig.responses.take();
+        assert.equal(rig.responders.at(-1), name);
+        node.send(invite, rig.port, '127.0.0.1');
+        const { arrival } = await rig.requests.take();
+        const { address, port } = node.address();
+        assert.deepEqual([arrival.address, arrival.port], [address, port]);
+        const response = datagram(node);
+        rig.sip.answer(arrival.flow, { transport: 'UDP', address, port, message: invite });
+        assert.equal(await response, text);
+      }
+      assert.ok(!rig.sip.deliver('d', invite) && !rig.sip.deliverResponse('d', invite));
+      assert.equal(rig.sip.healthOf('d'), undefined);
+    },
+  );
 
   it('come and go while the peer runs; who stays keeps its health', async (t) => {
     const [own, b, c] = [

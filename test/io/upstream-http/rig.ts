@@ -152,13 +152,9 @@ export async function datagram(socket: UdpSocket): Promise<string> {
   return bytes.toString('latin1');
 }
 
-/** A connection from an address of the application to its peer. */
-export async function dial(
-  t: TestContext,
-  port: number,
-  localAddress = '127.0.0.1',
-): Promise<Socket> {
-  const socket = connect({ host: '127.0.0.1', port, localAddress });
+/** A connection from the application to its peer. */
+export async function dial(t: TestContext, port: number): Promise<Socket> {
+  const socket = connect({ host: '127.0.0.1', port });
   t.after(() => socket.destroy());
   socket.on('error', () => undefined);
   await once(socket, 'connect');

@@ -10,6 +10,7 @@ import type { Application } from '../../../src/core/application.ts';
 import { EmbeddedApplicationHost } from '../../../src/io/application/embedded.ts';
 import { UpstreamApplication } from '../../../src/io/application/upstream.ts';
 import { Stamper } from '../../../src/routing/stamp.ts';
+import { needs } from '../../support/abilities.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { LocalSessions } from '../../support/local-sessions.ts';
 import { request, sip as sipText } from '../../support/sip-text.ts';
@@ -74,7 +75,7 @@ describe('Requests of the upstream application over UDP', () => {
     assert.equal(counters.get('sip_drops', 'not-the-application'), 2);
   });
 
-  it('come from extra nodes, by address and port', async (t) => {
+  it('come from extra nodes, by address and port', needs.loopbackAliases, async (t) => {
     const server = await udpNode(t, '127.0.0.1');
     const { port } = server.address();
     const twin = await udpNode(t, '127.0.0.2', port);
@@ -162,10 +163,15 @@ describe('Requests of the upstream application over UDP', () => {
 
 describe('Requests of the upstream application over TCP', () => {
   it('come on connections that it opens, whatever it gets its own requests by', async (t) => {
+    const address = '127.0.0.1';
     for (const transport of ['udp', 'tcp'] as const) {
-      const rig = await started(t, { transport, port: 9, extraServerNodes: ['127.0.0.2'] });
-      for (const address of ['127.0.0.1', '127.0.0.2']) {
-        const socket = await dial(t, rig.port, address);
+      // The test's address is first that of the server, and then that of its extra node.
+      for (const nodes of [
+        { host: address, extraServerNodes: ['127.0.0.2'] },
+        { host: '127.0.0.2', extraServerNodes: [address] },
+      ]) {
+        const rig = await started(t, { transport, port: 9, ...nodes });
+        const socket = await dial(t, rig.port);
         socket.write(Buffer.concat([notify, ok, notify.subarray(0, 9)]));
         const { text: received, arrival } = await rig.requests.take();
         assert.equal(received, text);
@@ -186,11 +192,12 @@ describe('Requests of the upstream application over TCP', () => {
 
   it('come from applications beside other peers, too', async (t) => {
     const rig = await started(t, {
+      host: '127.0.0.2',
       port: 9,
       applicationAt: ({ transport, address }) =>
-        transport === 'TCP' && address === '127.0.0.2' ? 'peer-2' : undefined,
+        transport === 'TCP' && address === '127.0.0.1' ? 'peer-2' : undefined,
     });
-    const socket = await dial(t, rig.port, '127.0.0.2');
+    const socket = await dial(t, rig.port);
     const flow = await flowOf(rig, socket);
     rig.sip.answer(flow, target('192.0.2.1', 5_060));
     assert.equal(await readText(socket, ok.length), ok.toString('latin1'));
@@ -200,8 +207,8 @@ describe('Requests of the upstream application over TCP', () => {
   });
 
   it('come from nobody else', async (t) => {
-    const rig = await started(t, { port: 9 });
-    const socket = await dial(t, rig.port, '127.0.0.2');
+    const rig = await started(t, { host: '127.0.0.2', port: 9 });
+    const socket = await dial(t, rig.port);
     await once(socket.resume(), 'close');
     assert.equal(rig.counters.get('sip_drops', 'not-the-application'), 1);
   });

@@ -7,6 +7,7 @@ import { healthDefaults } from '../../config/defaults.ts';
 import { sipLimits, sipSocketLimits } from '../../../src/sip/limits.ts';
 import { upstreamLimits } from '../../../src/io/upstream-sip/limits.ts';
 import { buildResponse, parseSipMessage } from '../../../src/sip/index.ts';
+import { needs } from '../../support/abilities.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { portThatEchoes } from '../../support/self-connection.ts';
 import { request } from '../../support/sip-text.ts';
@@ -93,7 +94,7 @@ describe('Upstream SIP over UDP', () => {
     assert.equal(await delivered, ok.toString('latin1'));
   });
 
-  it('finds a server again that has got another address', async (t) => {
+  it('finds a server again that has got another address', needs.loopbackAliases, async (t) => {
     t.mock.timers.enable({ apis: ['setInterval'] });
     const server = await udpNode(t, '127.0.0.2');
     const found = [[], ['::1', '127.0.0.1'], ['127.0.0.2']];
