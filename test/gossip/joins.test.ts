@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { gossipLimits } from '../../src/gossip/limits.ts';
 import { decodePacket, labelHeader } from '../../src/gossip/wire/packet.ts';
 import type { Seed } from '../../src/gossip/index.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import { GossipNetwork, type SimulatedPeer } from '../support/gossip-network.ts';
 
 const header = labelHeader('test');
@@ -72,7 +73,8 @@ describe('a peer that joins while another is not there', () => {
     });
   }
 
-  it('knows of those who failed before, and all forget them', () => {
+  it('knows of those who failed before, and all forget them', (t) => {
+    lowerLimits(t, gossipLimits, { forgetFailedMs: 600_000 });
     const network = new GossipNetwork({ seed: 1 });
     const peers = network.grow(4);
     const [seed, lost] = [peers[0]!, peers[3]!];

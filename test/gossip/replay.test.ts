@@ -6,6 +6,7 @@ import { Swim } from '../../src/gossip/index.ts';
 import { sealBytes } from '../../src/gossip/keyring.ts';
 import type { Message } from '../../src/gossip/message.ts';
 import { decodePacket, encodePacket, labelHeader } from '../../src/gossip/wire/packet.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import { GossipNetwork, type SimulatedPeer } from '../support/gossip-network.ts';
 
 const label = labelHeader('test');
@@ -50,7 +51,8 @@ describe('packets that are sent again by somebody who recorded them', () => {
       );
     });
 
-    it(`bring a forgotten member back only until it was probed (seed ${seed})`, () => {
+    it(`bring a forgotten member back only until it was probed (seed ${seed})`, (t) => {
+      lowerLimits(t, gossipLimits, { forgetFailedMs: 300_000 });
       const network = new GossipNetwork({ seed });
       const peers = network.grow(5);
       const gone = peers.at(-1)!;

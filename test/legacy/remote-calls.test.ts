@@ -3,8 +3,10 @@ import { it } from 'node:test';
 import { KeysInUse } from '../../src/affinity/keys-in-use.ts';
 import { leaseLimits } from '../../src/affinity/limits.ts';
 import { RemoteCalls } from '../../src/legacy/remote-calls.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 
-it('tracks a new call of a remote server although ignored INVITEs have filled the table', () => {
+it('tracks a new call of a remote server although ignored INVITEs have filled the table', (t) => {
+  lowerLimits(t, leaseLimits, { keysMax: 1_024 });
   const ignore = (): undefined => undefined;
   const keys = new KeysInUse('s', ignore, ignore);
   let full = 0;

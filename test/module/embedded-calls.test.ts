@@ -5,6 +5,7 @@ import { OwnRegistrations } from '../../src/module/own-registrations.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import type { CallAnswer, Dialog } from '../../src/module/interface.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import { envelope, latestBranch } from './embedded-bench.ts';
 import { FarEnd, settled, words } from './far-end.ts';
 
@@ -219,7 +220,8 @@ describe('a module that calls', () => {
     assert.ok(sent.every(({ cseqNumber }) => cseqNumber === 1));
   });
 
-  it('forgets the least recently refreshed binding at the limit', () => {
+  it('forgets the least recently refreshed binding at the limit', (t) => {
+    lowerLimits(t, applicationLimits, { ownRegistrationsMax: 100 });
     const counted: string[] = [];
     const registrations = new OwnRegistrations((reason) => counted.push(reason));
     const next = (user: number): number => {
@@ -892,7 +894,8 @@ describe('an instance that takes sessions up', () => {
 });
 
 describe('a module whose calls all have one routing key', () => {
-  it('takes more short calls within 32 s than a session has entries', async () => {
+  it('takes more short calls within 32 s than a session has entries', async (t) => {
+    lowerLimits(t, sessionLimits, { entriesMax: 1_024 });
     const end = await FarEnd.with({
       sip: (request) => {
         if (request.method === 'INVITE') request.accept();

@@ -6,6 +6,7 @@ import type { ReplicationItem, ReplicationReply } from '../../src/replication/me
 import { ReplicatedStore } from '../../src/replication/replicated-store.ts';
 import type { HeldSession, SessionOwner } from '../../src/replication/store.ts';
 import { Clock } from '../../src/testing/clock.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import { FalseCluster, type FalseInstance } from './false-cluster.ts';
 
 /** How another instance answers; undefined: not at all. */
@@ -118,10 +119,11 @@ describe('a session', () => {
 });
 
 describe('an instance', () => {
-  const { sessionsMax, charactersMax, textCharactersMax, sessionCharactersMax, tombstonesMax } =
-    sessionLimits;
+  const sessionsMax = 100;
+  const { charactersMax, textCharactersMax, sessionCharactersMax, tombstonesMax } = sessionLimits;
 
-  it(`holds at most ${sessionsMax} sessions, and has room again when one is over`, () => {
+  it('holds at most sessionsMax sessions, and has room again when one is over', (t) => {
+    lowerLimits(t, sessionLimits, { sessionsMax });
     const { keeper, counters } = new Alone({});
     for (let at = 0; at < sessionsMax; at++) keeper.open(`key-${at}`);
     assert.equal(keeper.open('another'), undefined);
@@ -145,7 +147,8 @@ describe('an instance', () => {
     assert.equal(keeper.status.held, charactersMax / sessionCharactersMax + 1);
   });
 
-  it(`takes at most ${sessionsMax} copies`, () => {
+  it('takes at most sessionsMax copies', (t) => {
+    lowerLimits(t, sessionLimits, { sessionsMax });
     const { keeper, counters } = new Alone({});
     const keeps = Array.from({ length: sessionsMax + 1 }, (_, at) => told(`key-${at}`));
     const answers = keeper.receive({ from: 'other', epoch: 1, keeps });

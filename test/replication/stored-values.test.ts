@@ -4,6 +4,7 @@ import { applicationLimits } from '../../src/module/limits.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { readKeepFields } from '../../src/replication/keep-field.ts';
 import { StoredValues } from '../../src/replication/stored-values.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import { FalseCluster, type FalseInstance } from './false-cluster.ts';
 
 const key = 'a key';
@@ -121,7 +122,8 @@ describe('what a server keeps in its session', () => {
     assert.equal(keeper.status.held, 0);
   });
 
-  it('makes room for that of others when it was not used for the longest time', () => {
+  it('makes room for that of others when it was not used for the longest time', (t) => {
+    lowerLimits(t, sessionLimits, { sessionsMax: 100 });
     const servers = new Servers(['a']);
     const [only] = servers.cluster.living;
     const values = servers.at(only!);

@@ -11,6 +11,7 @@ import { loginLimits } from '../../src/sip-proxy/trunks/accept/limits.ts';
 import { isValidNonce, newNonce } from '../../src/sip-proxy/trunks/accept/nonce.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import { messageOf } from '../../src/sip-proxy/transactions/transaction.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import { announceLevel } from './announce-level.ts';
 import { logIn, PasswordCheck } from './site/passwords.ts';
 import type { Call, StrictAgent } from './site/strict-agent.ts';
@@ -241,7 +242,8 @@ describe('a trunk with accept', () => {
     assert.doesNotMatch(lines.join(), /hunter2|staple/u);
   });
 
-  it('shares the trunks of a limited number of INVITEs', () => {
+  it('shares the trunks of a limited number of INVITEs', (t) => {
+    lowerLimits(t, loginLimits, { invitesMax: 100 });
     const { core, counters } = new Rig().site.cluster.peer('p1');
     const { share, trunkOf } = core.sip.services.trunkLogins!;
     for (let cseq = 0; cseq <= loginLimits.invitesMax; cseq++) share(invite(cseq), 'acme');

@@ -14,6 +14,7 @@ import type { BanParts } from '../../src/sip-proxy/bans/parts.ts';
 import type { SipRequest } from '../../src/sip-proxy/request.ts';
 import { parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
 import { Clock } from '../../src/testing/clock.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import { arrivalOf, clusterView } from '../support/pipeline-parts.ts';
 import { PipelinePeer, routesOf } from '../support/pipeline-peer.ts';
 import type { RequestOptions } from '../support/sip-text.ts';
@@ -98,7 +99,8 @@ class LonePeer {
 }
 
 describe('the limits of the evidence', () => {
-  it('eventsMax evicts the oldest failure, and the oldest nonce', () => {
+  it('eventsMax evicts the oldest failure, and the oldest nonce', (t) => {
+    lowerLimits(t, banLimits, { eventsMax: 500 });
     const peer = new LonePeer();
     times(banLimits.eventsMax + 1, (at) => peer.fail('anna', { source: addressOf(at) }, 1));
     assert.equal(peer.count('evidence-full'), 1);
@@ -144,7 +146,8 @@ describe('the limits of the evidence', () => {
 });
 
 describe('the limits of the logins', () => {
-  it('loginsMax evicts the oldest login', () => {
+  it('loginsMax evicts the oldest login', (t) => {
+    lowerLimits(t, banLimits, { loginsMax: 500 });
     const peer = new LonePeer();
     times(banLimits.loginsMax + 1, (at) => peer.logins.add(addressOf(at), 'anna', 'desk'));
     assert.equal(peer.count('logins-full'), 1);
@@ -311,7 +314,8 @@ describe('the attempts', () => {
     assert.equal(peer.counters.get('sip_auth_failures', 'challenged'), 2);
   });
 
-  it('attemptsMax forgets the oldest request', () => {
+  it('attemptsMax forgets the oldest request', (t) => {
+    lowerLimits(t, banLimits, { attemptsMax: 500 });
     const peer = new LonePeer();
     times(banLimits.attemptsMax + 1, (at) => send(peer, at + 1));
     const counts = [1, 2].map((cseq) => {

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { transactionLimits } from '../../src/sip/limits.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import type { InstanceStatus } from '../../src/cluster/view/index.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import {
   configWith,
   arrivalOf,
@@ -287,7 +288,8 @@ describe('A request that names another call', () => {
     }
   });
 
-  it('costs the others only so many questions a second, while the key still leads to the rest', () => {
+  it('costs the others only so many questions a second, while the key still leads to the rest', (t) => {
+    lowerLimits(t, transactionLimits, { searchQueriesPerSecond: 1_000 });
     const peers = cluster();
     const [ingress] = peers;
     const [inRules, keyed] = [
@@ -309,7 +311,8 @@ describe('A request that names another call', () => {
     assert.equal(ingress!.route(about('ruled', 1)), inRules);
   });
 
-  it('finds its call although another source has used up its share of the searches', () => {
+  it('finds its call although another source has used up its share of the searches', (t) => {
+    lowerLimits(t, transactionLimits, { searchQueriesPerSecond: 2_000 });
     const peers = cluster();
     const ingress = peers[0]!;
     const began = calls.map((callId) => peers[1]!.route(inRoom(callId)));

@@ -7,6 +7,7 @@ import { forwardingLimits } from '../../src/sip-proxy/limits.ts';
 import type { SipTarget } from '../../src/sip-proxy/sip-target.ts';
 import { Trunks } from '../../src/sip-proxy/trunks/trunks.ts';
 import { Clock } from '../../src/testing/clock.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 import {
   arrivalOf,
   clusterView,
@@ -538,7 +539,8 @@ describe('The transaction table', () => {
     assert.equal(a.pipeline.transactions.size, 0);
   });
 
-  it('forwards statelessly beyond its number of transactions', () => {
+  it('forwards statelessly beyond its number of transactions', (t) => {
+    lowerLimits(t, forwardingLimits, { transactionsMax: 512 });
     const transactionsMax = Math.floor(withReserve * forwardingLimits.transactionsMax);
     assert.equal(
       fill(transactionsMax + 1, '', fromServer).pipeline.transactions.size,
@@ -546,11 +548,12 @@ describe('The transaction table', () => {
     );
   });
 
-  it('keeps room for other callers when one source sends large requests', () => {
+  it('keeps room for other callers when one source sends large requests', (t) => {
+    lowerLimits(t, forwardingLimits, { bytesMax: forwardingLimits.bytesMax / 10 });
     const { a } = cluster();
     const body = 'x'.repeat(56_000);
-    for (let at = 0; at < 1_300; at++) {
-      a.route({ via: tcpVia, callId: `call-${at}`, body: at < 1_200 ? body : '' }, overTcp);
+    for (let at = 0; at < 220; at++) {
+      a.route({ via: tcpVia, callId: `call-${at}`, body: at < 120 ? body : '' }, overTcp);
       a.delivered.length = 0;
     }
     assert.ok(a.counters.get('sip_transactions', 'table-full') > 0);
@@ -559,8 +562,9 @@ describe('The transaction table', () => {
     assert.deepEqual([deliveries(a, 'INVITE').length, answers(a)], [2, []]);
   });
 
-  it('forwards statelessly beyond its memory', () => {
-    const { bytes } = fill(1_800, 'x'.repeat(60_000), fromServer).pipeline.transactions;
+  it('forwards statelessly beyond its memory', (t) => {
+    lowerLimits(t, forwardingLimits, { bytesMax: forwardingLimits.bytesMax / 10 });
+    const { bytes } = fill(180, 'x'.repeat(60_000), fromServer).pipeline.transactions;
     const bytesMax = withReserve * forwardingLimits.bytesMax;
     assert.ok(bytes <= bytesMax && bytes > bytesMax - 70_000);
   });

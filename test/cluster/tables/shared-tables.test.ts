@@ -5,6 +5,7 @@ import { globalShard } from '../../../src/cluster/tables/index.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { Placement } from '../../../src/cluster/tables/placement.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 import { announceLevel } from '../../sim/announce-level.ts';
 import { peersNamed, tablePeer, TablePeers } from './table-peers.ts';
 
@@ -154,7 +155,8 @@ describe('the shared tables', () => {
     assertContent(site, new Map());
   });
 
-  it('do not return an expired entry to a keeper whose sweep has reached it first', () => {
+  it('do not return an expired entry to a keeper whose sweep has reached it first', (t) => {
+    lowerLimits(t, tableLimits, { sweepEntries: 2_000 });
     const site = new TablePeers();
     const limit = { level: 5, entriesMax: Infinity, onEvicted: () => undefined };
     const start = (name: string) =>
@@ -162,7 +164,7 @@ describe('the shared tables', () => {
     const tables = [start('p1')];
     const lasting = 5 * tableLimits.sweepEntries;
     for (let at = 0; at < lasting; at++) {
-      if (at % 10_000 === 0) tables[0]!.merge('s1', `short-${at}`, 10_000);
+      if (at % (tableLimits.sweepEntries / 2) === 0) tables[0]!.merge('s1', `short-${at}`, 10_000);
       tables[0]!.merge('s1', `long-${at}`, site.lifeMs);
     }
     for (const name of ['p2', 'p3']) {

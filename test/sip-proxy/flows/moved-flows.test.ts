@@ -4,6 +4,7 @@ import { dialogLimits } from '../../../src/calls/limits.ts';
 import type { Arrival, SipTransport } from '../../../src/sip-proxy/arrival.ts';
 import { dialogToken } from '../../../src/sip-proxy/flows/flow-token.ts';
 import { MovedFlows } from '../../../src/sip-proxy/flows/moved-flows.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 import {
   arrivalOf,
   clusterView,
@@ -196,7 +197,8 @@ describe('the table of moved flows', () => {
     }
   });
 
-  it('forgets the oldest call above its limit', () => {
+  it('forgets the oldest call above its limit', (t) => {
+    lowerLimits(t, dialogLimits, { movedFlowsMax: 100 });
     const { flows, counters, flow } = moved();
     for (let at = 0; at < dialogLimits.movedFlowsMax; at++) flows.learn(update(`${at}`), 'token');
     assert.deepEqual([flow(), counters.get('shared_tables', 'flows-full')], ['t1-5', 1]);
