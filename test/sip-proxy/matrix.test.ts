@@ -85,6 +85,7 @@ function viewAfter(fate: Fate, owner: string, self: string, before: Ring): Clust
 
 /** Rules on a header that CANCEL, ACK and the dialog's requests do not carry. */
 const room = ['X-Room: matrix'];
+const roomDigest = digestOfRoom();
 
 for (const row of rows) {
   describe(`Matrix, ${row.name}`, () => {
@@ -103,7 +104,7 @@ function meets(row: Row, fate: Fate, entry: string, expected: Receiver | undefin
   const peers = connected(all);
   const extra = row.before === 'dialog' || row.send.method !== undefined ? [] : room;
   const first = peers['a']!;
-  const [owner] = first.view.ring.successors(digestFor(first), 4);
+  const [owner] = first.view.ring.successors(roomDigest, 4);
   if (row.before !== 'nothing') assert.equal(first.route({ extra: room }), owner);
   const routes = row.before === 'dialog' ? routesOf(first.last.message) : extra;
   const { ring } = first.view;
@@ -114,15 +115,15 @@ function meets(row: Row, fate: Fate, entry: string, expected: Receiver | undefin
   }
   // What is cut off hears nothing from outside either.
   if (entry === owner && isCut) return;
-  const digest = row.before === 'nothing' ? undefined : digestFor(first);
+  const digest = row.before === 'nothing' ? undefined : roomDigest;
   const receiver = peers[entry]!.route({ ...row.send, extra: routes });
   const last = peers[entry]!.last.envelope;
   const successor = ring.successors(digest ?? last.keyDigest, 4).find((name) => name !== owner);
   assert.equal(receiver, expected === 'owner' ? owner : successor, `through ${entry}`);
 }
 
-function digestFor(peer: PipelinePeer): string {
-  const probe = new PipelinePeer(peer.name, peer.view);
+function digestOfRoom(): string {
+  const probe = new PipelinePeer('a', clusterView('a', ready));
   probe.rules = roomRules;
   probe.route({ callId: 'probe', extra: room });
   return probe.last.envelope.keyDigest;

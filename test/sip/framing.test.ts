@@ -129,17 +129,27 @@ describe('StreamFramer', () => {
   });
 });
 
-/** All bytes that are copied while `run` goes on. */
+/** Counts the bytes that `run` copies. A mock would take seconds, because it records a stack trace for each call. */
 function bytesCopied(run: () => void): number {
-  const copy = mock.method(Buffer.prototype as Buffer, 'copy');
-  const concat = mock.method(Buffer, 'concat');
+  const prototype = Buffer.prototype as Buffer;
+  const [copy, concat] = [Reflect.get(prototype, 'copy'), Reflect.get(Buffer, 'concat')];
+  let copied = 0;
+  prototype.copy = function (this: Buffer, ...args) {
+    const count = copy.apply(this, args);
+    copied += count;
+    return count;
+  };
+  Buffer.concat = (...args) => {
+    const joined = concat(...args);
+    copied += joined.length;
+    return joined;
+  };
   try {
     run();
-    const copied = copy.mock.calls.reduce((sum, call) => sum + (call.result ?? 0), 0);
-    return concat.mock.calls.reduce((sum, call) => sum + (call.result?.length ?? 0), copied);
+    return copied;
   } finally {
-    copy.mock.restore();
-    concat.mock.restore();
+    prototype.copy = copy;
+    Buffer.concat = concat;
   }
 }
 

@@ -26,7 +26,7 @@ export class PipelinePeer extends RecordedPorts {
   readonly name: string;
   readonly counters: Counters = new Counters();
   readonly memory: TransactionMemory = new TransactionMemory();
-  readonly dialogs: Dialogs = loneTracker().dialogs;
+  #dialogs: Dialogs | undefined;
   readonly pipeline: Pipeline;
   /** What the application here was given. */
   readonly served: Delivered[] = [];
@@ -52,7 +52,7 @@ export class PipelinePeer extends RecordedPorts {
         memory,
         keys: () => new KeyDeriver(this.rules),
         now: () => this.nowMs,
-        hasCall: (name) => this.dialogs.has(name),
+        hasCall: (name) => this.#dialogs?.has(name) ?? false,
         ...overrides,
       }),
       overrides,
@@ -60,6 +60,11 @@ export class PipelinePeer extends RecordedPorts {
     subscribePipeline(this.messages, () => this.pipeline);
     this.directory = ({ peer, transaction, proposal }) =>
       this.#reachable(peer)?.messages.ask(transaction, proposal);
+  }
+
+  /** The call tracker is built on first use, because it allocates a megabyte and most peers of a test serve no call. */
+  get dialogs(): Dialogs {
+    return (this.#dialogs ??= loneTracker().dialogs);
   }
 
   /** A request from outside; what it asks directories for stays open. */
