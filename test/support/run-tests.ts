@@ -1,5 +1,6 @@
 /* The program behind `scripts/test`. It runs a suite of `test/suites.ts`, or the given files, with Node's test runner. */
 import { spawn, type SpawnOptions } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import {
   globSync,
@@ -82,13 +83,17 @@ function startInBackground(files: readonly string[]): () => Promise<boolean> {
   };
 }
 
-/** Returns a test file that runs these files in its process. Its name gives their range, for the report of a crash. */
-function combine(files: readonly string[]): string {
+/**
+ * Returns a test file that runs these files in its process. Its name gives their range, for the report of a crash. It
+ * starts with the position in the plan, because Node starts files in the order of their names.
+ */
+function combine(files: readonly string[], position: number): string {
   if (files.length === 1) return files[0]!;
   const [first, last] = [files[0]!, files.at(-1)!].map((file) =>
     file.replaceAll(/^test\/|\.test\.ts$/gu, '').replaceAll('/', '.'),
   );
-  const combined = join(folder, `from-${first}-to-${last}.test.mjs`);
+  const order = String(position).padStart(2, '0');
+  const combined = join(folder, `${order}-from-${first}-to-${last}.test.mjs`);
   const lines = [
     '// property-seed.ts fixes the seed because this line names fast-check.',
     `import { runCombined } from ${JSON.stringify(import.meta.resolve('./combined-files.ts'))};`,
@@ -103,16 +108,24 @@ function printSlowest(log: string): void {
   const times = readFileSync(log, 'utf8')
     .split('\n')
     .filter((line) => line !== '')
-    .map((line) => JSON.parse(line) as FileTime)
+    .map((line) => JSON.parse(line) as FileTime);
+  const files = times
+    .flatMap((time) => time.parts ?? time)
     .sort((one, other) => other.processorSeconds - one.processorSeconds);
   const total = times.reduce((sum, { processorSeconds }) => sum + processorSeconds, 0);
   const cell = (seconds: number): string => `${seconds.toFixed(1)} s`.padStart(10);
   console.log('\n      wall processor  slowest files');
-  for (const { file, wallSeconds, processorSeconds } of times.slice(0, slowestFilesShown)) {
+  for (const { file, wallSeconds, processorSeconds } of files.slice(0, slowestFilesShown)) {
     const name = file.startsWith(folder) ? basename(file) : relative('.', file);
     console.log(`${cell(wallSeconds)}${cell(processorSeconds)}  ${name}`);
   }
   console.log(`${cell(process.uptime())}${cell(total)}  all ${times.length} test processes\n`);
+}
+
+/** Gives the property tests new inputs unless the caller has chosen a seed, and returns how to repeat them. */
+function choosePropertySeed(): string {
+  const seed = (process.env['SAILRING_PROPERTY_SEED'] ??= String(randomInt(2, 2 ** 31)));
+  return `The property tests use seed ${seed}. Repeat a file with: SAILRING_PROPERTY_SEED=${seed} SAILRING_SUITE=release npm test -- FILE`;
 }
 
 async function runSuite(suite: Suite): Promise<boolean> {
@@ -120,6 +133,8 @@ async function runSuite(suite: Suite): Promise<boolean> {
   const { shared, parallel, serial, background } = planOf(suite);
   process.env['SAILRING_SUITE'] = suite;
   if (suite === 'release') process.env['SAILRING_REQUIRE_TOOLS'] = '1';
+  const seedNotice = suite === 'release' ? choosePropertySeed() : undefined;
+  if (seedNotice !== undefined) console.log(seedNotice);
   if (suite === 'full') {
     const { buildBundle } = await import('./bundle.ts');
     process.env['SAILRING_TEST_BUNDLE'] = await buildBundle();
@@ -139,6 +154,7 @@ async function runSuite(suite: Suite): Promise<boolean> {
     for (const summary of summaries) process.stdout.write(readFileSync(summary));
     console.log(`FAILED: ${failed.join(' and ')}; for details, search above for "failing tests"`);
   }
+  if (seedNotice !== undefined) console.log(seedNotice);
   return failed.length === 0;
 }
 
