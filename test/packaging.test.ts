@@ -214,7 +214,7 @@ describe('the one command of continuous integration', () => {
     );
   });
 
-  it('runs every test file, and only the sampled simulations in two suites', () => {
+  it('runs every test file in either the quick suite or the release suite', () => {
     const filesOf = ({ shared, parallel, serial, background }: Plan): string[] => [
       ...shared.flat(),
       ...parallel,
@@ -222,13 +222,8 @@ describe('the one command of continuous integration', () => {
       ...background.flat(),
     ];
     const [quick, full] = [filesOf(planOf('quick')), filesOf(planOf('release'))];
-    const sampled = [
-      'test/chaos/chaos.test.ts',
-      'test/chaos/single-faults.test.ts',
-      'test/scenarios/scenarios.test.ts',
-    ];
     const all = globSync('test/**/*.test.ts', { cwd: root });
-    assert.deepEqual([...quick, ...full].sort(), [...all, ...sampled].sort());
+    assert.deepEqual([...quick, ...full].sort(), all.sort());
     assert.ok(!quick.includes('test/e2e/mixed-versions.test.ts'));
     assert.ok(!full.includes('test/sip/parse.test.ts'));
   });

@@ -1,5 +1,5 @@
 import { globSync, readFileSync } from 'node:fs';
-import { join, matchesGlob, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import type { Suite } from './support/suite.ts';
 
 /*
@@ -11,28 +11,30 @@ import type { Suite } from './support/suite.ts';
 const longComputations = [
   'architecture',
   'index',
+  'acme/year-of-faults',
   'bench/growth',
+  'chaos/{chaos,single-faults}',
+  'cluster/recorded/complete',
   'dcr/released-pairs',
   'gossip/swim',
-  'recovery/{engines,live-calls,recover}',
+  'recovery/{engines,hang-up,live-calls,recover}',
   'releases/wire',
-  'scenarios/suite',
-  'sip/torture-mutations',
+  'replication/replicated-store',
+  'scenarios/{scenarios,suite}',
+  'sip/{scanner-build,torture-mutations}',
   'sim/{gossip,overload}/*',
   'sim/{bans,broken,call-probes,call-records,differing-views,failover,held-keys,http-overload,http-pools,instances}',
   'sim/{key-schemes,long-ringing,matrix,media-calls,media-engines,notices,overview,paths,polled-rooms,pool-histories,random}',
   'sim/{restart,rooms,sessions,shared-state,site-hops,site-status,slow-links,suspicion,trunk-accounts,trunk-limits}',
 ];
 
-/** The quick suite runs a sample of these simulations, and the other suites run them whole. */
-const sampled = ['chaos/{chaos,single-faults}', 'scenarios/scenarios'];
-
 /** These files take seconds on real sockets, or start real peers, which rightly fail over if the machine stalls. */
 const slowInRealTime = [
   '{e2e,interop}/**/*',
   '**/*{.slow,-without-koffi}',
-  'cli/local-cluster/cluster',
+  'cli/{local-cluster/cluster,reload,start/process-output}',
   'docs/conference-example',
+  'peer/tunnel-memory',
   'releases/surface',
 ];
 
@@ -104,15 +106,12 @@ const underLoad = [
   'e2e/comparison/comparison',
 ];
 
-/** The quick suite runs the files of each entry in one process, which saves loading the source for each of them. */
+/** The quick suite runs the files of each entry in one process, which saves loading and optimising the source for each of them. */
 const sharedProcesses = [
-  'sim',
-  '{sip-proxy,overload,media,availability,recovery}',
-  '{sip,http,http-proxy,routing,ring,base,dcr}',
-  '{cluster,gossip,calls,affinity,legacy,core,diagnostics,status}',
-  '{config,bench,releases,docs}',
-  '{cli,admin}',
-  '{module,replication,testing,demo}',
+  '{sim,recovery,testing}',
+  '{sip,sip-proxy,http,http-proxy,routing,ring,base,dcr,overload,media,availability}',
+  '{cluster,gossip,calls,affinity,legacy,core,diagnostics,status,module,replication,demo}',
+  '{config,cli,admin,peer,acme,bench,releases,docs}',
 ];
 
 /**
@@ -143,10 +142,18 @@ export interface Plan {
 
 const root = join(import.meta.dirname, '..');
 const textOf = (file: string): string => readFileSync(join(root, file), 'utf8');
-const isIn = (patterns: readonly string[], file: string): boolean =>
-  patterns.some((pattern) => matchesGlob(file, `test/${pattern}.test.ts`));
+const filesByPattern = new Map<string, readonly string[]>();
 
-const testFiles: readonly string[] = globSync('test/**/*.test.ts', { cwd: root }).sort();
+/** Expands each pattern once, because `matchesGlob` would compile it again for each file. */
+function filesOf(pattern: string): readonly string[] {
+  const files =
+    filesByPattern.get(pattern) ?? globSync(`test/${pattern}.test.ts`, { cwd: root }).sort();
+  filesByPattern.set(pattern, files);
+  return files;
+}
+
+const isIn = (patterns: readonly string[], file: string): boolean =>
+  patterns.some((pattern) => filesOf(pattern).includes(file));
 
 function isSlowInRealTime(file: string): boolean {
   return isIn(slowInRealTime, file) || /require(?:Tool|Namespaces)\(/u.test(textOf(file));
@@ -164,10 +171,10 @@ function share(files: readonly string[], patterns: readonly string[]): [string[]
 }
 
 export function planOf(suite: Suite): Plan {
-  const all = testFiles.filter((file) => suite === 'release' || !isIn(beforeRelease, file));
+  const all = filesOf('**/*').filter((file) => suite === 'release' || !isIn(beforeRelease, file));
   const realTime = all.filter(isSlowInRealTime);
   if (suite !== 'quick') {
-    const long = all.filter((file) => isIn([...longComputations, ...sampled], file));
+    const long = all.filter((file) => isIn(longComputations, file));
     const [together, alone] = share(long, suite === 'full' ? sharedSimulations : []);
     return {
       shared: [],

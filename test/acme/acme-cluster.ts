@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { Certificates } from '../../src/acme/certificates.ts';
 import type { CaRequest } from '../../src/acme/session.ts';
 import { AcmeStore } from '../../src/acme/store.ts';
@@ -19,6 +20,17 @@ interface Peer {
   readonly state: ClusterState;
   readonly store: AcmeStore;
   readonly certificates: Certificates;
+}
+
+/** Opens each text once. A peer opens all its private keys at every step, and the tests take many thousands of steps. */
+class CachingSealer extends Sealer {
+  readonly #opened = new Map<string, string | undefined>();
+
+  override open(scope: string, sealed: string): string | undefined {
+    const id = `${scope} ${sealed}`;
+    if (!this.#opened.has(id)) this.#opened.set(id, super.open(scope, sealed));
+    return this.#opened.get(id);
+  }
 }
 
 /** Peers with the real cluster state, which they exchange and store between their steps. */
@@ -72,7 +84,7 @@ export class AcmeCluster {
           return Promise.resolve(hasDisk);
         },
       },
-      new Sealer(secrets.map((it) => Buffer.from(it))),
+      new CachingSealer(secrets.map((it) => Buffer.from(it))),
       () => undefined,
     );
     const clock = { now: () => this.unixMs, unixMs: () => this.unixMs + skewMs };
@@ -117,4 +129,15 @@ export class AcmeCluster {
         this.disks.set(name, state.bytes);
       }
   }
+}
+
+export async function issuedCluster(): Promise<AcmeCluster> {
+  const cluster = new AcmeCluster();
+  await cluster.run(5_000, 1_000);
+  assertServes(cluster, 1);
+  return cluster;
+}
+
+export function assertServes({ served, ca, notice }: AcmeCluster, issuedCount: number): void {
+  assert.deepEqual([ca.issued.length, served, notice], [issuedCount, [ca.issued.at(-1)], '']);
 }

@@ -3,23 +3,11 @@ import { X509Certificate } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { acmeLimits } from '../../src/acme/limits.ts';
 import { renewalIdOf } from '../../src/acme/x509.ts';
-import { seededRandom } from '../../src/testing/seeded-random.ts';
-import { AcmeCluster } from './acme-cluster.ts';
+import { AcmeCluster, assertServes, issuedCluster } from './acme-cluster.ts';
 import { dayMs, json, problem } from './fake-ca.ts';
 
 const hourMs = 3_600_000;
 const all = ['p1', 'p2', 'p3'];
-
-async function issuedCluster(): Promise<AcmeCluster> {
-  const cluster = new AcmeCluster();
-  await cluster.run(5_000, 1_000);
-  assertServes(cluster, 1);
-  return cluster;
-}
-
-function assertServes({ served, ca, notice }: AcmeCluster, issuedCount: number): void {
-  assert.deepEqual([ca.issued.length, served, notice], [issuedCount, [ca.issued.at(-1)], '']);
-}
 
 describe('a certificate', () => {
   it('is renewed once after two thirds of its lifetime', async () => {
@@ -270,29 +258,4 @@ it('responds only to the challenges of its own names', async () => {
   );
   assert.equal(certificates.challengeResponse('example.org', path), undefined);
   assert.equal(certificates.challengeResponse('example.com', `${path}<b>`), undefined);
-});
-
-it('serves a valid certificate through a year of crashes, lost disks, partitions and outages of the CA', async () => {
-  for (let seed = 1; seed <= 8; seed++) {
-    const [cluster, random] = [await issuedCluster(), seededRandom(seed)];
-    const pick = () => all[Math.floor(random() * all.length)]!;
-    cluster.onResponse = (peer) => {
-      if (random() < 0.05) cluster.start(peer);
-    };
-    for (let day = 0; day < 365; day += 2) {
-      const [isDown, peer] = [random() < 0.3, pick()];
-      cluster.ca.intercept = () => (isDown ? problem(503, 'serverInternal') : undefined);
-      cluster.cutOff.clear();
-      if (random() < 0.2) cluster.disks.delete(peer);
-      cluster.start(peer);
-      if (random() < 0.3) cluster.cutOff.add(pick());
-      await cluster.run(2 * dayMs, dayMs / 2);
-      for (const chain of cluster.served)
-        assert.ok(
-          new X509Certificate(chain!).validToDate.getTime() > cluster.unixMs,
-          `seed ${seed}`,
-        );
-    }
-    assert.ok(cluster.ca.issued.length <= 13, `seed ${seed}`);
-  }
 });

@@ -11,6 +11,8 @@ import type { SipMessage } from '../../src/sip/index.ts';
 import { parsed } from '../support/pipeline-parts.ts';
 import { callName } from '../../src/calls/call-names.ts';
 import { at } from '../../src/calls/call-state.ts';
+import { isFullSize } from '../support/sizes.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
 
 const message = (text: string): SipMessage => parsed(Buffer.from(text));
 
@@ -311,7 +313,8 @@ describe('the calls of an instance', () => {
     assert.deepEqual([dialogs.size, dialogs.has(callName('one'), 2)], [0, false]);
   });
 
-  it('push the oldest out above the limit, and tell', () => {
+  it('push the oldest out above the limit, and tell', (t) => {
+    lowerLimits(t, dialogLimits, { callsMax: 1_000 });
     const { dialogs, forgotten } = given();
     for (let call = 0; call <= dialogLimits.callsMax; call++)
       dialogs.response(response(200, `call-${call}`), 0);
@@ -390,7 +393,8 @@ describe('the calls of an instance', () => {
     assert.equal(dialogs.size, 0);
   });
 
-  it('remember only so many ends', () => {
+  it('remember only so many ends', (t) => {
+    lowerLimits(t, dialogLimits, { callsMax: 1_000 });
     const { dialogs, forgotten } = given();
     const calls = dialogLimits.callsMax + 1;
     // All within a second.
@@ -420,7 +424,9 @@ describe('the calls of an instance', () => {
     assert.equal(dialogs.size, calls, 'long names are told apart by their ends, too');
   });
 
-  it('leave nothing behind when they have ended', () => {
+  // A lower `callsMax` would hide a leak, because the full table would evict the leaked entries.
+  const skip = !isFullSize && 'dialogs.slow.test.ts runs it';
+  it('leave nothing behind when they have ended', { skip }, () => {
     const { dialogs, forgotten } = given();
     let nowMs = 0;
     const talk = (calls: number): void => {

@@ -8,10 +8,10 @@ import { describeSite, historyOf, type Fault, type History } from './history.ts'
 import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
 import { regressions } from './regressions.ts';
 
-const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env || suite === 'quick';
+const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env;
 
 describe('the guarantees hold ten seconds after overlapping faults', () => {
-  for (const seed of seedsOf(bySuite({ quick: 2, full: 4, release: 60 }))) {
+  for (const seed of seedsOf(bySuite({ full: 4, release: 60 }))) {
     const history = selectedHistory(seed, simulatedChoices);
     it(describeSite(history), async () => {
       const outcome = await simulate(history);

@@ -83,8 +83,7 @@ function historyWith(
 for (const seed of seedsBySuite({ full: 1, release: 3 }))
   for (const [column, layout] of layouts.entries())
     describe(`one fault loses nothing with ${layout} servers and seed ${seed}`, () => {
-      const played = bySuite({ quick: faults.slice(column, column + 1), full: faults });
-      for (const [line, fault] of played.entries()) {
+      for (const [line, fault] of faults.entries()) {
         const { kind, forMs } = fault;
         const client = clients[(seed + column + line) % clients.length]!;
         it(`${kind} for ${forMs} ms, ${client}`, () =>
@@ -113,13 +112,23 @@ for (const seed of seedsBySuite({ full: 1, release: 3 }))
       }
     });
 
+describe('one fault loses nothing with a further client', () => {
+  for (const [kind, layout, client] of [
+    ['restart', 'loopback', clients[2]!],
+    ['power-cut', 'remote', clients[0]!],
+  ] as const) {
+    const fault = faults.find((it) => it.kind === kind)!;
+    it(`${kind} with ${layout} servers, ${client}`, () =>
+      losesNothing(historyWith(fault, layout, client, 1)));
+  }
+});
+
 /** To save time, the full suite plays one of these in each layout. They take a host, take a server, or make a live server seem dead. */
 const againstPoints: readonly FaultKind[] = ['power-cut', 'server-crash', 'server-pause'];
 
 for (const [column, layout] of layouts.entries())
   describe(`one fault loses no call with a resume point with ${layout} servers`, () => {
     const played = bySuite({
-      quick: [],
       full: [faults.find(({ kind }) => kind === againstPoints[column])!],
       release: faults,
     });
@@ -137,7 +146,7 @@ for (const [column, layout] of layouts.entries())
     const ofPeers = faults.filter(({ kind }) => ['pause', 'cut', ...peerEnds].includes(kind));
     const client = layout === 'remote' ? 'transport=tcp' : 'sprayer=per-packet';
     const options = `${client},caller=trunk,duration=limited,topology=hidden,knownBy=password`;
-    for (const fault of bySuite({ quick: [], full: [ofPeers[column]!], release: ofPeers }))
+    for (const fault of bySuite({ full: [ofPeers[column]!], release: ofPeers }))
       it(`${fault.kind} for ${fault.forMs} ms`, () =>
         losesNothing(historyWith(fault, layout, options, 1 + column)));
   });
@@ -177,5 +186,5 @@ function longPause(seed: number): History {
   return historyWith({ kind: 'pause', forMs: 30_000 }, 'loopback', 'transport=ws', seed);
 }
 
-for (const [name, history] of bySuite({ quick: [], full: rareMoments }))
+for (const [name, history] of rareMoments)
   it(`nothing is lost if ${name}`, () => losesNothing(history));

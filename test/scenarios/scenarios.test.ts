@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fnv1aText } from '../../src/base/fnv1a.ts';
-import { bySuite, suite } from '../support/suite.ts';
+import { bySuite } from '../support/suite.ts';
 import { includes } from './covering.ts';
 import { rareRows, unexplained, unseenFaults } from './known-faults.ts';
 import { nameOf, rowNamed, rowsWithout, type Row } from './options.ts';
@@ -50,7 +50,7 @@ for (const { scenario, covering } of plans) {
       ? [...sample(covering), ...(rareRows[name] ?? []).map(rowNamed)]
       : [rowNamed(rowName)].filter((row) => !without.some((it) => includes(row, it)));
   describe(name, () => {
-    for (const row of suite === 'quick' ? rows.slice(0, 1) : rows) {
+    for (const row of rows) {
       it(nameOf(row), async () => {
         const { violations, site } = await simulate(row, scenario, seed);
         const unknown = unexplained(violations, row, name);
@@ -68,7 +68,7 @@ for (const { scenario, covering } of plans) {
   });
 }
 
-const isPartial = names !== undefined || rowName !== undefined || seed !== 1 || suite === 'quick';
+const isPartial = names !== undefined || rowName !== undefined || seed !== 1;
 it('every entry of known-faults.ts is still needed', { skip: isPartial }, () => {
   assert.deepEqual(unseenFaults(), []);
 });

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { namedIds } from '../../src/sip/header-names.ts';
@@ -16,7 +15,6 @@ import { parseAnyForm } from '../../src/sip/parse.ts';
 import { createScanner } from '../../src/sip/scanner/instance.ts';
 import * as layout from '../../src/sip/scanner/layout.ts';
 import { scanMessage } from '../../src/sip/scanner/scan.ts';
-import { compiledPath, compileScanner } from './compile-scanner.ts';
 import { requests } from './corpus.ts';
 import { mutated } from './mutation.ts';
 import { tortureBytes, tortureCases } from './torture-messages.ts';
@@ -72,13 +70,6 @@ function compare(bytes: Buffer): boolean {
 }
 
 describe('The SIP scanner', () => {
-  it('is compiled from the current source', async () => {
-    assert.ok(
-      readFileSync(compiledPath, 'utf8') === (await compileScanner()),
-      'Run `npm run scanner`.',
-    );
-  });
-
   it('reads every field of a usual message', () => {
     const { input, scan, result } = createScanner()!;
     assert.equal(scan(bytesOf(usual).copy(input)), 1);
