@@ -28,6 +28,17 @@ const running = new Set<number>();
 /** Each runner writes the summary of its failures to one of these files. */
 const summaries: string[] = [];
 
+/** `scripts/coverage` names the file for the report. */
+function coverageArguments(report = process.env['SAILRING_COVERAGE']): string[] {
+  if (report === undefined) return [];
+  return [
+    '--experimental-test-coverage',
+    '--test-coverage-include=src/**',
+    '--test-reporter=lcov',
+    `--test-reporter-destination=${report}`,
+  ];
+}
+
 function runnerArguments(
   files: readonly string[],
   concurrency: number,
@@ -43,6 +54,7 @@ function runnerArguments(
     '--test-reporter-destination=stdout',
     '--test-reporter=./test/support/failure-summary.ts',
     `--test-reporter-destination=${summary}`,
+    ...coverageArguments(),
     `--test-timeout=${timeoutMs}`,
     `--test-concurrency=${concurrency}`,
     ...files,
