@@ -1,5 +1,6 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { shareIoProcesses } from './io/shared-processes.ts';
 import type { Suite } from './support/suite.ts';
 
 /*
@@ -184,9 +185,10 @@ export function planOf(suite: Suite): Plan {
     };
   }
   const files = all.filter((it) => !realTime.includes(it) && !isIn(longComputations, it));
+  const io = shareIoProcesses(files, textOf);
   const [shared, parallel] = share(
-    files,
+    files.filter((file) => !io.flat().includes(file)),
     sharedProcesses.map((folders) => `${folders}/**/*`),
   );
-  return { shared, parallel, serial: [], background: [] };
+  return { shared: [...shared, ...io], parallel, serial: [], background: [] };
 }
