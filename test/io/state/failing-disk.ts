@@ -25,6 +25,10 @@ export function breakDisk(t: TestContext, fault: string): () => void {
     syncBuiltinESMExports();
     repaired.resolve(undefined);
   };
-  t.after(repair);
+  t.after(() => {
+    // The sync also exports mocked timers, which would then stay in place for the later tests of the process.
+    t.mock.timers.reset();
+    repair();
+  });
   return repair;
 }
