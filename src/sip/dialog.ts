@@ -142,7 +142,7 @@ function refreshed(dialog: DialogState, message: SipMessage, method: string): Di
 /** Returns the Contact URI, or undefined if it is missing or not valid as a Request-URI. */
 function targetOf(message: SipMessage): string | undefined {
   const uri = parseNameAddress(message.header('Contact') ?? '')?.uri ?? '';
-  return /^sips?:\S+$/i.test(uri) && parseUri(uri) !== undefined ? uri : undefined;
+  return /^sips?:[^\s\p{Cc}]+$/iu.test(uri) && parseUri(uri) !== undefined ? uri : undefined;
 }
 
 /** Returns the Call-ID decoded as UTF-8, for use in outgoing requests. `SipMessage.callId` holds the raw bytes. */

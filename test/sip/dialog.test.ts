@@ -206,7 +206,7 @@ describe('a request in a dialog', () => {
           last[from] = message;
         }
       }),
-      { seed: 3261, numRuns: 200 },
+      { numRuns: 200 },
     );
   });
 });
@@ -260,6 +260,11 @@ describe('the target of a dialog', () => {
 });
 
 describe('whatever a client sends', () => {
+  it('makes no dialog if its Contact has a control character', () => {
+    const extra = ['Contact: <sip:a\x0en@198.51.100.7>'];
+    assert.equal(dialogOfRequest(parsed(request({ extra })), 'x'), undefined);
+  });
+
   it('makes a dialog whose requests can be written, or none', () => {
     let made = 0;
     fc.assert(
@@ -276,7 +281,7 @@ describe('whatever a client sends', () => {
         made++;
         assert.equal(sent(dialog, 'BYE').message.flaw, undefined);
       }),
-      { seed: 3261, numRuns: 2_000 },
+      { numRuns: 2_000 },
     );
     assert.ok(made > 100, `only ${made} dialogs`);
   });
