@@ -58,7 +58,7 @@ describe('networks', () => {
           assert.equal(own.has(groups), theirs.check(one, kindOf(one)), one);
         }
       }),
-      { seed: 7, numRuns: 500 },
+      { numRuns: 500 },
     );
   });
 

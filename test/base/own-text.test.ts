@@ -8,7 +8,6 @@ describe('a text in memory of its own', () => {
   it('reads the same', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 30 }), (text) => own(text) === text),
-      { seed: 1 },
     );
   });
 

@@ -47,7 +47,6 @@ describe('the bucket of a source', () => {
           }
         },
       ),
-      { seed: 11 },
     );
   });
 

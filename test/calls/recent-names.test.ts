@@ -32,7 +32,6 @@ describe('names heard of lately', () => {
           names.add(nowMs, name);
         }
       }),
-      { seed: 1 },
     );
   });
 

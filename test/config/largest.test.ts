@@ -85,7 +85,7 @@ it('reports the same overlaps as a comparison of all pairs of networks', () => {
       );
       assert.deepEqual(messagesOf({ trunks }), expected);
     }),
-    { seed: 1, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 

@@ -117,7 +117,7 @@ function forAllFiles(check: (xml: string, requests: readonly string[]) => void):
     ([sipRule, call], [httpRule, page], values) =>
       check(file(sipRule, httpRule), [...values.map(call), ...values.map(page)]),
   );
-  fc.assert(property, { seed: 1, numRuns: 2_000 });
+  fc.assert(property, { numRuns: 2_000 });
 }
 
 describe('the routing keys of releases', () => {

@@ -38,7 +38,6 @@ it('finds the key behind any JSON, however the body is divided', () => {
         );
       },
     ),
-    { seed: 1 },
   );
 });
 

@@ -50,7 +50,6 @@ it('keeps every instance within its bound', () => {
       for (const [at, key] of all.entries())
         assert.ok(windows.of(open(`/?k=${key}`)).connections <= Math.ceil((factor * (at + 1)) / 5));
     }),
-    { seed: 1 },
   );
 });
 

@@ -139,7 +139,6 @@ describe('http.sessionIds', () => {
         for (let at = 0; at < bytes.length; at += size) scanner.scan(bytes.subarray(at, at + size));
         assert.deepEqual(found, values.map(String));
       }),
-      { seed: 1 },
     );
   });
 

@@ -98,7 +98,7 @@ describe('reading requests from a stream', () => {
           assert.deepEqual(eventsOf(splitAt(bytes, cuts)), eventsOf([bytes]));
         },
       ),
-      { seed: 7, numRuns: 200 },
+      { numRuns: 200 },
     );
   });
 
@@ -143,7 +143,7 @@ describe('reading requests from a stream', () => {
           assert.equal(read(splitAt(Buffer.from(responses[at]!), cuts)), whole[at]);
         },
       ),
-      { seed: 11, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 
@@ -158,7 +158,7 @@ describe('reading requests from a stream', () => {
           assert.ok(events.length > 0);
         },
       ),
-      { seed: 8, numRuns: 500 },
+      { numRuns: 500 },
     );
   });
 
@@ -195,7 +195,7 @@ describe('reading requests from a stream', () => {
           assert.deepEqual(read.framing, framing);
         },
       ),
-      { seed: 9, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 });

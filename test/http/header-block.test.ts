@@ -24,7 +24,7 @@ describe('a block of field lines', () => {
           assert.equal(block.get(lower), values[0]);
         }
       }),
-      { seed: 3, numRuns: 2_000 },
+      { numRuns: 2_000 },
     );
   });
 
@@ -43,7 +43,7 @@ describe('a block of field lines', () => {
           assert.deepEqual(block.list(), headers);
         }
       }),
-      { seed: 5, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 
@@ -74,7 +74,7 @@ describe('a block of field lines', () => {
         assert.deepEqual(kept.list(), left);
         assert.deepEqual(kept.followedBy(fieldLines(more)).list(), [...left, ...more]);
       }),
-      { seed: 4, numRuns: 2_000 },
+      { numRuns: 2_000 },
     );
   });
 });

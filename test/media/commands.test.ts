@@ -44,7 +44,6 @@ describe('the transport of an SDP', () => {
       fc.property(fc.array(line), (lines) => {
         assert.match(transportIn(sdpOf(...lines)) ?? '0', /^\d[sd]?i?m?v?$/u);
       }),
-      { seed: 1 },
     );
   });
 });

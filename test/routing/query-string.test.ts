@@ -26,7 +26,7 @@ describe('parameters of a query', () => {
         const expected = new URLSearchParams(query.replace(/^\?/, '??')).get(wanted);
         assert.equal(queryParameter(`/x?${query}`, wanted), expected ?? undefined);
       }),
-      { seed: 3, numRuns: 20_000 },
+      { numRuns: 20_000 },
     );
   });
 

@@ -95,12 +95,17 @@ function believe(simulation: Simulation, told: Beliefs): void {
   simulation.clock.run(ringChangeLimits.waitMsMax + 1);
 }
 
-/** Links that copies of one request crossed, by what they have in common. */
+/** Returns how many links each request has crossed. A caller repeats a CANCEL whose 481 is withheld, so each copy counts alone. */
 function linksCrossed(simulation: Simulation): Map<string, number> {
   const crossed = new Map<string, number>();
+  const cancels = new Map<string, number>();
   for (const { leg, fate, message } of simulation.trace.hops) {
-    if (leg !== 'link' || fate === 'refused' || message?.isRequest !== true) continue;
-    const name = `${message.callId} ${message.cseqNumber} ${message.method}`;
+    if (fate === 'refused' || message?.isRequest !== true) continue;
+    const { callId, cseqNumber, method } = message;
+    const copy = method === 'CANCEL' ? (cancels.get(callId) ?? 0) : 1;
+    if (leg === 'outside' && method === 'CANCEL') cancels.set(callId, copy + 1);
+    if (leg !== 'link') continue;
+    const name = `copy ${copy} of ${callId} ${cseqNumber} ${method}`;
     crossed.set(name, (crossed.get(name) ?? 0) + 1);
   }
   return crossed;
@@ -198,7 +203,7 @@ describe('peers with any views that differ', () => {
         }
         for (const { defects } of requests.simulation.peers.values()) assert.deepEqual(defects, []);
       }),
-      { numRuns: 60, seed: 977_672_831 },
+      { numRuns: 60 },
     );
     assert.ok(served > 0 && refused > 0, `${served} served, ${refused} refused`);
   });

@@ -406,7 +406,7 @@ describe('the table of client transactions', () => {
         const expired = bench.take().filter((event) => event.endsWith('expired'));
         assert.equal(expired.length, all.filter(({ isAnswered }) => !isAnswered).length);
       }),
-      { seed: 3261, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 });

@@ -172,7 +172,7 @@ describe('the answer to a challenge', () => {
         const call = md5(`${invite.method}:${invite.uri}`);
         assert.equal(read['response'], md5(`${secret}:${nonce}:00000001:c:auth:${call}`));
       }),
-      { seed: 7616, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 });

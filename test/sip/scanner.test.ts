@@ -128,7 +128,7 @@ describe('The SIP scanner', () => {
     const property = fc.property(fc.array(line, { maxLength: 4 }), (lines) =>
       compare(bytesOf(['SIP/2.0 200 OK', ...lines])),
     );
-    fc.assert(property, { seed: 3261, numRuns: 10_000 });
+    fc.assert(property, { numRuns: 10_000 });
   });
 
   it('agrees with the general parser on real, torture and mutated messages', () => {
@@ -136,7 +136,7 @@ describe('The SIP scanner', () => {
       ...Object.values(requests),
       ...tortureCases.map(({ file }) => tortureBytes(file)),
     ];
-    const samples = fc.sample(mutated(messages, 3), { seed: 4475, numRuns: 5_000 });
+    const samples = fc.sample(mutated(messages, 3), { numRuns: 5_000 });
     assert.ok([...messages, ...samples].filter(compare).length > 500);
   });
 

@@ -55,7 +55,6 @@ describe('readTag', () => {
         assert.equal(readTag(`${name} <sip:a@b;tag=no>;x=${parameter};tag=${tag};y`), tag);
         assert.equal(readTag(`${name} <sip:a@b;tag=no>;x=${parameter}`), undefined);
       }),
-      { seed: 3261 },
     );
   });
 

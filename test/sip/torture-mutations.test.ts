@@ -30,7 +30,7 @@ import { mutated } from './mutation.ts';
 
 const corpus = Object.values(requests);
 const view = clusterView('a', { a: 'ready', b: 'ready' });
-const run = { seed: 4475, numRuns: 4_000 };
+const run = { numRuns: 4_000 };
 
 function peer() {
   const ports = new RecordedPorts();

@@ -339,7 +339,7 @@ describe('the order of servers (RFC 2782, RFC 3263 section 4.4)', () => {
           });
         },
       ),
-      { numRuns: 3, seed: 3_263 },
+      { numRuns: 3 },
     );
   });
 

@@ -11,15 +11,13 @@ import { StreamDecoder } from '../../../src/gossip/wire/stream-decoder.ts';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
 import type { GossipNetwork } from './network.ts';
 import type { SimulatedPeer } from './peer.ts';
-import { seedsUpTo } from './seeds.ts';
 import { Soak, type Trouble } from './soak.ts';
 
 const noLabel = new Uint8Array(0);
 const from = { address: '10.0.0.9', port: 7_946 };
 
-/** Checks a property with each seed; fast-check says how a failure is found again. */
 function holds<T>(property: fc.IProperty<T>, numRuns: number): void {
-  for (const seed of seedsUpTo(1)) fc.assert(property, { seed, numRuns });
+  fc.assert(property, { numRuns });
 }
 
 const trouble: fc.Arbitrary<Trouble> = fc
