@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { SecureContext } from 'node:tls';
+import { checkServerIdentity } from './server-identity.ts';
 
 const { request: requestHttp } = process.getBuiltinModule('node:http');
 
@@ -42,6 +43,7 @@ export function sendRequest(
       // By default, Node abandons each address but the last after 250 ms, which one lost SYN or a distant server exceeds.
       ...{ autoSelectFamilyAttemptTimeout: Math.max(250, Math.floor(timeoutMs / 10)) },
       signal,
+      checkServerIdentity,
       headers: { ...headers, connection: 'close' },
       ...(credentials === undefined ? {} : { secureContext: credentials }),
     });

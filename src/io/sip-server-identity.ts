@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
-import { checkServerIdentity, type PeerCertificate } from 'node:tls';
+import type { PeerCertificate } from 'node:tls';
+import { checkServerIdentity } from './server-identity.ts';
 
 /**
  * Checks that a certificate is valid for a SIP domain or an IP address (RFC 5922 section 7). A domain must match a SIP

@@ -5,6 +5,7 @@ import type { CaptureAddress } from '../../config/address.ts';
 import { hepLimits } from './limits.ts';
 import { numericLookup } from '../address.ts';
 import { rejectSelfConnection } from '../self-connection.ts';
+import { checkServerIdentity } from '../server-identity.ts';
 import { atTurnEnd } from '../turn.ts';
 import { UdpTraffic } from '../udp/index.ts';
 
@@ -85,7 +86,9 @@ function openStream(
   const endpoint = { host: address, port };
   // RFC 6066 section 3 does not allow an IP address as the SNI name.
   const serverName = isIP(host) === 0 ? { servername: host } : {};
-  const socket = isTls ? connectTls({ ...endpoint, ...serverName }) : connectTcp(endpoint);
+  const socket = isTls
+    ? connectTls({ ...endpoint, ...serverName, checkServerIdentity })
+    : connectTcp(endpoint);
   let reason = 'the server closed the connection';
   let isGivenUp = false;
   socket.setTimeout(hepLimits.connectTimeoutMs, () => {

@@ -1,9 +1,10 @@
 import { isIP, type Socket, type TcpNetConnectOpts } from 'node:net';
-import { checkServerIdentity, connect, TLSSocket } from 'node:tls';
+import { connect, TLSSocket } from 'node:tls';
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
 import type { UpstreamTlsConfig } from '../../config/sections/server-settings.ts';
+import { checkServerIdentity } from '../server-identity.ts';
 import { checkSipServer } from '../sip-server-identity.ts';
 import { UpstreamCredentials } from './credentials.ts';
 import { upstreamTlsLimits } from './limits.ts';

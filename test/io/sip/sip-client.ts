@@ -47,6 +47,9 @@ export async function sipClient(t: TestContext, options: ClientOptions): Promise
   return client;
 }
 
+/** The client verifies the certificate's DNS name, because some versions of Node match no IPv6 address. */
+const trusting = (ca: Buffer) => ({ ca, servername: 'sip.example.org' });
+
 function connect(options: ClientOptions): Promise<SipClient> {
   switch (options.transport) {
     case 'udp':
@@ -98,7 +101,7 @@ async function datagrams({ address, port }: ClientOptions): Promise<SipClient> {
 async function stream({ transport, address, port, ca }: ClientOptions): Promise<SipClient> {
   const isTls = transport === 'tls';
   const socket: Socket = isTls
-    ? connectTls({ host: address, port, ...(ca === undefined ? {} : { ca }) })
+    ? connectTls({ host: address, port, ...(ca === undefined ? {} : trusting(ca)) })
     : connectTcp({ host: address, port });
   const inbox = new Inbox<string>();
   socket.on('data', (chunk) => inbox.put(chunk.toString('latin1')));
@@ -127,7 +130,7 @@ async function webSocket({ transport, address, port, ca }: ClientOptions): Promi
   const socket = new WebSocket(
     `${transport}://${host}:${port}/any`,
     'sip',
-    ca === undefined ? {} : { ca },
+    ca === undefined ? {} : trusting(ca),
   );
   const inbox = new Inbox<string>();
   socket.on('message', (data: Buffer) => inbox.put(data.toString('latin1')));
