@@ -5,8 +5,9 @@ import { text } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import type { ClusterView } from '../../../src/cluster/view/index.ts';
 import { takerLimits } from '../../../src/http-proxy/limits.ts';
-import { sharedQueueLimits } from '../../../src/io/upstream-http/limits.ts';
+import { sharedQueueLimits, softLimits } from '../../../src/io/upstream-http/limits.ts';
 import { createRing } from '../../../src/ring/index.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { clusterView } from '../../support/pipeline-parts.ts';
 import { asked } from '../../support/waiting.ts';
@@ -281,6 +282,8 @@ describe('The shared queue of HTTP/2 servers', () => {
 });
 
 it('a burst follows the weights while no server is full', async (t) => {
+  // The burst must exceed these limits, and fit into a listen queue of 128 connections, as macOS has it.
+  lowerLimits(t, softLimits, { initial: 64, connectingMax: 8 });
   const counts = { a: 0, b: 0 };
   const origin = (name: 'a' | 'b') =>
     startOrigin(t, (_, response) => {
@@ -298,14 +301,14 @@ it('a burst follows the weights while no server is full', async (t) => {
     instances: { a: await origin('a'), b: await origin('b') },
     view: () => view,
   });
-  const clients = Array.from({ length: 400 }, () => new RawClient(t, rig.port));
+  const clients = Array.from({ length: 100 }, () => new RawClient(t, rig.port));
   // The peer responds to these itself, so all clients are accepted before any server has a connection.
   for (const client of clients)
     client.send('OPTIONS / HTTP/1.1\r\nHost: x\r\nMax-Forwards: 0\r\n\r\n');
   await Promise.all(clients.map((client) => client.until(/200 OK/)));
   for (const client of clients) client.send('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
   await asked(() => counts.a + counts.b === clients.length);
-  assert.deepEqual(counts, { a: 360, b: 40 });
+  assert.deepEqual(counts, { a: 90, b: 10 });
 });
 
 it('light servers share their requests behind an older request of a heavy one', async (t) => {
