@@ -661,13 +661,13 @@ describe('an emergency call', () => {
   for (const [place, routes] of Object.entries({
     'in no route': [general],
     'routed only for its own numbers': [
-      { prefixes: ['+44207946', '02079460', '201'], trunks: ['acme'] },
+      { prefixes: ['+44207946', '02079460', '201', '118'], trunks: ['acme'] },
       general,
     ],
   }))
     it(`is not assumed for a busy or silent extension of a named PBX that is ${place}`, () => {
-      const keys = { outbound: routes, sip: { emergencyNumbers: ['933'] } };
-      const rig = new TwoCarriers({}, { numbers: undefined }, keys);
+      const keys = { outbound: routes, sip: { country: 'GB' as const, emergencyNumbers: ['933'] } };
+      const rig = new TwoCarriers({ numbers: undefined }, { numbers: undefined }, keys);
       reject(rig.gateways, 486);
       for (const user of ['110', '999', '112', '911', '933'])
         assert.equal(rig.fateOf(rig.dial(user, named)), 486, user);
@@ -683,9 +683,18 @@ describe('an emergency call', () => {
       { prefixes: ['+44207946'], trunks: ['acme'] },
       { ...general, prefixes: ['+44'] },
     ];
-    const plain = { numbers: undefined };
-    const rig = new TwoCarriers(plain, plain, { outbound: routes });
+    const rig = new TwoCarriers({}, { numbers: undefined }, { outbound: routes });
     assert.equal(rig.fateOf(rig.dial('112')), 'globex');
+  });
+
+  it('leaves a named carrier that is routed by an area code', () => {
+    const rig = new TwoCarriers(
+      {},
+      {},
+      { outbound: [{ prefixes: ['212'], trunks: ['acme'] }, general] },
+    );
+    reject(rig.gateways, 403);
+    assert.equal(rig.fateOf(rig.dial('911', named)), 'globex');
   });
 
   it('leaves a named trunk that is in no route for its fallback', () => {

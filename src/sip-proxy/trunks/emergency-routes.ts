@@ -18,8 +18,10 @@ export interface EmergencySite {
   }[];
 }
 
-/** Matches a prefix that is a block of one site's numbers or an extension, and not a country or an area. */
-const privatePrefix = /^(?:\+?\d{8,}|[1-9]\d{2,})$/u;
+/** Matches a prefix that is a block of one site's numbers, and not a country or an area. */
+const numberBlock = /^\+?\d{8,}$/u;
+/** Matches an extension. On a trunk with `numbers`, such a prefix is more likely an area code without its `+`. */
+const extension = /^[1-9]\d{2,}$/u;
 
 /** Returns the numbers that are emergency numbers whatever the site's country is. */
 export function numbersInAnyCountry({ sip }: EmergencySite): ReadonlySet<string> {
@@ -47,10 +49,13 @@ export function localEmergencyNumbers(site: EmergencySite): ReadonlySet<string> 
  * Whether a route sends public numbers to a trunk, directly or as a `fallback`. Any other trunk may lead to a PBX, where
  * a number such as 112 is an extension.
  */
-export function isCarrier(trunk: string, { sip, outbound = [], trunks }: EmergencySite): boolean {
-  const emergencyNumbers = emergencyNumbersOf(trunks, sip.emergencyNumbers, sip.country);
+export function isCarrier(trunk: string, site: EmergencySite): boolean {
+  const { outbound = [], trunks } = site;
+  const emergencyNumbers = localEmergencyNumbers(site);
+  const hasNumberPlan = trunks.some(({ name, numbers }) => name === trunk && numbers !== undefined);
   const isPublic = (prefix: string): boolean =>
-    !privatePrefix.test(prefix) || emergencyNumbers.has(prefix);
+    emergencyNumbers.has(prefix) ||
+    !(numberBlock.test(prefix) || (extension.test(prefix) && !hasNumberPlan));
   const routed = outbound
     .filter(({ prefixes }) => prefixes?.some(isPublic) ?? true)
     .flatMap((route) => route.trunks);

@@ -133,8 +133,10 @@ function byNumber(
   if (listed === undefined ? isLocalEmergency(request, options) : dialsEmergency(request)) {
     // A PBX comes after the carriers, because its extension with this number would answer the call.
     const isPbx = ({ name }: Trunk): number => Number(!isCarrier(name, siteOf(options)));
-    const ordered = used.toSorted((one, other) => isPbx(one) - isPbx(other));
-    const names = forEmergency(dialled, listed, general, ordered);
+    const others = forEmergency(dialled, general, used).sort(
+      (one, other) => isPbx(one) - isPbx(other),
+    );
+    const names = [...(listed?.trunks ?? []), ...others.map(({ name }) => name)];
     return routeThrough(names, 'emergency calls', trunks, country);
   }
   if (listed === undefined || selectsPool(request, options)) return undefined;
@@ -203,18 +205,13 @@ function siteOf({ config: { sip, outbound }, trunks }: PipelineOptions): Emergen
 }
 
 /** An emergency call may try every trunk of the routes. Those that may be in a country with its number come early. */
-function forEmergency(
-  dialled: string,
-  listed: OutboundRoute | undefined,
-  general: readonly Trunk[],
-  used: readonly Trunk[],
-): string[] {
+function forEmergency(dialled: string, general: readonly Trunk[], used: readonly Trunk[]): Trunk[] {
   const local = used.filter((trunk) =>
     trunk.numbers === undefined
       ? general.includes(trunk)
       : emergencyNumbersIn(trunk.numbers.country).includes(dialled),
   );
-  return [...(listed?.trunks ?? []), ...[...local, ...used].map(({ name }) => name)];
+  return [...local, ...used];
 }
 
 /**
