@@ -689,7 +689,7 @@ describe('an emergency call', () => {
 
   it('leaves a named carrier that is routed by an area code', () => {
     const rig = new TwoCarriers(
-      {},
+      { numbers: undefined },
       {},
       { outbound: [{ prefixes: ['212'], trunks: ['acme'] }, general] },
     );

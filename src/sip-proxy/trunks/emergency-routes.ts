@@ -20,7 +20,7 @@ export interface EmergencySite {
 
 /** Matches a prefix that is a block of one site's numbers, and not a country or an area. */
 const numberBlock = /^\+?\d{8,}$/u;
-/** Matches an extension. On a trunk with `numbers`, such a prefix is more likely an area code without its `+`. */
+/** Matches an extension. In North America, or on a trunk with `numbers`, such a prefix is more likely an area code without its `+`. */
 const extension = /^[1-9]\d{2,}$/u;
 
 /** Returns the numbers that are emergency numbers whatever the site's country is. */
@@ -52,10 +52,13 @@ export function localEmergencyNumbers(site: EmergencySite): ReadonlySet<string> 
 export function isCarrier(trunk: string, site: EmergencySite): boolean {
   const { outbound = [], trunks } = site;
   const emergencyNumbers = localEmergencyNumbers(site);
-  const hasNumberPlan = trunks.some(({ name, numbers }) => name === trunk && numbers !== undefined);
+  const countries = [site.sip.country, ...trunks.map(({ numbers }) => numbers?.country)];
+  const hasBareAreaCodes =
+    countries.some((country) => country === 'US' || country === 'CA') ||
+    trunks.some(({ name, numbers }) => name === trunk && numbers !== undefined);
   const isPublic = (prefix: string): boolean =>
     emergencyNumbers.has(prefix) ||
-    !(numberBlock.test(prefix) || (extension.test(prefix) && !hasNumberPlan));
+    !(numberBlock.test(prefix) || (extension.test(prefix) && !hasBareAreaCodes));
   const routed = outbound
     .filter(({ prefixes }) => prefixes?.some(isPublic) ?? true)
     .flatMap((route) => route.trunks);
