@@ -16,6 +16,7 @@ import type { LinkOptions, LinkPeer } from '../../../src/io/link/index.ts';
 import type { Envelope } from '../../../src/routing/envelope.ts';
 import type { SipTarget } from '../../../src/sip-proxy/sip-target.ts';
 import type { Assignment } from '../../../src/sip/index.ts';
+import { freeTcpPort } from '../../support/free-port.ts';
 
 export const envelope: Envelope = {
   keyDigest: 'AbCdEfGhIjKlMnOpQrStUv',
@@ -82,10 +83,11 @@ export class TestPeer {
     const happened = (): void => {
       this.#happened.emit('event');
     };
+    const listen = { address: '127.0.0.1', port: 0 };
     this.links = new GrpcLinks({
       self: { name, epoch: this.epoch },
       cluster: 'test',
-      listen: { address: '127.0.0.1', port: 0 },
+      listen,
       counters: this.counters,
       log: {
         info: (details, text) => {
@@ -138,6 +140,12 @@ export class TestPeer {
         },
       },
     });
+    // Links reconnect to a peer that has stopped, so its port must not be one that the system gives to another test.
+    const start = this.links.start.bind(this.links);
+    this.links.start = async () => {
+      listen.port = await freeTcpPort();
+      await start();
+    };
     this.#happened.setMaxListeners(50);
   }
 
