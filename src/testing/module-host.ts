@@ -74,6 +74,8 @@ export function hostModule(
       take: (message, { envelope }) =>
         envelope === undefined ? host.deliverResponse(message) : host.deliverSip(message, envelope),
       http: (...exchange) => host.serveHttp(...exchange),
+      exchanges: () => host.exchanges,
+      clients: () => web.size,
       stop: (isSudden) => {
         web.close();
         if (!isSudden) void host.stop();

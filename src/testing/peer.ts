@@ -55,6 +55,10 @@ export interface Hosted<Handle> {
   probe?(instance: string): number | 'silent' | 'refused';
   /** The HTTP handler of the application and of the remote servers, or undefined if they do not serve HTTP. */
   readonly http?: Application['serveHttp'];
+  /** Returns the number of HTTP exchanges that the application is serving. A drain waits for them. */
+  exchanges?(): number;
+  /** Returns the number of open requests at the peer's HTTP listener. A shutdown waits for them. */
+  clients?(): number;
   /** Called when the peer has joined its cluster. */
   start?(): void;
   /**
@@ -167,6 +171,10 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
 
   get application(): Handle {
     return this.#hosted.application;
+  }
+
+  get hasHttpClients(): boolean {
+    return (this.#hosted.clients?.() ?? 0) > 0;
   }
 
   /** The name of the local application in traces. */
@@ -312,6 +320,9 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     const write = (record: object): void => {
       this.records.push(JSON.parse(JSON.stringify(record)) as Record<string, unknown>);
     };
+    // The application does not exist yet while the core is being built.
+    const exchanges = (): number =>
+      (this.#hosted as Hosted<Handle> | undefined)?.exchanges?.() ?? 0;
     const { access, calls } = config.log;
     return {
       records: {
@@ -368,7 +379,9 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
         },
       },
       application: {
-        exchanges: 0,
+        get exchanges() {
+          return exchanges();
+        },
         deliverSip: toApplication,
         deliverResponse: toApplication,
         answer: (_flow, { message }) => toApplication(message),

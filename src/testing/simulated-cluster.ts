@@ -205,9 +205,13 @@ export class SimulatedCluster<Application> {
     const after = (delayMs: number): Promise<void> =>
       new Promise((resolve) => core.world.clock.after(delayMs, resolve));
     await after(0);
-    await Promise.race([core.life.drained().then(() => core.finishRelaying()), after(patienceMs)]);
-    core.life.end();
     const { linkStopMs, answersPollMs } = peerLimits;
+    const finishRelaying = async (): Promise<void> => {
+      while (peer.hasHttpClients && core.life.leftMs > 0) await after(answersPollMs);
+      return core.finishRelaying();
+    };
+    await Promise.race([core.life.drained().then(finishRelaying), after(patienceMs)]);
+    core.life.end();
     const startMs = this.clock.nowMs;
     do await after(answersPollMs);
     while (
@@ -262,8 +266,11 @@ export class SimulatedCluster<Application> {
     this.clock.after(durationMs, () => {
       if (!peer.isRunning) return;
       this.#links.silence(name, false);
-      peer.goOn(durationMs);
-      peer.core.membership.announce();
+      // A handler of a module continues as soon as its timer has fired, before the process reads its further input.
+      const inTurn = (action: () => void): void =>
+        peer.core.sessions === undefined ? action() : void this.clock.after(0, action);
+      peer.goOn(durationMs, inTurn);
+      inTurn(() => peer.core.membership.announce());
     });
   }
 

@@ -33,12 +33,15 @@ export class SimulatedProcess {
     this.#backlog ??= [];
   }
 
-  /** Ends a stall. */
-  goOn(stallMs = 0): void {
+  /**
+   * Ends a stall.
+   * @param inTurn runs the queued actions in order; it may defer them, so that promise callbacks run between them
+   */
+  goOn(stallMs = 0, inTurn: (action: () => void) => void = (action) => action()): void {
     const backlog = this.#backlog ?? [];
     this.#backlog = undefined;
     this.stallMs = stallMs;
-    for (const action of backlog) this.run(action);
-    this.stallMs = 0;
+    for (const action of backlog) inTurn(() => this.run(action));
+    inTurn(() => (this.stallMs = 0));
   }
 }

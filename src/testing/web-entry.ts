@@ -41,6 +41,11 @@ export class WebEntry {
     });
   }
 
+  /** The number of open requests. */
+  get size(): number {
+    return this.#open.size;
+  }
+
   /** Starts a request, and returns a function that closes the client's connection. */
   enter(visit: Visit): () => void {
     const open: OpenVisit = new OpenVisit(visit, this.#context, () => this.#open.delete(open));

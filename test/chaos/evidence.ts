@@ -1,6 +1,7 @@
 import type { MediaViolation } from '../scenarios/invariants/media.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
-import type { Nemesis } from './faults.ts';
+import type { Nemesis, Outage } from './faults.ts';
+import type { History } from './history.ts';
 import type { Insight } from './insight.ts';
 import type { TrackedCall, Workload } from './workload.ts';
 
@@ -10,6 +11,18 @@ export interface Evidence {
   readonly workload: Workload;
   readonly nemesis: Nemesis;
   readonly insight: Insight;
+}
+
+/** The result of playing a history. */
+export interface Outcome {
+  readonly history: History;
+  readonly outages: readonly Outage[];
+  /** The violations that no exception covers. */
+  readonly violations: readonly Violation[];
+  /** The names of the exceptions that were needed. */
+  readonly excuses: ReadonlySet<string>;
+  /** Returns the messages of a call as readable lines. */
+  readonly trace: (callId: string) => string;
 }
 
 export type ViolationKind =
@@ -51,6 +64,14 @@ export type ViolationKind =
   | 'drain-never-ends'
   | 'wrong-bans'
   | 'honest-request-banned'
+  | 'write-lost'
+  | 'write-repeated'
+  | 'read-fails'
+  | 'request-waits'
+  | 'new-call-waits'
+  | 'bye-fails'
+  | 'ended-missed'
+  | 'ended-twice'
   | MediaViolation['kind']
   | 'defect';
 

@@ -46,6 +46,8 @@ const partitionNoticedMs = 3_000;
 const sprayerMs = 1_000;
 /** The time until a supervisor starts a peer that has exited. */
 const supervisorMs = 300;
+/** The time for which a disabled instance keeps its sessions. */
+const quiesceMs = 2_000;
 
 async function killAndStart({ rig, deployment, peer, forMs }: Stage): Promise<void> {
   deployment.killPeer(peer, 'process');
@@ -139,7 +141,7 @@ const definitions = {
   'power-cut': {
     strikes: 'host',
     async inject({ rig, deployment, peer, server, forMs }) {
-      const isSidecar = server.peer === peer;
+      const isSidecar = server.peer === peer && rig.plan.instances === 'sidecar';
       deployment.killPeer(peer, 'host');
       if (isSidecar) deployment.killServer(server.name, 'host');
       await rig.pass(forMs);
@@ -314,10 +316,45 @@ const definitions = {
       deployment.setHealthPage(server.name, false);
     },
   },
+  disable: {
+    strikes: 'server',
+    async inject(stage) {
+      const { rig, deployment, server, forMs } = stage;
+      await simulated(stage).disable(server.name, quiesceMs);
+      await rig.pass(forMs);
+      await deployment.enable(server.name);
+    },
+  },
+  /** Unlike `sigterm`, no second signal cuts the drain short, and the peer stays away for the time of the fault. */
+  shutdown: {
+    strikes: 'peer',
+    async inject({ rig, deployment, peer, forMs, outage }) {
+      await deployment.terminatePeer(peer, Infinity);
+      outage.stoppedMs = deployment.nowMs;
+      await rig.pass(Math.max(supervisorMs, outage.fromMs + forMs - deployment.nowMs));
+      await deployment.startPeer(peer);
+    },
+  },
+  /** Each peer gets SIGTERM as soon as the previous one is ready again. */
+  'rolling-restart': {
+    strikes: 'cluster',
+    async inject({ rig, deployment }) {
+      for (const peer of deployment.peers) {
+        await deployment.terminatePeer(peer, Infinity);
+        await rig.pass(supervisorMs);
+        await deployment.startPeer(peer);
+      }
+    },
+  },
 } satisfies Record<string, Definition>;
 
 export type FaultKind = keyof typeof definitions;
-export const allKinds = Object.keys(definitions) as FaultKind[];
+/** The faults that only the embedded layout plays, because they move sessions. */
+const sessionMoves: readonly FaultKind[] = ['disable', 'shutdown', 'rolling-restart'];
+/** The faults of the layouts with servers. */
+export const allKinds = (Object.keys(definitions) as FaultKind[]).filter(
+  (kind) => !sessionMoves.includes(kind),
+);
 export const engineFaults = allKinds.filter((kind) => definitions[kind].strikes === 'engine');
 /** The faults that divide the peers into two sides. */
 export const divisions: readonly FaultKind[] = ['partition', 'unplug', 'firewall'];
@@ -332,7 +369,13 @@ export const faultKinds = allKinds.filter(
     ![...engineFaults, ...sipBlocks, ...clockFaults, 'vanish', 'health-page-drain'].includes(kind),
 );
 /** The faults in which the processes of a peer end. */
-export const peerEnds: readonly FaultKind[] = ['kill', 'restart', 'power-cut', 'sigterm'];
+export const peerEnds: readonly FaultKind[] = [
+  'kill',
+  'restart',
+  'power-cut',
+  'sigterm',
+  'shutdown',
+];
 /** The faults in which a server loses its state. */
 export const serverEnds: readonly FaultKind[] = ['server-crash', 'power-cut'];
 
@@ -417,7 +460,7 @@ export class Nemesis {
     if (kind === 'join') return this.outages.every((it) => it.kind !== 'join');
     if (kind !== 'pause' && !peerEnds.includes(kind)) return true;
     // A paused peer can be killed, but it cannot act on another signal.
-    const isSignal = kind === 'pause' || kind === 'sigterm';
+    const isSignal = kind === 'pause' || kind === 'sigterm' || kind === 'shutdown';
     const stopped = this.during([...peerEnds, 'pause']);
     if (stopped.some((it) => it.peers[0] === peer && (isSignal || it.kind !== 'pause')))
       return false;

@@ -27,6 +27,12 @@ export interface History {
   readonly isLoopback?: boolean;
   /** Whether the servers bridge calls and set resume points, and have calls that ring throughout. */
   readonly hasResumePoints?: boolean;
+  /** The module and its traffic, if the row has embedded instances. */
+  readonly module?: {
+    readonly hasResumed: boolean;
+    /** If this is set, only web requests begin after this time, and no call lasts. Any drain can then end under load. */
+    readonly sipUntilMs?: number;
+  };
   readonly serverTransport?: 'TCP';
   readonly seed: number;
   readonly row: Row;
@@ -202,7 +208,7 @@ export function afterLull(atMs: number, lull: Lull | undefined): number {
   return lull !== undefined && atMs >= lull.atMs ? atMs + lull.forMs : atMs;
 }
 
-function targetsOf(dice: Dice, hostCount: number): Pick<Fault, 'target' | 'other'> {
+export function targetsOf(dice: Dice, hostCount: number): Pick<Fault, 'target' | 'other'> {
   const target = dice.between(0, hostCount);
   return { target, other: (target + dice.between(1, hostCount)) % hostCount };
 }
@@ -247,6 +253,7 @@ function longOutage(
 export function describeSite(history: History): string {
   const { seed, row, hostCount, shutdown, isLoopback, hasResumePoints } = history;
   const points = hasResumePoints === true ? ', resume points' : '';
+  const module = history.module === undefined ? '' : `, ${JSON.stringify(history.module)}`;
   const servers = isLoopback === true ? ' with servers on 127.0.0.1' : '';
-  return `seed ${seed}: ${hostCount} hosts${servers}, ${nameOf(row)}, shutdown=${shutdown}${points}`;
+  return `seed ${seed}: ${hostCount} hosts${servers}, ${nameOf(row)}, shutdown=${shutdown}${points}${module}`;
 }

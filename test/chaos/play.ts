@@ -7,7 +7,8 @@ import type { Rig } from '../scenarios/rig/rig.ts';
 import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulated-deployment.ts';
 import { check } from './checks.ts';
 import { chaosDurationMs } from './duration-checks.ts';
-import type { Evidence, Violation, ViolationKind } from './evidence.ts';
+import { simulateEmbedded } from './embedded/play.ts';
+import type { Evidence, Outcome, Violation, ViolationKind } from './evidence.ts';
 import { excuse } from './exceptions.ts';
 import {
   clockFaults,
@@ -16,7 +17,6 @@ import {
   faultKinds,
   longFaults,
   Nemesis,
-  type Outage,
 } from './faults.ts';
 import { afterLull, describeSite, historyOf, type Choices, type History } from './history.ts';
 import { SimulatorInsight, type Insight } from './insight.ts';
@@ -32,16 +32,8 @@ import { Workload } from './workload.ts';
  * needs.
  */
 
-export interface Outcome {
-  readonly history: History;
+interface ServerOutcome extends Outcome {
   readonly evidence: Evidence;
-  readonly outages: readonly Outage[];
-  /** The violations that no exception covers. */
-  readonly violations: readonly Violation[];
-  /** The names of the exceptions that were needed. */
-  readonly excuses: ReadonlySet<string>;
-  /** Returns the messages of a call as readable lines. */
-  readonly trace: (callId: string) => string;
 }
 
 /** The time after the last fault at which the guarantees must hold. */
@@ -52,7 +44,7 @@ const overrunMsMax = 70_000;
 const unnoticedMsMax = 6_000;
 const violationsShownMax = 8;
 
-/** The sessions of an embedded module move between instances, which `test/sim/sessions.test.ts` checks. */
+/** The sessions of an embedded module move between instances, so `embedded/` has a workload and checks for them. */
 const embedded = { instances: 'embedded' } as const;
 
 export const simulatedChoices: Choices = {
@@ -96,8 +88,6 @@ export function selectedHistory(
       : [rowNamed(rowName)];
   assert.ok(rows.length > 0, `no row has ${JSON.stringify(wanted)}; see test/scenarios/options.ts`);
   const history = historyOf(seed, { ...choices, rows });
-  const kept = process.env['SAILRING_CHAOS_FAULTS']?.split(',');
-  const faults = history.faults.filter(({ index }) => kept?.includes(String(index)) ?? true);
   // Only a probe finds a call whose parties have vanished, that has ended in a long outage, or whose server is back in seconds.
   const needsProbes =
     history.lull !== undefined ||
@@ -107,7 +97,13 @@ export function selectedHistory(
         kind === 'power-cut' ||
         (kind === 'server-crash' && forMs < unnoticedMsMax),
     );
-  return { ...history, faults, isUnprobed: seed % 4 === 3 && !needsProbes };
+  return { ...withSelectedFaults(history), isUnprobed: seed % 4 === 3 && !needsProbes };
+}
+
+export function withSelectedFaults(history: History): History {
+  const kept = process.env['SAILRING_CHAOS_FAULTS']?.split(',');
+  const faults = history.faults.filter(({ index }) => kept?.includes(String(index)) ?? true);
+  return { ...history, faults };
 }
 
 export async function play(
@@ -115,7 +111,7 @@ export async function play(
   rig: Rig,
   nemesis: Nemesis,
   insight: Insight,
-): Promise<Outcome> {
+): Promise<ServerOutcome> {
   const workload = new Workload(rig, history, nemesis);
   await rig.untilRegistered();
   await workload.prepare();
@@ -144,7 +140,7 @@ export async function play(
   return { history, evidence, outages: nemesis.outages, violations, excuses, trace };
 }
 
-export async function simulate(history: History): Promise<Outcome> {
+export async function simulate(history: History): Promise<ServerOutcome> {
   const { seed, row, hostCount, shutdown, losesFrame, isLoopback, serverTransport } = history;
   const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback, serverTransport });
   // The guarantees about calls whose end no peer has seen need probes.
@@ -164,12 +160,17 @@ export async function simulate(history: History): Promise<Outcome> {
   return { ...outcome, trace: (callId) => trace.ofCall(callId) };
 }
 
+/** Simulates a history of any layout. */
+export function outcomeOf(history: History): Promise<Outcome> {
+  return history.module === undefined ? simulate(history) : simulateEmbedded(history);
+}
+
 /** Removes each fault in turn without which a violation of one kind remains. */
 export async function shrink(failed: Outcome, kind: ViolationKind): Promise<Outcome> {
   let least = failed;
   for (const fault of failed.history.faults) {
     const faults = least.history.faults.filter((it) => it !== fault);
-    const outcome = await simulate({ ...least.history, faults });
+    const outcome = await outcomeOf({ ...least.history, faults });
     if (outcome.violations.some((it) => it.kind === kind)) least = outcome;
   }
   const violations = least.violations.toSorted((a, b) => +(b.kind === kind) - +(a.kind === kind));

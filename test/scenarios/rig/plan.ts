@@ -1,4 +1,5 @@
 import type { LostCallMode } from '../../../src/base/lost-calls.ts';
+import type { CreateApplication } from '../../../src/module/interface.ts';
 import type { ClientTransport } from '../../sim/site/peer-sockets.ts';
 
 /** The SIP domain of the site, and the DNS name of the two gateways. */
@@ -24,6 +25,8 @@ export interface Premises {
 /** The description of a site. Each option fills in its part, and a deployment builds the site from it. */
 export interface Plan extends Premises {
   instances: 'sidecar' | 'remote' | 'embedded';
+  /** The module of simulated embedded instances. By default, they act as the strict user agents do. */
+  module?: CreateApplication;
   /** If this is set, the simulated servers imitate FreeSWITCH, and call from this port. */
   callingPort?: number;
   workers: number;

@@ -97,7 +97,7 @@ export class SimulatedDeployment implements Deployment {
       isEmbedded: plan.instances === 'embedded',
       isLoopback: plan.isLoopback,
       engines: plan.engineCount,
-      hasSdp: plan.lostCalls !== 'ignore',
+      hasSdp: plan.lostCalls !== 'ignore' || plan.module !== undefined,
       workers: plan.workers,
       serverTransport: plan.serverTransport ?? 'UDP',
       publicSpread: plan.sprayer === 'per-packet' ? 'random' : 'by-source',
@@ -123,7 +123,7 @@ export class SimulatedDeployment implements Deployment {
     const gateways = this.site.carrier(carrierDomain, plan.transport, names, plan.gatewayHosts);
     this.gateways = gateways.map((agent) => partyOf(agent, 'gateway'));
     this.carrier = plan.hasAccount ? new AccountCarrier(gateways, cluster.clock) : undefined;
-    cluster.trace.onHop = (hop) => this.#passToModule(hop);
+    if (plan.module === undefined) cluster.trace.onHop = (hop) => this.#passToModule(hop);
     for (const process of cluster.running) this.#startMonitors(process);
   }
 
@@ -172,6 +172,10 @@ export class SimulatedDeployment implements Deployment {
 
   async drain(instance: string): Promise<void> {
     await this.#operated.core.state.setInstance(instance, { status: 'draining' });
+  }
+
+  async disable(instance: string, quiesceMs: number): Promise<void> {
+    await this.#operated.core.state.setInstance(instance, { status: 'disabled', quiesceMs });
   }
 
   async enable(instance: string): Promise<void> {
@@ -402,7 +406,7 @@ export class SimulatedDeployment implements Deployment {
     }
     const agent = new ModuleAgent(peer, this.#legs, () => this.observer, this.plan.engineCount > 0);
     this.#modules.set(peer.name, agent);
-    return hostModule(agent.module, (instance, level, text) => {
+    return hostModule(this.plan.module ?? agent.module, (instance, level, text) => {
       if (level === 'error') this.#moduleErrors.push(`${instance}: ${text}`);
     })(peer as SimulatedPeer<HostedModule>);
   }

@@ -252,13 +252,17 @@ export class Site {
    * does. Nothing changes if there is no such peer.
    */
   checkHealth(): void {
-    const former = this.#reached.map(([first]) => first!.outer.name);
-    const healthy = [...new Set([...former, ...this.#peers])].filter((name) => {
+    const healthy = [...new Set([...this.reached, ...this.#peers])].filter((name) => {
       const { isRunning, isStill, core } = this.cluster.peer(name);
       const isReached = isRunning && !isStill && !this.unplugged.has(name);
       return isReached && core.life.hasJoined && core.life.leftMs === 0;
     });
     if (healthy.length > 0) this.#reached = healthy.map((peer) => this.#socketsOf(peer));
+  }
+
+  /** The peers to which the sprayer sends new connections. */
+  get reached(): string[] {
+    return this.#reached.map(([first]) => first!.outer.name);
   }
 
   get #hasSdp(): boolean {

@@ -1,0 +1,88 @@
+import type { Violation, ViolationKind } from '../evidence.ts';
+import { describeOperation, type Records } from './records.ts';
+import type { CallOperation, Operation } from './workload.ts';
+
+export interface Finding extends Violation {
+  readonly operation: Operation;
+}
+
+/** The longest time for which the cluster may delay a new request or call. */
+const waitMsMax = 5_000;
+
+/** Returns every deviation from perfect service. `exceptions.ts` decides which of them a fault explains. */
+export function* check(records: Records): Generator<Finding> {
+  const { appends, reads, calls } = records.workload;
+  for (const append of appends) yield* checkList(append, reads);
+  for (const request of [...appends, ...reads]) yield* checkResponse(request);
+  for (const call of calls) {
+    yield* checkSetup(call, records);
+    yield* checkEnd(call, records);
+  }
+}
+
+function finding(
+  kind: ViolationKind,
+  operation: Operation,
+  text: string,
+  traced = operation.id,
+): Finding {
+  return { kind, operation, text: `${describeOperation(operation)} ${text}`, callId: traced };
+}
+
+function checkList(append: Operation, reads: readonly Operation[]): Finding[] {
+  const { id, key, status, toMs } = append;
+  for (const read of reads.filter((it) => it.key === key && it.status === 200)) {
+    const count = read.body!.split(',').filter((it) => it === id).length;
+    const text = `got ${status}, and is ${count} times in the list of ${read.id}`;
+    if (count > 1) return [finding('write-repeated', append, text)];
+    if (count === 0 && status === 200 && toMs < read.fromMs)
+      return [finding('write-lost', append, text, key)];
+  }
+  return [];
+}
+
+function* checkResponse(request: Operation): Generator<Finding> {
+  const { action, status, fromMs, toMs, beforeMs, afterMs } = request;
+  const text = `got ${status} after ${Math.round(toMs - fromMs)} ms`;
+  if (status !== 200)
+    yield finding(action === 'read' ? 'read-fails' : 'request-fails', request, text);
+  else if (toMs - fromMs - beforeMs - afterMs > waitMsMax)
+    yield finding('request-waits', request, text);
+}
+
+function* checkSetup(call: CallOperation, records: Records): Generator<Finding> {
+  const { status, fromMs, toMs, endedMs, beforeMs } = call;
+  const failure = records
+    .entriesOf(call, 'connected')
+    .find(({ details, atMs }) => details !== '200' && atMs + 1 < endedMs);
+  const rangMs = call.calleeLegs()[0]?.invite!.atMs ?? endedMs;
+  if (status !== 200 && (toMs < endedMs || status !== 487))
+    yield finding('new-call-fails', call, `got ${status}`);
+  else if (failure) yield finding('new-call-fails', call, `was not bridged: ${failure.details}`);
+  else if (rangMs - fromMs - beforeMs > waitMsMax)
+    yield finding('new-call-waits', call, `did not ring for ${Math.round(rangMs - fromMs)} ms`);
+  else if ([...call.call.dialogs.values()].some(({ endedAtMs = Infinity }) => endedAtMs < endedMs))
+    yield finding('live-call-hung-up', call, 'ended before a party hung up');
+}
+
+function* checkEnd(call: CallOperation, records: Records): Generator<Finding> {
+  for (const { state, endedBy, byeStatus, invite } of [
+    ...call.call.dialogs.values(),
+    ...call.calleeLegs(),
+  ]) {
+    const party = invite === undefined ? 'caller' : 'callee';
+    if (state === 'ringing') yield finding('left-ringing', call, 'still rings');
+    else if (state !== 'ended') yield finding('bye-missed', call, `is still up at the ${party}`);
+    else if (endedBy === 'own-bye' && byeStatus !== 200)
+      yield finding('bye-fails', call, `got ${byeStatus} for the BYE of the ${party}`);
+  }
+  for (const { leg } of records.entriesOf(call, 'began')) {
+    const { length } = records.entriesOf(call, 'ended').filter((it) => it.leg === leg);
+    if (length !== 1)
+      yield finding(
+        length === 0 ? 'ended-missed' : 'ended-twice',
+        call,
+        `had ${length} calls of ended for ${leg}`,
+      );
+  }
+}

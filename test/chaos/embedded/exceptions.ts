@@ -1,0 +1,125 @@
+import { linkSilenceMs } from '../../../src/testing/links.ts';
+import type { ViolationKind } from '../evidence.ts';
+import type { FaultKind, Outage } from '../faults.ts';
+import type { Finding } from './checks.ts';
+import type { Records } from './records.ts';
+import type { Operation } from './workload.ts';
+
+/* The losses that no design can prevent. A planned move excuses nothing, and only a partition excuses a lost write. */
+
+interface Exception {
+  readonly name: string;
+  readonly faults: readonly FaultKind[];
+  readonly kinds: readonly ViolationKind[];
+  readonly covers: (operation: Operation, outage: Outage, records: Records) => boolean;
+}
+
+const deaths: readonly FaultKind[] = ['kill', 'restart', 'power-cut'];
+const failures: readonly ViolationKind[] = ['request-fails', 'new-call-fails'];
+const delays: readonly ViolationKind[] = ['request-waits', 'new-call-waits'];
+
+const exceptions: readonly Exception[] = [
+  {
+    name: 'in-stopped-process',
+    faults: [...deaths, 'pause'],
+    kinds: [...failures, ...delays],
+    covers: wasInStoppedProcess,
+  },
+  {
+    /** The retransmission of a SIP request whose handler has stopped before its response runs the handler again. */
+    name: 'handler-interrupted',
+    faults: [...deaths, 'pause'],
+    kinds: ['write-repeated'],
+    covers: (operation, { peers, fromMs }, records) =>
+      operation.ingress === undefined &&
+      operation.toMs > fromMs &&
+      records
+        .entriesOf(operation, 'wrote')
+        .some(({ instance, atMs }) => peers.includes(instance) && atMs <= fromMs),
+  },
+  {
+    /** The ingress peer must not repeat a POST whose response it has lost with a link. */
+    name: 'on-broken-link',
+    faults: ['cut'],
+    kinds: ['request-fails'],
+    covers: (operation, { peers, fromMs }, records) =>
+      operation.toMs >= fromMs &&
+      records
+        .hopsOf(operation)
+        .some(
+          ({ word, from, to, atMs }) =>
+            word === 'http' && atMs <= fromMs && peers.includes(from) && peers.includes(to),
+        ),
+  },
+  {
+    /** The merge keeps the list of one side if both have written it. */
+    name: 'both-sides-wrote',
+    faults: ['partition'],
+    kinds: ['write-lost'],
+    covers(operation, outage, records) {
+      const sidesOf = (append: Operation): boolean[] =>
+        overlaps(append, outage)
+          ? records
+              .entriesOf(append, 'wrote')
+              .map(({ instance }) => outage.peers.includes(instance))
+          : [];
+      const all = records.workload.appends
+        .filter(({ key }) => key === operation.key)
+        .flatMap(sidesOf);
+      return sidesOf(operation).some((side) => all.includes(!side));
+    },
+  },
+  {
+    name: 'no-path',
+    faults: ['partition'],
+    kinds: [...failures, ...delays, 'write-repeated', 'ended-twice', 'bye-fails'],
+    covers: (operation, outage, records) =>
+      records
+        .hopsOf(operation)
+        .some(({ atMs }) => overlaps({ fromMs: atMs, toMs: atMs }, outage)) ||
+      overlaps(operation, outage),
+  },
+];
+
+/** The time in which gossip brings the end of a partition to all peers. */
+const healingMs = 500;
+
+function overlaps({ fromMs, toMs }: Pick<Operation, 'fromMs' | 'toMs'>, outage: Outage): boolean {
+  return toMs >= outage.fromMs && fromMs <= outage.toMs + healingMs;
+}
+
+/** Whether an open request or an unbridged call was in a process when that stopped, or was sent there before anybody could notice. */
+function wasInStoppedProcess(
+  operation: Operation,
+  { peers, fromMs, toMs }: Outage,
+  records: Records,
+): boolean {
+  const noticedMs = Math.min(toMs, fromMs + linkSilenceMs);
+  const bridgedMs =
+    operation.action === 'transfer'
+      ? (records.entriesOf(operation, 'connected')[0]?.atMs ?? Infinity)
+      : 0;
+  if (Math.max(operation.toMs, bridgedMs) < fromMs || operation.fromMs > noticedMs) return false;
+  return (
+    peers.includes(operation.ingress!) ||
+    records
+      .hopsOf(operation)
+      .some(
+        ({ to, atMs, leg, fate }) =>
+          peers.includes(to) && atMs <= noticedMs && (leg !== 'link' || fate !== 'refused'),
+      )
+  );
+}
+
+/** Returns the name of the exception that covers a finding, if there is one. */
+export function excuse(
+  { kind, operation }: Finding,
+  outages: readonly Outage[],
+  records: Records,
+): string | undefined {
+  return exceptions.find(
+    ({ kinds, faults, covers }) =>
+      kinds.includes(kind) &&
+      outages.some((it) => faults.includes(it.kind) && covers(operation, it, records)),
+  )?.name;
+}

@@ -1,0 +1,86 @@
+import { rowNamed } from '../../scenarios/options.ts';
+import type { FaultKind } from '../faults.ts';
+import { Dice, historyOf, targetsOf, type Fault, type History } from '../history.ts';
+
+/** A fault of this length still lasts when the lists are first read and the calls are hung up. */
+export const lastingMs = 70_000;
+
+type Line = readonly [FaultKind, msMin: number, msMax: number];
+
+const mayLast = [
+  'kill',
+  'power-cut',
+  'pause',
+  'cut',
+  'one-way-cut',
+  'drain',
+  'disable',
+  'shutdown',
+] as const;
+
+/** The table of single faults. Consecutive seeds play its lines in turn. */
+export const singleFaults: readonly Line[] = [
+  ...mayLast.flatMap((kind): Line[] => [
+    [kind, 4_000, 12_000],
+    [kind, lastingMs, lastingMs],
+  ]),
+  ['restart', 100, 2_000],
+  ['pause', 200, 4_000],
+  ['cut', 200, 4_000],
+  ['rolling-restart', 25_000, 25_000],
+  ['join', 4_000, 4_000],
+  ['reload', 4_000, 8_000],
+  ['partition', 1_000, 12_000],
+  ['clock-step', 4_000, 8_000],
+];
+
+const rows = [
+  'sprayer=per-packet',
+  'sprayer=per-flow',
+  'transport=tcp',
+  'sprayer=per-packet,caller=trunk',
+].map((client) => rowNamed(`instances=embedded,key=rule,${client}`));
+const hostCounts = [2, 3, 3, 3, 3, 4, 5];
+
+export function nameOfFault({ kind, forMs }: Fault): string {
+  return forMs === lastingMs ? `lasting ${kind}` : kind;
+}
+
+export function singleFaultHistory(seed: number): History {
+  const dice = new Dice(seed, 'history');
+  const [kind, msMin, msMax] = singleFaults[seed % singleFaults.length]!;
+  const [atMs, forMs] = [dice.between(3_000, 5_000), dice.between(msMin, msMax)];
+  // Between two peers, a broken link is a partition.
+  const hostCount = Math.max(
+    dice.pick(hostCounts),
+    kind.endsWith('cut') && kind !== 'power-cut' ? 3 : 2,
+  );
+  const clockError = kind === 'clock-step' && { aheadMs: dice.pick([-300_000, 300_000]) };
+  // Each line has the other module in the next round.
+  const hasResumed = (seed + Math.floor(seed / singleFaults.length)) % 2 === 0;
+  const isStop = kind === 'shutdown' || kind === 'rolling-restart';
+  const endsSip = isStop && !hasResumed && dice.chance(0.75);
+  return {
+    seed,
+    row: dice.pick(rows),
+    hostCount,
+    shutdown: 'drain',
+    hasOffice: false,
+    module: { hasResumed, ...(endsSip && { sipUntilMs: atMs + 1_000 }) },
+    busyMs: atMs + (forMs === lastingMs || kind === 'shutdown' ? 12_000 : forMs) + 4_000,
+    faults: [{ index: 0, kind, atMs, forMs, ...targetsOf(dice, hostCount), ...clockError }],
+  };
+}
+
+/** A session has one replica, so planned moves overlap with at most one fault that can take a copy away. */
+export function overlappingHistory(seed: number): History {
+  const planned: FaultKind[] = ['drain', 'disable', 'shutdown', 'join', 'reload'];
+  const kinds: FaultKind[] = [...planned, 'kill', 'restart', 'power-cut', 'pause', 'cut'];
+  const history = historyOf(seed, { rows, hostCounts: [4, 5], kinds, busyMs: 20_000 });
+  const sudden = history.faults.find(({ kind }) => !planned.includes(kind));
+  // Two instances stay in service.
+  const faults = history.faults
+    .filter((it) => it === sudden || planned.includes(it.kind))
+    .slice(0, history.hostCount - 2);
+  return { ...history, faults, hasOffice: false, module: { hasResumed: seed % 2 === 0 } };
+}

@@ -1,0 +1,74 @@
+import { planOf } from '../../scenarios/options.ts';
+import { rigOf } from '../../scenarios/play.ts';
+import {
+  SimulatedDeployment,
+  simulatedPremises,
+} from '../../scenarios/rig/simulated-deployment.ts';
+import type { Outcome, Violation } from '../evidence.ts';
+import { Nemesis } from '../faults.ts';
+import type { History } from '../history.ts';
+import { check } from './checks.ts';
+import { excuse } from './exceptions.ts';
+import { ledger, type Entry } from './ledger.ts';
+import { Records } from './records.ts';
+import { LedgerWorkload } from './workload.ts';
+
+/*
+ * Plays a history in the embedded layout, where every peer is balancer and worker. The faults are those of the other
+ * layouts, but sessions move between the instances, so the module (ledger.ts), the workload and the checks differ.
+ */
+
+/** The time after the workload in which its last handlers finish and its last calls are answered. */
+const runOutMs = 6_000;
+/** The time in which every SIP transaction ends. */
+const timeoutMs = 40_000;
+/** The time for which a shutdown may outlast the last call. */
+const overrunMsMax = 120_000;
+
+export async function simulateEmbedded(history: History): Promise<Outcome> {
+  const { seed, row, hostCount, shutdown, busyMs, module } = history;
+  const journal: Entry[] = [];
+  const plan = planOf(row, { ...simulatedPremises, hostCount });
+  plan.module = ledger(journal, module!.hasResumed);
+  Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });
+  const deployment = new SimulatedDeployment(plan, seed, true);
+  const rig = rigOf(row, deployment);
+  const nemesis = new Nemesis(rig, history);
+  const workload = new LedgerWorkload(rig, deployment.site, history);
+  const records = new Records(workload, journal, deployment.site.cluster.trace.hops);
+  const readAll = async (): Promise<void> => {
+    workload.readAll();
+    await deployment.until(() => workload.reads.every(({ toMs }) => toMs < Infinity), timeoutMs);
+  };
+
+  await rig.pass(1_000);
+  await workload.start();
+  let isOver = false;
+  const faults = nemesis.run().finally(() => (isOver = true));
+  await rig.pass(busyMs + runOutMs);
+  await readAll();
+  for (const { end } of workload.calls) end();
+  const violations: Violation[] = [];
+  if (!(await deployment.until(() => isOver, overrunMsMax))) {
+    violations.push({
+      kind: 'drain-never-ends',
+      text: 'a peer still drains, although all calls have ended',
+    });
+    await deployment.until(() => isOver, hostCount * 700_000);
+  }
+  await faults;
+  await rig.pass(runOutMs);
+  // Only a deviation can still change, so a perfect history need not wait for the timeouts.
+  if (!check(records).next().done) await rig.pass(timeoutMs);
+  await readAll();
+
+  const { outages } = nemesis;
+  const excuses = new Set<string>();
+  for (const finding of check(records)) {
+    const name = excuse(finding, outages, records);
+    if (name === undefined) violations.push(finding);
+    else excuses.add(name);
+  }
+  for (const text of deployment.defects()) violations.push({ kind: 'defect', text });
+  return { history, outages, violations, excuses, trace: (id) => records.describe(id) };
+}
