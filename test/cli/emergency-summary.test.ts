@@ -7,7 +7,9 @@ import { stringify } from 'yaml';
 import { run } from './recorded-output.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-emergency-'));
-after(() => rmSync(folder, { recursive: true }));
+after(() => {
+  rmSync(folder, { recursive: true });
+});
 
 const acme = { name: 'acme', gateways: ['198.51.100.1'] };
 const general = { trunks: ['acme'] };

@@ -14,6 +14,8 @@ describe('lowerLimits', () => {
   });
 
   it('rejects a value that is not lower', (t) => {
-    assert.throws(() => lowerLimits(t, limits, { timeoutMs: 500 }), /timeoutMs is already 500/u);
+    assert.throws(() => {
+      lowerLimits(t, limits, { timeoutMs: 500 });
+    }, /timeoutMs is already 500/u);
   });
 });

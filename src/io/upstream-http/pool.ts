@@ -546,7 +546,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
 
   /** Queues a request for which no connection is free, or rejects it if the queue is full. */
   protected enqueue(exchange: UpstreamExchange): void {
-    const { config, descriptors, sharedQueue } = this.options;
+    const { descriptors, sharedQueue } = this.options;
     if (this.isPacing?.() === true) exchange.movable = undefined;
     if (sharedQueue?.divert(exchange) === true) return;
     // A request that only the soft limit holds back takes one of the unused places of `connectionsMax`.
@@ -556,6 +556,12 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     else descriptors?.reached('outgoing');
     exchange.queuedAtMs ??= this.#nowMs;
     if (this.#queue.push(exchange, this.#nowMs, extraPlaces)) return sharedQueue?.add(exchange);
+    this.#overflow(exchange);
+  }
+
+  /** Rejects a request for which the queue has no room, unless a light server is free. */
+  #overflow(exchange: UpstreamExchange): void {
+    const { config, sharedQueue } = this.options;
     if (sharedQueue?.makeUrgent(exchange) === true) return;
     this.limitReached('queue-full', config.queueMax);
     exchange.giveUp('limit');

@@ -131,12 +131,7 @@ function byNumber(
   const [prefix, listed] = longestMatch(request, options, country);
   if (used.length === 0 || listed?.trunks.length === 0) return undefined;
   if (listed === undefined ? isLocalEmergency(request, options) : dialsEmergency(request)) {
-    // A PBX comes after the carriers, because its extension with this number would answer the call.
-    const isPbx = ({ name }: Trunk): number => Number(!isCarrier(name, siteOf(options)));
-    const others = forEmergency(dialled, general, used).sort(
-      (one, other) => isPbx(one) - isPbx(other),
-    );
-    const names = [...(listed?.trunks ?? []), ...others.map(({ name }) => name)];
+    const names = forEmergency(dialled, listed, general, used, siteOf(options));
     return routeThrough(names, 'emergency calls', trunks, country);
   }
   if (listed === undefined || selectsPool(request, options)) return undefined;
@@ -205,13 +200,22 @@ function siteOf({ config: { sip, outbound }, trunks }: PipelineOptions): Emergen
 }
 
 /** An emergency call may try every trunk of the routes. Those that may be in a country with its number come early. */
-function forEmergency(dialled: string, general: readonly Trunk[], used: readonly Trunk[]): Trunk[] {
+function forEmergency(
+  dialled: string,
+  listed: OutboundRoute | undefined,
+  general: readonly Trunk[],
+  used: readonly Trunk[],
+  site: EmergencySite,
+): string[] {
   const local = used.filter((trunk) =>
     trunk.numbers === undefined
       ? general.includes(trunk)
       : emergencyNumbersIn(trunk.numbers.country).includes(dialled),
   );
-  return [...local, ...used];
+  // A PBX comes after the carriers, because its extension with this number would answer the call.
+  const isPbx = (name: string): number => Number(!isCarrier(name, site));
+  const names = [...local, ...used].map(({ name }) => name);
+  return [...(listed?.trunks ?? []), ...names.sort((one, other) => isPbx(one) - isPbx(other))];
 }
 
 /**
