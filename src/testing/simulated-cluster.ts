@@ -268,7 +268,9 @@ export class SimulatedCluster<Application> {
       this.#links.silence(name, false);
       // A handler of a module continues as soon as its timer has fired, before the process reads its further input.
       const inTurn = (action: () => void): void =>
-        peer.core.sessions === undefined ? action() : void this.clock.after(0, action);
+        peer.core.config.application.kind === 'embedded'
+          ? void this.clock.after(0, action)
+          : action();
       peer.goOn(durationMs, inTurn);
       inTurn(() => peer.core.membership.announce());
     });
