@@ -148,6 +148,9 @@ export class EmbeddedCalls implements DialogActions {
       after: (delayMs, callback) => this.after(delayMs, callback),
     });
     this.client = new DialogClient({
+      count,
+      newToken,
+      after: (delayMs, callback) => this.after(delayMs, callback),
       dialogs: this.dialogs,
       requests: this.#requests,
       unixMs,
@@ -194,6 +197,7 @@ export class EmbeddedCalls implements DialogActions {
   *work(): Generator<readonly [key: KeyDigest, work: object]> {
     yield* this.#requests.work();
     yield* this.dialogs.work();
+    yield* this.client.work();
   }
 
   /** Handles a response to a request of this instance, or to a request of a failed instance. */
@@ -274,9 +278,10 @@ export class EmbeddedCalls implements DialogActions {
       lastTargetSinceMs,
       early: this.early,
       confirmed: (state, response, sentBody) => {
-        const dialog =
-          response.header('Session-Expires') && this.dialogs.find(noDigest, nameOf(state));
-        if (dialog) this.supervisor.answered(dialog, response, sentBody);
+        const dialog = this.dialogs.find(noDigest, nameOf(state));
+        if (dialog && response.header('Session-Expires'))
+          this.supervisor.answered(dialog, response, sentBody);
+        dialog?.ackSent();
       },
       requests: this.#requests,
       key,
@@ -374,12 +379,14 @@ export class EmbeddedCalls implements DialogActions {
     }
     const content = checkedContent(given);
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
+    const unsent = (status: number): void => resolve(localAnswer(status));
     this.dialogs.whenSure(dialog, (isHeld) => {
       if (!isHeld) return resolve(localAnswer(481));
       // A request that reports a change must not overtake a response that is still waiting for replication.
       this.dialogs.whenReplicated(dialog.session.key, () => {
         if (method === 'INVITE') {
-          this.client.reinvite(dialog, content, {
+          this.client.reinvite(dialog, () => content, {
+            unsent,
             answered: (response, acknowledge) => {
               if (isSuccess(response)) acknowledge(plainAcknowledgement);
               resolve(answerOf(response));
@@ -393,9 +400,7 @@ export class EmbeddedCalls implements DialogActions {
               dialog,
               method,
               this.#withSubscription(dialog, method, content),
-              {
-                answered,
-              },
+              { answered, unsent },
             );
           };
           if (dialog.method === 'SUBSCRIBE') dialog.whenAcknowledged(sendRequest);

@@ -215,8 +215,12 @@ export class EmbeddedSip {
     const dialog = request.dialog && dialogs.find(noDigest, request.dialog.id);
     const response =
       dialog === undefined ? checked : supervisor.answer(dialog, request.message, checked);
-    if (request.method !== 'INVITE' || request.toTag !== undefined)
+    if (request.method !== 'INVITE') return this.#respond(transaction, response);
+    if (request.toTag !== undefined) {
+      const isAccepted = response.status >= 200 && response.status < 300;
+      if (dialog && isAccepted) dialog.reinviteAwaitingAck = request.message.cseqNumber;
       return this.#respond(transaction, response);
+    }
     early.respond(request, response, {
       send: (each) => this.#respond(transaction, each),
       abort: (status) => this.#abort(request, status),

@@ -238,6 +238,8 @@ export interface Dialog extends OptionalInStubs<{
    * Sends an in-dialog request, such as NOTIFY, INFO, REFER or a re-INVITE, and resolves with the final response. The
    * status is 408 if no response arrives in time, and 481 if the dialog has ended or moved to another instance. For
    * ACK, BYE and CANCEL the promise rejects with a `TypeError`: use {@link Dialog.end} to hang up.
+   *
+   * A re-INVITE or an UPDATE with SDP waits until the previous offer is acknowledged, and is repeated after 491.
    */
   send(request: Content & { readonly method: string }): Promise<SipAnswer>;
   /**

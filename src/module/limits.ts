@@ -4,6 +4,12 @@ export const applicationLimits = {
   ringMsDefault: 180_000,
   /** The number of times that one request is sent again after a digest challenge or a 422. */
   retriesMax: 5,
+  /** The number of times that an offer is repeated after 491. A callee that waits for its ACK meanwhile gives up after 32 s. */
+  glareRetriesMax: 4,
+  /** The number of offers that may wait for their turn in one dialog. Further ones get 491. */
+  waitingOffersMax: 64,
+  /** The time for which an offer waits for our own response to an offer of the remote party. It then gets 491. */
+  remoteOfferWaitMs: 2_000,
   /** The shortest session interval that a caller may ask for (RFC 4028 section 4). */
   sessionSecondsMin: 90,
   /** The shortest session interval that the peer keeps up with if a callee ignores `sessionSecondsMin`. */

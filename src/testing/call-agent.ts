@@ -26,7 +26,11 @@ export interface Exchange {
 
 /** The operations of a `UserAgent` that its calls use. They are documented in user-agent.ts. */
 export interface CallAgent {
-  readonly options: { readonly clock: Clock; readonly random: () => number };
+  readonly options: {
+    readonly clock: Clock;
+    readonly random: () => number;
+    readonly isErratic?: boolean;
+  };
   readonly uri: string;
   readonly isStopped: boolean;
   newName(kind: string): string;

@@ -41,7 +41,7 @@ export class IncomingCall {
   }
 
   begin(behaviour: Behaviour): void {
-    const { clock, random } = this.#agent.options;
+    const { clock, random, isErratic = false } = this.#agent.options;
     if (typeof behaviour === 'number') {
       clock.after(20 + 50 * random(), () => this.refuse(behaviour));
       return;
@@ -49,6 +49,7 @@ export class IncomingCall {
     this.#agent.addDialog(this.dialog);
     if (behaviour === 'wait') return;
     if (behaviour === 'reliable') return this.#ringReliably(sipTimers.t1Ms);
+    if (behaviour === 'answer' && isErratic && random() < 0.5) return this.answer();
     clock.after(5 + 20 * random(), () => this.#ring());
     if (behaviour === 'answer') clock.after(50 + 400 * random(), () => this.answer());
   }

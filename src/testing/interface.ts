@@ -11,6 +11,11 @@ export interface ClusterOptions {
   readonly seed?: number;
   /** The text of a Data Centric Rules file, which can map calls and HTTP requests to one session. Default: no rules. */
   readonly rules?: string;
+  /**
+   * With `erratic`, the seed provokes races: each link between peers takes up to 20 ms, phones answer every second call
+   * at once on average, and a phone whose own INVITE is in progress rejects an offer with 491. Default: `steady`.
+   */
+  readonly timing?: 'steady' | 'erratic';
 }
 
 /**

@@ -19,6 +19,9 @@ const noticedMs = 3_000;
 /** The virtual time that passes, at most, while a module starts. */
 const startMsMax = 60_000;
 
+/** The longest delay of a link with erratic timing. A round trip stays below the time for which a replica is awaited. */
+const erraticLinkMsMax = 20;
+
 /** Implements the public `Cluster` of `sailring/testing` on a simulated cluster whose peers all run one module. */
 export class ModuleCluster implements Cluster {
   readonly #cluster: SimulatedCluster<HostedModule>;
@@ -30,6 +33,7 @@ export class ModuleCluster implements Cluster {
   readonly #unknownUser: UserAgent;
   /** The CSeq number and Call-ID of each probe that the module has not asked for. */
   readonly #defaultProbes = new Set<string>();
+  readonly #isErratic: boolean;
 
   constructor(module: CreateApplication, options: ClusterOptions) {
     const { peers = 3, seed = 1, rules } = options;
@@ -45,6 +49,7 @@ export class ModuleCluster implements Cluster {
         this.#defaultProbes.add(`${sequence} ${callId}`);
       }),
     );
+    this.#isErratic = options.timing === 'erratic';
     this.#time = new VirtualTime(this.#cluster.clock);
     this.#browser = new SimulatedBrowser(this.#cluster, this.#time, false);
     this.#unknownUser = this.#cluster.phone({ behaviour: () => 404 });
@@ -52,6 +57,7 @@ export class ModuleCluster implements Cluster {
 
   /** Advances virtual time until the module has started on all peers. */
   async started(): Promise<void> {
+    if (this.#isErratic) this.#slowLinks();
     const all = Promise.all(this.#cluster.running.map(({ application }) => application.started));
     let isOver = false;
     const over = (): void => {
@@ -61,6 +67,13 @@ export class ModuleCluster implements Cluster {
     await this.#time.until(() => isOver, startMsMax);
     // A module that has not started by now is waiting for real I/O.
     await all;
+  }
+
+  #slowLinks(): void {
+    const cluster = this.#cluster;
+    for (const from of this.instances)
+      for (const to of this.instances)
+        cluster.congest(from, to, erraticLinkMsMax * cluster.random());
   }
 
   get instances(): readonly string[] {
@@ -81,7 +94,7 @@ export class ModuleCluster implements Cluster {
       return this.#agents.get(`${userOf(called)} ${address}`) ?? this.#unknownUser;
     });
     const create = (options: Partial<UserAgentOptions>): UserAgent => {
-      const agent = this.#cluster.phone(options);
+      const agent = this.#cluster.phone({ ...options, isErratic: this.#isErratic });
       this.#agents.set(`${userOf(uri)} ${address}`, agent);
       return agent;
     };

@@ -53,6 +53,8 @@ export interface UserAgentOptions {
   readonly discards?: (response: SipMessage) => boolean;
   /** Returns the credentials for digest challenges. Without them, a 401 or 407 is the final response. */
   readonly credentials?: () => Credentials | undefined;
+  /** Whether the user agent answers some calls at once, and rejects offers that cross its own INVITE. */
+  readonly isErratic?: boolean;
   readonly clock: Clock;
   readonly random: () => number;
   /** The `ip:port` of the outbound proxy, for requests without a Route. */
@@ -131,6 +133,8 @@ export class UserAgent implements Host, CallAgent {
    */
   readonly #subscriptions = new Set<string>();
   readonly #callIdOf = new Map<ServerTransaction, string>();
+  /** The latest INVITE that this user agent has sent, by Call-ID. */
+  readonly #invites = new Map<string, ClientTransaction>();
   readonly #serverTimer: Timer;
   readonly #clientTimer: Timer;
   #named = 0;
@@ -319,6 +323,7 @@ export class UserAgent implements Host, CallAgent {
     this.#exchanges.set(parts.branch, exchange);
     const begun = this.#clients.begin(parts, this.options.clock.nowMs);
     if (begun === undefined) throw new Error(`${this.options.name} has too many transactions`);
+    if (parts.method === 'INVITE') this.#invites.set(parts.callId, begun.transaction);
     for (const effect of begun.effects) this.#doAsClient(effect);
     return begun.transaction;
   }
@@ -383,6 +388,8 @@ export class UserAgent implements Host, CallAgent {
       case 'answered':
         return this.#exchanges.get(effect.transaction.branch)!.responded(effect.message);
       case 'expired':
+        for (const [callId, invite] of this.#invites)
+          if (invite === effect.transaction) this.#invites.delete(callId);
         return this.#exchanges.get(effect.transaction.branch)!.timedOut();
       case 'wake':
         return this.#clientTimer.noLaterThan(effect.at);
@@ -511,7 +518,15 @@ export class UserAgent implements Host, CallAgent {
       this.#calls.get(callId)?.hungUp();
     }
     if (method === 'PRACK') this.incoming.get(callId)?.ringingHeard();
-    this.#reply(request, transaction, 200);
+    this.#reply(request, transaction, this.#isGlare(request) ? 491 : 200);
+  }
+
+  /** An UPDATE may change the session of an early dialog (RFC 3261 section 14.2, RFC 3311 section 5.2). */
+  #isGlare({ method, callId, body }: SipMessage): boolean {
+    if (this.options.isErratic !== true || this.#invites.get(callId)?.isAnswered !== false)
+      return false;
+    const isEarly = this.#calls.get(callId)?.state === 'ringing';
+    return method === 'INVITE' || (method === 'UPDATE' && body.length > 0 && !isEarly);
   }
 
   #over(dialog: Dialog): void {

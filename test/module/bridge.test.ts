@@ -99,6 +99,7 @@ describe('A request that overlaps a pending one in a bridge', () => {
       await end.answer(pending, 200, { body: firstBody && sdp('bob', 2) });
       assert.deepEqual(words(end.bench.responses()), ['200']);
       end.requests();
+      if (firstMethod === 'INVITE') await end.send('ACK', { toTag, cseq: 2 });
       await send(4);
       end.request(method);
     });

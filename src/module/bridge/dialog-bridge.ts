@@ -134,8 +134,9 @@ export class DialogBridge {
     const { client, relay, dialogs } = this.#services;
     client.reinvite(
       this.#caller,
-      { ...withSdp(offer, outcome.response), routes: [] },
+      () => (callee.isOver ? undefined : { ...withSdp(offer, outcome.response), routes: [] }),
       {
+        unsent: (status) => this.#abandon(outcome, callee, status === 481 ? 487 : status),
         answered: (answer, acknowledge) => {
           if (answer === undefined || !isSuccess(answer))
             return this.#abandon(outcome, callee, answer?.status ?? 408);

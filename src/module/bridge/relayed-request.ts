@@ -59,15 +59,17 @@ export class RelayedRequest {
     relay.sdp(message.body, { ...direction, method, status: undefined, type: 'offer' }, (body) => {
       if (isInvite) to.isInviting = false;
       if (body === undefined || to.isOver) request.answer({ status: to.isOver ? 481 : 500 });
-      else if (!request.isOpen) return;
       else if (isInvite) this.#reinvite({ headers, routes: [], body });
-      else this.#send({ headers, routes: [], body });
+      else if (request.isOpen) this.#send({ headers, routes: [], body });
+      to.offerEnded?.();
     });
   }
 
   #send(content: CheckedContent): void {
     const [{ method, message }, { client, dialogs }] = [this.#request, this.#calls];
     client.sendRequest(this.#to, method, content, {
+      isRelayed: true,
+      unsent: this.#unsent,
       // The first NOTIFY may overtake the 202, so the numbers are stored before the REFER is sent.
       numbered: (sequence) => {
         if (method === 'REFER') rememberRefer(dialogs, this.#to, sequence, message.cseqNumber);
@@ -82,7 +84,10 @@ export class RelayedRequest {
 
   #reinvite(content: CheckedContent): void {
     const request = this.#request;
-    const cancel = this.#calls.client.reinvite(this.#to, content, {
+    const contentOf = (): CheckedContent | undefined => (request.isOpen ? content : undefined);
+    const cancel = this.#calls.client.reinvite(this.#to, contentOf, {
+      isRelayed: true,
+      unsent: this.#unsent,
       progress: this.#progress,
       answered: (response, acknowledge) => this.#answered(response, acknowledge),
     });
@@ -108,6 +113,8 @@ export class RelayedRequest {
       if (result === 'failed') this.#hangUp();
     });
   }
+
+  readonly #unsent = (status: number): void => void this.#request.answer({ status });
 
   readonly #progress = (response: SipMessage): void => {
     if (response.status === 100) return;

@@ -7,11 +7,17 @@ import { storedEnding, type Ending } from './ending.ts';
 import { acknowledgementOf, type Acknowledgement } from './invitation.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import { isRefreshMethod, requestFieldsWith } from '../supervision/session-timer.ts';
+import { OfferQueue, type Offer, type OfferQueueOptions } from './offer-queue.ts';
+import { isOffer } from './overlapping-requests.ts';
 import type { StoredDialog } from './stored-dialog.ts';
 import type { StoredDialogs } from './stored-dialogs.ts';
 
 /** The callbacks for the responses to an in-dialog request. */
 export interface ResponseHandlers {
+  /** Whether a bridge only relays the request, so that its sender repeats it after 491. */
+  readonly isRelayed?: boolean;
+  /** Called in place of `answered` if an offer is given up while it waits for its turn. */
+  readonly unsent: (status: number) => void;
   /** Called with the CSeq number before the request is sent, and again before it is resent with credentials. */
   readonly numbered?: (sequence: number) => void;
   readonly progress?: (response: SipMessage) => void;
@@ -20,14 +26,17 @@ export interface ResponseHandlers {
 }
 
 /** The callbacks for a re-INVITE. After a 2xx, `acknowledge` must be called once and promptly. */
-export interface InviteHandlers extends Pick<ResponseHandlers, 'progress'> {
+export interface InviteHandlers extends Pick<
+  ResponseHandlers,
+  'progress' | 'isRelayed' | 'unsent'
+> {
   readonly answered: (
     response: SipMessage | undefined,
     acknowledge: (acknowledgement: Acknowledgement) => void,
   ) => void;
 }
 
-export interface DialogClientOptions {
+export interface DialogClientOptions extends OfferQueueOptions {
   readonly dialogs: StoredDialogs;
   readonly requests: ClientRequests;
   /**
@@ -54,12 +63,32 @@ const refreshing: ReadonlySet<string> = new Set([
   'UPDATE',
 ]);
 
-/** Sends requests in stored dialogs, including the BYE or final NOTIFY that ends them. */
+/** Sends requests in stored dialogs, including the BYE or final NOTIFY that ends them. Every offer passes an {@link OfferQueue}. */
 export class DialogClient {
   readonly #options: DialogClientOptions;
+  /** The queues of the dialogs that have an offer of ours in progress. */
+  readonly #queues = new Map<StoredDialog, OfferQueue>();
 
   constructor(options: DialogClientOptions) {
     this.#options = options;
+  }
+
+  /** Lists the offers in progress, each with the key of its session. */
+  *work(): Generator<readonly [key: KeyDigest, work: object]> {
+    for (const [dialog, queue] of this.#queues) yield [dialog.session.key, queue];
+  }
+
+  #offer(dialog: StoredDialog, offer: Offer): void {
+    const queue: OfferQueue =
+      this.#queues.get(dialog) ??
+      new OfferQueue(dialog, this.#options, () => {
+        if (this.#queues.get(dialog) !== queue) return;
+        this.#queues.delete(dialog);
+        dialog.offerEnded = undefined;
+      });
+    this.#queues.set(dialog, queue);
+    dialog.offerEnded = () => queue.advance();
+    queue.add(offer);
   }
 
   /** Sends an in-dialog request other than INVITE. */
@@ -68,8 +97,30 @@ export class DialogClient {
     method: string,
     content: CheckedContent,
     handlers: ResponseHandlers,
-  ): () => void {
-    return this.#send(dialog, method, content, {
+  ): void {
+    const { isRelayed = false, unsent, answered } = handlers;
+    if (!isOffer({ method, body: content.body }))
+      return this.#sendNow(dialog, method, content, handlers);
+    this.#offer(dialog, {
+      isRelayed,
+      unsent,
+      send: (responded) => {
+        this.#sendNow(dialog, method, content, {
+          ...handlers,
+          answered: (response) => responded(response, () => answered(response)),
+        });
+        return true;
+      },
+    });
+  }
+
+  #sendNow(
+    dialog: StoredDialog,
+    method: string,
+    content: CheckedContent,
+    handlers: ResponseHandlers,
+  ): void {
+    this.#send(dialog, method, content, {
       ...handlers,
       answered: (response, sent) => {
         if (method === 'UPDATE' && response !== undefined && isSuccess(response))
@@ -100,14 +151,42 @@ export class DialogClient {
     );
   }
 
-  /** Sends a re-INVITE and returns a function that cancels it. */
-  reinvite(dialog: StoredDialog, content: CheckedContent, inviter: InviteHandlers): () => void {
+  /**
+   * Sends a re-INVITE in its turn, and returns a function that cancels its running attempt.
+   * @param contentOf returns the content for each attempt, or undefined if the re-INVITE is no longer wanted
+   */
+  reinvite(
+    dialog: StoredDialog,
+    contentOf: () => CheckedContent | undefined,
+    inviter: InviteHandlers,
+  ): () => void {
+    const { isRelayed = false, unsent, answered } = inviter;
+    let cancel: (() => void) | undefined;
+    this.#offer(dialog, {
+      isRelayed,
+      unsent,
+      send: (responded) => {
+        const content = contentOf();
+        if (content === undefined) return false;
+        cancel = this.#inviteNow(dialog, content, {
+          ...inviter,
+          answered: (response, acknowledge) =>
+            responded(response, () => answered(response, acknowledge)),
+        });
+        return true;
+      },
+    });
+    return () => cancel?.();
+  }
+
+  #inviteNow(dialog: StoredDialog, content: CheckedContent, inviter: InviteHandlers): () => void {
     let ack: Buffer | undefined;
     dialog.isInviting = true;
     return this.#send(dialog, 'INVITE', content, {
       ...(inviter.progress === undefined ? {} : { progress: inviter.progress }),
       answered: (response, sent) => {
         dialog.isInviting = false;
+        dialog.owesAck = isSuccess(response);
         this.#applyResponse(dialog, response);
         inviter.answered(response, (acknowledgement) => {
           const { state } = dialog.record;
@@ -117,6 +196,7 @@ export class DialogClient {
           );
           const sentBody = content.body.length > 0 ? sent.body : acknowledgement.body;
           if (response !== undefined) this.#options.refreshed(dialog, response, sentBody);
+          dialog.ackSent();
         });
       },
       further: () => {

@@ -255,9 +255,10 @@ export class DialogRequests implements RequestActions {
   /** Hangs up a dialog whose 2xx was never acknowledged (RFC 3261 section 13.3.1.4). */
   unacknowledged(dialog: string): void {
     const stored = this.#calls.dialogs.find(noDigest, dialog);
-    if (stored?.isAwaitingAck !== true) return;
-    this.#calls.dialogs.acknowledged(stored, undefined);
+    if (stored?.isAwaitingAck !== true) return stored?.acknowledge(undefined);
+    // The hang-up begins first, so that no offer that waits for the ACK is sent.
     void this.#calls.client.end(stored, { by: stored.side, cause: 'timeout' });
+    this.#calls.dialogs.acknowledged(stored, undefined);
   }
 
   #follow(dialog: StoredDialog, message: SipMessage): void {

@@ -9,7 +9,7 @@ import {
 import { isSuccess } from './call-answer.ts';
 import type { ClientRequests } from '../client-requests.ts';
 import type { Field } from '../messages/content.ts';
-import type { DialogClient } from './dialog-client.ts';
+import type { DialogClient, ResponseHandlers } from './dialog-client.ts';
 import type { IncomingRequest } from '../incoming-request.ts';
 import type { Side } from '../interface.ts';
 import type { Acknowledgement as Body } from './invitation.ts';
@@ -272,9 +272,11 @@ export class EarlyDialogs {
         request.answer({ status: response.status, headers, body: content.body });
       });
     };
+    const unsent = (status: number): void => void request.answer({ status });
     bridge.cross(message, from, 'offer', (content) => {
       if (content === undefined) request.answer({ status: 500 });
-      else if (from === 'caller') this.#sendToCallee(bridge, relayed, content, answered);
+      else if (from === 'caller')
+        this.#sendToCallee(bridge, relayed, content, { answered, unsent });
       else this.#sendToCaller(bridge, relayed, content, answered);
     });
     return true;
@@ -284,14 +286,19 @@ export class EarlyDialogs {
     { callee }: EarlyBridge,
     method: string,
     content: Body,
-    answered: (response: SipMessage | undefined) => void,
+    { answered, unsent }: ResponseHandlers,
   ): void {
     const { dialogs, client, contact } = this.#options;
     const { local, target } = callee.state;
     // The callee may have answered while its 2xx waits for the caller's PRACK.
     const confirmed = dialogs.find(noDigest, nameOf(callee.state));
     if (confirmed !== undefined)
-      client.sendRequest(confirmed, method, { ...content, routes: [] }, { answered });
+      client.sendRequest(
+        confirmed,
+        method,
+        { ...content, routes: [] },
+        { answered, unsent, isRelayed: true },
+      );
     else
       callee.send(
         method,

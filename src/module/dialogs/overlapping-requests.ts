@@ -10,6 +10,17 @@ import type { StoredDialog } from './stored-dialog.ts';
  * crosses one in the opposite direction, which is called glare, gets 491.
  */
 
+/** Returns whether a request begins an exchange of offer and answer. An INVITE without SDP asks for the offer. */
+export function isOffer({
+  method,
+  body,
+}: {
+  readonly method: string;
+  readonly body: Uint8Array;
+}): boolean {
+  return method === 'INVITE' || (method === 'UPDATE' && carriesSdp(body));
+}
+
 /** Records an INVITE or UPDATE until its final response. Returns false if it has been rejected as overlapping. */
 export function admitInTurn(dialog: StoredDialog, request: IncomingRequest): boolean {
   const { message, method } = request;
@@ -21,6 +32,7 @@ export function admitInTurn(dialog: StoredDialog, request: IncomingRequest): boo
   dialog.pendingRequests = [...dialog.pendingRequests, message];
   request.closed = () => {
     dialog.pendingRequests = dialog.pendingRequests.filter((other) => other !== message);
+    dialog.offerEnded?.();
   };
   return true;
 }

@@ -85,6 +85,12 @@ export class StoredDialog implements Dialog {
   isOver = false;
   /** True while our re-INVITE awaits its final response. A second INVITE would cause glare (RFC 3261 section 14). */
   isInviting = false;
+  /** True from the 2xx to our INVITE until we have sent its ACK. */
+  owesAck = false;
+  /** The CSeq number of the re-INVITE whose 2xx awaits its ACK. Unlike {@link isAwaitingAck}, it delays only offers. */
+  reinviteAwaitingAck: number | undefined;
+  /** Called when a response, an ACK or the end of the dialog may have ended the wait of an offer. */
+  offerEnded: (() => void) | undefined;
   /** The re-INVITE and the UPDATE of the remote party that await our final response. */
   pendingRequests: readonly SipMessage[] = [];
   /** The promise of the dialog's hang-up; undefined until the hang-up has started. */
@@ -149,6 +155,16 @@ export class StoredDialog implements Dialog {
     return this.#acknowledged !== undefined;
   }
 
+  /** Whether a 2xx in either direction is not acknowledged yet. */
+  get isAckPending(): boolean {
+    return this.isAwaitingAck || this.owesAck || this.reinviteAwaitingAck !== undefined;
+  }
+
+  ackSent(): void {
+    this.owesAck = false;
+    this.offerEnded?.();
+  }
+
   /** Marks the dialog as waiting for the ACK to a 2xx that is about to be sent. */
   awaitAck(): void {
     this.#acknowledged ??= [];
@@ -166,7 +182,10 @@ export class StoredDialog implements Dialog {
   acknowledge(ack: SipMessage | undefined): void {
     const listeners = this.#acknowledged ?? [];
     this.#acknowledged = undefined;
+    if ((ack?.cseqNumber ?? Infinity) >= (this.reinviteAwaitingAck ?? 0))
+      this.reinviteAwaitingAck = undefined;
     for (const listener of listeners) listener(ack);
+    this.offerEnded?.();
   }
 
   /** Calls the listener when the dialog ends or moves to another instance. */

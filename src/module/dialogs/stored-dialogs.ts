@@ -183,6 +183,7 @@ export class StoredDialogs implements SessionOwner {
       count('session-full');
       return undefined;
     }
+    dialog.owesAck = !record.isCaller;
     this.#track(dialog);
     return dialog;
   }

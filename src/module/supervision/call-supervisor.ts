@@ -237,18 +237,15 @@ export class CallSupervisor {
     };
     if (timer.allowsUpdate || timer.localSdp === undefined)
       return client.probe(dialog, 'UPDATE', answered);
-    // A second INVITE must not overlap one in either direction (RFC 3261 section 14.1).
-    if (
-      dialog.isInviting ||
-      dialog.isAwaitingAck ||
-      client.partnerOf(dialog)?.isInviting === true
-    ) {
-      return this.#wait(watch, applicationLimits.refreshRetryMs);
-    }
     client.reinvite(
       dialog,
-      { headers: [], routes: [], body: Buffer.from(timer.localSdp) },
+      () => {
+        // Another offer may have changed the session while the refresh was waiting.
+        const sdp = dialog.record.timer?.localSdp;
+        return sdp === undefined ? undefined : { headers: [], routes: [], body: Buffer.from(sdp) };
+      },
       {
+        unsent: () => this.#wait(watch, applicationLimits.refreshRetryMs),
         answered: (response, acknowledge) => {
           if (isSuccess(response)) acknowledge(plainAcknowledgement);
           answered(response);

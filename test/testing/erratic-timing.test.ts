@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { CreateApplication } from '../../src/module/interface.ts';
+import { simulate } from '../../src/testing/index.ts';
+
+describe('A simulated cluster with erratic timing', () => {
+  it('bridges calls whose callee answers before the caller has its 200', async () => {
+    const statuses: number[] = [];
+    const greeting: CreateApplication = () => ({
+      async sip(request) {
+        const { status } = await request.accept().connect({ uri: 'sip:music@192.0.2.9' });
+        statuses.push(status);
+      },
+    });
+    const cluster = await simulate(greeting, { timing: 'erratic' });
+    cluster.phone('sip:music@192.0.2.9');
+    const ann = cluster.phone('sip:ann@192.0.2.7');
+    const calls = Array.from({ length: 20 }, () => ann.call('sip:queue@example.com'));
+    await cluster.run(2_000);
+    assert.deepEqual(
+      statuses,
+      calls.map(() => 200),
+    );
+  });
+
+  it('has phones that reject a crossing re-INVITE, and a bridge returns that 491', async () => {
+    const bridge: CreateApplication = () => ({
+      sip: async (request) => {
+        await request.connect({ uri: 'sip:bob@192.0.2.9' });
+      },
+    });
+    const cluster = await simulate(bridge, { timing: 'erratic' });
+    const bob = cluster.phone('sip:bob@192.0.2.9');
+    const call = cluster.phone('sip:ann@192.0.2.7').call('sip:bob@example.com');
+    await cluster.run(2_000);
+    const crossing = [call, bob.calls[0]!].map(
+      async (end) => (await end.send({ method: 'INVITE' })).status,
+    );
+    assert.deepEqual(await Promise.all(crossing), [491, 491]);
+    assert.equal((await call.send({ method: 'INVITE' })).status, 200);
+  });
+});
