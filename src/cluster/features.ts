@@ -201,6 +201,8 @@ export const featureLevels = {
   resumePoints: 7,
   /** Peers share the trunk of an INVITE that only its credentials identify. */
   acceptedInvites: 7,
+  /** A former primary can ask for a session back. This depends only on the level of the session's primary. */
+  sessionRecall: 8,
   /** A trunk with `hideTopology` gets sealed headers, which an older peer could not open. */
   hiddenTopology: 7,
 } as const;

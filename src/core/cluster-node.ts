@@ -33,6 +33,7 @@ import { AbsentPeers } from './absent-peers.ts';
 import { hostProbeOf } from './host-probe.ts';
 import { AdoptedWebServers } from './adopted-web-servers.ts';
 import { CallTracking } from './call-tracking.ts';
+import { Detours } from './detours.ts';
 import { DirectUpstreams } from './direct-upstreams.ts';
 import { handoverObstacle } from './handover.ts';
 import { Floating } from './floating.ts';
@@ -58,6 +59,7 @@ export class ClusterNode {
   readonly instance: string;
   readonly stamper: Stamper;
   readonly messenger: Messenger;
+  readonly detours: Detours;
   readonly dispatcher: MessageDispatcher;
   readonly state: SharedState;
   readonly absent: AbsentPeers;
@@ -111,6 +113,16 @@ export class ClusterNode {
     const links = (): World['links'] => world.links;
     const messenger = createMessenger(links, () => view().level);
     const common = { config, instance, clock, counters, log, view, links, messenger };
+    this.detours = new Detours({
+      // A real peer builds its links after the core.
+      get links() {
+        return world.links;
+      },
+      counters,
+      messenger,
+      view,
+      now: clock.now,
+    });
     const hasJoined = (): boolean => this.life.hasJoined;
     const healthChanged = (name: string): void => this.healthChanged(name);
     // With a single attempt no request fails over, so the connections must stay too.
@@ -336,7 +348,7 @@ export class ClusterNode {
     if (isUpstream ? application.proxyKeep === true : application.kind === 'embedded') {
       const { keyOverrides } = this.affinity;
       const options = { ...common, isUpstream, epoch, cluster: membership, keyOverrides, dialogs };
-      this.sessions = new SessionRouter(options);
+      this.sessions = new SessionRouter({ ...options, detours: this.detours });
     }
     this.life = new LifeCycle({
       ...common,
@@ -347,7 +359,7 @@ export class ClusterNode {
         membership.otherWorkers.some(({ announced }) => announced?.status === 'ready'),
       handoverObstacle: () =>
         handoverObstacle(config, view(), membership.members(), world.rules.keys.hasRules),
-      handOverSessions: (isDraining) => this.sessions?.store.handOver(isDraining),
+      handOverSessions: (stage) => this.sessions?.store.handOver(stage) === true,
       announce: (status) => membership.announce(status),
       turnAway: (isLeaving) => world.turnAway(isLeaving),
     });

@@ -185,14 +185,9 @@ export class HttpProxy {
       response.reset('refused');
       return discardBody;
     }
-    if (sessions?.mayHaveLost(envelope) === true) {
-      const here = (): RequestReceiver => this.#toApplication(request, envelope, response);
-      return sessions.findHttp(request, envelope, response, here);
-    }
-    const forwarded = sessions?.http(request, envelope, response);
-    if (forwarded === undefined) return this.#toApplication(request, envelope, response);
-    counters.requests.paths.http.toPeer++;
-    return forwarded;
+    if (sessions === undefined) return this.#toApplication(request, envelope, response);
+    const here = (): RequestReceiver => this.#toApplication(request, envelope, response);
+    return sessions.http(request, envelope, response, here);
   }
 
   #toApplication(

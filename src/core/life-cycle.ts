@@ -5,6 +5,7 @@ import type { Config } from '../config/index.ts';
 import type { Log } from '../base/log.ts';
 import type { Dialogs } from '../calls/dialogs.ts';
 import type { InstanceStatus } from '../cluster/view/index.ts';
+import type { DrainStage } from '../replication/index.ts';
 
 /** The runtime override of the local instance's status, which an operator has set for the whole cluster. */
 export interface Orders {
@@ -60,8 +61,8 @@ export interface LifeCycleOptions {
   readonly hasOtherWorker: () => boolean;
   /** Returns why other peers cannot deliver to the instance's server while this peer is away; see `handover.ts`. */
   readonly handoverObstacle: () => string | undefined;
-  /** Called periodically, so that a draining instance can move its module's sessions to their replicas. */
-  readonly handOverSessions?: (isDraining: boolean) => void;
+  /** Called periodically to move a module's sessions to their replicas. Returns whether any is still to be moved. */
+  readonly handOverSessions?: (stage: DrainStage) => boolean;
   /** Publishes a new status of the instance to the cluster. */
   readonly announce: (status: InstanceStatus) => void;
   readonly clock: Clock;
@@ -92,6 +93,7 @@ export class LifeCycle {
    * The time at which the instance was disabled at the end of a drain before shutdown, so that its sessions fail over.
    */
   #retiredAtMs = Infinity;
+  #isMovingSessions = false;
   #servedBefore = 0;
   #busyAtMs: number;
   #drain: Drain | undefined;
@@ -213,6 +215,7 @@ export class LifeCycle {
     if (orders.status !== 'enabled') this.#cancelHandover();
     this.#disabledAtMs = this.#disabledAt(orders);
     this.#options.log.info({ ...orders }, 'a runtime override changed the status of this instance');
+    this.#moveSessions(this.#options.clock.now());
     this.#settle();
   }
 
@@ -301,16 +304,33 @@ export class LifeCycle {
   /** Records whether the instance was busy, and advances a quiesce period or a drain. */
   #tick(nowMs: number): void {
     const { served, hasOtherWorker } = this.#options;
-    this.#options.handOverSessions?.(this.#status === 'draining' || this.#status === 'disabled');
     const servedNow = served();
     const hasServed = servedNow !== this.#servedBefore && this.#handover === undefined;
     const isWorking = hasServed || this.#awaitedCalls() > 0;
     const isBusy = isWorking && !hasOtherWorker();
     this.#servedBefore = servedNow;
     if (isBusy) this.#busyAtMs = nowMs;
+    this.#moveSessions(nowMs);
     if (this.#disabledAtMs <= nowMs) this.#settle();
     if (this.#relaying !== undefined) this.#endRelaying(this.#relaying, nowMs);
     else if (this.#drain !== undefined) this.#endDrain(this.#drain, nowMs);
+  }
+
+  /** The replicas take over from a disabled instance whatever its handlers are doing, so its sessions move first. */
+  #moveSessions(nowMs: number): void {
+    const drain = this.#drain;
+    const isClosing =
+      drain !== undefined &&
+      (this.#isQuiet(drain, nowMs) || drain.endsAtMs - nowMs <= lifeLimits.lastHandoverMs);
+    const isEnding = isClosing || this.#disabledAtMs <= nowMs || this.#retiredAtMs <= nowMs;
+    const before = this.#isDrained || this.#orders.status !== 'enabled' ? 'draining' : 'none';
+    this.#isMovingSessions =
+      this.#options.handOverSessions?.(isEnding ? 'ending' : before) === true;
+  }
+
+  #isQuiet(drain: Drain, nowMs: number): boolean {
+    const quietMs = nowMs - Math.max(this.#busyAtMs, drain.beganAtMs);
+    return quietMs >= Math.max(this.#options.config.drainQuietMs, lifeLimits.gossipDelayMs);
   }
 
   #awaitedCalls(): number {
@@ -329,8 +349,7 @@ export class LifeCycle {
 
   #endDrain(drain: Drain, nowMs: number): void {
     const { config, log, exchanges, hasOtherWorker } = this.#options;
-    const quietMs = nowMs - Math.max(this.#busyAtMs, drain.beganAtMs);
-    if (quietMs >= Math.max(config.drainQuietMs, lifeLimits.gossipDelayMs)) this.#retire(nowMs);
+    if (this.#isQuiet(drain, nowMs) && !this.#isMovingSessions) this.#retire(nowMs);
     const isRetired = nowMs - this.#retiredAtMs >= lifeLimits.gossipDelayMs;
     const isOver = isRetired && exchanges() === 0 && !this.#isRinging();
     if (isOver || nowMs >= drain.endsAtMs) {
@@ -364,7 +383,9 @@ export class LifeCycle {
 
   #due(): InstanceStatus {
     const nowMs = this.#options.clock.now();
-    if (this.#isEnding || Math.min(this.#disabledAtMs, this.#retiredAtMs) <= nowMs)
+    const graceMs =
+      this.#isMovingSessions && this.#status !== 'disabled' ? lifeLimits.lastHandoverMs : 0;
+    if (this.#isEnding || Math.min(this.#disabledAtMs + graceMs, this.#retiredAtMs) <= nowMs)
       return 'disabled';
     if (this.#isDrained || this.#orders.status !== 'enabled') return 'draining';
     return this.#isJoined ? 'ready' : 'joining';

@@ -8,6 +8,8 @@ export const lifeLimits = {
   progressIntervalMs: 10_000,
   /** The default time for which a disabled instance keeps its sessions: 64 times the SIP timer T1. */
   quiesceMs: 32_000,
+  /** The time that a module's sessions get for their move before a drain times out, or after an order to disable. */
+  lastHandoverMs: 5_000,
 } as const;
 
 export const peerLimits = {

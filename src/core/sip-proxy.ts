@@ -47,7 +47,7 @@ import { Bans } from './bans.ts';
 import { hostOf } from '../cluster/tables/index.ts';
 import { poolHealth } from '../config/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
-import { Detours } from './detours.ts';
+import type { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
 import { MediaService } from './media.ts';
 import { Recovery } from './recovery.ts';
@@ -108,18 +108,8 @@ export class SipProxy implements ApplicationOutlet {
       this.recovery.repairLog,
       ...recorders,
     ];
-    const { messenger, view } = node;
     this.#resumed = new ResumedResponses(clock, counters);
-    this.detours = new Detours({
-      // A real peer builds its links after the core.
-      get links() {
-        return world.links;
-      },
-      counters,
-      messenger,
-      view,
-      now: clock.now,
-    });
+    this.detours = node.detours;
     this.#admission = this.#createAdmission();
     const values = sessions?.values;
     const count = (reason: string): void => world.counters.count('sessions', reason);

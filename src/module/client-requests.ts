@@ -52,6 +52,8 @@ export interface ClientRequestsOptions {
   readonly credentialsOf: (realm: string, uri: string) => Credentials | undefined;
   /** Called for a 2xx to an INVITE that matches no client transaction of this instance. */
   readonly unknown: (response: SipMessage) => void;
+  /** Calls back once this instance has a session, which may have moved away. */
+  readonly recall?: (key: KeyDigest, done: () => void) => void;
   readonly count: (reason: string) => void;
   readonly now: () => number;
   readonly schedule: Clock['schedule'];
@@ -183,7 +185,7 @@ export class ClientRequests {
         this.#options.send(effect.bytes);
         break;
       case 'answered':
-        this.#answered(effect.transaction, effect.message);
+        this.#received(effect.transaction, effect.message);
         break;
       case 'expired':
         this.#answer(this.#pendingRequests.get(effect.transaction), undefined);
@@ -199,6 +201,17 @@ export class ClientRequests {
         this.#timer.noLaterThan(effect.at);
         break;
     }
+  }
+
+  /** A ringing call stays here when its session moves, and only the primary can store its dialog once it is answered. */
+  #received(transaction: ClientTransaction, response: SipMessage): void {
+    const request = this.#pendingRequests.get(transaction)?.request;
+    const isAnswer =
+      response.cseqMethod === 'INVITE' && response.status >= 200 && response.status < 300;
+    const { recall } = this.#options;
+    if (!isAnswer || request === undefined || recall === undefined)
+      this.#answered(transaction, response);
+    else recall(request.key, () => this.#answered(transaction, response));
   }
 
   #answered(transaction: ClientTransaction, response: SipMessage): void {

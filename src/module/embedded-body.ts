@@ -1,3 +1,4 @@
+import type { EmbeddedHttpResponse } from './interface.ts';
 import { applicationLimits } from './limits.ts';
 
 /** The flow control of the connection that supplies a request body. */
@@ -124,5 +125,12 @@ export class EmbeddedBody implements AsyncIterable<Uint8Array> {
     const wake = this.#wakeReader;
     this.#wakeReader = undefined;
     wake?.();
+  }
+}
+
+/** Closes a streamed body that will not be read, so that it can free its resources. */
+export async function closeUnread(body: EmbeddedHttpResponse['body']): Promise<void> {
+  if (typeof body === 'object' && !(body instanceof Uint8Array)) {
+    await body[Symbol.asyncIterator]().return?.();
   }
 }

@@ -137,6 +137,7 @@ export class EmbeddedCalls implements DialogActions {
         guard(() => (credentials = application.credentials?.(realm, uri)));
         return credentials;
       },
+      recall: (key, done) => store.recall(key, done),
       unknown: (response) => this.#acknowledgeOrphan(response),
     });
     this.#registrations = new OwnRegistrations(count);
@@ -211,6 +212,10 @@ export class EmbeddedCalls implements DialogActions {
     const content = checkedContent(call);
     const key =
       (call.session as KeyedSession | undefined)?.key ?? this.#digestOf(this.#options.newToken());
+    const mayAct =
+      call.session === undefined ||
+      (await new Promise<boolean>((done) => this.dialogs.whenEntitled(key, done)));
+    if (!mayAct) return localAnswer(503);
     const { promise, resolve } = Promise.withResolvers<CallAnswer>();
     const sent = content.body.length > 0 ? content : withSilence(content, this.origin());
     this.invite({

@@ -88,6 +88,11 @@ export class EmbeddedSip {
     for (const request of this.#unanswered.values()) yield [request.key, request];
   }
 
+  /** Lists the session keys of those requests that do not ring. */
+  *handlers(): Generator<KeyDigest> {
+    for (const { key, isRinging } of this.#unanswered.values()) if (!isRinging) yield key;
+  }
+
   /** Stops all timers. Later responses from the module are ignored. */
   stop(): void {
     this.#isStopped = true;

@@ -3,13 +3,26 @@ import { applicationCookies } from '../http-proxy/limits.ts';
 import { digestInPool } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
 import type { StoredDialogs } from './dialogs/stored-dialogs.ts';
+import { closeUnread } from './embedded-body.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from './interface.ts';
+import type { RequestFence } from './request-fence.ts';
+
+/** The handler has run, so the ingress peer must not repeat the request, as it would after a reset. */
+const moved: EmbeddedHttpResponse = {
+  status: 503,
+  headers: [
+    ['Content-Type', 'text/plain; charset=utf-8'],
+    ['Retry-After', '1'],
+  ],
+  body: 'The session moved to another instance during this request, whose changes may be lost\n',
+};
 
 /** Gives one HTTP request access to its session, which is opened only if the handler uses it. */
 export class HttpSessionScope {
   readonly #dialogs: StoredDialogs;
   readonly #newToken: () => string;
   readonly #pool: string;
+  readonly #fence: RequestFence;
   #key: KeyDigest;
   /** The new session cookie, if the request had no routing key and the handler used the session. */
   #cookie: string | undefined;
@@ -19,6 +32,7 @@ export class HttpSessionScope {
   constructor(key: KeyDigest, dialogs: StoredDialogs, newToken: () => string, pool: string) {
     this.#pool = pool;
     this.#key = key;
+    this.#fence = dialogs.fence(key);
     this.#dialogs = dialogs;
     this.#newToken = newToken;
   }
@@ -40,11 +54,12 @@ export class HttpSessionScope {
         return openSession();
       },
     });
-    if (this.#session === undefined) return response;
-    this.#dialogs.settle(this.#key);
-    if (!this.#dialogs.hasSession(this.#key)) return response;
-    await new Promise<void>((resolve) => this.#dialogs.whenReplicated(this.#key, resolve));
-    return this.#cookie === undefined ? response : withCookie(response, this.#cookie);
+    if (this.#session === undefined && /^(?:GET|HEAD)$/u.test(request.method)) return response;
+    if (this.#session !== undefined) this.#dialogs.settle(this.#key);
+    const isKept = await new Promise<boolean>((resolve) => this.#fence.settle(this.#key, resolve));
+    if (!isKept) return closeUnread(response.body).then(() => moved);
+    const cookie = this.#dialogs.hasSession(this.#key) ? this.#cookie : undefined;
+    return cookie === undefined ? response : withCookie(response, cookie);
   }
 
   /**
@@ -56,7 +71,7 @@ export class HttpSessionScope {
       this.#cookie = `${applicationCookies.moduleSession}=${this.#newToken()}${this.#newToken()}`;
       this.#key = digestInPool(digestOf(this.#cookie), this.#pool);
     }
-    return (this.#session ??= this.#dialogs.session(this.#key, 'other'));
+    return (this.#session ??= this.#dialogs.session(this.#key, 'other', this.#fence));
   }
 }
 

@@ -15,10 +15,12 @@ import type {
   Session,
 } from './interface.ts';
 import { addressesIn, soleAddress, uriAddress } from './messages/parsed-address.ts';
+import type { RequestFence } from './request-fence.ts';
 import { readSource } from '../sip-proxy/rewrite/source-parameter.ts';
 
 /** The operations on sessions and dialogs that an {@link IncomingRequest} delegates to the user agent. */
 export interface RequestActions {
+  fence(key: KeyDigest): RequestFence;
   session(request: IncomingRequest): Session;
   accept(request: IncomingRequest, answer: Content): Dialog;
   connect(request: IncomingRequest, call: BridgedCall): Promise<CallAnswer>;
@@ -41,10 +43,18 @@ export interface IncomingRequestParts {
   readonly authenticator: DigestAuthenticator;
 }
 
+/** The handler has run, and a proxy would repeat the request after 503 (RFC 3261 section 21.5.4). */
+const sessionMoved: ResponseParts = {
+  status: 500,
+  reason: 'Session Moved',
+  headers: [['Retry-After', '1']],
+};
+
 /** The implementation of {@link EmbeddedSipRequest}. It tracks whether the request has been answered or cancelled. */
 export class IncomingRequest implements EmbeddedSipRequest {
   readonly message: SipMessage;
   readonly key: KeyDigest;
+  readonly fence: RequestFence;
   /** The stored dialog that the request belongs to. */
   dialog: Dialog | undefined;
   /** The CANCEL that arrived for this request. */
@@ -59,6 +69,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** The number of outgoing calls from `connect` that are still ringing. */
   #connecting = 0;
   #isHandled = false;
+  #hasProgress = false;
   /** The failure response of the last outgoing call that `connect` placed for this request. */
   #rejection: ResponseParts | undefined;
 
@@ -66,6 +77,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
     this.#parts = parts;
     this.message = parts.message;
     this.key = parts.key;
+    this.fence = parts.actions.fence(parts.key);
   }
 
   get method(): string {
@@ -126,6 +138,11 @@ export class IncomingRequest implements EmbeddedSipRequest {
     return this.#state === 'open' && this.method !== 'ACK';
   }
 
+  /** Whether the request waits for a person to answer, and not for its handler. */
+  get isRinging(): boolean {
+    return this.#connecting > 0 || this.#hasProgress;
+  }
+
   get isCancelled(): boolean {
     return this.cancellation !== undefined;
   }
@@ -169,7 +186,11 @@ export class IncomingRequest implements EmbeddedSipRequest {
     const parts = checkedParts(response);
     const isRegistered = this.method === 'REGISTER' && parts.status >= 200 && parts.status < 300;
     if (isRegistered) this.#parts.actions.registered(this, parts);
-    if (this.#state === 'open') this.#send(parts);
+    if (this.#state !== 'open') return;
+    if (parts.status < 200 || parts.status >= 300) return this.#send(parts);
+    this.#state = 'answered';
+    this.#cancelListeners = [];
+    this.fence.settle(this.key, (isKept) => this.#send(isKept ? parts : sessionMoved));
   }
 
   /** @throws {Error} if the request is an ACK or already has a final response */
@@ -189,7 +210,9 @@ export class IncomingRequest implements EmbeddedSipRequest {
   #send(response: ResponseParts): void {
     const { send, actions } = this.#parts;
     send(this.toTag === undefined ? response : actions.inDialog(this, response));
+    this.#hasProgress ||= response.status > 100;
     if (response.status >= 200) {
+      this.fence.session = undefined;
       this.#state = 'answered';
       this.#cancelListeners = [];
       this.closed?.();

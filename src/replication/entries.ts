@@ -133,6 +133,16 @@ export class Entries {
     return isChanged;
   }
 
+  /** Returns whether a merge would replace a text that was written here after a logical time. */
+  wouldUndo(changes: readonly EntryChange[], sinceClock: number): boolean {
+    return changes.some((change) => {
+      const own = this.#changes.get(change[0]);
+      return (
+        own !== undefined && own[1] > sinceClock && own[2] !== change[2] && isLater(change, own)
+      );
+    });
+  }
+
   /** Returns the local changes that another instance's full snapshot lacks or has only in an older version. */
   beyond(all: readonly EntryChange[]): readonly EntryChange[] {
     const others = new Map(all.map((change) => [change[0], change]));

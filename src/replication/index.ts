@@ -3,3 +3,4 @@ export { replicationRequest } from './messages.ts';
 export { ReplicatedStore } from './replicated-store.ts';
 export { StoredValues } from './stored-values.ts';
 export type { HeldSession } from './store.ts';
+export type { DrainStage } from './session-handover.ts';

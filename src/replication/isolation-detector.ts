@@ -1,6 +1,12 @@
 import { sessionLimits } from './limits.ts';
 import type { SessionPorts } from './ports.ts';
 
+/** A period in which the process did not run. */
+export interface Stall {
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
 /**
  * Detects when other instances may have declared this one dead and promoted their replicas. That is possible after the
  * process has stalled, and while it has no link to an instance with a replica.
@@ -8,41 +14,49 @@ import type { SessionPorts } from './ports.ts';
 export class IsolationDetector {
   readonly #ports: Pick<SessionPorts, 'now' | 'after'>;
   readonly #isConnected: () => boolean;
-  /** The time of the last check for a stall or a lost link, or -Infinity while the detector is stopped. */
-  #tickMs = -Infinity;
-  #unconfirmedMs = -Infinity;
+  /** The time of the last check for a stall, or undefined before the start. */
+  #tickMs: number | undefined;
+  #stall: Stall = { startMs: -Infinity, endMs: -Infinity };
+  #cutOffMs = -Infinity;
 
   constructor(ports: Pick<SessionPorts, 'now' | 'after'>, isConnected: () => boolean) {
     this.#ports = ports;
     this.#isConnected = isConnected;
   }
 
-  /** Starts periodic checks, which continue as long as `isNeeded` returns true. */
-  start(isNeeded: () => boolean): void {
-    if (this.#tickMs !== -Infinity) return;
+  /** Starts the periodic checks. */
+  start(): void {
+    if (this.#tickMs !== undefined) return;
     this.#tickMs = this.#ports.now();
     const tick = (): void => {
-      this.#check();
-      if (isNeeded()) this.#ports.after(sessionLimits.stallCheckMs, tick);
-      else this.#tickMs = -Infinity;
+      this.#checkStall();
+      this.#checkLinks();
+      this.#ports.after(sessionLimits.stallCheckMs, tick);
     };
-    this.#ports.after(sessionLimits.stallCheckMs, tick);
+    tick();
   }
 
-  /**
-   * The last time at which a stall or a lost link was detected. If this instance was last confirmed as a session's
-   * primary before this time, another instance may have taken the session over.
-   */
-  get unconfirmedMs(): number {
-    this.#check();
-    return this.#unconfirmedMs;
+  /** The latest stall. */
+  get stall(): Stall {
+    this.#checkStall();
+    return this.#stall;
   }
 
-  #check(): void {
+  /** The last time at which a link was found to be down. */
+  get cutOffMs(): number {
+    this.#checkLinks();
+    return this.#cutOffMs;
+  }
+
+  #checkStall(): void {
+    if (this.#tickMs === undefined) return;
     const nowMs = this.#ports.now();
-    const hasStalled = nowMs - this.#tickMs >= sessionLimits.stillMs;
-    if (this.#tickMs !== -Infinity && (hasStalled || !this.#isConnected()))
-      this.#unconfirmedMs = nowMs;
-    if (this.#tickMs !== -Infinity) this.#tickMs = nowMs;
+    if (nowMs - this.#tickMs >= sessionLimits.stillMs)
+      this.#stall = { startMs: this.#tickMs, endMs: nowMs };
+    this.#tickMs = nowMs;
+  }
+
+  #checkLinks(): void {
+    if (!this.#isConnected()) this.#cutOffMs = this.#ports.now();
   }
 }

@@ -59,8 +59,8 @@ export const sessionLimits = {
    */
   restoreMs: 10_000,
   /**
-   * The time for which such a request waits for the replicas if its session has begun here during the query. It then
-   * goes to the instance that the query has found.
+   * The time for which a request waits for the replicas after a promotion, while a link is down, or if its session has
+   * begun here during such a query.
    */
   mergeMs: 1_000,
   /**
@@ -73,6 +73,14 @@ export const sessionLimits = {
    * The time for which an instance that may have stalled waits for confirmation that it is still a session's primary.
    */
   sureMs: 10_000,
+  /** The time after a stall in which the links come back, and the replicas of sessions that began meanwhile arrive. */
+  resumeMs: 3_000,
+  /** The number of requests that wait at one instance for their sessions to move or to be confirmed. */
+  gatedRequestsMax: 16_384,
+  /** The interval at which those requests, and the handlers that a move waits for, are checked. */
+  gatePollMs: 20,
+  /** The longest time for which a request waits because a move waits for the running handlers of its session. */
+  handlersMs: 3_000,
   /**
    * The interval at which a primary checks again for replicas that are not on their intended instances, and probes
    * unresponsive or full instances.
@@ -96,7 +104,7 @@ export const sessionLimits = {
   handoverDelayMs: 1_000,
   /** The time for which a drain waits for a session to have no ringing call and no request in progress. */
   handoverPatienceMs: 10_000,
-  /** The time for which a session's SIP requests wait for its replica to take over. The handover is then tried again. */
+  /** The time for which a session's requests wait for its replica to take over. The handover is then tried again. */
   handoverMs: 1_000,
   /** The number of sessions that are handed over at a time, four times a second. */
   handoverBatchSessions: 2_500,

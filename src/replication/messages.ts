@@ -51,9 +51,23 @@ export interface ReplicationItem {
   readonly entries: readonly EntryChange[];
   /**
    * An instruction to the receiver: `drop` means that its replica is no longer needed, `over` that the session has
-   * ended, and `take` that the receiver should become its primary.
+   * ended, and `take` that the receiver should become its primary. With `give`, a former primary asks for the session back.
    */
-  readonly order?: 'drop' | 'over' | 'take';
+  readonly order?: 'drop' | 'over' | 'take' | 'give';
+}
+
+/** Returns the item with which a former primary asks for a session back. Its `since` keeps any receiver from storing it. */
+export function recallOf(key: KeyDigest): ReplicationItem {
+  const nothing = { homes: [], copies: [], deaths: [], entries: [] };
+  return {
+    key,
+    term: 0,
+    since: Number.MAX_SAFE_INTEGER,
+    clock: 0,
+    forgottenTo: 0,
+    ...nothing,
+    order: 'give',
+  };
 }
 
 /** A batch of updates from one primary to one instance. */

@@ -12,6 +12,8 @@ export interface SeenInstance {
   readonly isLinked: boolean;
   /** Whether the instance is ready for new sessions and understands a handover. */
   readonly takesOver?: boolean;
+  /** Whether the instance is linked and understands that a former primary asks for a session back. */
+  readonly givesBack?: boolean;
 }
 
 /** The services that the session store needs from the rest of the peer. */
@@ -30,6 +32,8 @@ export interface SessionPorts {
   placesOf(key: KeyDigest, homes: readonly string[], without: readonly string[]): readonly string[];
   /** Returns the state of an instance, or undefined if gossip knows no live member of this name. */
   seen(instance: string): SeenInstance | undefined;
+  /** Returns whether requests reach a live instance without a link through a third peer, or whether that is being found out. */
+  detourTo(instance: string): 'open' | 'searching' | 'none';
   /** Returns whether an instance has left or is leaving on purpose, as opposed to having failed. */
   hasLeft(instance: string): boolean;
   /**

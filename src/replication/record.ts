@@ -21,15 +21,17 @@ export function newReplica(epoch = 0): Replica {
   return { epoch, acked: 0, sent: 0, order: undefined };
 }
 
+/**
+ * The instances that must acknowledge: those that should have a replica now (`awaited`), or all that may have one and are
+ * `linked` or `live`.
+ */
+export type Repliers = 'awaited' | 'linked' | 'live';
+
 /** A caller that waits for acknowledgements from replicas. */
 export interface Wait {
   /** The logical time that the replicas must acknowledge. */
   readonly clock: number;
-  /**
-   * Whether every live instance that may have a replica must acknowledge, rather than only those that should have one
-   * now.
-   */
-  readonly isForAll: boolean;
+  readonly repliers: Repliers;
   readonly end: () => void;
 }
 
@@ -61,6 +63,10 @@ export class SessionRecord {
   held: HeldSession | undefined;
   /** On the primary, the time at which it was last confirmed to be the session's primary. */
   sureMs: number;
+  /** On the primary, whether another instance may have changes from before this one took the role. */
+  mayBeBehind = false;
+  /** On the primary, the logical time after which the changes are its own. */
+  ownSince = 0;
   /** Whether the session has ended, so that only the tombstones of its entries remain. */
   isOver = false;
   /** On the primary, or on the instance that ended the session: the instances that may have a replica. */
@@ -112,5 +118,34 @@ export class SessionRecord {
    */
   resetReplicas(): void {
     for (const [name, { epoch }] of this.copies) this.copies.set(name, newReplica(epoch));
+  }
+}
+
+/** The application's handle on a session. It is valid while this instance remains the primary. */
+export class PrimarySession implements HeldSession {
+  readonly key: KeyDigest;
+  readonly set: HeldSession['set'];
+  readonly #record: SessionRecord;
+
+  constructor(record: SessionRecord, set: HeldSession['set']) {
+    this.key = record.key;
+    this.set = set;
+    this.#record = record;
+  }
+
+  get isHeld(): boolean {
+    return this.#record.held === this;
+  }
+
+  get size(): number {
+    return this.#record.entries.size;
+  }
+
+  get(name: string): string | undefined {
+    return this.#record.entries.get(name);
+  }
+
+  names(): Iterable<string> {
+    return this.#record.entries.names();
   }
 }

@@ -12,11 +12,12 @@ import {
   type PrimaryUpdate,
 } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
-import { IsolationDetector } from './isolation-detector.ts';
-import { newReplica, SessionRecord } from './record.ts';
+import { Departures } from './departures.ts';
+import { RoleCheck } from './role-check.ts';
+import { newReplica, PrimarySession, SessionRecord } from './record.ts';
 import { Capacity } from './capacity.ts';
 import { SessionScanner } from './session-scanner.ts';
-import { SessionHandover } from './session-handover.ts';
+import { SessionHandover, type DrainStage } from './session-handover.ts';
 import type { HeldSession, SessionActivity, SessionOwner, SessionStore } from './store.ts';
 import type { PrimaryQuery } from '../cluster/messages/index.ts';
 
@@ -48,14 +49,14 @@ export class ReplicatedStore implements SessionStore {
   readonly #copied = new Capacity();
   readonly #scanner: SessionScanner;
   readonly #replicator: Replicator;
-  readonly #isolation: IsolationDetector;
+  readonly roles: RoleCheck;
+  readonly #departures = new Departures();
   #owner: SessionOwner | undefined;
   #activity: SessionActivity | undefined;
   #handover: SessionHandover | undefined;
 
   constructor(ports: SessionPorts) {
     this.#ports = ports;
-    this.#isolation = new IsolationDetector(ports, () => this.#replicator.isConnected);
     this.#scanner = new SessionScanner(ports, this.#records, {
       begun: () => this.#replicator.probe(),
       check: (record) => this.#check(record),
@@ -68,6 +69,7 @@ export class ReplicatedStore implements SessionStore {
         if (record.conflict?.instance === instance) this.#winConflict(record, record.conflict);
       },
     });
+    this.roles = new RoleCheck(ports, this.#replicator);
   }
 
   /**
@@ -99,38 +101,68 @@ export class ReplicatedStore implements SessionStore {
 
   observe(activity: SessionActivity): void {
     this.#activity = activity;
-  }
-
-  /** Hands the next sessions over while the instance drains. It must be called periodically. */
-  handOver(isDraining: boolean): void {
-    if (!isDraining) this.#handover = undefined;
-    if (!isDraining || this.#activity === undefined) return;
-    this.#handover ??= new SessionHandover({
+    this.#handover = new SessionHandover({
       records: this.#records,
-      now: () => this.#ports.now(),
-      offer: (record) => this.#offer(record),
+      ports: this.#ports,
+      replicator: this.#replicator,
+      activity,
     });
-    this.#handover.step(this.#activity);
+    this.roles.start();
   }
 
-  #offer(record: SessionRecord): boolean {
-    const nowMs = this.#ports.now();
-    const isFit = (instance: string): boolean => {
-      const seen = this.#ports.seen(instance);
-      return seen?.takesOver === true && seen.isLinked;
-    };
-    if (nowMs < record.offeredUntilMs || !this.#replicator.offer(record, isFit)) return false;
-    record.offeredUntilMs = nowMs + sessionLimits.handoverMs;
-    return true;
+  /** Hands the next sessions over, and returns whether any is still to be moved. It must be called periodically. */
+  handOver(stage: DrainStage): boolean {
+    return this.#handover?.step(stage) === true;
   }
 
-  /** Calls `done` when a session that is being handed over has moved. Returns false if it is not being handed over. */
-  whenHandedOver(key: KeyDigest, done: () => void): boolean {
-    const record = this.#handover && this.#records.get(key);
-    const leftMs = record?.held === undefined ? 0 : record.offeredUntilMs - this.#ports.now();
-    if (record === undefined || leftMs <= 0) return false;
-    this.#replicator.wait(record, false, leftMs, done, Infinity);
-    return true;
+  /**
+   * Returns why a request cannot be routed yet. A replica whose primary is out of reach is promoted.
+   * @param sinceMs the time at which a waiting request arrived
+   */
+  obstacleTo(
+    key: KeyDigest,
+    isInDialog: boolean,
+    sinceMs?: number,
+  ): 'moving' | 'unconfirmed' | 'searching' | undefined {
+    const record = this.#records.get(key);
+    if (record === undefined || record.isOver) return undefined;
+    if (this.find(key) === undefined)
+      return this.#wayTo(record.holder) === 'searching' ? 'searching' : undefined;
+    if (this.#ports.now() < record.offeredUntilMs) return 'moving';
+    if (!isInDialog && this.#handover?.holdsBack(record) === true) return 'moving';
+    return this.roles.isConfirmed(record, sinceMs) ? undefined : 'unconfirmed';
+  }
+
+  /** Records that a request was routed to the local application, which may therefore begin its session anew. */
+  admitted(key: KeyDigest): void {
+    if (this.holderOf(key) === undefined) this.#departures.returned(key);
+  }
+
+  hasLeft(key: KeyDigest): boolean {
+    return this.leftAtMs(key) !== undefined || this.holderOf(key) !== undefined;
+  }
+
+  /** Returns the time at which this instance lost a session for which it has not acted since. */
+  leftAtMs(key: KeyDigest): number | undefined {
+    return this.#departures.leftAtMs(key);
+  }
+
+  discarded(key: KeyDigest): void {
+    this.#count('set-late');
+    this.#departures.discarded(key);
+  }
+
+  mark(): number {
+    return this.#departures.discardCount;
+  }
+
+  hasDiscardedSince(key: KeyDigest, mark: number): boolean {
+    return this.#departures.hasDiscardedSince(key, mark);
+  }
+
+  recall(key: KeyDigest, done: () => void): void {
+    if (this.#handover === undefined) done();
+    else this.#handover.recall(key, () => this.holderOf(key), done);
   }
 
   /**
@@ -160,9 +192,10 @@ export class ReplicatedStore implements SessionStore {
   whenReplicated(session: HeldSession, done: () => void): void {
     const record = this.#recordOf(session);
     if (record === undefined) return done();
-    this.#replicator.wait(record, false, sessionLimits.keptMs, (isInTime) => {
+    this.#replicator.wait(record, 'awaited', sessionLimits.keptMs, (isInTime) => {
       if (!isInTime) this.#count('late');
-      done();
+      if (session.isHeld && this.roles.mayBeStale(record)) this.roles.confirm(record, done);
+      else done();
     });
   }
 
@@ -173,7 +206,7 @@ export class ReplicatedStore implements SessionStore {
   whenMerged(key: KeyDigest, done: (isInTime: boolean) => void): boolean {
     const record = this.#records.get(key);
     if (record?.held === undefined || record.entries.clock === 0) return false;
-    this.#replicator.wait(record, true, sessionLimits.mergeMs, (isInTime) => {
+    this.#replicator.wait(record, 'live', sessionLimits.mergeMs, (isInTime) => {
       if (!isInTime) this.#count('late');
       // A demotion ends the wait too, and must be complete before the caller opens the session again.
       this.#ports.after(0, () => done(isInTime));
@@ -184,24 +217,13 @@ export class ReplicatedStore implements SessionStore {
   whenSure(session: HeldSession, done: (isHeld: boolean) => void): void {
     const record = this.#recordOf(session);
     if (record === undefined) return done(false);
-    if (!this.#isUnconfirmed(record)) return done(true);
-    // Advancing the clock forces a new acknowledgement from every replica.
-    record.entries.tick(this.#unixMs);
-    this.#replicator.wait(record, true, sessionLimits.sureMs, (isInTime) => {
-      if (isInTime) record.sureMs = this.#ports.now();
-      else this.#count('unsure');
-      done(session.isHeld);
-    });
-  }
-
-  /** Returns a session for which this instance is primary but may have been replaced during a stall or a partition. */
-  unconfirmed(key: KeyDigest): HeldSession | undefined {
-    const record = this.#records.get(key);
-    return record?.held !== undefined && this.#isUnconfirmed(record) ? record.held : undefined;
-  }
-
-  #isUnconfirmed({ sureMs, copies }: SessionRecord): boolean {
-    return copies.size > 0 && sureMs < this.#isolation.unconfirmedMs;
+    const confirm = (): void => {
+      if (session.isHeld) this.roles.confirm(record, () => done(session.isHeld));
+      else done(false);
+    };
+    const offeredMs = record.offeredUntilMs - this.#ports.now();
+    if (offeredMs > 0) this.#replicator.wait(record, 'awaited', offeredMs, confirm, Infinity);
+    else confirm();
   }
 
   release(session: HeldSession): void {
@@ -256,9 +278,11 @@ export class ReplicatedStore implements SessionStore {
   receive({ from: instance, epoch, keeps }: ReplicationMessage): readonly ReplicationReply[] {
     return keeps.map((item) => {
       const reply = this.#receive({ instance, epoch, term: item.term }, item);
-      // A draining instance declines, because two of them would pass a session back and forth.
-      const isTaken = item.order === 'take' && reply.result === 'kept' && !this.#handover;
-      if (isTaken) this.open(item.key);
+      const record = this.#records.get(item.key);
+      if (item.order === 'give' && record?.held !== undefined)
+        this.#handover?.giveBack(record, instance);
+      const isOffered = item.order === 'take' && reply.result === 'kept' && record !== undefined;
+      if (isOffered && this.#handover?.declines(item.key) !== true) this.#promote(record, true);
       return reply;
     });
   }
@@ -286,9 +310,16 @@ export class ReplicatedStore implements SessionStore {
     return seen !== undefined && seen.isServing && seen.epoch <= epoch;
   }
 
-  /** Returns whether a request can be forwarded to a primary now. */
+  /** Returns whether requests can be forwarded to a primary, now or after a short wait. */
   #isReachable(holder: Primary): boolean {
-    return this.#isAlive(holder) && this.#ports.seen(holder.instance)?.isLinked === true;
+    return this.#wayTo(holder) !== 'none';
+  }
+
+  #wayTo(holder: Primary): 'open' | 'searching' | 'none' {
+    if (!this.#isAlive(holder)) return 'none';
+    if (this.#ports.seen(holder.instance)?.isLinked === true) return 'open';
+    // After a stall, a missing link says nothing about the other instance.
+    return this.roles.isResuming ? 'searching' : this.#ports.detourTo(holder.instance);
   }
 
   #check(record: SessionRecord): void {
@@ -328,7 +359,7 @@ export class ReplicatedStore implements SessionStore {
     record.homes = [self];
     record.deaths = [];
     this.#records.set(record.key, record);
-    return this.#hold(record);
+    return this.#hold(record, this.leftAtMs(key) !== undefined);
   }
 
   #hasRoom(characters: number): boolean {
@@ -341,7 +372,7 @@ export class ReplicatedStore implements SessionStore {
   }
 
   /** Makes this instance the primary. Returns undefined if there is no capacity or the session had to be ended. */
-  #promote(record: SessionRecord): HeldSession | undefined {
+  #promote(record: SessionRecord, isOffered = false): HeldSession | undefined {
     if (!this.#hasRoom(record.entries.characters)) return undefined;
     const { holder } = record;
     const { self, epoch } = this.#ports;
@@ -358,8 +389,8 @@ export class ReplicatedStore implements SessionStore {
       return undefined;
     }
     record.addHomes([self]);
-    record.entries.tick(this.#unixMs);
-    const held = this.#hold(record);
+    const held = this.#hold(record, !isOffered);
+    record.entries.tick(this.roles.stampOf(record));
     this.#replicator.changed(record);
     this.#count('resumed');
     this.#owner?.resumed(held);
@@ -372,7 +403,7 @@ export class ReplicatedStore implements SessionStore {
     record.deaths = [...lately, Math.floor(unixMs)];
   }
 
-  #hold(record: SessionRecord): HeldSession {
+  #hold(record: SessionRecord, mayBeBehind: boolean): HeldSession {
     record.isOver = false;
     record.resetReplicas();
     record.placement = undefined;
@@ -382,12 +413,13 @@ export class ReplicatedStore implements SessionStore {
     this.#held.count(record);
     const write = (name: string, text: string | undefined): void => {
       if (record.held === held) this.#write(record, name, text);
-      else this.#count('set-late');
+      else this.discarded(record.key);
     };
     const held = new PrimarySession(record, write);
     record.held = held;
-    record.sureMs = this.#ports.now();
-    this.#isolation.start(() => this.#held.size > 0);
+    record.ownSince = record.entries.clock;
+    this.roles.began(record, mayBeBehind);
+    this.#departures.returned(record.key);
     return held;
   }
 
@@ -405,14 +437,18 @@ export class ReplicatedStore implements SessionStore {
         throw new RangeError(error);
       }
     }
-    if (!entries.set(name, text, this.#unixMs)) return;
+    if (!entries.set(name, text, this.roles.stampOf(record))) return;
     this.#held.count(record);
     this.#replicator.changed(record);
+    // The replica may already have taken the session, without this change.
+    if (this.#ports.now() < record.offeredUntilMs) this.#departures.discarded(record.key);
+    else if (record.waits.length === 0 && this.roles.mayBeStale(record))
+      this.roles.confirm(record, () => undefined);
   }
 
   /** Ends a session on all instances. The replicas are informed, including those that are unreachable now. */
   #end(record: SessionRecord): void {
-    record.entries.clear(this.#unixMs);
+    record.entries.clear(this.roles.stampOf(record));
     this.#tombstone(record);
     this.#replicator.lost(record);
     this.#replicator.changed(record);
@@ -440,21 +476,25 @@ export class ReplicatedStore implements SessionStore {
     record.successors = [];
     record.copies = new Map();
     this.#copied.count(record);
+    const isHandedOver = this.#ports.now() < record.offeredUntilMs;
+    this.#departures.left(record.key, this.#ports.now());
+    if (!isHandedOver) this.#departures.discarded(record.key);
     this.#replicator.lost(record);
-    this.#count(this.#ports.now() < record.offeredUntilMs ? 'handed-over' : 'lost');
+    this.#count(isHandedOver ? 'handed-over' : 'lost');
     if (held !== undefined) this.#owner?.lost(held);
     this.#activity?.moved(record.key);
   }
 
   /** Merges the state of another instance into a session for which this instance is primary. */
   #merge(record: SessionRecord, { homes = [], copies = [], entries = [] }: PrimaryUpdate): void {
+    if (record.entries.wouldUndo(entries, record.ownSince)) this.#departures.discarded(record.key);
     const isChanged = record.entries.merge(entries);
     const isMoved = record.addHomes(homes);
     record.addReplicas(copies);
     record.copies.delete(this.#ports.self);
     if (!isChanged && !isMoved) return;
     if (isChanged) record.resetReplicas();
-    record.entries.tick(this.#unixMs);
+    record.entries.tick(this.roles.stampOf(record));
     this.#held.count(record);
     this.#replicator.changed(record);
     if (!isChanged || record.held === undefined) return;
@@ -474,7 +514,10 @@ export class ReplicatedStore implements SessionStore {
   /** Returns whether the conflicting primary can still respond. After a stall, links need some time to reconnect. */
   #mayRespond({ conflictMs }: SessionRecord, conflict: Primary): boolean {
     const isPatient = this.#ports.now() - conflictMs < sessionLimits.sureMs;
-    return isPatient ? this.#isAlive(conflict) : this.#isReachable(conflict);
+    return (
+      this.#isAlive(conflict) &&
+      (isPatient || this.#ports.seen(conflict.instance)?.isLinked === true)
+    );
   }
 
   /**
@@ -484,7 +527,7 @@ export class ReplicatedStore implements SessionStore {
   #winConflict(record: SessionRecord, { term }: Primary): void {
     record.conflict = undefined;
     record.holder = { ...record.holder, term: Math.max(record.holder.term, term) + 1 };
-    record.entries.tick(this.#unixMs);
+    record.entries.tick(this.roles.stampOf(record));
     this.#replicator.changed(record);
   }
 
@@ -570,30 +613,5 @@ export class ReplicatedStore implements SessionStore {
     const isFull = item.homes.length >= sessionLimits.homesMax;
     const missing = isFull ? [] : known.homes.filter((name) => !item.homes.includes(name));
     return { result: 'kept', homes: missing, copies, entries: more };
-  }
-}
-
-/** The application's handle on a session. It is valid while this instance remains the primary. */
-class PrimarySession implements HeldSession {
-  readonly key: KeyDigest;
-  readonly set: HeldSession['set'];
-  readonly #record: SessionRecord;
-
-  constructor(record: SessionRecord, set: HeldSession['set']) {
-    this.key = record.key;
-    this.set = set;
-    this.#record = record;
-  }
-
-  get isHeld(): boolean {
-    return this.#record.held === this;
-  }
-
-  get(name: string): string | undefined {
-    return this.#record.entries.get(name);
-  }
-
-  names(): Iterable<string> {
-    return this.#record.entries.names();
   }
 }

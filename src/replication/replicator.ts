@@ -1,7 +1,13 @@
 import { ReplicationQueue, type Item } from './replication-queue.ts';
 import type { Primary, ReplicationReply, PrimaryUpdate } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
-import { newReplica, type Replica, type Placement, type SessionRecord } from './record.ts';
+import {
+  newReplica,
+  type Replica,
+  type Placement,
+  type Repliers,
+  type SessionRecord,
+} from './record.ts';
 import type { SessionScanner } from './session-scanner.ts';
 
 /** The callbacks by which a {@link Replicator} reports replies to the session store. */
@@ -86,14 +92,16 @@ export class Replicator {
     this.#flushSoon();
   }
 
-  /** Asks the first replica that is fit to become the session's primary. Returns false if there is none. */
-  offer(record: SessionRecord, isFit: (instance: string) => boolean): boolean {
-    const name = this.#placesOf(record).awaited.find(isFit);
-    const replica = name === undefined ? undefined : record.copies.get(name);
-    if (replica === undefined) return false;
-    replica.order = 'take';
+  /** Returns the responsive instances that should have a session's replicas, starting with its failover target. */
+  replicasOf(record: SessionRecord): readonly string[] {
+    return this.#placesOf(record).awaited;
+  }
+
+  /** Asks an instance to become the session's primary. */
+  offer(record: SessionRecord, instance: string): void {
+    record.addReplicas([instance]);
+    record.copies.get(instance)!.order = 'take';
     this.changed(record);
-    return true;
   }
 
   /** Releases the callers that wait for a session, because this instance is no longer its primary. */
@@ -107,15 +115,13 @@ export class Replicator {
   /**
    * Calls `ended` when a session's replicas have acknowledged all of its changes so far.
    *
-   * @param isForAll If true, every live instance that may have a replica must acknowledge. Otherwise only the instances
-   *   that should have one now must do so.
    * @param ended Receives false on a timeout. Receives true if the replicas have acknowledged, or if this instance is
    *   no longer the primary.
    * @param clock The logical time to wait for. `Infinity` waits for the loss of the session.
    */
   wait(
     record: SessionRecord,
-    isForAll: boolean,
+    repliers: Repliers,
     limitMs: number,
     ended: (isInTime: boolean) => void,
     clock: number = record.entries.clock,
@@ -125,7 +131,7 @@ export class Replicator {
       cancel();
       ended(true);
     };
-    const wait = { clock, isForAll, end };
+    const wait = { clock, repliers, end };
     record.waits = [...record.waits, wait];
     this.reconcile(record);
     if (!record.waits.includes(wait)) return;
@@ -185,11 +191,11 @@ export class Replicator {
 
   #endWaits(record: SessionRecord, awaited: readonly string[]): void {
     if (record.waits.length === 0) return;
-    const present = [...record.copies.keys()].filter(
-      (name) => this.#ports.seen(name) !== undefined,
-    );
-    const over = record.waits.filter(({ clock, isForAll }) =>
-      hasAll(record, isForAll ? present : awaited, clock),
+    const live = [...record.copies.keys()].filter((name) => this.#ports.seen(name) !== undefined);
+    const linked = live.filter((name) => this.#ports.seen(name)?.isLinked === true);
+    const names = { awaited, linked, live };
+    const over = record.waits.filter(({ clock, repliers }) =>
+      hasAll(record, names[repliers], clock),
     );
     record.waits = record.waits.filter((wait) => !over.includes(wait));
     for (const { end } of over) end();

@@ -1,58 +1,186 @@
+import type { KeyDigest } from '../base/key-digest.ts';
 import { sessionLimits } from './limits.ts';
+import { recallOf } from './messages.ts';
+import type { SessionPorts } from './ports.ts';
 import type { SessionRecord } from './record.ts';
+import type { Replicator } from './replicator.ts';
 import type { SessionActivity } from './store.ts';
 
 /*
- * Moves the sessions of a draining instance to their replicas, so that the drain need not wait for calls to end.
+ * Moves sessions to other instances without failing a request, so that a drain need not wait for calls to end.
  *
- * The primary asks one replica to promote itself. The new primary then replicates the session back, which demotes the
- * old one, and from then on the draining instance forwards the session's requests (`session-router.ts`).
+ * A move has three steps. The primary closes the session's gate (`session-gate.ts`), waits for the handlers that still
+ * run, and then asks one replica to promote itself. The new primary replicates the session back, which demotes the old
+ * one, and from then on the draining instance forwards the session's requests (`session-router.ts`).
  *
- * The timers of a module are not replicated, so only the sessions of a module that can restart them are moved. Even a
- * session without calls may have a timer. The other sessions stay until the instance is disabled or stops, and then
- * fail over.
+ * The timers of a module are not replicated, so a drain moves only the sessions of a module that can restart them. The
+ * other sessions move just before the instance is disabled.
  *
- * Ringing calls and requests in progress are not replicated, so a session moves when it has none. A session that always
- * has some, such as a busy queue, moves once those from the start of the drain have ended. A call that is answered at
- * the old primary after that takes the session back, and the session is handed over again.
+ * A drain first moves the sessions that are idle, which delays no request. A session that is never idle, such as a busy
+ * queue, moves once the work from the start of the drain has ended. Its ringing calls stay behind. If one of them is
+ * answered, the former primary recalls the session, which comes back in the same three steps.
  */
+
+/** `ending` means that the instance is about to be disabled, so that all its sessions must move. */
+export type DrainStage = 'none' | 'draining' | 'ending';
 
 export interface SessionHandoverParts {
   readonly records: ReadonlyMap<string, SessionRecord>;
-  readonly now: () => number;
-  /** Asks a replica to take a session over. Returns false if no replica can. */
-  readonly offer: (record: SessionRecord) => boolean;
+  readonly ports: SessionPorts;
+  readonly replicator: Replicator;
+  readonly activity: SessionActivity;
 }
 
-/** The handover of one drain. */
+interface Drain {
+  readonly beganMs: number;
+  /** The work that was in progress when the first sessions were offered. */
+  earlyWork?: WeakSet<object>;
+}
+
+interface Closing {
+  /** The instance that has recalled the session, if one has. */
+  readonly to: string | undefined;
+  /** The time since which somebody waits for the move. Until then, the handlers may take as long as they need. */
+  awaitedSinceMs: number;
+}
+
 export class SessionHandover {
   readonly #parts: SessionHandoverParts;
-  readonly #beganMs: number;
-  /** The work that was in progress when the first sessions were offered. */
-  #earlyWork: WeakSet<object> | undefined;
-  #hasBegun = false;
+  /** The sessions that wait for their handlers. */
+  readonly #closing = new Map<SessionRecord, Closing>();
+  /** The sessions that this instance has asked back, each with the callers that wait for it. */
+  readonly #recalled = new Map<KeyDigest, (() => void)[]>();
+  #isPolling = false;
+  #drain: Drain | undefined;
 
   constructor(parts: SessionHandoverParts) {
     this.#parts = parts;
-    this.#beganMs = parts.now();
   }
 
-  /** Offers the next batch of sessions. */
-  step(activity: SessionActivity): void {
-    const { records, now, offer } = this.#parts;
-    const elapsedMs = now() - this.#beganMs;
-    if (elapsedMs < sessionLimits.handoverDelayMs) return;
-    if (!this.#hasBegun) activity.drainBegan();
-    this.#hasBegun = true;
-    if (!activity.canResume) return;
-    const work = [...activity.work()];
-    const early = (this.#earlyWork ??= new WeakSet(work.map(([, each]) => each)));
-    const isPatient = elapsedMs < sessionLimits.handoverPatienceMs;
-    const busy = new Set(work.flatMap(([key, each]) => (isPatient || early.has(each) ? key : [])));
-    let left: number = sessionLimits.handoverBatchSessions;
-    for (const record of records.values()) {
-      const isFree = record.held !== undefined && record.waits.length === 0;
-      if (isFree && !busy.has(record.key) && offer(record) && --left === 0) return;
+  /** A draining instance declines an offer that it has not asked for, because two of them would pass a session back and forth. */
+  declines(key: KeyDigest): boolean {
+    return this.#drain !== undefined && !this.#recalled.has(key);
+  }
+
+  /**
+   * Asks the primary of a session to give it back, and calls `done` once this instance can act for it or has waited too long.
+   * @param primary returns the other instance that has the session, if there is one
+   */
+  recall(key: KeyDigest, primary: () => string | undefined, done: () => void): void {
+    const { ports, records } = this.#parts;
+    const waiting = this.#recalled.get(key);
+    if (waiting !== undefined) return void waiting.push(done);
+    const callers = [done];
+    const untilMs = ports.now() + sessionLimits.handlersMs + sessionLimits.handoverMs;
+    let asked: string | undefined;
+    const check = (): void => {
+      const to = primary();
+      const record = records.get(key);
+      const isLeaving = record?.held !== undefined && ports.now() < record.offeredUntilMs;
+      const isAway = to !== undefined && ports.seen(to)?.givesBack === true;
+      if (isAway && to !== asked) ports.send((asked = to), [recallOf(key)], () => undefined);
+      if ((isLeaving || isAway) && ports.now() < untilMs)
+        return void ports.after(sessionLimits.gatePollMs, check);
+      this.#recalled.delete(key);
+      for (const caller of callers) caller();
+    };
+    this.#recalled.set(key, callers);
+    check();
+  }
+
+  /** Returns whether a new request must wait because its session is closing, and then starts the limit on that wait. */
+  holdsBack(record: SessionRecord): boolean {
+    const closing = this.#closing.get(record);
+    if (closing === undefined) return false;
+    closing.awaitedSinceMs = Math.min(closing.awaitedSinceMs, this.#parts.ports.now());
+    return true;
+  }
+
+  /** Starts to move the next batch of sessions. Returns whether any session is still to be moved. */
+  step(stage: DrainStage): boolean {
+    const { ports, activity } = this.#parts;
+    this.#drain = stage === 'none' ? undefined : (this.#drain ?? { beganMs: ports.now() });
+    const drain = this.#drain;
+    if (drain === undefined) return false;
+    const elapsedMs = ports.now() - drain.beganMs;
+    const isEarly = stage === 'draining';
+    if (isEarly && elapsedMs < sessionLimits.handoverDelayMs) return false;
+    if (drain.earlyWork === undefined) activity.drainBegan();
+    const early = (drain.earlyWork ??= new WeakSet(
+      Array.from(activity.work(), ([, each]) => each),
+    ));
+    if (isEarly && !activity.canResume) return false;
+    const isPatient = isEarly && elapsedMs < sessionLimits.handoverPatienceMs;
+    const awaited = [...activity.work()].filter(
+      ([, each]) => isPatient || (isEarly && early.has(each)),
+    );
+    return this.#moveAllBut(new Set(awaited.map(([key]) => key)));
+  }
+
+  /** Moves a session to its former primary, at which a call has been answered. */
+  giveBack(record: SessionRecord, to: string): void {
+    this.#close(record, to);
+    this.#offerSettled();
+  }
+
+  #moveAllBut(busy: ReadonlySet<KeyDigest>): boolean {
+    let count = 0;
+    for (const record of this.#parts.records.values()) {
+      if (record.held === undefined || busy.has(record.key) || this.#takerOf(record) === undefined)
+        continue;
+      this.#close(record, undefined);
+      if (++count === sessionLimits.handoverBatchSessions) break;
     }
+    this.#offerSettled();
+    return count > 0;
+  }
+
+  #takerOf(record: SessionRecord): string | undefined {
+    const { ports, replicator } = this.#parts;
+    return replicator.replicasOf(record).find((instance) => {
+      const seen = ports.seen(instance);
+      return seen?.takesOver === true && seen.isLinked;
+    });
+  }
+
+  #close(record: SessionRecord, to: string | undefined): void {
+    const nowMs = this.#parts.ports.now();
+    // After an offer that was not taken, the gate stays open for a while.
+    const wasOffered =
+      record.offeredUntilMs > 0 && nowMs < record.offeredUntilMs + sessionLimits.handoverMs;
+    if (wasOffered || this.#closing.has(record)) return;
+    this.#closing.set(record, { to, awaitedSinceMs: to === undefined ? Infinity : nowMs });
+  }
+
+  /** Offers the closing sessions whose handlers have ended, or at whose gate a request has waited for too long. */
+  #offerSettled(): void {
+    const { ports, activity } = this.#parts;
+    if (this.#closing.size === 0) return;
+    const nowMs = ports.now();
+    const running = new Set([...activity.handlers(), ...this.#recalled.keys()]);
+    for (const [record, { to, awaitedSinceMs }] of this.#closing) {
+      const isWanted = record.held !== undefined && (to !== undefined || this.#drain !== undefined);
+      const isBusy = running.has(record.key) || record.waits.length > 0;
+      if (isWanted && isBusy && nowMs - awaitedSinceMs < sessionLimits.handlersMs) continue;
+      this.#closing.delete(record);
+      if (isWanted) this.#offer(record, to ?? this.#takerOf(record));
+    }
+    this.#poll();
+  }
+
+  #offer(record: SessionRecord, to: string | undefined): void {
+    const { ports, replicator } = this.#parts;
+    if (to === undefined) return;
+    replicator.offer(record, to);
+    record.offeredUntilMs = ports.now() + sessionLimits.handoverMs;
+  }
+
+  #poll(): void {
+    if (this.#isPolling || this.#closing.size === 0) return;
+    this.#isPolling = true;
+    this.#parts.ports.after(sessionLimits.gatePollMs, () => {
+      this.#isPolling = false;
+      this.#offerSettled();
+    });
   }
 }

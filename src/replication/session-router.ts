@@ -22,6 +22,7 @@ import {
 } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
 import { ReplicatedStore } from './replicated-store.ts';
+import { SessionGate } from './session-gate.ts';
 import { StoredValues } from './stored-values.ts';
 import type { SipMessage } from '../sip/index.ts';
 import {
@@ -54,6 +55,13 @@ export interface SessionRouterOptions {
       response: ResponseReceiver,
     ): RequestReceiver | undefined;
   };
+  /** The ways through a third peer, which keep a session at its primary while one link is down. */
+  readonly detours: {
+    viaForHttp(peer: string): string | undefined;
+    isSearching(peer: string): boolean;
+    mayBeAlive(peer: string): boolean;
+    sendRequest(peer: string, message: Buffer, envelope: Envelope): boolean;
+  };
   readonly messenger: Pick<Messenger, 'query'>;
   /** The calls of the local application. */
   readonly dialogs: Pick<Dialogs, 'has' | 'isRinging'>;
@@ -77,6 +85,7 @@ export class SessionRouter {
   readonly values: StoredValues | undefined;
   readonly #options: SessionRouterOptions;
   readonly #time: SessionTime;
+  readonly #gate: SessionGate;
   readonly #placement: ReplicaPlacement;
   #members: ReadonlyMap<string, AnnouncedMember> = new Map();
   /**
@@ -115,7 +124,21 @@ export class SessionRouter {
         const isLinked = instance === self || options.links().isUp(instance);
         const { status } = announced;
         const takesOver = status === 'ready' && cluster.view.level >= featureLevels.sessionHandover;
-        return { epoch: announced.epoch, isServing: status !== 'disabled', isLinked, takesOver };
+        const givesBack = isLinked && announced.level >= featureLevels.sessionRecall;
+        return {
+          epoch: announced.epoch,
+          isServing: status !== 'disabled',
+          isLinked,
+          takesOver,
+          givesBack,
+        };
+      },
+      detourTo: (instance) => {
+        const { detours, isUpstream } = options;
+        const isPossible = !isUpstream && cluster.view.level >= featureLevels.httpDetours;
+        if (!isPossible || !detours.mayBeAlive(instance)) return 'none';
+        if (detours.viaForHttp(instance) !== undefined) return 'open';
+        return detours.isSearching(instance) ? 'searching' : 'none';
       },
       hasLeft: (instance) => {
         const { state, announced } = this.#members.get(instance) ?? {};
@@ -125,6 +148,7 @@ export class SessionRouter {
       send: (instance, keeps, answered) => this.#send(instance, keeps, answered),
       ...this.#time,
     });
+    this.#gate = new SessionGate(this.store, { counters, ...this.#time });
     const count = (reason: string): void => counters.count('sessions', reason);
     this.values = options.isUpstream
       ? new StoredValues({ store: this.store, count, ...this.#time })
@@ -188,14 +212,13 @@ export class SessionRouter {
     // An upstream server responds only to its own peer, so its requests are never forwarded.
     if (this.values !== undefined) return here();
     if (this.#isForRingingCall(request)) return here();
-    const later = (): void => {
-      if (!this.#toPrimary(message, envelope, request, here)) this.#drop('application-lost');
+    const isInDialog = request.toTag !== undefined;
+    const route = (): boolean => this.#toPrimary(message, envelope, request, here);
+    if (this.#gate.isOpen(envelope.keyDigest, isInDialog)) return route();
+    const proceed = (): void => {
+      if (!route()) this.#drop('application-lost');
     };
-    if (this.store.whenHandedOver(envelope.keyDigest, later)) return true;
-    const unconfirmed = this.store.unconfirmed(envelope.keyDigest);
-    if (unconfirmed === undefined) return this.#toPrimary(message, envelope, request, here);
-    this.store.whenSure(unconfirmed, later);
-    return true;
+    return this.#gate.hold(envelope.keyDigest, { isInDialog, proceed });
   }
 
   /** A ringing call is not replicated, so it stays at this instance even if its session has moved. */
@@ -219,15 +242,21 @@ export class SessionRouter {
     here: () => boolean,
   ): boolean {
     const { keyDigest } = envelope;
-    if (this.store.holderOf(keyDigest) !== undefined && this.#hasTransaction(message))
-      return here();
+    if (this.store.hasLeft(keyDigest) && this.#hasTransaction(message)) return here();
     const primary = this.#primaryFor(envelope);
     if (primary !== undefined && this.#passSip(primary, message, envelope)) return true;
-    if (!this.#mayBeElsewhere(envelope, request) || this.#hasTransaction(message)) return here();
+    const again = (): boolean => this.sip(message, envelope, request, here);
+    const serve = (): boolean => {
+      if (this.#gate.hasShut(keyDigest, request.toTag !== undefined)) return again();
+      if (request.toTag === undefined) this.store.admitted(keyDigest);
+      return here();
+    };
+    if (!this.#mayBeElsewhere(envelope, request) || this.#hasTransaction(message)) return serve();
     const pass = (primary: string): boolean => this.#passSip(primary, message, envelope);
     this.#ask(keyDigest, pass, () => {
       if (this.#mayBeOutOfReach(request, keyDigest)) this.#drop('session-out-of-reach');
-      else if (!here()) this.#drop('application-lost');
+      else if (!(this.store.holderOf(keyDigest) === undefined ? serve() : again()))
+        this.#drop('application-lost');
     });
     return true;
   }
@@ -252,29 +281,73 @@ export class SessionRouter {
   }
 
   /**
-   * Forwards an HTTP request to the primary of its session. Returns undefined if the local application must serve it.
+   * Forwards an HTTP request for the local application to the primary of its session.
+   *
+   * @param here Delivers the request to the local application.
    */
   http(
     request: RequestHead,
     envelope: Envelope,
     response: ResponseReceiver,
+    here: () => RequestReceiver,
+  ): RequestReceiver {
+    const key = lastingKey(envelope);
+    if (this.values !== undefined || key === '') return here();
+    const route = (): RequestReceiver =>
+      this.#mayHaveLost(key)
+        ? this.#findHttp(request, envelope, response, here)
+        : this.#toPrimaryHttp(request, envelope, response, here);
+    if (this.#gate.isOpen(key, false)) return route();
+    const deferred = new DeferredRequest(response);
+    const proceed = (): void => void deferred.deliver(route);
+    if (this.#gate.hold(key, { isInDialog: false, proceed })) return deferred;
+    response.reset('limit');
+    return discardBody;
+  }
+
+  #toPrimaryHttp(
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+    here: () => RequestReceiver,
+  ): RequestReceiver {
+    const primary = this.#primaryFor(envelope);
+    if (primary !== undefined) {
+      const receiver = this.#openHttp(request, passedOn(envelope, primary), response);
+      this.#passed(envelope, receiver !== undefined);
+      if (receiver !== undefined) return receiver;
+    }
+    if (this.#gate.hasShut(envelope.keyDigest, false))
+      return this.http(request, envelope, response, here);
+    this.store.admitted(envelope.keyDigest);
+    return here();
+  }
+
+  #openHttp(
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
   ): RequestReceiver | undefined {
-    const primary = this.values === undefined ? this.#primaryFor(envelope) : undefined;
-    if (primary === undefined) return undefined;
-    const passed = passedOn(envelope, primary);
-    const receiver = this.#options.links().openHttp(primary, request, passed, response);
-    this.#passed(envelope, receiver !== undefined);
+    const { detours, counters, cluster } = this.#options;
+    const links = this.#options.links();
+    const isDirect =
+      links.isUp(envelope.instance) || cluster.view.level < featureLevels.httpDetours;
+    const via = isDirect ? undefined : detours.viaForHttp(envelope.instance);
+    const receiver =
+      via === undefined
+        ? links.openHttp(envelope.instance, request, envelope, response)
+        : links.openHttp(via, request, { ...envelope, hop: 2 }, response);
+    if (receiver !== undefined) counters.requests.paths.http.toPeer++;
     return receiver;
   }
 
-  /** Whether an HTTP request may belong to a session that this peer has lost in a restart, or has given up. */
-  mayHaveLost(envelope: Envelope): boolean {
-    if (this.values !== undefined) return false;
-    if (this.#time.now() >= this.#restoredAtMs && !this.#isDisabled) return false;
-    const key = lastingKey(envelope);
-    if (key === '' || this.store.whereIs(key) !== undefined) return false;
+  /** Whether another peer may have a session that is unknown here, because this peer has restarted, stalled or given it up. */
+  #mayHaveLost(key: KeyDigest): boolean {
+    const { store } = this;
+    const wasAway = this.#time.now() < this.#restoredAtMs || store.roles.isResuming;
+    if (!wasAway && !this.#isDisabled && store.leftAtMs(key) === undefined) return false;
     const { self, ring } = this.#options.cluster.view;
-    return ring.members.some(({ name }) => name !== self);
+    return store.whereIs(key) === undefined && ring.members.some(({ name }) => name !== self);
   }
 
   /**
@@ -283,24 +356,24 @@ export class SessionRouter {
    *
    * @param here Delivers the request to the local application.
    */
-  findHttp(
+  #findHttp(
     request: RequestHead,
     envelope: Envelope,
     response: ResponseReceiver,
     here: () => RequestReceiver,
   ): RequestReceiver {
-    const { links, cluster } = this.#options;
+    const { cluster } = this.#options;
     const deferred = new DeferredRequest(response);
     // The last hop makes a replica take over, even if it still takes this peer for the primary.
     const forward = (to: string): boolean =>
       deferred.deliver(() =>
-        links().openHttp(to, request, { ...passedOn(envelope, to), hop: 2 }, response),
+        this.#openHttp(request, { ...passedOn(envelope, to), hop: 2 }, response),
       );
     const refuse = (): RequestReceiver => {
       response.reset('refused');
       return discardBody;
     };
-    const toPrimary = (): RequestReceiver => this.http(request, envelope, response) ?? here();
+    const toPrimary = (): RequestReceiver => this.#toPrimaryHttp(request, envelope, response, here);
     // Another request may have begun the session here, and its new replica may have overtaken the query. That replica
     // must not take over from a healthy primary.
     const pass = (to: string): boolean =>
@@ -325,19 +398,24 @@ export class SessionRouter {
 
   /**
    * Returns the session's primary to forward a request to, or undefined to serve the request locally. A request that
-   * has already been forwarded twice is not forwarded again, and the local replica is promoted instead.
+   * another instance has forwarded on its last hop promotes the local replica instead, which ends any loop. That does
+   * not apply if the session has just left this instance, because the sender could not know it.
    */
-  #primaryFor({ keyDigest, hop }: Envelope): string | undefined {
+  #primaryFor({ keyDigest, hop, reason }: Envelope): string | undefined {
     const primary = keyDigest === '' ? undefined : this.store.holderOf(keyDigest);
-    if (primary === undefined || hop < 2) return primary;
+    if (primary === undefined || hop < 2 || reason !== 'memory') return primary;
+    const leftAtMs = this.store.leftAtMs(keyDigest) ?? -Infinity;
+    if (this.#time.now() - leftAtMs < sessionLimits.resumeMs) return primary;
     this.store.open(keyDigest);
     return undefined;
   }
 
   #passSip(primary: string, message: Buffer, envelope: Envelope): boolean {
-    const isPassed = this.#options
-      .links()
-      .sendSipRequest(primary, message, passedOn(envelope, primary));
+    const { links, detours } = this.#options;
+    const passed = passedOn(envelope, primary);
+    const isPassed =
+      links().sendSipRequest(primary, message, passed) ||
+      detours.sendRequest(primary, message, passed);
     this.#passed(envelope, isPassed);
     return isPassed;
   }
@@ -352,8 +430,9 @@ export class SessionRouter {
 
   /** Whether a request belongs to no local session or call, while another peer may have its session. */
   #mayBeElsewhere({ keyDigest, hop, reason }: Envelope, { toTag, callId }: SipMessage): boolean {
-    if (keyDigest === '' || hop === 2) return false;
-    if (toTag === undefined) return this.#isDisabled && this.store.whereIs(keyDigest) === undefined;
+    if (keyDigest === '' || (hop === 2 && !this.store.hasLeft(keyDigest))) return false;
+    if (toTag === undefined)
+      return (reason !== 'fallback' || this.#isDisabled) && this.#mayHaveLost(keyDigest);
     const { cluster, dialogs } = this.#options;
     // A stamp proves that the dialog existed, so a stamped request justifies a query even while the ring is stable. The
     // link to a failed instance breaks before gossip declares the instance dead and changes the ring.

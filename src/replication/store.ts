@@ -6,6 +6,8 @@ export interface HeldSession {
   readonly key: KeyDigest;
   /** Becomes false once another instance is the primary or the session has been released. */
   readonly isHeld: boolean;
+  /** The number of entries. */
+  readonly size: number;
   get(name: string): string | undefined;
   /** Returns the names of all entries. */
   names(): Iterable<string>;
@@ -31,6 +33,8 @@ export interface SessionActivity {
   readonly canResume: boolean;
   /** Lists the ringing calls and the requests in progress, each with the key of its session. */
   work(): Iterable<readonly [key: KeyDigest, work: object]>;
+  /** Lists the keys of the sessions whose requests a handler is working on. A call that rings is not among them. */
+  handlers(): Iterable<KeyDigest>;
   /** Returns whether a request belongs to a server transaction of the application. */
   hasTransaction(request: Buffer): boolean;
   /** Called once the other peers have had time to learn of a drain, before the first session is handed over. */
@@ -42,7 +46,7 @@ export interface SessionActivity {
 /** The sessions of one instance, as its application sees them. */
 export interface SessionStore {
   attach(owner: SessionOwner): void;
-  /** Allows a drain to hand the sessions over. */
+  /** Marks the application as a module, whose sessions a drain hands over and whose primaries confirm their role. */
   observe(activity: SessionActivity): void;
   /**
    * Returns the session with this instance as its primary, after promoting a replica or starting a new session if
@@ -56,11 +60,21 @@ export interface SessionStore {
   find(key: KeyDigest): HeldSession | undefined;
   /** Returns the primary of a session if that is another, reachable instance. Requests should be forwarded there. */
   holderOf(key: KeyDigest): string | undefined;
+  /** Returns whether another instance has the session, so that this one must not act for it. */
+  hasLeft(key: KeyDigest): boolean;
+  /** Records that the application has tried to write to a session that has left. */
+  discarded(key: KeyDigest): void;
+  /** Returns a mark of the present moment for {@link hasDiscardedSince}. */
+  mark(): number;
+  /** Returns whether a write to a session may have been lost here since a {@link mark}. */
+  hasDiscardedSince(key: KeyDigest, mark: number): boolean;
+  /** Asks for a session back, and calls `done` when it has come or the wait has timed out. */
+  recall(key: KeyDigest, done: () => void): void;
   /** Returns the entry names of a session or its replica, or undefined if this instance has no record of it. */
   peek(key: KeyDigest): readonly string[] | undefined;
   /**
    * Calls back once, possibly synchronously, when all changes so far are replicated, and after 100 ms at the latest. It
-   * does not wait if there is no instance to hold a replica.
+   * does not wait if there is no instance to hold a replica, and waits longer if the primary's role is in doubt.
    */
   whenReplicated(session: HeldSession, done: () => void): void;
   /**

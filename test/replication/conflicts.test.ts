@@ -19,6 +19,7 @@ function rejectedRemoval() {
     counters: new Counters(),
     placesOf: () => [place],
     seen: () => ({ epoch: 1, isServing: true, isLinked: true }),
+    detourTo: () => 'none',
     hasLeft: () => false,
     send: (to, [item], answered) => {
       recipients.add(to);

@@ -39,6 +39,7 @@ export class FalseInstance {
         const isLinked = cluster.isLinked(this, other);
         return started === undefined ? undefined : { epoch: started, isServing: true, isLinked };
       },
+      detourTo: () => 'none',
       hasLeft: () => cluster.isOrderly,
       send: (to, keeps, answered) => cluster.send(this, to, { from: name, epoch, keeps }, answered),
       now: () => clock.nowMs,
@@ -48,6 +49,7 @@ export class FalseInstance {
         return () => appointment.cancel();
       },
     });
+    this.keeper.roles.start();
     this.keeper.attach({
       resumed: (session) => this.held.push(session),
       lost: () => undefined,

@@ -34,6 +34,7 @@ class Alone {
           .filter((name) => !without.includes(name))
           .slice(0, 1),
       seen: (name) => (name === 'gone' ? undefined : { epoch: 1, isServing: true, isLinked: true }),
+      detourTo: () => 'none',
       hasLeft: () => true,
       send: (to, keeps, answered) => {
         this.sent.push([to, keeps.map(({ key }) => key)]);
@@ -205,6 +206,7 @@ describe('copies', () => {
   it(`are asked whether their holder still is one, for ${sessionLimits.sureMs} ms at most`, () => {
     const others: Record<string, Answer> = { other: kept };
     const alone = new Alone(others);
+    alone.keeper.roles.start();
     const session = alone.keeper.open('key')!;
     session.set('name', '1');
     alone.clock.run(1_000);

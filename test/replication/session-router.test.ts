@@ -11,7 +11,7 @@ import { digestOf } from '../../src/routing/routing-key.ts';
 import type { HeldSession } from '../../src/replication/index.ts';
 import { viewOf } from '../../src/cluster/view/build-view.ts';
 import { nothing } from '../io/http/listener-parts.ts';
-import { moduleMember } from '../support/module-members.ts';
+import { moduleMember, noDetours } from '../support/module-members.ts';
 import { parsed } from '../support/pipeline-parts.ts';
 import { SessionProcess } from '../support/session-process.ts';
 import { request } from '../support/sip-text.ts';
@@ -76,6 +76,7 @@ class Sides {
       const cluster = { view, members: () => members };
       const side = new SessionRouter({
         isUpstream: false,
+        detours: noDetours,
         clock: { ...peerClock, now: () => peerClock.now() + this.stillMs },
         ...{ epoch: 1, counters: this.counters, cluster, keyOverrides: new KeyOverrides() },
         links: () => this.#links(),
@@ -84,7 +85,10 @@ class Sides {
       });
       this.all.set(name, side);
     }
-    for (const side of this.all.values()) side.viewChanged();
+    for (const side of this.all.values()) {
+      side.store.roles.start();
+      side.viewChanged();
+    }
   }
 
   /** A session that has its copies. */
@@ -169,7 +173,7 @@ describe('a request that comes to a copy', () => {
     const head = { method: 'GET', target: '/', headers: undefined as never } as const;
     const web = { ...head, framing: { kind: 'none' } } as const;
     const response = { ...nothing, head: () => undefined } as ResponseReceiver;
-    assert.ok(copy.http(web, envelopeFor('b', 0), response) !== undefined);
+    copy.http(web, envelopeFor('b', 0), response, () => assert.fail('it was served here'));
     const seen = sides.passed.map(({ instance, hop, reason }) => [instance, hop, reason]);
     assert.deepEqual(seen, [
       ['a', 2, 'memory'],
@@ -197,11 +201,13 @@ describe('a request that comes to a copy', () => {
       if (isCut) sides.cut.add('a');
       const copy = sides.all.get('b')!;
       let served = 0;
-      const isTaken = copy.sip(bye.bytes, envelopeFor('b', isCut ? 1 : 2), bye, () => {
+      const envelope = { ...envelopeFor('b', isCut ? 1 : 2), reason: 'memory' } as const;
+      const isTaken = copy.sip(bye.bytes, envelope, bye, () => {
         served++;
         assert.equal(copy.store.find(key)?.get('entry'), '1');
         return true;
       });
+      await asked(() => served + sides.passed.length > 0);
       assert.deepEqual([isTaken, served, sides.passed.length], [true, 1, 0]);
     }
   });
@@ -278,7 +284,7 @@ describe('an HTTP request whose session appears while the peers are queried for 
     const head = { method: 'GET', target: '/', headers: undefined as never } as const;
     const response = { ...nothing, head: () => undefined } as ResponseReceiver;
     sides.delayedQueries = [];
-    router.findHttp({ ...head, framing: { kind: 'none' } }, envelopeFor('a', hop), response, () => {
+    router.http({ ...head, framing: { kind: 'none' } }, envelopeFor('a', hop), response, () => {
       served.push(router.store.peek(key));
       return nothing;
     });
@@ -330,7 +336,7 @@ describe('an HTTP request whose session appears while the peers are queried for 
     assert.equal(sides.counters.get('sessions', 'late'), 1);
   });
 
-  it('takes the session back on its last hop only after the application has let go of it', async () => {
+  it('follows a session that has just left, even on its last hop', async () => {
     const sides = new Sides(['a', 'b']);
     const events: string[] = [];
     sides.all.get('a')!.store.attach({
@@ -344,8 +350,8 @@ describe('an HTTP request whose session appears while the peers are queried for 
     sides.all.get('b')!.store.open(key);
     session.set('new', '1');
     query.deliver();
-    await outcome();
-    assert.deepEqual(events, ['lost', 'resumed']);
+    assert.deepEqual(await outcome(), { served: [], passedTo: ['b'] });
+    assert.deepEqual(events, ['lost']);
   });
 
   it('goes to another primary although the query times out', async () => {

@@ -43,6 +43,26 @@ export class LocalSessions implements SessionStore {
     return undefined;
   }
 
+  hasLeft(): boolean {
+    return false;
+  }
+
+  discarded(): void {
+    throw new Error('no session leaves a lone instance');
+  }
+
+  mark(): number {
+    return 0;
+  }
+
+  hasDiscardedSince(): boolean {
+    return false;
+  }
+
+  recall(_key: string, done: () => void): void {
+    done();
+  }
+
   peek(key: string): readonly string[] | undefined {
     const session = this.sessions.get(key);
     return session && [...session.names()];
@@ -93,6 +113,10 @@ class LocalSession implements HeldSession {
   constructor(key: string, entries: ReadonlyMap<string, string> = new Map()) {
     this.key = key;
     this.entries = new Map(entries);
+  }
+
+  get size(): number {
+    return this.entries.size;
   }
 
   get(name: string): string | undefined {

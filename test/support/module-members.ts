@@ -21,3 +21,11 @@ export function moduleMember(
     }),
   });
 }
+
+/** The detours of a cluster in which no third peer passes requests on. */
+export const noDetours = {
+  viaForHttp: () => undefined,
+  isSearching: () => false,
+  mayBeAlive: () => true,
+  sendRequest: () => false,
+};

@@ -6,7 +6,7 @@ import { peerClock } from '../../src/peer/clock.ts';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import type { AnnouncedMember, ClusterView } from '../../src/cluster/view/index.ts';
 import { viewOf } from '../../src/cluster/view/build-view.ts';
-import { moduleMember } from './module-members.ts';
+import { moduleMember, noDetours } from './module-members.ts';
 import type { SessionOrder, SessionReport } from './session-process.ts';
 import { createMessenger } from '../../src/cluster/messages/index.ts';
 import { replicationRequest } from '../../src/replication/index.ts';
@@ -45,6 +45,7 @@ const cluster = {
 };
 const side: SessionRouter = new SessionRouter({
   isUpstream: false,
+  detours: noDetours,
   clock: peerClock,
   ...{ epoch: 1, counters, cluster, keyOverrides: new KeyOverrides(), links: () => links },
   messenger: createMessenger(

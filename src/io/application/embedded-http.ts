@@ -8,7 +8,7 @@ import {
   type ResetCode,
   type ResponseReceiver,
 } from '../../http/index.ts';
-import { EmbeddedBody } from '../../module/embedded-body.ts';
+import { closeUnread, EmbeddedBody } from '../../module/embedded-body.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse } from '../../module/interface.ts';
 import { kindOpenedBy } from '../../http-proxy/long-connection.ts';
 import { acceptingFields, webSocketKey, WebSocketTunnel } from './embedded-web-socket.ts';
@@ -101,6 +101,11 @@ export class EmbeddedExchange implements RequestReceiver {
   /** Whether this is a WebSocket or an event stream, whose client reconnects when it ends. */
   get isConnection(): boolean {
     return this.#tunnel !== undefined || this.#isEventStream;
+  }
+
+  /** Whether the handler has not returned its response yet. */
+  get isInHandler(): boolean {
+    return this.#state === 'waiting';
   }
 
   data(chunk: Uint8Array): void {
@@ -380,11 +385,4 @@ function chunksOf(
     return [Buffer.from(body ?? '')];
   }
   return body instanceof Uint8Array ? [body] : body;
-}
-
-/** Closes a streamed body that will not be read, so that it can free its resources. */
-async function closeUnread(body: EmbeddedHttpResponse['body']): Promise<void> {
-  if (typeof body === 'object' && !(body instanceof Uint8Array)) {
-    await body[Symbol.asyncIterator]().return?.();
-  }
 }

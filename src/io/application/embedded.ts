@@ -158,6 +158,7 @@ export class EmbeddedApplicationHost implements Application {
     sessions.observe({
       canResume: application.resumed !== undefined,
       work: () => this.#work(),
+      handlers: () => this.#handlers(),
       hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
       // The connections of a session follow it later. The others have no reason to stay.
       drainBegan: () => this.#endConnections((key) => sessions.find(key) === undefined),
@@ -262,6 +263,12 @@ export class EmbeddedApplicationHost implements Application {
     for (const [exchange, scope] of this.#exchanges) {
       if (!exchange.isConnection && scope !== undefined) yield [scope.key, exchange];
     }
+  }
+
+  *#handlers(): Generator<KeyDigest> {
+    yield* this.#sip?.handlers() ?? [];
+    for (const [{ isInHandler }, scope] of this.#exchanges)
+      if (isInHandler && scope !== undefined) yield scope.key;
   }
 
   /** Sessions move by the thousand, so one pass over the exchanges serves all that have moved in this turn. */

@@ -1,4 +1,4 @@
-import { noDigest } from '../../base/key-digest.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { applicationLimits } from '../limits.ts';
 import {
   afterRequest,
@@ -22,6 +22,7 @@ import {
 } from '../messages/content.ts';
 import type { EmbeddedCalls } from '../embedded-calls.ts';
 import type { IncomingRequest, RequestActions } from '../incoming-request.ts';
+import type { RequestFence } from '../request-fence.ts';
 import type { Acknowledgement } from './invitation.ts';
 import { admitInTurn } from './overlapping-requests.ts';
 import { isIntervalTooSmall } from '../supervision/session-timer.ts';
@@ -57,9 +58,13 @@ export class DialogRequests implements RequestActions {
     this.#unixMs = unixMs;
   }
 
-  session({ key, method, dialog }: IncomingRequest): Session {
+  fence(key: KeyDigest): RequestFence {
+    return this.#calls.dialogs.fence(key);
+  }
+
+  session({ key, method, dialog, fence }: IncomingRequest): Session {
     const isOfCall = (dialog?.method ?? method) === 'INVITE';
-    return this.#calls.dialogs.session(key, isOfCall ? 'call' : 'other');
+    return this.#calls.dialogs.session(key, isOfCall ? 'call' : 'other', fence);
   }
 
   // --- Initial requests

@@ -1,4 +1,4 @@
-import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { applicationLimits } from '../limits.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import {
@@ -23,10 +23,12 @@ import {
 } from './stored-dialog.ts';
 import { continueOrigin } from '../messages/sdp-origin.ts';
 import { dialogEndOf, type Ending } from './ending.ts';
-import type { Dialog, EmbeddedApplication, Session } from '../interface.ts';
+import type { Dialog, EmbeddedApplication } from '../interface.ts';
 import type { Clock } from '../../base/clock.ts';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
-import { expireValues, readValue, writeValue } from '../session-values.ts';
+import { RequestFence } from '../request-fence.ts';
+import { expireValues } from '../session-values.ts';
+import { SessionView, type SessionUser } from '../session-view.ts';
 import { Timer } from '../../base/timer.ts';
 
 /**
@@ -34,9 +36,6 @@ import { Timer } from '../../base/timer.ts';
  * `session-values.ts` has those of the module's values.
  */
 const prefixes = { dialog: 'd:', answer: 'a:', ended: 'x:' } as const;
-
-/** The kind of request through which the module uses a session. */
-export type SessionUser = 'call' | 'other';
 
 export interface StoredDialogsOptions {
   readonly store: SessionStore;
@@ -103,8 +102,30 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /** @param user `other` if the module gets the session from an HTTP request or from a SIP request outside a call */
-  session(key: KeyDigest, user: SessionUser = 'call'): KeyedSession {
-    return new SessionView(key, user, this.#options, this);
+  session(key: KeyDigest, user: SessionUser = 'call', fence?: RequestFence): KeyedSession {
+    return new SessionView(key, user, this.#options, this, fence);
+  }
+
+  /** Must be called when a request reaches the module. */
+  fence(key: KeyDigest): RequestFence {
+    return new RequestFence(this.#options.store, key);
+  }
+
+  /** Returns the dialogs of a session in the order of their entries, except those that are being hung up. */
+  liveDialogs(held: HeldSession): readonly Dialog[] {
+    return [...held.names()]
+      .filter((name) => name.startsWith(prefixes.dialog))
+      .flatMap((name) => this.#dialogs.get(name.slice(prefixes.dialog.length)) ?? [])
+      .filter(({ ending }) => ending === undefined);
+  }
+
+  /** Calls `done`, possibly synchronously, with whether this instance may act for a session, which need not exist yet. */
+  whenEntitled(key: KeyDigest, done: (mayAct: boolean) => void): void {
+    const { store } = this.#options;
+    const held = store.hasLeft(key) ? undefined : store.find(key);
+    const judge = (): void => done(!store.hasLeft(key));
+    if (held === undefined) judge();
+    else store.whenSure(held, judge);
   }
 
   /** Records that a session has a value from outside a call. */
@@ -269,7 +290,7 @@ export class StoredDialogs implements SessionOwner {
     const held = store.find(key);
     if (held === undefined) return;
     const expiryMs = expireValues(held, unixMs());
-    if (isEmpty(held)) return store.release(held);
+    if (held.size === 0) return store.release(held);
     const { sessionAfterCallMs, sessionIdleMs } = applicationLimits;
     const isShort = hasCallEnded && !this.#outlivingCalls.has(held);
     if (expiryMs !== undefined) this.#timed.set(key, expiryMs);
@@ -430,7 +451,7 @@ export class StoredDialogs implements SessionOwner {
       this.#ended.delete(name);
       const held = store.find(key);
       held?.set(prefixes.ended + name, undefined);
-      if (held !== undefined && isEmpty(held)) this.#endIdle(key);
+      if (held?.size === 0) this.#endIdle(key);
     }
     this.#expireSessions();
     const sizes = this.#subscriptions.size + this.#ended.size + this.#idle.size + this.#timed.size;
@@ -444,67 +465,6 @@ export class StoredDialogs implements SessionOwner {
   }
 }
 
-/** The implementation of {@link Session}. It has no state of its own and reads and writes the session store. */
-class SessionView implements Session {
-  readonly key: KeyDigest;
-  readonly #user: SessionUser;
-  readonly #store: SessionStore;
-  readonly #dialogs: StoredDialogs;
-  readonly #unixMs: () => number;
-
-  constructor(
-    key: KeyDigest,
-    user: SessionUser,
-    { store, unixMs }: StoredDialogsOptions,
-    dialogs: StoredDialogs,
-  ) {
-    this.#unixMs = unixMs;
-    this.key = key;
-    this.#user = user;
-    this.#store = store;
-    this.#dialogs = dialogs;
-  }
-
-  get dialogs(): readonly Dialog[] {
-    const names = [...(this.#store.find(this.key)?.names() ?? [])];
-    return names
-      .filter((name) => name.startsWith(prefixes.dialog))
-      .flatMap((name) => this.#dialogs.find(noDigest, name.slice(prefixes.dialog.length)) ?? [])
-      .filter(({ ending }) => ending === undefined);
-  }
-
-  get(name: string): unknown {
-    return readValue(this.#store.find(this.key), name, this.#unixMs());
-  }
-
-  set(name: string, value: unknown, { lifeMs }: { readonly lifeMs?: number } = {}): void {
-    const untilMs = lifeMs === undefined ? undefined : this.#expiryOf(name, lifeMs);
-    const text = value === undefined ? undefined : JSON.stringify(value);
-    if (value !== undefined && text === undefined)
-      throw new TypeError(`The session value "${name}" cannot be serialised as JSON`);
-    // Another instance has become the primary, so this one must not write.
-    if (this.#store.holderOf(this.key) !== undefined) return;
-    const held = text === undefined ? this.#store.find(this.key) : this.#store.open(this.key);
-    if (text !== undefined && held === undefined) {
-      throw new RangeError('Cannot create a session: the limit on stored sessions was reached');
-    }
-    if (held !== undefined) this.#write(held, name, text, untilMs);
-    this.#dialogs.settle(this.key);
-  }
-
-  #write(held: HeldSession, name: string, text: string | undefined, untilMs?: number): void {
-    writeValue(held, name, text, untilMs);
-    if (this.#user === 'other') this.#dialogs.outliveCalls(held);
-  }
-
-  #expiryOf(name: string, lifeMs: number): number {
-    if (Number.isFinite(lifeMs)) return this.#unixMs() + lifeMs;
-    throw new TypeError(
-      `lifeMs of the session value "${name}" is ${lifeMs}; pass a number of milliseconds`,
-    );
-  }
-}
-
 export function nameOf({ callId, localTag, remoteTag }: DialogState): string {
   return dialogName(callId, localTag, remoteTag);
 }
@@ -514,11 +474,6 @@ function trimEnded(held: HeldSession): void {
   const ended = [...held.names()].filter((name) => name.startsWith(prefixes.ended));
   const excess = Math.max(0, ended.length + 1 - applicationLimits.endedPerSessionMax);
   for (const name of ended.slice(0, excess)) held.set(name, undefined);
-}
-
-function isEmpty(held: HeldSession): boolean {
-  const [first] = held.names();
-  return first === undefined;
 }
 
 /** Advances the local CSeq, because the failed primary may have sent requests that were not replicated. */

@@ -1,0 +1,34 @@
+import type { KeyDigest } from '../base/key-digest.ts';
+import type { HeldSession, SessionStore } from '../replication/store.ts';
+
+/*
+ * No client may be told of a write that was discarded. A handler can outlast its instance's role as the primary, so each
+ * request has a fence, which holds its response back until the session's changes are replicated, and reports if any was
+ * lost. `replication/session-gate.ts` is the counterpart for a request that has not reached the module yet.
+ *
+ * A module may write through any `Session` object that it has kept, so the fence watches the whole session.
+ */
+
+export class RequestFence {
+  readonly #store: SessionStore;
+  readonly #mark: number;
+  /** The session as the request found it. The handler can still read it after a move, until the response leaves. */
+  session: HeldSession | undefined;
+
+  /** Must be called when the request reaches the module. */
+  constructor(store: SessionStore, key: KeyDigest) {
+    this.#store = store;
+    this.#mark = store.mark();
+    this.session = store.find(key);
+  }
+
+  /** Calls back, possibly synchronously, with whether all that was written to the session since the request began is kept. */
+  settle(key: KeyDigest, done: (isKept: boolean) => void): void {
+    const store = this.#store;
+    const held = store.hasLeft(key) ? undefined : store.find(key);
+    const judge = (): void => done(!store.hasDiscardedSince(key, this.#mark));
+    this.session = undefined;
+    if (held === undefined) judge();
+    else store.whenReplicated(held, judge);
+  }
+}

@@ -1,0 +1,102 @@
+import { IsolationDetector } from './isolation-detector.ts';
+import { sessionLimits } from './limits.ts';
+import type { SessionPorts } from './ports.ts';
+import type { SessionRecord } from './record.ts';
+import type { Replicator } from './replicator.ts';
+
+/*
+ * Decides whether a primary can rely on its role and its entries, and asks the replicas if it cannot.
+ *
+ * | Doubt | Cause | Who must reply |
+ * | --- | --- | --- |
+ * | `replaced` | The process has stalled, or a replica has named another primary. | Every live replica |
+ * | `behind` | The session was promoted without an offer, so another replica may have later changes. | Every linked replica |
+ * | `cut-off` | The link to a replica is down. A rival would replicate to the same stand-in. | The replicas or their stand-ins |
+ *
+ * The later change of an entry wins a merge. A primary that may be replaced or behind therefore only counts its clock
+ * up, so that a write which rests on old entries cannot undo one that another primary has acknowledged.
+ */
+
+type Doubt = 'replaced' | 'behind' | 'cut-off';
+
+const repliers = { replaced: 'live', behind: 'linked', 'cut-off': 'awaited' } as const;
+
+export class RoleCheck {
+  readonly #ports: SessionPorts;
+  readonly #replicator: Replicator;
+  readonly #isolation: IsolationDetector;
+  #isStarted = false;
+
+  constructor(ports: SessionPorts, replicator: Replicator) {
+    this.#ports = ports;
+    this.#replicator = replicator;
+    this.#isolation = new IsolationDetector(ports, () => replicator.isConnected);
+  }
+
+  /** Turns the checks on. The stored values of an upstream server have none, because its requests cannot wait for them. */
+  start(): void {
+    this.#isStarted = true;
+    this.#isolation.start();
+  }
+
+  /** Whether the process has just stalled, so that it may lack links and know nothing of the sessions that began meanwhile. */
+  get isResuming(): boolean {
+    return this.#ports.now() - this.#isolation.stall.endMs < sessionLimits.resumeMs;
+  }
+
+  /** Must be called when this instance becomes a session's primary, before its clock advances. */
+  began(record: SessionRecord, mayBeBehind: boolean): void {
+    record.sureMs = this.isResuming ? this.#isolation.stall.startMs : this.#ports.now();
+    record.mayBeBehind = mayBeBehind;
+  }
+
+  /** Whether the session's entries may lack a change that another primary has acknowledged. */
+  mayBeStale(record: SessionRecord): boolean {
+    return this.#doubtOf(record, -Infinity) !== undefined;
+  }
+
+  /** @param sinceMs a link that is still down causes no doubt if the role was confirmed after this time */
+  isConfirmed(record: SessionRecord, sinceMs = Infinity): boolean {
+    return this.#doubtOf(record, sinceMs) === undefined;
+  }
+
+  /** Returns the Unix time in ms up to which a change may advance the session's clock. */
+  stampOf(record: SessionRecord): number {
+    const { originMs } = this.#ports;
+    const nowMs = this.#ports.now();
+    if (nowMs < record.offeredUntilMs) return 0;
+    if (!this.mayBeStale(record)) return originMs + nowMs;
+    return record.mayBeBehind ? 0 : originMs + record.sureMs;
+  }
+
+  /** Calls back once the role is confirmed or lost. Availability takes precedence, so a timeout confirms it too. */
+  confirm(record: SessionRecord, done: () => void, sinceMs = Infinity): void {
+    const doubt = this.#doubtOf(record, sinceMs);
+    if (doubt === undefined) return done();
+    const { held } = record;
+    const askedMs = this.#ports.now();
+    const limitMs = doubt === 'replaced' ? sessionLimits.sureMs : sessionLimits.mergeMs;
+    // Advancing the clock forces a new acknowledgement from every replica.
+    record.entries.tick(this.stampOf(record));
+    this.#replicator.wait(record, repliers[doubt], limitMs, (isInTime) => {
+      if (record.held !== held) return done();
+      if (!isInTime) this.#ports.counters.count('sessions', 'unsure');
+      if (record.conflict === undefined || doubt === 'replaced') {
+        record.sureMs = Math.max(record.sureMs, askedMs);
+        record.mayBeBehind = false;
+      }
+      // A stall or a rival may have appeared during the wait.
+      this.confirm(record, done, askedMs);
+    });
+  }
+
+  #doubtOf(record: SessionRecord, sinceMs: number): Doubt | undefined {
+    if (!this.#isStarted) return undefined;
+    const { sureMs, conflict, conflictMs, mayBeBehind, copies } = record;
+    const isContested = conflict !== undefined && sureMs < conflictMs;
+    if (isContested || sureMs < this.#isolation.stall.endMs) return 'replaced';
+    if (mayBeBehind) return 'behind';
+    const isCutOff = copies.size > 0 && sureMs < sinceMs && sureMs < this.#isolation.cutOffMs;
+    return isCutOff ? 'cut-off' : undefined;
+  }
+}
