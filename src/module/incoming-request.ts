@@ -283,6 +283,8 @@ function checkedParts(response: EmbeddedSipResponse): ResponseParts {
   if (toTag !== undefined && !isToken(toTag)) {
     throw new TypeError(`toTag ${JSON.stringify(toTag)} is not a valid SIP token`);
   }
+  if (/[\r\n\0]/u.test(response.reason ?? ''))
+    throw new TypeError('reason contains a line break or NUL');
   checkFields(headers ?? [], responseFields);
   return { ...response, body: checkedBody(response.body) };
 }

@@ -244,11 +244,14 @@ export class ReplicatedStore implements SessionStore {
 
   /**
    * Answers another peer's query for the primary of a session. If that peer cannot reach the primary, this instance
-   * serves the session from its replica.
+   * serves the session from its replica. A running handler counts too, because it may still begin the session.
    */
-  findPrimary({ digest, unreachable }: PrimaryQuery): string | undefined {
+  findPrimary({ digest, unreachable }: Omit<PrimaryQuery, 'kind'>): string | undefined {
     const primary = this.whereIs(digest);
-    return primary !== undefined && primary === unreachable ? this.#ports.self : primary;
+    if (primary !== undefined) return primary === unreachable ? this.#ports.self : primary;
+    const mayBegin =
+      !this.hasLeft(digest) && [...(this.#activity?.handlers() ?? [])].includes(digest);
+    return mayBegin ? this.#ports.self : undefined;
   }
 
   peek(key: KeyDigest): readonly string[] | undefined {

@@ -30,6 +30,7 @@ import {
   isLiving,
   type AnnouncedMember,
   type ClusterView,
+  type InstanceStatus,
 } from '../cluster/view/index.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { Messenger } from '../cluster/messages/index.ts';
@@ -158,7 +159,7 @@ export class SessionRouter {
   /** Updates the placement of replicas if the view has changed in a way that affects it. */
   viewChanged(): void {
     const { cluster } = this.#options;
-    if (this.#restoredAtMs === Infinity && !this.#isJoining)
+    if (this.#restoredAtMs === Infinity && this.#status !== 'joining')
       this.#restoredAtMs = this.#time.now() + sessionLimits.restoreMs;
     const known = cluster.members();
     const seen = stateOf(cluster.view, known);
@@ -294,7 +295,7 @@ export class SessionRouter {
     const key = lastingKey(envelope);
     if (this.values !== undefined || key === '') return here();
     const route = (): RequestReceiver =>
-      this.#mayHaveLost(key)
+      this.#mayHaveLost(envelope)
         ? this.#findHttp(request, envelope, response, here)
         : this.#toPrimaryHttp(request, envelope, response, here);
     if (this.#gate.isOpen(key, false)) return route();
@@ -341,13 +342,22 @@ export class SessionRouter {
     return receiver;
   }
 
-  /** Whether another peer may have a session that is unknown here, because this peer has restarted, stalled or given it up. */
-  #mayHaveLost(key: KeyDigest): boolean {
+  /**
+   * Whether another peer may have a session that is unknown here. That is possible after this peer has restarted, stalled or
+   * given the session up, and until the replicas have followed a change of the ring.
+   */
+  #mayHaveLost({ keyDigest: key, ringVersion }: Envelope): boolean {
     const { store } = this;
-    const wasAway = this.#time.now() < this.#restoredAtMs || store.roles.isResuming;
-    if (!wasAway && !this.#isDisabled && store.leftAtMs(key) === undefined) return false;
-    const { self, ring } = this.#options.cluster.view;
-    return store.whereIs(key) === undefined && ring.members.some(({ name }) => name !== self);
+    const { self, ring, ringSinceMs } = this.#options.cluster.view;
+    const nowMs = this.#time.now();
+    const wasAway =
+      nowMs < this.#restoredAtMs || store.roles.isResuming || store.leftAtMs(key) !== undefined;
+    const isMoving = ringVersion !== ring.version || nowMs - ringSinceMs < sessionLimits.resumeMs;
+    if (!wasAway && !isMoving && this.#status === 'ready') return false;
+    return (
+      store.findPrimary({ digest: key }) === undefined &&
+      ring.members.some(({ name }) => name !== self)
+    );
   }
 
   /**
@@ -380,20 +390,15 @@ export class SessionRouter {
       this.store.whenMerged(envelope.keyDigest, (isInTime) => {
         if (isInTime || !forward(to)) deferred.deliver(toPrimary);
       }) || forward(to);
-    const unknown = (): void => void deferred.deliver(this.#isJoining ? refuse : toPrimary);
+    const unknown = (): void =>
+      void deferred.deliver(this.#status === 'joining' ? refuse : toPrimary);
     this.#ask(envelope.keyDigest, pass, unknown, cluster.view.self);
     return deferred;
   }
 
-  get #isJoining(): boolean {
+  get #status(): InstanceStatus {
     const { instances, instance } = this.#options.cluster.view;
-    return (instances.get(instance)?.status ?? 'joining') === 'joining';
-  }
-
-  /** A disabled instance gives up its sessions and replicas while peers with an older view still send it requests. */
-  get #isDisabled(): boolean {
-    const { instances, instance } = this.#options.cluster.view;
-    return instances.get(instance)?.status === 'disabled';
+    return instances.get(instance)?.status ?? 'joining';
   }
 
   /**
@@ -429,10 +434,10 @@ export class SessionRouter {
   }
 
   /** Whether a request belongs to no local session or call, while another peer may have its session. */
-  #mayBeElsewhere({ keyDigest, hop, reason }: Envelope, { toTag, callId }: SipMessage): boolean {
+  #mayBeElsewhere(envelope: Envelope, { toTag, callId }: SipMessage): boolean {
+    const { keyDigest, hop, reason } = envelope;
     if (keyDigest === '' || (hop === 2 && !this.store.hasLeft(keyDigest))) return false;
-    if (toTag === undefined)
-      return (reason !== 'fallback' || this.#isDisabled) && this.#mayHaveLost(keyDigest);
+    if (toTag === undefined) return lastingKey(envelope) !== '' && this.#mayHaveLost(envelope);
     const { cluster, dialogs } = this.#options;
     // A stamp proves that the dialog existed, so a stamped request justifies a query even while the ring is stable. The
     // link to a failed instance breaks before gossip declares the instance dead and changes the ring.

@@ -103,11 +103,6 @@ export class EmbeddedExchange implements RequestReceiver {
     return this.#tunnel !== undefined || this.#isEventStream;
   }
 
-  /** Whether the handler has not returned its response yet. */
-  get isInHandler(): boolean {
-    return this.#state === 'waiting';
-  }
-
   data(chunk: Uint8Array): void {
     if (this.#tunnel?.data(chunk) === false) this.#response.pause();
     else if (!this.#body.push(chunk)) {

@@ -78,6 +78,8 @@ export class EmbeddedApplicationHost implements Application {
   readonly #options: EmbeddedApplicationHostOptions;
   /** The HTTP exchanges in progress, each with the access to its session. */
   readonly #exchanges = new Map<EmbeddedExchange, HttpSessionScope | undefined>();
+  /** The HTTP requests whose handlers have not returned, and whose clients still wait. */
+  readonly #handling = new Set<HttpSessionScope>();
   readonly #spareExchanges = new SourceQuota(applicationLimits.httpSpareExchanges);
   /** The keys of the sessions that have just moved away, whose connections are still to be closed. */
   readonly #moved = new Set<KeyDigest>();
@@ -249,6 +251,7 @@ export class EmbeddedApplicationHost implements Application {
           this.#count(reason);
         },
         ended: () => {
+          if (scope !== undefined) this.#handling.delete(scope);
           if (this.#exchanges.delete(exchange) && spare) this.#spareExchanges.release(spare);
         },
       },
@@ -267,8 +270,7 @@ export class EmbeddedApplicationHost implements Application {
 
   *#handlers(): Generator<KeyDigest> {
     yield* this.#sip?.handlers() ?? [];
-    for (const [{ isInHandler }, scope] of this.#exchanges)
-      if (isInHandler && scope !== undefined) yield scope.key;
+    for (const { key } of this.#handling) yield key;
   }
 
   /** Sessions move by the thousand, so one pass over the exchanges serves all that have moved in this turn. */
@@ -315,7 +317,11 @@ export class EmbeddedApplicationHost implements Application {
     if (application.http === undefined) {
       return () => plainResponse(404, 'Not Found');
     }
-    return (request) => scope.serve(request, (complete) => application.http!(complete));
+    this.#handling.add(scope);
+    return (request) =>
+      scope
+        .serve(request, (complete) => application.http!(complete))
+        .finally(() => this.#handling.delete(scope));
   }
 
   /** Calls into the module, and logs an exception or a rejection instead of passing it on. */
