@@ -1,8 +1,9 @@
 import { linkSilenceMs } from '../../../src/testing/links.ts';
+import type { Hop } from '../../../src/testing/trace.ts';
 import type { ViolationKind } from '../evidence.ts';
 import type { FaultKind, Outage } from '../faults.ts';
 import type { Finding } from './checks.ts';
-import type { Records } from './records.ts';
+import { isOnConnection, receiverOf, type Records } from './records.ts';
 import type { Operation } from './workload.ts';
 
 /* The losses that no design can prevent. A planned move excuses nothing, and only a partition excuses a lost write. */
@@ -17,6 +18,8 @@ interface Exception {
 const deaths: readonly FaultKind[] = ['kill', 'restart', 'power-cut'];
 const failures: readonly ViolationKind[] = ['request-fails', 'new-call-fails'];
 const delays: readonly ViolationKind[] = ['request-waits', 'new-call-waits'];
+
+const hangUps: readonly ViolationKind[] = ['bye-fails', 'bye-missed', 'ended-missed'];
 
 const exceptions: readonly Exception[] = [
   {
@@ -36,6 +39,34 @@ const exceptions: readonly Exception[] = [
       records
         .entriesOf(operation, 'wrote')
         .some(({ instance, atMs }) => peers.includes(instance) && atMs <= fromMs),
+  },
+  {
+    /** Nobody retransmits a request that was sent on a connection, and a client keeps its connection to a paused peer. */
+    name: 'connection-lost',
+    faults: [...deaths, 'pause'],
+    kinds: [...failures, ...delays, ...hangUps],
+    covers(operation, { peers, fromMs, toMs }, records) {
+      const hops = records.hopsOf(operation);
+      const isLost = (hop: Hop): boolean =>
+        peers.includes(receiverOf(hop)) &&
+        hop.fate !== 'refused' &&
+        hop.atMs >= fromMs - inFlightMs &&
+        hop.atMs <= toMs;
+      return hops.some(isOnConnection) && hops.some(isLost);
+    },
+  },
+  {
+    /**
+     * A connection cannot move to another peer. In the last stage of a shutdown, a new call on it gets 503, after which a
+     * real client fails over (RFC 3263 section 4.3).
+     */
+    name: 'connection-closing',
+    faults: ['shutdown', 'rolling-restart'],
+    kinds: ['new-call-fails'],
+    covers: (operation, _outage, records) =>
+      operation.status === 503 &&
+      records.hopsOf(operation).every(({ leg }) => leg === 'outside') &&
+      records.hopsOf(operation).some((hop) => records.toStoppingPeer.has(hop)),
   },
   {
     /** The ingress peer must not repeat a POST whose response it has lost with a link. */
@@ -70,9 +101,21 @@ const exceptions: readonly Exception[] = [
     },
   },
   {
+    /** A side that has no copy of a session begins a new list, which may replace the whole old one in the merge. */
+    name: 'side-without-copy',
+    faults: ['partition'],
+    kinds: ['write-lost'],
+    covers: (operation, outage, records) =>
+      operation.fromMs < outage.fromMs &&
+      records.workload.appends
+        .filter((it) => it.key === operation.key && overlaps(it, outage))
+        .flatMap((it) => records.entriesOf(it, 'wrote'))
+        .some(({ position, atMs }) => position === 1 && atMs > outage.fromMs),
+  },
+  {
     name: 'no-path',
     faults: ['partition'],
-    kinds: [...failures, ...delays, 'write-repeated', 'ended-twice', 'bye-fails'],
+    kinds: [...failures, ...delays, 'write-repeated', 'ended-twice', ...hangUps],
     covers: (operation, outage, records) =>
       records
         .hopsOf(operation)
@@ -83,6 +126,8 @@ const exceptions: readonly Exception[] = [
 
 /** The time in which gossip brings the end of a partition to all peers. */
 const healingMs = 500;
+/** The time for which a message and its immediate response may be on their way. */
+const inFlightMs = 10;
 
 function overlaps({ fromMs, toMs }: Pick<Operation, 'fromMs' | 'toMs'>, outage: Outage): boolean {
   return toMs >= outage.fromMs && fromMs <= outage.toMs + healingMs;
@@ -105,8 +150,11 @@ function wasInStoppedProcess(
     records
       .hopsOf(operation)
       .some(
-        ({ to, atMs, leg, fate }) =>
-          peers.includes(to) && atMs <= noticedMs && (leg !== 'link' || fate !== 'refused'),
+        (hop) =>
+          peers.includes(receiverOf(hop)) &&
+          hop.atMs <= noticedMs &&
+          hop.fate !== 'refused' &&
+          (hop.leg !== 'outside' || isOnConnection(hop)),
       )
   );
 }

@@ -28,6 +28,8 @@ export interface Entry {
   readonly session?: string;
   readonly id?: string;
   readonly leg?: string;
+  /** The position of an append in the list that its handler has read. */
+  readonly position?: number;
   readonly details?: string;
 }
 
@@ -52,6 +54,7 @@ export function ledger(journal: Entry[], hasResumed: boolean): CreateApplication
         event: 'wrote',
         id,
         session: session.key,
+        position: list.length,
         details: `as number ${list.length}, after ${list.at(-2)}`,
       });
       if (afterMs > 0) await sleep(afterMs);

@@ -35,7 +35,7 @@ export async function simulateEmbedded(history: History): Promise<Outcome> {
   const rig = rigOf(row, deployment);
   const nemesis = new Nemesis(rig, history);
   const workload = new LedgerWorkload(rig, deployment.site, history);
-  const records = new Records(workload, journal, deployment.site.cluster.trace.hops);
+  const records = new Records(workload, journal, deployment.site.cluster);
   const readAll = async (): Promise<void> => {
     workload.readAll();
     await deployment.until(() => workload.reads.every(({ toMs }) => toMs < Infinity), timeoutMs);

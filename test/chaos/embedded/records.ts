@@ -1,3 +1,4 @@
+import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { describeHop, type Hop } from '../../../src/testing/trace.ts';
 import type { Entry, Order } from './ledger.ts';
 import type { LedgerWorkload, Operation } from './workload.ts';
@@ -5,13 +6,23 @@ import type { LedgerWorkload, Operation } from './workload.ts';
 /** Relates the requests and calls of a finished workload to their messages, and to the steps of the module. */
 export class Records {
   readonly workload: LedgerWorkload;
+  /** The messages that clients have sent on a connection to a peer that was shutting down. */
+  readonly toStoppingPeer = new Set<Hop>();
   readonly #journal: readonly Entry[];
   readonly #hops: readonly Hop[];
 
-  constructor(workload: LedgerWorkload, journal: readonly Entry[], hops: readonly Hop[]) {
+  constructor(
+    workload: LedgerWorkload,
+    journal: readonly Entry[],
+    cluster: SimulatedCluster<unknown>,
+  ) {
     this.workload = workload;
     this.#journal = journal;
-    this.#hops = hops;
+    this.#hops = cluster.trace.hops;
+    cluster.trace.onHop = (hop) => {
+      const life = isOnConnection(hop) ? cluster.peers.get(receiverOf(hop))?.core.life : undefined;
+      if (life?.isStopping === true) this.toStoppingPeer.add(hop);
+    };
   }
 
   entriesOf({ id }: Order, event?: Entry['event']): Entry[] {
@@ -62,6 +73,14 @@ export class Records {
       .toSorted((one, other) => parseFloat(one) - parseFloat(other))
       .join('\n');
   }
+}
+
+export function receiverOf({ to }: Hop): string {
+  return to.split(' ')[0]!;
+}
+
+export function isOnConnection({ to }: Hop): boolean {
+  return to.endsWith('(TCP)');
 }
 
 export function describeOperation({
