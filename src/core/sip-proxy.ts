@@ -238,13 +238,13 @@ export class SipProxy implements ApplicationOutlet {
   /**
    * Receives a message from a listener. A peer that has not joined yet, or has closed its links, could only reject
    * requests that other peers can serve. It drops them instead, so that the retransmission may reach another peer.
+   * Nobody retransmits on a connection (RFC 3261 section 17.1.2.2), so its messages are served as far as possible.
    */
   receive(message: Buffer, arrival: Arrival): void {
     const { life } = this.#node;
     // A module may wait for a response before it is ready, and the peer joins only after that.
-    const isEarly =
-      !life.hasJoined && arrival.transport === 'UDP' && message.toString('latin1', 0, 4) !== 'SIP/';
-    const isSilent = life.isEnding || isEarly;
+    const isEarly = !life.hasJoined && message.toString('latin1', 0, 4) !== 'SIP/';
+    const isSilent = arrival.transport === 'UDP' && (life.isEnding || isEarly);
     if (isSilent) this.#world.counters.count('sip_drops', 'not-serving');
     else if (this.#admission.admits(message, arrival, this.#world.clock.now())) {
       this.pipeline?.receive(message, arrival);

@@ -103,6 +103,17 @@ describe('a peer that shuts down', () => {
     assert.equal(core.isReplaceable, false);
   });
 
+  it('relays a BYE on a connection until it exits, because nobody would retransmit it', () => {
+    const { site, call } = siteWith('incoming', 'TCP', 50);
+    const { dialogs } = call();
+    site.cluster.clock.run(1_000);
+    site.cluster.peer('p1').core.life.end();
+    const [dialog] = dialogs.values();
+    dialog!.hangUp();
+    site.cluster.clock.run(100);
+    assert.equal(dialog!.byeStatus, 200);
+  });
+
   it('does not wait for a call that is established', async () => {
     const { site, call } = siteWith('incoming', 'UDP', 50);
     call();
