@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { planOf } from '../../scenarios/options.ts';
 import { rigOf } from '../../scenarios/play.ts';
 import {
@@ -41,34 +42,47 @@ export async function simulateEmbedded(history: History): Promise<Outcome> {
     await deployment.until(() => workload.reads.every(({ toMs }) => toMs < Infinity), timeoutMs);
   };
 
-  await rig.pass(1_000);
-  await workload.start();
-  let isOver = false;
-  const faults = nemesis.run().finally(() => (isOver = true));
-  await rig.pass(busyMs + runOutMs);
-  await readAll();
-  for (const { end } of workload.calls) end();
   const violations: Violation[] = [];
-  if (!(await deployment.until(() => isOver, overrunMsMax))) {
-    violations.push({
-      kind: 'drain-never-ends',
-      text: 'a peer still drains, although all calls have ended',
-    });
-    await deployment.until(() => isOver, hostCount * 700_000);
-  }
-  await faults;
-  await rig.pass(runOutMs);
-  // Only a deviation can still change, so a perfect history need not wait for the timeouts.
-  if (!check(records).next().done) await rig.pass(timeoutMs);
-  await readAll();
+  const excuses = new Set<string>();
+  let isOver = false;
+  const serve = async (): Promise<void> => {
+    await rig.pass(busyMs + runOutMs);
+    await readAll();
+    for (const { end } of workload.calls) end();
+    if (!(await deployment.until(() => isOver, overrunMsMax))) {
+      violations.push({
+        kind: 'drain-never-ends',
+        text: 'a peer still drains, although all calls have ended',
+      });
+      await deployment.until(() => isOver, hostCount * 700_000);
+    }
+    await rig.pass(runOutMs);
+    // Only a deviation can still change, so a perfect history need not wait for the timeouts.
+    if (!check(records).next().done) await rig.pass(timeoutMs);
+    await readAll();
+  };
 
   const { outages } = nemesis;
-  const excuses = new Set<string>();
+  const outcome: Outcome = {
+    history,
+    outages,
+    violations,
+    excuses,
+    trace: (id) => records.describe(id),
+  };
+  await rig.pass(1_000);
+  await workload.start();
+  try {
+    await Promise.all([nemesis.run().finally(() => (isOver = true)), serve()]);
+  } catch (error) {
+    // An uncaught exception would end a real peer.
+    return { ...outcome, violations: [{ kind: 'defect', text: inspect(error) }] };
+  }
   for (const finding of check(records)) {
     const name = excuse(finding, outages, records);
     if (name === undefined) violations.push(finding);
     else excuses.add(name);
   }
   for (const text of deployment.defects()) violations.push({ kind: 'defect', text });
-  return { history, outages, violations, excuses, trace: (id) => records.describe(id) };
+  return outcome;
 }
