@@ -349,7 +349,7 @@ export class LifeCycle {
 
   #endDrain(drain: Drain, nowMs: number): void {
     const { config, log, exchanges, hasOtherWorker } = this.#options;
-    if (this.#isQuiet(drain, nowMs) && !this.#isMovingSessions) this.#retire(nowMs);
+    if (this.#isQuiet(drain, nowMs)) this.#retire(nowMs);
     const isRetired = nowMs - this.#retiredAtMs >= lifeLimits.gossipDelayMs;
     const isOver = isRetired && exchanges() === 0 && !this.#isRinging();
     if (isOver || nowMs >= drain.endsAtMs) {
@@ -369,7 +369,7 @@ export class LifeCycle {
    * sessions, because the peer does not see them end.
    */
   #retire(nowMs: number): void {
-    if (this.#retiredAtMs < Infinity) return;
+    if (this.#retiredAtMs < Infinity || this.#isMovingSessions) return;
     this.#retiredAtMs = nowMs;
     this.#settle();
   }

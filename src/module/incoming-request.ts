@@ -190,7 +190,10 @@ export class IncomingRequest implements EmbeddedSipRequest {
     if (parts.status < 200 || parts.status >= 300) return this.#send(parts);
     this.#state = 'answered';
     this.#cancelListeners = [];
-    this.fence.settle(this.key, (isKept) => this.#send(isKept ? parts : sessionMoved));
+    this.fence.settle(this.key, (isKept) => {
+      // The transaction may have timed out during a stall.
+      if (this.#state !== 'abandoned') this.#send(isKept ? parts : sessionMoved);
+    });
   }
 
   /** @throws {Error} if the request is an ACK or already has a final response */

@@ -202,7 +202,7 @@ export interface Session {
   get(name: string): unknown;
   /**
    * Stores a JSON-serialisable value under `name`. Passing undefined deletes the entry. The call has no effect if
-   * another instance has taken over the session.
+   * another instance has taken over the session, and the client of the running request then gets an error.
    *
    * With `lifeMs`, the value expires after that time, and its session lives at least as long. Without it, the value
    * expires with its session, two hours after the session was last used. A session in which only calls have stored
@@ -498,7 +498,7 @@ export interface EmbeddedApplication {
    * and values are restored, but timers are not: start them again here.
    *
    * A drain hands sessions over only if the module has this handler, even an empty one. Otherwise the draining instance
-   * keeps its sessions, so that their timers still run.
+   * keeps its sessions, so that their timers still run, until it is disabled.
    */
   resumed?(session: Session): void;
   /**

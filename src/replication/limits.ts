@@ -20,7 +20,7 @@ export const sessionLimits = {
   waitingMessagesMax: 1_024,
   /**
    * The number of SIP requests whose routing key is cached, so that the server's response to a request can be matched
-   * to its session. The cache holds up to twice this number.
+   * to its session, or whose forwarding to a primary is cached. Each cache holds up to twice this number.
    */
   requestsRemembered: 16_384,
   /**
@@ -54,7 +54,7 @@ export const sessionLimits = {
    */
   keptMs: 100,
   /**
-   * The time after joining for which a peer queries the others before it starts a session for an HTTP request. By then
+   * The time after joining for which a peer queries the others before it starts a session for a request. By then
    * it has received the replicas of the sessions that it had before a restart.
    */
   restoreMs: 10_000,
@@ -73,7 +73,7 @@ export const sessionLimits = {
    * The time for which an instance that may have stalled waits for confirmation that it is still a session's primary.
    */
   sureMs: 10_000,
-  /** The time after a stall in which the links come back, and the replicas of sessions that began meanwhile arrive. */
+  /** The time in which links and replicas catch up with a stall, a change of the ring or the move of a session. */
   resumeMs: 3_000,
   /** The number of requests that wait at one instance for their sessions to move or to be confirmed. */
   gatedRequestsMax: 16_384,
@@ -104,6 +104,8 @@ export const sessionLimits = {
   handoverDelayMs: 1_000,
   /** The time for which a drain waits for a session to have no ringing call and no request in progress. */
   handoverPatienceMs: 10_000,
+  /** The time for which a drain waits for a session to have no `dialog.connect` under way. */
+  bridgingPatienceMs: 60_000,
   /** The time for which a session's requests wait for its replica to take over. The handover is then tried again. */
   handoverMs: 1_000,
   /** The number of sessions that are handed over at a time, four times a second. */

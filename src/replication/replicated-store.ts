@@ -35,8 +35,8 @@ import type { PrimaryQuery } from '../cluster/messages/index.ts';
  *
  * There is no quorum, so a partition or a stalled process can leave two primaries. When they meet, all instances pick
  * the same winner, by term and then by name. The loser sends its entries to the winner, where the later change of each
- * entry wins, and becomes a replica. An ended session leaves a tombstone, so that a returning instance cannot revive
- * it.
+ * entry wins, and becomes a replica. `role-check.ts` keeps a replaced primary from undoing its successor's changes.
+ * An ended session leaves a tombstone, so that a returning instance cannot revive it.
  */
 
 /** The sessions of one instance: those for which it is the primary, and its replicas of other instances' sessions. */

@@ -35,6 +35,8 @@ interface Drain {
   readonly beganMs: number;
   /** The work that was in progress when the first sessions were offered. */
   earlyWork?: WeakSet<object>;
+  /** Whether a session stays for as long as one of its calls is being bridged. */
+  sparesBridges?: boolean;
 }
 
 interface Closing {
@@ -106,15 +108,19 @@ export class SessionHandover {
     const isEarly = stage === 'draining';
     if (isEarly && elapsedMs < sessionLimits.handoverDelayMs) return false;
     if (drain.earlyWork === undefined) activity.drainBegan();
-    const early = (drain.earlyWork ??= new WeakSet(
-      Array.from(activity.work(), ([, each]) => each),
-    ));
-    if (isEarly && !activity.canResume) return false;
-    const isPatient = isEarly && elapsedMs < sessionLimits.handoverPatienceMs;
-    const awaited = [...activity.work()].filter(
-      ([, each]) => isPatient || (isEarly && early.has(each)),
+    drain.earlyWork ??= new WeakSet(Array.from(activity.work(), ([, each]) => each));
+    drain.sparesBridges = isEarly && elapsedMs < sessionLimits.bridgingPatienceMs;
+    if (!isEarly) return this.#moveAllBut(new Set());
+    return activity.canResume && this.#moveAllBut(this.#awaited(drain.earlyWork, elapsedMs));
+  }
+
+  /** Returns the keys of the sessions whose work a drain awaits with an open gate. */
+  #awaited(early: WeakSet<object>, elapsedMs: number): ReadonlySet<KeyDigest> {
+    const isPatient = elapsedMs < sessionLimits.handoverPatienceMs;
+    const work = [...this.#parts.activity.work()].filter(
+      ([, each]) => isPatient || early.has(each),
     );
-    return this.#moveAllBut(new Set(awaited.map(([key]) => key)));
+    return new Set(work.map(([key]) => key));
   }
 
   /** Moves a session to its former primary, at which a call has been answered. */
@@ -157,9 +163,12 @@ export class SessionHandover {
     const { ports, activity } = this.#parts;
     if (this.#closing.size === 0) return;
     const nowMs = ports.now();
-    const running = new Set([...activity.handlers(), ...this.#recalled.keys()]);
+    const bridging = new Set(activity.bridging());
+    const running = new Set([...activity.handlers(), ...bridging, ...this.#recalled.keys()]);
+    const isDrained = ({ key }: SessionRecord): boolean =>
+      this.#drain !== undefined && !(this.#drain.sparesBridges === true && bridging.has(key));
     for (const [record, { to, awaitedSinceMs }] of this.#closing) {
-      const isWanted = record.held !== undefined && (to !== undefined || this.#drain !== undefined);
+      const isWanted = record.held !== undefined && (to !== undefined || isDrained(record));
       const isBusy = running.has(record.key) || record.waits.length > 0;
       if (isWanted && isBusy && nowMs - awaitedSinceMs < sessionLimits.handlersMs) continue;
       this.#closing.delete(record);

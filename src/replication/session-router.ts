@@ -1,5 +1,7 @@
+import { BoundedCache } from '../base/bounded-cache.ts';
 import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
+import { defaultPool } from '../base/pool.ts';
 import { linkLimits } from '../cluster/limits.ts';
 import {
   discardBody,
@@ -28,6 +30,7 @@ import type { SipMessage } from '../sip/index.ts';
 import {
   acceptsNewSessions,
   isLiving,
+  viewOfPool,
   type AnnouncedMember,
   type ClusterView,
   type InstanceStatus,
@@ -75,8 +78,9 @@ export type SessionTime = Pick<SessionPorts, 'originMs' | 'after'> & { readonly 
  * Connects the replicated session store to the cluster, and routes each request to the primary of its session.
  *
  * The ring may send a request to an instance that holds only a replica, for example just after a member has joined. The
- * request is then forwarded to the primary, at most until its second hop. If the primary is unreachable, the local
- * replica is promoted. If the session of an in-dialog request is unknown here, the other peers are queried first.
+ * request is then forwarded to the primary, if necessary through a third peer. If the primary is unreachable, the local
+ * replica is promoted. If a session is unknown here but may exist, the other peers are queried first. Before any of
+ * this, each request passes `session-gate.ts`.
  *
  * Only requests for an embedded module are forwarded. An upstream server receives its stored values with the request.
  */
@@ -88,6 +92,8 @@ export class SessionRouter {
   readonly #time: SessionTime;
   readonly #gate: SessionGate;
   readonly #placement: ReplicaPlacement;
+  /** The instance to which each recent initial request was forwarded. Its transaction stays there if the session moves. */
+  readonly #passedTo = new BoundedCache<string>(sessionLimits.requestsRemembered);
   #members: ReadonlyMap<string, AnnouncedMember> = new Map();
   /**
    * The instances that cannot hold this instance's replicas: remote servers, instances with worker processes, instances
@@ -213,6 +219,8 @@ export class SessionRouter {
     // An upstream server responds only to its own peer, so its requests are never forwarded.
     if (this.values !== undefined) return here();
     if (this.#isForRingingCall(request)) return here();
+    const former = envelope.hop < 2 ? this.#passedTo.peek(envelope.transaction) : undefined;
+    if (former !== undefined && this.#sendSip(former, message, envelope)) return true;
     const isInDialog = request.toTag !== undefined;
     const route = (): boolean => this.#toPrimary(message, envelope, request, here);
     if (this.#gate.isOpen(envelope.keyDigest, isInDialog)) return route();
@@ -346,13 +354,18 @@ export class SessionRouter {
    * Whether another peer may have a session that is unknown here. That is possible after this peer has restarted, stalled or
    * given the session up, and until the replicas have followed a change of the ring.
    */
-  #mayHaveLost({ keyDigest: key, ringVersion }: Envelope): boolean {
+  #mayHaveLost({ keyDigest: key, ringVersion, pool = defaultPool }: Envelope): boolean {
     const { store } = this;
-    const { self, ring, ringSinceMs } = this.#options.cluster.view;
+    const { view } = this.#options.cluster;
+    const { self, ring, ringSinceMs } = view;
     const nowMs = this.#time.now();
     const wasAway =
       nowMs < this.#restoredAtMs || store.roles.isResuming || store.leftAtMs(key) !== undefined;
-    const isMoving = ringVersion !== ring.version || nowMs - ringSinceMs < sessionLimits.resumeMs;
+    // An HTTP request carries the version of its pool's ring.
+    const isSameRing = [view, viewOfPool(view, pool)].some(
+      (it) => it?.ring.version === ringVersion,
+    );
+    const isMoving = !isSameRing || nowMs - ringSinceMs < sessionLimits.resumeMs;
     if (!wasAway && !isMoving && this.#status === 'ready') return false;
     return (
       store.findPrimary({ digest: key }) === undefined &&
@@ -416,13 +429,19 @@ export class SessionRouter {
   }
 
   #passSip(primary: string, message: Buffer, envelope: Envelope): boolean {
-    const { links, detours } = this.#options;
-    const passed = passedOn(envelope, primary);
-    const isPassed =
-      links().sendSipRequest(primary, message, passed) ||
-      detours.sendRequest(primary, message, passed);
+    const isPassed = this.#sendSip(primary, message, envelope);
+    if (isPassed && envelope.transaction !== '') this.#passedTo.set(envelope.transaction, primary);
     this.#passed(envelope, isPassed);
     return isPassed;
+  }
+
+  #sendSip(instance: string, message: Buffer, envelope: Envelope): boolean {
+    const { links, detours } = this.#options;
+    const passed = passedOn(envelope, instance);
+    return (
+      links().sendSipRequest(instance, message, passed) ||
+      detours.sendRequest(instance, message, passed)
+    );
   }
 
   /** Records a forwarded request. If the primary was unreachable, the local replica is promoted instead. */

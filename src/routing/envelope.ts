@@ -47,7 +47,7 @@ export interface Envelope {
   readonly ringVersion: string;
   /** The peer that received the message from outside and holds the client's flow. */
   readonly ingressPeer: string;
-  /** The number of links crossed so far: 0 at the ingress peer, and never more than 2. */
+  /** The number of links crossed so far: 0 at the ingress peer, and 2 for two or more. */
   readonly hop: 0 | 1 | 2;
   /** The {@link assignmentKey} for the receiving peer's directory; empty if the request was routed by its stamp. */
   readonly transaction: string;

@@ -249,6 +249,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Unsent WebSocket data of a module', bytes(applicationLimits.webSocketUnsentBytesMax), 'The connection is dropped.', 'application_http{websocket-slow-reader}'],
     ['Concurrent HTTP requests of a module', `${count(applicationLimits.httpExchangesMax)}, plus ${count(applicationLimits.httpSpareExchanges)} shared`, 'The request gets 503 with Retry-After.', 'application_http{exchange-limit}'],
     ['Sessions of an instance', count(sessionLimits.sessionsMax), 'No further session is stored. The instance can hold as many replicas again.', 'sessions{full}'],
+    ['Requests that wait for their session to move, or for its primary to be confirmed', count(sessionLimits.gatedRequestsMax), 'Further requests are rejected.', 'sessions{gate-full}'],
+    ['Wait of a request while a move waits for running handlers', time(sessionLimits.handlersMs), 'The session moves, and the requests of those handlers fail if one writes.', 'sessions{set-late}'],
     ['Size of one session', `${count(sessionLimits.entriesMax)} values, ${count(sessionLimits.sessionCharactersMax)} characters`, 'The new value is rejected.'],
     ['One session value', `${count(sessionLimits.textCharactersMax)} characters`, 'The value is rejected.'],
     ['`proxy-keep` values of one session', `${count(sessionLimits.fieldCharactersMax)} characters`, 'The new value is not stored.', 'sessions{field-full}'],

@@ -161,6 +161,7 @@ export class EmbeddedApplicationHost implements Application {
       canResume: application.resumed !== undefined,
       work: () => this.#work(),
       handlers: () => this.#handlers(),
+      bridging: () => calls.dialogs.bridging(),
       hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
       // The connections of a session follow it later. The others have no reason to stay.
       drainBegan: () => this.#endConnections((key) => sessions.find(key) === undefined),

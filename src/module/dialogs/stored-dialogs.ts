@@ -101,6 +101,12 @@ export class StoredDialogs implements SessionOwner {
     }
   }
 
+  /** Lists the keys of the sessions in which a `dialog.connect` is under way. */
+  *bridging(): Generator<KeyDigest> {
+    for (const { connecting, session } of this.#dialogs.values())
+      if (connecting > 0) yield session.key;
+  }
+
   /** @param user `other` if the module gets the session from an HTTP request or from a SIP request outside a call */
   session(key: KeyDigest, user: SessionUser = 'call', fence?: RequestFence): KeyedSession {
     return new SessionView(key, user, this.#options, this, fence);

@@ -1,0 +1,212 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { CreateApplication, Session } from '../../src/module/interface.ts';
+import { sessionLimits } from '../../src/replication/limits.ts';
+import { simulate } from '../../src/testing/index.ts';
+import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
+import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
+import { VirtualTime } from '../../src/testing/virtual-time.ts';
+import type { Page } from '../../src/testing/web-entry.ts';
+import { httpClient, httpRequest } from '../support/http-journeys.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
+
+/* Tests the edges of the rule that only the primary acts for a session. `test/chaos/embedded/` plays it under load. */
+
+const listOf = (session: Session): string[] => (session.get('list') ?? []) as string[];
+
+/** Waits for `wait` ms, appends `id` if there is one, and returns the list. */
+const ledger: CreateApplication = ({ instance }) => ({
+  async http({ target, session }) {
+    const query = new URLSearchParams(target.split('?')[1]);
+    if (query.has('wait')) await sleep(Number(query.get('wait')));
+    if (query.has('id')) session.set('list', [...listOf(session), query.get('id')]);
+    return { status: 200, body: `${instance} ${listOf(session).join('')}` };
+  },
+});
+
+/** Starts three peers and one session with the list `a`. Requests enter at a peer other than its first primary. */
+async function site() {
+  const config = () => ({ ...moduleConfig(), http: { affinityKeys: ['room'] } });
+  const cluster = new SimulatedCluster<HostedModule>(
+    { seed: 1, sprayer: 'per-packet', peers: 3, config },
+    hostModule(ledger, () => undefined),
+  );
+  const time = new VirtualTime(cluster.clock);
+  await time.run(100);
+  let ingress = 'p1';
+  const post = async (query = '', through = ingress) => {
+    const peer = cluster.peer(through);
+    const request = httpRequest(`/?room=1&${query}`, 'Content-Length: 1\r\n', 'POST');
+    const pages: (Page | undefined)[] = [];
+    const visit = { request, remote: httpClient, body: Buffer.from('x') };
+    peer.run(() => peer.application.web.enter({ ...visit, answered: (it) => pages.push(it) }));
+    await time.until(() => pages.length > 0, 40_000);
+    const [instance = '', list] = String(pages[0]?.body).split(' ');
+    return { status: pages[0]?.status, instance, list };
+  };
+  const { instance: first } = await post('id=a');
+  ingress = first === 'p1' ? 'p2' : 'p1';
+  return { cluster, time, post, first, counters: cluster.peer(first).counters };
+}
+
+describe('A planned move', () => {
+  it('waits for a running handler, and holds later requests until the session has moved', async () => {
+    const { cluster, time, post, first } = await site();
+    const slow = post('id=b&wait=2000');
+    await time.run(100);
+    cluster.disable(first);
+    const later = await post('id=c');
+    assert.deepEqual(await slow, { status: 200, instance: first, list: 'ab' });
+    assert.deepEqual([later.list, later.instance === first], ['abc', false]);
+    await time.run(500);
+    assert.equal(cluster.peer(first).status, 'disabled');
+  });
+
+  it('lets a handler finish at any length while no other request waits', async () => {
+    const { cluster, time, post, first } = await site();
+    void cluster.terminate(first, 600_000);
+    await time.run(30_000);
+    assert.deepEqual(await post('id=b&wait=20000'), { status: 200, instance: first, list: 'ab' });
+    await time.run(5_000);
+    assert.deepEqual([cluster.peer(first).isRunning, (await post()).list], [false, 'ab']);
+  });
+
+  it('overtakes slow handlers after handlersMs, which can then read but not write', async () => {
+    const { cluster, time, post, first, counters } = await site();
+    const reading = post(`wait=${sessionLimits.handlersMs + 3_000}`);
+    const writing = post(`id=x&wait=${sessionLimits.handlersMs + 4_000}`);
+    await time.run(100);
+    cluster.disable(first);
+    assert.equal((await post('id=b')).list, 'ab');
+    assert.deepEqual([(await reading).list?.[0], (await writing).status], ['a', 503]);
+    assert.deepEqual([(await post()).list, counters.get('sessions', 'set-late')], ['ab', 1]);
+  });
+
+  it('holds at most gatedRequestsMax requests', async (t) => {
+    lowerLimits(t, sessionLimits, { gatedRequestsMax: 2 });
+    const { cluster, time, post, first, counters } = await site();
+    void post('wait=1000');
+    await time.run(100);
+    cluster.disable(first);
+    const pages = await Promise.all(['b', 'c', 'd'].map((id) => post(`id=${id}`)));
+    assert.deepEqual(
+      pages.map(({ status }) => status),
+      [200, 200, 503],
+    );
+    assert.equal(counters.get('sessions', 'gate-full'), 1);
+    assert.equal((await post()).list, 'abc');
+  });
+});
+
+it('the handler of a paused primary undoes no write of its successor, and reports no success', async () => {
+  const { cluster, time, post, first } = await site();
+  const stale = post('id=x&wait=1000', first);
+  await time.run(100);
+  cluster.standStill(first, 8_000, 3_000);
+  await time.run(6_000);
+  assert.equal((await post('id=b')).list, 'ab');
+  assert.equal((await stale).status, 503);
+  await time.run(3_000);
+  assert.equal((await post()).list, 'ab');
+});
+
+it('a session that is away from its place on the ring stays there while one link is down', async () => {
+  const { cluster, time, post, first } = await site();
+  cluster.disable(first);
+  await time.run(3_000);
+  const { instance: second } = await post('id=b');
+  cluster.peer(first).core.life.order({ status: 'enabled' });
+  // The lease of the routing key must end.
+  await time.run(400_000);
+  cluster.cut(first, second);
+  await post('id=c', second);
+  assert.deepEqual(await post('id=d', first), { status: 200, instance: second, list: 'abcd' });
+});
+
+describe('A module with calls', () => {
+  const rules = `<user-centric-rules>
+    <sip-rules><header name="To" return="request.to.uri.user"><exist/></header></sip-rules>
+  </user-centric-rules>`;
+  const [room, uri] = ['sip:42@example.com', 'sip:bob@192.0.2.2'];
+
+  it('places no call from the timer of a former primary', async () => {
+    const results: unknown[] = [];
+    const module: CreateApplication = ({ call }) => {
+      const arm = async (session: Session): Promise<void> => {
+        await sleep(Number(session.get('atMs')) - Date.now());
+        const isKnown = session.get('atMs') !== undefined;
+        results.push([isKnown, (await call({ uri, session })).status]);
+      };
+      return {
+        sip(request) {
+          request.session.set('atMs', Date.now() + 20_000);
+          void arm(request.accept().session);
+        },
+        resumed: (session) => void arm(session),
+      };
+    };
+    const cluster = await simulate(module, { rules });
+    const [call, bob] = [cluster.phone('sip:ann@192.0.2.1').call(room), cluster.phone(uri)];
+    await cluster.run(500);
+    cluster.drain(cluster.holderOf(call));
+    await cluster.run(21_000);
+    assert.deepEqual(
+      [results, bob.calls.length],
+      [
+        [
+          [false, 503],
+          [true, 200],
+        ],
+        1,
+      ],
+    );
+  });
+
+  /** Drains a session in which a call always rings, until the drain has lost its patience. */
+  async function busyRoom(isAccepted: boolean) {
+    const module: CreateApplication = () => ({
+      async sip(request) {
+        const { method, session } = request;
+        if (method === 'INVITE') await (isAccepted ? request.accept() : request).connect({ uri });
+        if (method !== 'MESSAGE') return;
+        await sleep(1_000);
+        session.set('list', [...listOf(session), 'a']);
+        request.respond({ status: 200 });
+      },
+      resumed: () => undefined,
+    });
+    const cluster = await simulate(module, { rules });
+    const [ann, bob] = [cluster.phone('sip:ann@192.0.2.1'), cluster.phone(uri)];
+    const call = ann.call(room);
+    await cluster.run(500);
+    bob.whenCalled = 'ring';
+    const [first, early] = [cluster.holderOf(call), ann.call(room)];
+    cluster.drain(first);
+    await cluster.run(2_000);
+    const ringing = ann.call(room);
+    await cluster.run(500);
+    await early.hangUp();
+    await cluster.run(sessionLimits.handoverPatienceMs);
+    return { cluster, ann, bob, ringing, hasMoved: () => cluster.holderOf(call) !== first };
+  }
+
+  it('fails no request when a call is answered at the former primary', async () => {
+    const { cluster, ann, bob, ringing, hasMoved } = await busyRoom(false);
+    assert.ok(hasMoved());
+    const message = ann.send({ method: 'MESSAGE', uri: room });
+    await cluster.run(100);
+    bob.calls.at(-1)!.answer();
+    await cluster.run(3_000);
+    assert.deepEqual([(await message).status, ringing.status, hasMoved()], [200, 200, true]);
+  });
+
+  it('keeps a session with a ringing dialog.connect for bridgingPatienceMs', async () => {
+    const { cluster, bob, hasMoved } = await busyRoom(true);
+    assert.deepEqual([hasMoved(), bob.calls.at(-1)!.state], [false, 'ringing']);
+    await cluster.run(sessionLimits.bridgingPatienceMs);
+    cluster.phone('sip:cy@192.0.2.3').call(room);
+    await cluster.run(sessionLimits.handlersMs + 1_000);
+    assert.ok(hasMoved());
+  });
+});
