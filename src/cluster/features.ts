@@ -205,4 +205,6 @@ export const featureLevels = {
   sessionRecall: 8,
   /** A trunk with `hideTopology` gets sealed headers, which an older peer could not open. */
   hiddenTopology: 7,
+  /** The ringing legs of a dead module are ended. An older peer lacks their tables. */
+  ringingLegs: 8,
 } as const;

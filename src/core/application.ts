@@ -1,6 +1,6 @@
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
-import type { DialogState } from '../sip/index.ts';
+import type { DialogState, SipMessage } from '../sip/index.ts';
 import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
 
 /**
@@ -34,8 +34,17 @@ export interface Application {
   stop(): Promise<void>;
 }
 
+/** Connects an embedded module to the peers that end its ringing legs after its death. */
+export interface LegOutlet {
+  /** Receives the CANCEL or the 500 that another peer has sent while it took this process for dead. */
+  onEnded: ((ending: SipMessage) => void) | undefined;
+  /** Reports that this instance has taken over the 2xx to an INVITE, which therefore must not be rejected. */
+  answerResumed(invite: Buffer): void;
+}
+
 /** Receives the SIP messages that an embedded module sends, and passes them to the pipeline. */
 export interface ApplicationOutlet {
+  readonly legs?: LegOutlet;
   /** Receives a response, whose top Via is the one that the ingress peer added. */
   sipResponse(message: Buffer): void;
   /** Receives a request. Its responses return through `answer`, or through `deliverResponse` after a failover. */

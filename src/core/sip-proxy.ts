@@ -50,6 +50,7 @@ import type { ClusterNode } from './cluster-node.ts';
 import type { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
 import { MediaService } from './media.ts';
+import { ModuleLegs } from './module-legs.ts';
 import { Recovery } from './recovery.ts';
 import { ResumedResponses } from './resumed-responses.ts';
 import type { SipFeature } from './sip-feature.ts';
@@ -71,6 +72,7 @@ export class SipProxy implements ApplicationOutlet {
   readonly media: MediaService;
   readonly bans: Bans;
   readonly recovery: Recovery;
+  readonly legs: ModuleLegs;
   readonly features: readonly SipFeature[];
   readonly services: StageServices;
   readonly detours: Detours;
@@ -94,6 +96,7 @@ export class SipProxy implements ApplicationOutlet {
     this.media = new MediaService(node);
     this.bans = new Bans(node, this.trunks.table);
     this.recovery = new Recovery(node, this.media);
+    this.legs = new ModuleLegs(node);
     if (this.traceBuffer !== undefined) {
       this.traceBuffer.purposeOf = this.recovery.purposeOf;
       this.traceBuffer.borderOf = (name) => this.trunks.borderOf(name);
@@ -106,6 +109,7 @@ export class SipProxy implements ApplicationOutlet {
       acceptedLogins(node),
       this.recovery,
       this.recovery.repairLog,
+      this.legs,
       ...recorders,
     ];
     this.#resumed = new ResumedResponses(clock, counters);
@@ -492,6 +496,7 @@ export class SipProxy implements ApplicationOutlet {
     const { sipServers, counters } = this.#world;
     const { view } = membership;
     const { instance } = envelope;
+    if (this.legs.ended.takesAck(request)) return true;
     if (instance === view.instance) {
       if (sessions === undefined) return this.#deliverLocally(message, envelope, request);
       const locally = (): boolean => this.#deliverLocally(message, envelope, request);

@@ -5,7 +5,9 @@ import { digestOf } from '../routing/routing-key.ts';
 import { sessionParameter } from '../sip-proxy/module-flow.ts';
 import type { SessionStore } from '../replication/store.ts';
 import {
+  buildResponse,
   dialogName,
+  parseSipMessage,
   dialogOfResponse,
   viaParameter,
   type DialogState,
@@ -96,8 +98,8 @@ const allow: Field = [
  * or the 200 to a BYE. The replica therefore knows every dialog that the remote party considers established.
  *
  * After a failure, the instance with the replica loads the dialogs, skips CSeq numbers, retransmits unacknowledged 2xx
- * responses and completes pending hang-ups. An outgoing call that was still ringing is not in the replica. If it is
- * answered, the failover target acknowledges the 2xx and sends BYE.
+ * responses and completes pending hang-ups. A call that was still ringing is not in the replica, and `recovery/legs/`
+ * ends it. If its callee answers first, the failover target acknowledges the 2xx and sends BYE.
  */
 export class EmbeddedCalls implements DialogActions {
   readonly dialogs: StoredDialogs;
@@ -204,6 +206,15 @@ export class EmbeddedCalls implements DialogActions {
   /** Handles a response to a request of this instance, or to a request of a failed instance. */
   response(message: SipMessage): void {
     this.#requests.receive(message);
+  }
+
+  /** Ends a call that another peer has cancelled while it took this process for dead. That peer has received the 487. */
+  cancelledByPeer(cancel: SipMessage): void {
+    const text = buildResponse(cancel, { status: 487, toTag: this.newTag() }).toString('latin1');
+    const parsed = parseSipMessage(
+      Buffer.from(text.replace(/^(CSeq: \d+) CANCEL/m, '$1 INVITE'), 'latin1'),
+    );
+    if (parsed.ok) this.response(parsed.message);
   }
 
   // --- Out-of-dialog requests

@@ -93,6 +93,25 @@ export class EmbeddedSip {
     for (const { key, isRinging } of this.#unanswered.values()) if (!isRinging) yield key;
   }
 
+  /** Ends an INVITE that another peer has rejected while it took this process for dead. */
+  rejectedByPeer({ callId, cseqNumber, fromTag }: SipMessage): void {
+    for (const [transaction, request] of this.#unanswered) {
+      const { message } = request;
+      if (
+        message.callId !== callId ||
+        message.fromTag !== fromTag ||
+        message.cseqNumber !== cseqNumber
+      )
+        continue;
+      if (!request.isOpen) continue;
+      const listeners = request.cancel();
+      request.abandon();
+      this.#options.calls.early.forget(request);
+      this.#run(this.#transactions.handle({ kind: 'forget', transaction }, this.#options.now()));
+      for (const listener of listeners) this.#guard(request, listener);
+    }
+  }
+
   /** Stops all timers. Later responses from the module are ignored. */
   stop(): void {
     this.#isStopped = true;

@@ -13,6 +13,12 @@ export const recoveryLimits = {
   directLegsMax: 8,
   /** The times after a server's death at which the CANCEL or the rejection of a ringing call is sent. */
   endingsMs: [0, 500, 1_500, 3_500, 7_500],
+  /** The interval at which a peer checks whether the processes that have ringing legs of a module are alive. */
+  legCheckMs: 100,
+  /** The time for which a process that was declared dead, but may only be paused, keeps its ringing legs. */
+  legSilenceMs: 5_000,
+  /** The time in which the new primaries of a dead process can report its answered calls, before its callers get 500. */
+  legRejectionMs: 2_000,
   /** The number of requests with an offer or a Contact that await their server's response at one peer. */
   openOffersMax: 4_096,
   /** The time after its last change for which a call stays saved: while it rings, and once it is answered. */

@@ -96,10 +96,14 @@ export class UnansweredCalls {
     const { status, callId } = provisional;
     const first = readRouteUri(provisional.header('record-route') ?? '');
     if (status === 100 || !hasDialogStamp(first, callId, this.#stamper)) return undefined;
-    if (isOfStandIn(provisional)) return undefined;
-    const parts = { status: 500, reason: 'Server Lost', headers: [lossReason] };
-    return buildResponse(provisional, parts).toString('latin1');
+    return isOfStandIn(provisional) ? undefined : rejectionOf(provisional);
   }
+}
+
+/** Returns the 500 that follows a provisional response. It needs a To tag of its own only after a 100. */
+export function rejectionOf(provisional: SipMessage): string {
+  const parts = { status: 500, reason: 'Server Lost', toTag: 'lost', headers: [lossReason] };
+  return buildResponse(provisional, parts).toString('latin1');
 }
 
 /** A server that calls itself has two entries for one INVITE. */
@@ -110,7 +114,7 @@ function keyOf(
 }
 
 /** Returns undefined for a re-INVITE, and for an INVITE that a proxy forwards. Our branch does not depend on the host in the Via. */
-function cancelOf(invite: SipMessage): string | undefined {
+export function cancelOf(invite: SipMessage): string | undefined {
   const { text, toTag, topVia, secondVia, cseqNumber } = invite;
   if (toTag !== undefined || topVia?.branch === undefined || secondVia !== undefined)
     return undefined;

@@ -49,6 +49,7 @@ export function hostModule(
       sessions,
       stamper: core.stamper,
       outlet: {
+        legs: core.sip.legs,
         sipResponse: write,
         sipRequest: write,
         publicAddress: () => core.sip.publicAddress(),

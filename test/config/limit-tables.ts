@@ -242,6 +242,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Retries of a module\'s offer after 491', count(applicationLimits.glareRetriesMax), 'The module receives the 491.', 'application_sip{glare-limit}'],
     ['Offers that wait in one dialog', count(applicationLimits.waitingOffersMax), 'Further offers get 491.', 'application_sip{offer-limit}'],
     ['Wait of an offer for the response to the other party\'s offer', time(applicationLimits.remoteOfferWaitMs), 'The waiting offer gets 491.', 'application_sip{offer-timeout}'],
+    ['Ringing legs of modules saved at one peer', `${count(recoveryLimits.callsMax)} of ${bytes(recoveryLimits.dialogBytesMax)}, for ${time(recoveryLimits.ringingMs)}`, 'The oldest or larger leg rings on if its peer dies.', 'recovery_limits{calls-full} recovery_limits{dialog}'],
     ['Bindings that a module registers', count(applicationLimits.ownRegistrationsMax), 'The least recently used one is refreshed with a new Call-ID.', 'application_sip{registration-limit}'],
     ['A module\'s call without any response', time(transactionLimits.timeoutMs), 'It resolves with 408. `responseMs` shortens the time, and only such calls are counted.', 'application_sip{callee-silent}'],
     ['Body of a SIP response from a module', bytes(applicationLimits.sipBodyBytesMax), '`respond` throws.'],

@@ -120,11 +120,11 @@ export const sipCounters: CounterTexts = {
     sent confirmed denied unreachable unanswered`,
   calls_corrected: `Calls that stopped counting without a BYE, by the evidence that they were over.
     denied session-expired unreachable port-closed operator`,
-  lost_calls: `Calls whose server or media engine has died, by what the peer has done about it. A call that was declined or unreachable is hung up.
+  lost_calls: `Calls whose server, module or media engine has died, by what the peer has done about it. A call that was declined or unreachable is hung up.
     recovered hung-up declined unreachable moved not-moved cancelled left unverified bye-rejected`,
   sip_call_duration: `Calls that were ended after the callDurationMs of their trunk, BYEs for them that were rejected, and limits that may leave a call without it.
     ended bye-rejected calls-full invites-full too-large`,
-  recovery_limits: `Limits of lostCalls and media.recover that were reached, so that a call cannot be repaired.
+  recovery_limits: `Limits of lostCalls, media.recover and the ringing legs of modules that were reached, so that a call cannot be repaired.
     calls-full recovered-full byes-full headers sdp dialog offers recoveries requests`,
   dialogs_forgotten: `Calls that were not tracked because the call table was full.
     calls-full`,

@@ -167,6 +167,9 @@ export class EmbeddedApplicationHost implements Application {
       drainBegan: () => this.#endConnections((key) => sessions.find(key) === undefined),
       moved: (key) => this.#sessionMoved(key),
     });
+    if (outlet.legs !== undefined)
+      outlet.legs.onEnded = (ending) =>
+        ending.isRequest ? calls.cancelledByPeer(ending) : this.#sip?.rejectedByPeer(ending);
     const authenticator = new DigestAuthenticator({
       stamper: this.#options.stamper,
       unixMs,
@@ -203,7 +206,10 @@ export class EmbeddedApplicationHost implements Application {
       publicAddress: () => outlet.publicAddress(),
       callResumed: (dialog) => outlet.callResumed?.(dialog),
       callTaken: (callId) => outlet.callTaken?.(callId),
-      resendAnswer: (invite, key) => this.#sip?.deliver(invite, key),
+      resendAnswer: (invite, key) => {
+        outlet.legs?.answerResumed(invite);
+        this.#sip?.deliver(invite, key);
+      },
       guard: (call) => this.#guard(call),
       count: (reason) => counters.count('application_sip', reason),
     });

@@ -309,7 +309,7 @@ export class TransactionTable {
   }
 
   /** Records that a CANCEL is sent to all targets, because no live peer has the state of its INVITE. */
-  cancelledWithoutState({ message }: SipRequest): void {
+  cancelledWithoutState({ message }: Pick<SipRequest, 'message'>): void {
     this.#hasCancelledWithoutState = true;
     this.#inherited.set(branchOf(message, usableVia(message)), 'cancelled');
   }

@@ -1,7 +1,9 @@
 import { featureLevels } from '../../../src/cluster/features.ts';
 import type { WireEntry } from '../../../src/cluster/tables/table-sync.ts';
 import { HeaderBlock } from '../../../src/http/index.ts';
-import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
+import { buildRequest } from '../../../src/sip/index.ts';
+import { moduleConfig } from '../../../src/testing/module-host.ts';
+import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { rulesOf, section } from '../../dcr/request.ts';
 import { RecoverySite } from '../../recovery/recovery-site.ts';
 import { announceLevel } from '../../sim/announce-level.ts';
@@ -89,6 +91,28 @@ function recovery(seed: number, watch: Watch): void {
   rig.run(3_000);
   rig.dialogOf(call!).hangUp();
   rig.run(1_000);
+}
+
+/** A module's process dies while its call rings. */
+function ringingLegs(seed: number, watch: Watch): void {
+  const options = { seed, peers: 3, sprayer: 'per-packet', config: moduleConfig } as const;
+  const cluster = new SimulatedCluster<unknown>(options, () => ({
+    application: undefined,
+    take: () => false,
+    stop: () => undefined,
+  }));
+  watch(cluster);
+  const uri = `sip:ring@${cluster.phone().options.address}`;
+  cluster.peer('p2').core.sip.sipRequest(
+    buildRequest({
+      ...{ method: 'INVITE', uri, from: '<sip:p2@example.com>;tag=1', to: `<${uri}>`, routes: [] },
+      ...{ callId: 'leg', sequence: 1, sentBy: 'p2.invalid', branch: 'z9hG4bK1' },
+      headers: [['Contact', '<sip:p2@example.com>']],
+    }),
+  );
+  cluster.clock.run(1_000);
+  cluster.kill('p2', 'process', 1_000);
+  cluster.clock.run(8_000);
 }
 
 function callDuration(seed: number, watch: Watch): void {
@@ -265,9 +289,15 @@ export function formOf([table, shard, key, version, , value]: WireEntry): string
     return text.replace(key, 'HASH');
   // Nearly all values of these tables are times, tags and addresses, so only the names and the structure count.
   if (
-    ['saved-calls', 'recovered-calls', 'unanswered-calls', 'timed-invites', 'timed-calls'].includes(
-      table,
-    )
+    [
+      'saved-calls',
+      'recovered-calls',
+      'unanswered-calls',
+      'ringing-legs',
+      'ended-legs',
+      'timed-invites',
+      'timed-calls',
+    ].includes(table)
   )
     return (
       table + JSON.stringify(value, (_, it: unknown) => (typeof it === 'object' ? it : typeof it))
@@ -294,6 +324,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     calls,
     media,
     recovery,
+    ringingLegs,
     callDuration,
     largeSequences,
     trunkLogin,
