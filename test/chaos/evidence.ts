@@ -69,6 +69,7 @@ export type ViolationKind =
   | 'read-fails'
   | 'request-waits'
   | 'new-call-waits'
+  | 'rings-until-limit'
   | 'bye-fails'
   | 'ended-missed'
   | 'ended-twice'

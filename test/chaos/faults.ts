@@ -335,7 +335,7 @@ const definitions = {
       await deployment.startPeer(peer);
     },
   },
-  /** Each peer gets SIGTERM as soon as the previous one is ready again. */
+  /** Each peer gets SIGTERM as soon as the sprayer and the other peers can know that the previous one is ready again. */
   'rolling-restart': {
     strikes: 'cluster',
     async inject({ rig, deployment }) {
@@ -343,6 +343,7 @@ const definitions = {
         await deployment.terminatePeer(peer, Infinity);
         await rig.pass(supervisorMs);
         await deployment.startPeer(peer);
+        await rig.pass(sprayerMs);
       }
     },
   },

@@ -8,6 +8,8 @@ export interface Finding extends Violation {
 
 /** The longest time for which the cluster may delay a new request or call. */
 const waitMsMax = 5_000;
+/** Every caller gives up within seconds, and its request times out within this time. */
+const ringMsMax = 45_000;
 
 /** Returns every deviation from perfect service. `exceptions.ts` decides which of them a fault explains. */
 export function* check(records: Records): Generator<Finding> {
@@ -66,13 +68,15 @@ function* checkSetup(call: CallOperation, records: Records): Generator<Finding> 
 }
 
 function* checkEnd(call: CallOperation, records: Records): Generator<Finding> {
-  for (const { state, endedBy, byeStatus, invite } of [
+  for (const { state, endedBy, endedAtMs, byeStatus, invite } of [
     ...call.call.dialogs.values(),
     ...call.calleeLegs(),
   ]) {
     const party = invite === undefined ? 'caller' : 'callee';
     if (state === 'ringing') yield finding('left-ringing', call, 'still rings');
     else if (state !== 'ended') yield finding('bye-missed', call, `is still up at the ${party}`);
+    else if (endedBy === 'cancel' && endedAtMs! - invite!.atMs > ringMsMax)
+      yield finding('rings-until-limit', call, 'rang long after its caller had given up');
     else if (endedBy === 'own-bye' && byeStatus !== 200)
       yield finding('bye-fails', call, `got ${byeStatus} for the BYE of the ${party}`);
   }

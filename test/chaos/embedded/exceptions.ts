@@ -19,7 +19,12 @@ const deaths: readonly FaultKind[] = ['kill', 'restart', 'power-cut'];
 const failures: readonly ViolationKind[] = ['request-fails', 'new-call-fails'];
 const delays: readonly ViolationKind[] = ['request-waits', 'new-call-waits'];
 
-const hangUps: readonly ViolationKind[] = ['bye-fails', 'bye-missed', 'ended-missed'];
+const hangUps: readonly ViolationKind[] = [
+  'bye-fails',
+  'bye-missed',
+  'ended-missed',
+  'rings-until-limit',
+];
 
 const exceptions: readonly Exception[] = [
   {

@@ -23,6 +23,8 @@ import { LedgerWorkload } from './workload.ts';
 const runOutMs = 6_000;
 /** The time in which every SIP transaction ends. */
 const timeoutMs = 40_000;
+/** The time after which a module cancels a call by itself. */
+const ringLimitMs = 180_000;
 /** The time for which a shutdown may outlast the last call. */
 const overrunMsMax = 120_000;
 
@@ -59,6 +61,8 @@ export async function simulateEmbedded(history: History): Promise<Outcome> {
     await rig.pass(runOutMs);
     // Only a deviation can still change, so a perfect history need not wait for the timeouts.
     if (!check(records).next().done) await rig.pass(timeoutMs);
+    if ([...check(records)].some(({ kind }) => kind === 'left-ringing'))
+      await rig.pass(ringLimitMs);
     await readAll();
   };
 
