@@ -333,6 +333,13 @@ export class ServerTransactions {
       entry.request = message;
     }
     this.#applyStep(entry, entry.machine.onRequest(), now, effects);
+    // During a failover, the first copy of a CANCEL may have arrived before its INVITE.
+    if (message.method === 'CANCEL')
+      this.#cancel(
+        this.#byKey.get(this.#keyOf(message, message.topVia!, 'INVITE')),
+        message,
+        effects,
+      );
   }
 
   /** Sends a stateless 503 because the table is full. */
@@ -359,10 +366,13 @@ export class ServerTransactions {
     // The response to a CANCEL has the same To tag as the INVITE's responses (RFC 3261 section 9.2).
     const { toTag } = invite;
     this.#respond(entry, { ...this.#ownResponse(200), toTag }, now, effects);
-    if (invite.isUnanswered && !invite.isCancelled) {
-      invite.isCancelled = true;
-      effects.push({ kind: 'cancelled', transaction: invite, cancel: message });
-    }
+    this.#cancel(invite, message, effects);
+  }
+
+  #cancel(invite: Entry | undefined, cancel: SipMessage, effects: TransactionEffect[]): void {
+    if (invite?.isUnanswered !== true || invite.isCancelled) return;
+    invite.isCancelled = true;
+    effects.push({ kind: 'cancelled', transaction: invite, cancel });
   }
 
   #onAck(message: SipMessage, via: Via, now: number, effects: TransactionEffect[]): void {

@@ -438,6 +438,17 @@ describe('a CANCEL', () => {
     assert.deepEqual(bench.takeEvents(), ['cancelled', 'retransmission']);
   });
 
+  it('sent again cancels an INVITE that its first copy has overtaken', () => {
+    const bench = new Bench();
+    for (const message of [cancel, request({}), cancel]) bench.receive(message);
+    assert.deepEqual(bench.takeEvents(), [
+      'cancel-unknown',
+      'deliver INVITE',
+      'retransmission',
+      'cancelled',
+    ]);
+  });
+
   it('without INVITE is answered 481', () => {
     const bench = new Bench();
     bench.receive(cancel);
