@@ -3,9 +3,18 @@ import { describe, it } from 'node:test';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { rowNamed } from '../scenarios/options.ts';
 import { bySuite, suite } from '../support/suite.ts';
+import { overlappingHistory } from './embedded/histories.ts';
 import { allKinds } from './faults.ts';
 import { describeSite, historyOf, type Fault, type History } from './history.ts';
-import { report, seedsOf, selectedHistory, shrink, simulate, simulatedChoices } from './play.ts';
+import {
+  outcomeOf,
+  report,
+  seedsOf,
+  selectedHistory,
+  shrink,
+  simulate,
+  simulatedChoices,
+} from './play.ts';
 import { regressions } from './regressions.ts';
 
 const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env;
@@ -21,13 +30,24 @@ describe('the guarantees hold ten seconds after overlapping faults', () => {
   }
 });
 
+describe('an embedded module loses nothing in overlapping faults', { skip: isPartial }, () => {
+  for (const seed of seedsOf(bySuite({ full: 4, release: 24 }))) {
+    const history = overlappingHistory(seed);
+    it(describeSite(history), async () => {
+      const outcome = await outcomeOf(history);
+      const [first] = outcome.violations;
+      if (first) assert.fail(report(await shrink(outcome, first.kind)));
+    });
+  }
+});
+
 describe('the guarantees hold in a stored history', { skip: isPartial }, () => {
   for (const [name, history] of regressions) {
     // Ten hosts or an outage of an hour take as long as several other histories.
     const isLong = history.hostCount >= 10 || (history.lull?.forMs ?? 0) > 3_000_000;
     if (isLong && suite !== 'release') continue;
     it(name, async () => {
-      const outcome = await simulate(history);
+      const outcome = await outcomeOf(history);
       assert.equal(outcome.violations.length, 0, report(outcome));
       const skipped = history.faults.filter(
         (it) => !outcome.outages.some(({ fault }) => fault === it),

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { rowNamed } from '../scenarios/options.ts';
 import { bySuite, seedsBySuite } from '../support/suite.ts';
+import { nameOfFault, singleFaultHistory, singleFaults } from './embedded/histories.ts';
 import { excuse } from './exceptions.ts';
 import {
   allKinds,
@@ -11,8 +12,8 @@ import {
   sipBlocks,
   type FaultKind,
 } from './faults.ts';
-import type { History } from './history.ts';
-import { report, simulate } from './play.ts';
+import { describeSite, type History } from './history.ts';
+import { outcomeOf, report, simulate } from './play.ts';
 import { serviceViolations } from './service-checks.ts';
 
 /*
@@ -111,6 +112,18 @@ for (const seed of seedsBySuite({ full: 1, release: 3 }))
             losesNothing(historyWith(fault, layout, `${client},workers=2`, seed)));
       }
     });
+
+describe('one fault loses no write and no call of an embedded module', () => {
+  const lineCount = singleFaults.length;
+  for (const seed of seedsBySuite({ full: lineCount, release: 6 * lineCount })) {
+    const history = singleFaultHistory(seed);
+    it(`${nameOfFault(history.faults[0]!)}, ${describeSite(history)}`, async () => {
+      const outcome = await outcomeOf(history);
+      assert.equal(outcome.outages.length, 1);
+      assert.equal(outcome.violations.length, 0, report(outcome));
+    });
+  }
+});
 
 describe('one fault loses nothing with a further client', () => {
   for (const [kind, layout, client] of [

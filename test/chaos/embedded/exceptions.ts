@@ -46,6 +46,19 @@ const exceptions: readonly Exception[] = [
         .some(({ instance, atMs }) => peers.includes(instance) && atMs <= fromMs),
   },
   {
+    /** The report that a paused peer is dead can reach a replica just after that peer has resumed and begun a request. */
+    name: 'declared-dead',
+    faults: ['pause'],
+    kinds: failures,
+    covers: (operation, { peers, toMs }, records) =>
+      records
+        .entriesOf(operation, 'handles')
+        .some(
+          ({ instance, atMs }) =>
+            peers.includes(instance) && atMs >= toMs && atMs <= toMs + healingMs,
+        ),
+  },
+  {
     /** Nobody retransmits a request that was sent on a connection, and a client keeps its connection to a paused peer. */
     name: 'connection-lost',
     faults: [...deaths, 'pause'],
@@ -129,7 +142,7 @@ const exceptions: readonly Exception[] = [
   },
 ];
 
-/** The time in which gossip brings the end of a partition to all peers. */
+/** The time in which gossip brings the end of a fault to all peers. */
 const healingMs = 500;
 /** The time for which a message and its immediate response may be on their way. */
 const inFlightMs = 10;
