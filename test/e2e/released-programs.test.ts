@@ -17,12 +17,21 @@ const read = (file: string): string => readFileSync(file, 'utf8');
 /** Saves the complete programs on the manual's pages beside the examples, which they may import. */
 function extractPrograms(folder: string): void {
   for (const page of globSync(['README.md', 'docs/**/*.md'], { cwd: folder })) {
-    const blocks = read(join(folder, page)).matchAll(/^```(js|ts)\n(.*?)^```$/gmsu);
-    for (const { 1: language, 2: text = '', index } of blocks) {
-      if (!/^(?:import|export) /mu.test(text)) continue;
+    const manual = read(join(folder, page));
+    for (const { 1: language, 2: text = '', index } of manual.matchAll(
+      /^```(js|ts)\n(.*?)^```$/gmsu,
+    )) {
+      const isExcerpt = text.endsWith('{\n');
+      if (isExcerpt || !/^(?:import|export) /mu.test(text)) continue;
       const kind = text.includes("'node:test'") ? '.test' : '';
       const name = `${page.replaceAll(/\W/gu, '-')}-${index}${kind}.m${language!}`;
       writeFileSync(join(folder, 'docs/examples', name), text);
+      if (kind === '') continue;
+      // A test may use the other files of its page, under the names that the page gives them.
+      for (const [, file = '', content = ''] of manual.matchAll(
+        /`([\w.-]+)`:\n\n```\w+\n(.*?)^```$/gmsu,
+      ))
+        if (text.includes(`${file}'`)) writeFileSync(join(folder, 'docs/examples', file), content);
     }
   }
 }
