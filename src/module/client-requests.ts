@@ -205,13 +205,14 @@ export class ClientRequests {
 
   /** A ringing call stays here when its session moves, and only the primary can store its dialog once it is answered. */
   #received(transaction: ClientTransaction, response: SipMessage): void {
-    const request = this.#pendingRequests.get(transaction)?.request;
+    const pending = this.#pendingRequests.get(transaction);
+    // Only an in-dialog request has `nextSequence`.
+    const isNewCall = pending?.isCancelled === false && pending.request.nextSequence === undefined;
     const isAnswer =
       response.cseqMethod === 'INVITE' && response.status >= 200 && response.status < 300;
     const { recall } = this.#options;
-    if (!isAnswer || request === undefined || recall === undefined)
-      this.#answered(transaction, response);
-    else recall(request.key, () => this.#answered(transaction, response));
+    if (!isAnswer || !isNewCall || recall === undefined) this.#answered(transaction, response);
+    else recall(pending.request.key, () => this.#answered(transaction, response));
   }
 
   #answered(transaction: ClientTransaction, response: SipMessage): void {

@@ -261,12 +261,17 @@ export class SessionRouter {
       return here();
     };
     if (!this.#mayBeElsewhere(envelope, request) || this.#hasTransaction(message)) return serve();
-    const pass = (primary: string): boolean => this.#passSip(primary, message, envelope);
-    this.#ask(keyDigest, pass, () => {
+    // The other peers may still take this one for the primary after its restart, so the last hop makes a replica take over.
+    const gone = request.toTag === undefined ? this.#options.cluster.view.self : undefined;
+    const onward = gone === undefined ? envelope : ({ ...envelope, hop: 2 } as const);
+    const unknown = (): void => {
       if (this.#mayBeOutOfReach(request, keyDigest)) this.#drop('session-out-of-reach');
       else if (!(this.store.holderOf(keyDigest) === undefined ? serve() : again()))
         this.#drop('application-lost');
-    });
+    };
+    const pass = (to: string): boolean =>
+      this.store.whereIs(keyDigest) === undefined ? this.#passSip(to, message, onward) : again();
+    this.#ask(keyDigest, pass, unknown, gone);
     return true;
   }
 
@@ -276,7 +281,8 @@ export class SessionRouter {
    * would instead end only the client's half of the call.
    */
   #mayBeOutOfReach(request: SipMessage, keyDigest: KeyDigest): boolean {
-    if (request.toTag === undefined) return false;
+    // A joining peer may lack the links for its query.
+    if (request.toTag === undefined) return this.#status === 'joining' && isRetransmitted(request);
     const { cluster, links } = this.#options;
     const isReached = ({ name, state }: AnnouncedMember): boolean =>
       name === cluster.view.self || state === 'left' || (state !== 'dead' && links().isUp(name));
