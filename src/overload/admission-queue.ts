@@ -130,6 +130,11 @@ export class AdmissionQueue {
       if (left-- === 0) break;
       const { request, located, size, leave } = waiting;
       requests.delete(name);
+      // The window of an instance that has left the cluster never opens, and its requests now belong to another one.
+      if (!this.#options.view().instances.has(located.instance ?? '')) {
+        leave(() => this.#host.route(request));
+        continue;
+      }
       const instance = this.hasExpired(request)
         ? undefined
         : windows.place(request, located)?.instance;

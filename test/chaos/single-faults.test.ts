@@ -115,7 +115,9 @@ for (const seed of seedsBySuite({ full: 1, release: 3 }))
 
 describe('one fault loses no write and no call of an embedded module', () => {
   const lineCount = singleFaults.length;
-  for (const seed of seedsBySuite({ full: lineCount, release: 6 * lineCount })) {
+  // With this seed, a request waits in the admission queue for a host that has lost power.
+  const rareSeed = 171;
+  for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), rareSeed]) {
     const history = singleFaultHistory(seed);
     it(`${nameOfFault(history.faults[0]!)}, ${describeSite(history)}`, async () => {
       const outcome = await outcomeOf(history);
