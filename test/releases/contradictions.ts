@@ -23,10 +23,6 @@ export const contradictions: readonly (readonly [breaks: RegExp, reason: string]
     /^lost type Phone\.send\(\)<1>: may be SipAnswer$/u,
     'Since 0.3.0 the result is a ReceivedResponse, which has all members of SipAnswer.',
   ],
-];
-
-/** The facts of the newest release that today's code corrects on purpose. `CHANGELOG.md` must state each of them. */
-export const corrections: typeof contradictions = [
   [
     /^lost config \.health\.probeCalls: (defaults to|with a minimal file is) true$/u,
     'The probes that 0.5.0 sent by default crashed some servers, and broke calls behind proxies.',
@@ -36,3 +32,6 @@ export const corrections: typeof contradictions = [
     '0.5.0 ignored the key, so the default of false keeps its behaviour.',
   ],
 ];
+
+/** The facts of the newest release that today's code corrects on purpose. `CHANGELOG.md` must state each of them. */
+export const corrections: typeof contradictions = [];
