@@ -9,6 +9,8 @@ export const cliLimits = {
   importLineCharactersMax: 400,
   /** The time that a command waits for the admin server's response. */
   adminTimeoutMs: 60_000,
+  /** The time that `check` gives an application module to be linked, and again to run its top-level code. */
+  moduleCheckMs: 10_000,
   /** The time that `doctor` waits for each probe, DNS lookup and admin query. */
   doctorTimeoutMs: 5_000,
   /** The interval at which `doctor` repeats a probe over UDP, which is T1 of RFC 3261. */

@@ -67,16 +67,17 @@ function addCheck(program: Command, out: CliOutput, done: Done): void {
     .command('check')
     .summary('check a configuration file')
     .description(
-      'Validates a configuration file with its rules and TLS files. The exit code is 0 if it is valid.',
+      'Validates a configuration file with its rules, TLS files and application module. The exit code is 0 if it is valid.',
     )
     .requiredOption('-c, --config <file>', 'configuration file (YAML)')
+    .option('--application <file>', 'check this module in place of the configured one')
     .showHelpAfterError(
       'Use "sailring check -c peer.yaml", or "sailring dcr check rules.xml" for a rule file.',
     )
     .addHelpText('after', '\nExample:\n  sailring check -c peer.yaml && systemctl restart sailring')
-    .action(async (options: { config: string }) => {
+    .action(async (options: { config: string; application?: string }) => {
       const { check } = await import('./commands/check.ts');
-      done(await check(options.config, out));
+      done(await check(options.config, out, options));
     });
 }
 

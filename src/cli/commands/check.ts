@@ -1,8 +1,10 @@
+import { resolve } from 'node:path';
 import { checkTlsFiles, formatProblem, processConfig, type Config } from '../../config/index.ts';
 import { formatRuleWarning } from '../../dcr/index.ts';
 import { loadPrefixes } from '../../io/rules/index.ts';
 import { emergencySummary } from '../emergency-summary.ts';
 import { outdatedFiles } from '../init/outdated-files.ts';
+import { checkModule } from '../module-check/module-check.ts';
 import type { CliOutput } from '../output.ts';
 import { readConfigWithTls } from '../read-config.ts';
 import { supportsProcesses, processCount } from '../start/processes.ts';
@@ -19,11 +21,29 @@ function namesProcesses(file: string, config: Config, out: CliOutput): boolean {
   return true;
 }
 
-/** Runs `sailring check`. Returns 0 if the configuration, its rules and its TLS files are valid, or else 1. */
-export async function check(file: string, out: CliOutput): Promise<number> {
+export interface CheckOptions {
+  /** A module to check in place of the configured one. */
+  readonly application?: string;
+  /** Whether the module's top-level code is run. The default is true. */
+  readonly runsTopLevel?: boolean;
+}
+
+function configuredModule({ application }: Config): string | undefined {
+  return application.kind === 'embedded' ? application.module : undefined;
+}
+
+/** Runs `sailring check`. Returns 0 if the configuration, its rules, its TLS files and its module are valid, or else 1. */
+export async function check(
+  file: string,
+  out: CliOutput,
+  options: CheckOptions = {},
+): Promise<number> {
   const config = await readConfigWithTls(file, out);
   if (config === undefined || !supportsProcesses(processCount(config), config, file, out)) return 1;
   if (!namesProcesses(file, config, out)) return 1;
+  const { application = configuredModule(config), runsTopLevel = true } = options;
+  const hasModule = application !== undefined && application !== 'demo';
+  if (hasModule && !(await checkModule(file, resolve(application), runsTopLevel, out))) return 1;
   await loadPrefixes(config, (warning) => out.err(`${formatRuleWarning(warning)}\n`));
   for (const text of outdatedFiles(file, config)) out.err(`${file}: warning: ${text}\n`);
   for (const text of emergencySummary(config)) out.out(`${file}: ${text}\n`);

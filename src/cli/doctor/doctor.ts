@@ -63,7 +63,8 @@ export async function doctor(options: AdminOptions, out: CliOutput): Promise<num
 
 async function fileFindings(file: string): Promise<Finding[]> {
   const lines: string[] = [];
-  await check(file, errorsInto(lines));
+  // Top-level code that needs the service's environment would cause a lasting warning on a healthy site.
+  await check(file, errorsInto(lines), { runsTopLevel: false });
   if (lines.length === 0) return [finding('ok', 'file', `${file} is valid`)];
   return lines.map((line) => {
     if (line.includes(': warning: ')) return finding('warning', 'file', line);

@@ -1,0 +1,82 @@
+import { spawn } from 'node:child_process';
+import type { Readable } from 'node:stream';
+import { pathToFileURL } from 'node:url';
+import { cliLimits } from '../limits.ts';
+import { confinedImport } from './confined-import.ts';
+
+/* Loads an application module in child processes, so that it can neither block nor end the command. */
+
+export interface LinkFailure {
+  /** The kind is `unknown` if the attempt has failed for a reason that says nothing about the module. */
+  readonly kind: 'invalid' | 'missing' | 'unknown';
+  readonly text: string;
+}
+
+/**
+ * Parses and links a module with its static imports, and runs none of their code. Node links the whole graph before it
+ * evaluates the first import, and that import ends the process.
+ */
+export async function linkFailure(module: string): Promise<LinkFailure | undefined> {
+  const script = `import 'data:text/javascript,process.exit(0)'; import { createApplication } from ${urlLiteral(module)};`;
+  const { code, output } = await runNode([], script, 2);
+  if (code === 0) return undefined;
+  // Node prints the position of a syntax error, but does not put it into the error object.
+  const [, name, reason] = /^(SyntaxError|\w*Error \[ERR_\w+\]): (.*)/mu.exec(output) ?? [];
+  if (name === undefined || reason === undefined)
+    return { kind: 'unknown', text: /^\w*Error\b.*/mu.exec(output)?.[0] ?? `Node ${ending(code)}` };
+  if (name.includes('ERR_MODULE_NOT_FOUND')) return { kind: 'missing', text: reason };
+  const line = /^(?:file:\/\/)?(\/.*:\d+)$/mu.exec(output)?.[1];
+  const place = line === undefined ? '' : ` (${line})`;
+  const isOwnImport = place.includes('[eval');
+  return {
+    kind: 'invalid',
+    text: isOwnImport ? 'it exports no createApplication' : reason + place,
+  };
+}
+
+/** Returns why a module's top-level code has not finished, as the predicate of a sentence. */
+export async function topLevelFailure(module: string): Promise<string | undefined> {
+  const script = `await (${confinedImport.toString()})(${urlLiteral(module)});`;
+  const { code, output } = await runNode(['--permission', '--allow-fs-read=*'], script, 3);
+  return output === 'loaded' ? undefined : output || ending(code);
+}
+
+function urlLiteral(path: string): string {
+  return JSON.stringify(pathToFileURL(path).href);
+}
+
+function ending(code: number | null): string {
+  return code === null
+    ? `has not finished within ${cliLimits.moduleCheckMs / 1_000} s`
+    : `exits with code ${code}`;
+}
+
+/** Matches the options of Node that change which modules it can load. */
+export const loaderOption =
+  /--(?:import|require|loader|conditions|preserve-symlinks|experimental-(?:loader|transform-types|\w+-modules))\b/u;
+
+/** Runs a script, and returns what it has written to one descriptor. */
+function runNode(
+  options: readonly string[],
+  script: string,
+  descriptor: number,
+): Promise<{ code: number | null; output: string }> {
+  const inherited = process.execArgv.filter((word, at, all) => {
+    const option = word.startsWith('-') ? word : (all[at - 1] ?? '');
+    return loaderOption.test(option);
+  });
+  const args = [...inherited, ...options, '--input-type=module', '--eval', script];
+  const child = spawn(process.execPath, args, {
+    stdio: [0, 1, 2, 3].map((each) => (each === descriptor ? 'pipe' : 'ignore')),
+    env: { ...process.env, FORCE_COLOR: '0' },
+    timeout: cliLimits.moduleCheckMs,
+    killSignal: 'SIGKILL',
+  });
+  let output = '';
+  const stream = child.stdio[descriptor] as Readable;
+  stream.setEncoding('utf8').on('data', (text: string) => (output += text));
+  return new Promise((resolve) => {
+    child.on('error', (error) => resolve({ code: 1, output: String(error) }));
+    child.on('close', (code) => resolve({ code, output }));
+  });
+}
