@@ -42,6 +42,7 @@ export interface ProcessFacts {
   readonly version: string;
   readonly notices: () => readonly Notice[];
   readonly fileError?: () => string | undefined;
+  readonly module?: () => PeerReport['module'];
 }
 
 /** The causes that the view has from other peers. They are not findings of this process. */
@@ -135,6 +136,7 @@ export class Monitor {
     const { world } = this.#node;
     const nowMs = world.clock.now();
     const fileError = this.#facts.fileError?.();
+    const module = this.#facts.module?.();
     // The time in a state must not be that of the previous state.
     this.#watchStates();
     const forMs: StateAge = (subject, name) => this.#states.forMs(subject, name, nowMs);
@@ -154,6 +156,7 @@ export class Monitor {
       unavailable: this.#unavailable(),
       throttled: this.#throttled(),
       ...(fileError === undefined ? {} : { fileError }),
+      ...(module && { module }),
       settings: this.settings.report(),
       ...this.#links(),
       trunks: [],

@@ -90,6 +90,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     version: packageVersion(),
     notices: () => noticesOf(peer, mismatchesOf(peer)),
     fileError: () => peer.reloader.fileError,
+    module: () => peer.reloader.module,
   });
   const source = {
     instanceNames: () => view().instances.keys(),

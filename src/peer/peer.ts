@@ -256,6 +256,7 @@ class Peer implements RunningPeer, World {
     };
     this.#descriptors.report(connectionLimits(config));
     await this.rules.start();
+    await this.reloader.readModule();
     await run(state, ...(await this.#loadAcme()), ...this.#loginFile(), this.application);
     await abortable(this.#sipIo.resolveSources(), signal);
     // The kernel sends traffic to a process as soon as it binds a shared port, so such ports are bound after the join.

@@ -2,6 +2,7 @@ import type { Logger } from 'pino';
 import type { ConfigAnswer, ConfigSource, ReloadOutcome } from '../admin/index.ts';
 import type { Counters } from '../base/counters.ts';
 import type { LogLevel } from '../base/log-level.ts';
+import { defaultPool } from '../base/pool.ts';
 import {
   configuredPools,
   differentKeys,
@@ -17,6 +18,8 @@ import {
 import type { Core } from '../core/core.ts';
 import type { RuleDocument } from '../dcr/index.ts';
 import { missingPoolWarnings, servedPools } from '../diagnostics/missing-pools.ts';
+import { moduleVersion } from '../io/application/module-version.ts';
+import type { ModuleVersions } from '../status/checks/modules.ts';
 import type { Notice } from '../status/notice.ts';
 
 /*
@@ -69,6 +72,7 @@ export interface ReloadParts {
 export class Reload implements ConfigSource {
   /** The first error in the files on disk, as the last reload or the last check after a change has found it. */
   fileError: string | undefined;
+  module: ModuleVersions | undefined;
   readonly #parts: ReloadParts;
   readonly #ownHealth: Config['health'];
   #needsRestart: readonly string[] = [];
@@ -88,7 +92,7 @@ export class Reload implements ConfigSource {
     const { config, core } = this.#parts;
     return {
       config: shownConfig(config),
-      needsRestart: this.#needsRestart,
+      needsRestart: this.#restartKeys(),
       overruled: core.state.overruled,
     };
   }
@@ -112,6 +116,20 @@ export class Reload implements ConfigSource {
       ...changedOwnHealth(this.#ownHealth, onDisk),
     ];
     this.#needsRestart = this.#needsRestart.filter((key) => different.includes(key));
+  }
+
+  /** Reads the version of the application module on disk. The first call must come just before the module is loaded. */
+  async readModule(): Promise<void> {
+    const { application, pool = defaultPool } = this.#parts.config;
+    if (application.kind !== 'embedded' || application.module === 'demo') return;
+    const installed = await moduleVersion(application.module);
+    this.module = { pool, running: this.module?.running ?? installed, installed };
+  }
+
+  /** A new version of the module needs a restart too. It causes no notice, because a deployment must raise no alarm. */
+  #restartKeys(): readonly string[] {
+    if (this.module?.running === this.module?.installed) return this.#needsRestart;
+    return [...new Set([...this.#needsRestart, 'application.module'])];
   }
 
   notices(): Notice[] {
@@ -141,6 +159,7 @@ export class Reload implements ConfigSource {
       const found = await read();
       this.fileError = found.ok ? undefined : firstError(found.faults);
       if (!found.ok) return this.#reject(found.faults);
+      await this.readModule();
       // Loading the rules and prefixes is the last step that can fail, so it runs before any setting is changed.
       const useRules = await rules.load(found.config.rules.file);
       const usePrefixes = await rules.loadPrefixes(found.config);
@@ -205,7 +224,7 @@ export class Reload implements ConfigSource {
     const warnings = [...fileWarnings, ...this.#poolWarnings()];
     const report = {
       changed: [...changed].sort(),
-      needsRestart: this.#needsRestart,
+      needsRestart: this.#restartKeys(),
       overruled: core.state.overruled.filter((key) => changed.has(key)),
       warnings,
     };

@@ -7,6 +7,7 @@ import { gossipCheck } from './checks/gossip.ts';
 import { guesserCheck } from './checks/guessers.ts';
 import { hopCheck } from './checks/hops.ts';
 import { judgeInstances, instanceCheck } from './checks/instances.ts';
+import { moduleCheck } from './checks/modules.ts';
 import { noticeCheck } from './checks/notices.ts';
 import { oldReleaseCheck } from './checks/old-releases.ts';
 import { pathCheck } from './checks/paths.ts';
@@ -46,6 +47,7 @@ export const checks: readonly Check[] = [
   noticeCheck,
   lesserRequestCheck,
   oldReleaseCheck,
+  moduleCheck,
   repairCheck,
   guesserCheck,
 ];

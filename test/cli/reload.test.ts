@@ -6,6 +6,8 @@ import { describe, it, type TestContext } from 'node:test';
 import { rulesDigest } from '../../src/io/rules/index.ts';
 import { Certificates, withoutOpenssl } from '../io/accept/certificates.ts';
 import { section } from '../dcr/request.ts';
+import { temporaryTree } from '../support/file-tree.ts';
+import { endPeerProcess, startPeerProcess } from '../support/peers.ts';
 import { asked } from '../support/waiting.ts';
 import { Child } from './child.ts';
 import { run, type Outcome } from './recorded-output.ts';
@@ -178,4 +180,21 @@ describe('a configuration that is read again', () => {
       assert.equal(await given.weight(), 3);
     },
   );
+});
+
+it('reports a new version of the module without an alarm, until the edit is undone', async (t) => {
+  const folder = temporaryTree(t, {
+    'app.mjs': 'import "./part.mjs"; export const createApplication = () => ({});',
+    'part.mjs': '1',
+  });
+  const application = { kind: 'embedded', module: join(folder, 'app.mjs') };
+  const peer = await startPeerProcess(t, 'peer-1', { application });
+  const printed = async (...args: string[]): Promise<string> =>
+    (await run([...args, '--admin', peer.admin])).out;
+  writeFileSync(join(folder, 'part.mjs'), '2');
+  assert.match(await printed('reload'), /^needs a restart: application\.module$/mu);
+  assert.match(await printed('status', '--check'), /^OK: .*has changed on disk at peer-1/su);
+  writeFileSync(join(folder, 'part.mjs'), '1');
+  assert.match(await printed('reload'), /^nothing has changed/u);
+  await endPeerProcess(peer, 'SIGKILL');
 });

@@ -1,4 +1,5 @@
 import type { ApiBody } from '../../admin/index.ts';
+import { moduleNotes } from '../../status/checks/modules.ts';
 import type { Overview } from '../../status/shape.ts';
 import { sharedDigests } from '../../config/shared-settings.ts';
 import { packageVersion } from '../package.ts';
@@ -22,6 +23,10 @@ export function statusFindings({ status: { body: status, error }, overview }: Ow
     ...reasons.map((it) => finding('warning', statusCheck, `NOT READY: ${status.name}: ${it}`)),
   ];
   if (found.length === 0) found.push(finding('ok', statusCheck, overview.summary));
+  for (const { text } of moduleNotes(overview))
+    found.push(
+      finding('warning', 'module', text, 'deploy it with a restart of one peer at a time'),
+    );
   return [peer, ...found, ...comparisonFindings(overview), ...bundleFindings(status)];
 }
 

@@ -1,0 +1,105 @@
+import { createHash } from 'node:crypto';
+import { readFile, realpath, stat } from 'node:fs/promises';
+import { createRequire, isBuiltin } from 'node:module';
+import { dirname, join, resolve, sep } from 'node:path';
+
+/*
+ * Computes the version of an application module from its files on disk, without running them. The version covers the
+ * content of the module and of the files that it imports, and the name and version of each npm package that these need.
+ * It covers no path, so it is equal wherever the same code is installed.
+ *
+ * A pattern finds the imports, because Node has no public parser. It misses a computed specifier, and it also matches
+ * an import in a comment, which only adds a file to the version.
+ */
+
+const importPattern = /\b(?:from|import|require)\s*(?:\(\s*)?['"`]([^'"`\n]+)['"`]/gu;
+/** Node never loads what such a statement names, and a host may not have installed it. */
+const typeImportPattern = /\b(?:import|export) type (?:\{[^{}]*\}|\w+|\* as \w+) from/gu;
+/** `require` tries these endings in this order. */
+const endings = ['', '.js', '.json', '/index.js'];
+
+interface Manifest {
+  readonly version?: string;
+  readonly dependencies?: object;
+  readonly peerDependencies?: object;
+}
+
+/** Returns a short digest. The promise never rejects, and a file that cannot be read counts as empty. */
+export async function moduleVersion(module: string): Promise<string> {
+  const digest = createHash('sha256');
+  // The loop also visits the files that it adds.
+  const files = new Set([(await realFile(module)) ?? module]);
+  const manifests = new Map<string, string>();
+  for (const file of files) {
+    const text = await readFile(file, 'utf8').catch(() => '');
+    digest.update(`${text.length}:`).update(text);
+    const imports = text.replaceAll(typeImportPattern, '').matchAll(importPattern);
+    const specifiers = [...new Set(imports.map((match) => match[1]!))];
+    const imported = await Promise.all(specifiers.map((each) => follow(each, file, manifests)));
+    for (const each of imported) if (each !== undefined) files.add(each);
+  }
+  // Whether npm has installed a package once or several times makes no difference.
+  const packages = [...new Set(manifests.values())].sort();
+  return digest.update(packages.join()).digest('hex').slice(0, 8);
+}
+
+/** Returns the file of the module's own code that a specifier names, or adds its package to `manifests`. */
+async function follow(
+  specifier: string,
+  importer: string,
+  manifests: Map<string, string>,
+): Promise<string | undefined> {
+  if (isBuiltin(specifier)) return undefined;
+  if (/^[./]/u.test(specifier))
+    return firstFile(endings.map((ending) => resolve(dirname(importer), specifier + ending)));
+  const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/');
+  const manifest = await addPackage(name, importer, manifests);
+  // The code of a linked package, such as a workspace, changes without a new version.
+  const isLinked = manifest !== undefined && !manifest.split(sep).includes('node_modules');
+  if (!isLinked && !specifier.startsWith('#')) return undefined;
+  try {
+    return createRequire(importer).resolve(specifier);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Records a package and its dependencies by the path of their `package.json`, and returns that path. Optional
+ * dependencies are left out, because they differ between platforms.
+ */
+async function addPackage(
+  name: string,
+  importer: string,
+  manifests: Map<string, string>,
+): Promise<string | undefined> {
+  // An upgrade of Sailring is not a new version of the module.
+  if (name === 'sailring') return undefined;
+  const folders = createRequire(importer).resolve.paths(name) ?? [];
+  const path = await firstFile(folders.map((folder) => join(folder, name, 'package.json')));
+  if (path === undefined || manifests.has(path)) return path;
+  manifests.set(path, name);
+  const { version, dependencies, peerDependencies } = await readFile(path, 'utf8')
+    .then((text) => Object(JSON.parse(text)) as Manifest)
+    .catch((): Manifest => ({}));
+  manifests.set(path, JSON.stringify([name, version]));
+  const needed = Object.keys({ ...dependencies, ...peerDependencies });
+  await Promise.all(needed.map((each) => addPackage(each, path, manifests)));
+  return path;
+}
+
+async function firstFile(paths: readonly string[]): Promise<string | undefined> {
+  for (const path of paths) {
+    const file = await realFile(path);
+    if (file !== undefined) return file;
+  }
+  return undefined;
+}
+
+async function realFile(path: string): Promise<string | undefined> {
+  try {
+    return (await stat(path)).isFile() ? await realpath(path) : undefined;
+  } catch {
+    return undefined;
+  }
+}
