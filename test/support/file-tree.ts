@@ -16,7 +16,9 @@ export function writeTree(folder: string, files: FileTree): void {
 /** Returns a new folder with these files, which is removed after the test. */
 export function temporaryTree(t: TestContext, files: FileTree): string {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-tree-'));
-  t.after(() => rmSync(folder, { recursive: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true });
+  });
   writeTree(folder, files);
   return folder;
 }

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
-import { readFile, realpath, stat } from 'node:fs/promises';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join, resolve, sep } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 
 /*
  * Computes the version of an application module from its files on disk, without running them. The version covers the
@@ -28,15 +29,16 @@ interface Manifest {
 export async function moduleVersion(module: string): Promise<string> {
   const digest = createHash('sha256');
   // The loop also visits the files that it adds.
-  const files = new Set([(await realFile(module)) ?? module]);
+  const files = new Set([firstFile([module]) ?? module]);
   const manifests = new Map<string, string>();
   for (const file of files) {
-    const text = await readFile(file, 'utf8').catch(() => '');
+    const text = await textOf(file).catch(() => '');
     digest.update(`${text.length}:`).update(text);
     const imports = text.replaceAll(typeImportPattern, '').matchAll(importPattern);
-    const specifiers = [...new Set(imports.map((match) => match[1]!))];
-    const imported = await Promise.all(specifiers.map((each) => follow(each, file, manifests)));
-    for (const each of imported) if (each !== undefined) files.add(each);
+    for (const specifier of new Set(Array.from(imports, (match) => match[1]!))) {
+      const imported = await follow(specifier, file, manifests);
+      if (imported !== undefined) files.add(imported);
+    }
   }
   // Whether npm has installed a package once or several times makes no difference.
   const packages = [...new Set(manifests.values())].sort();
@@ -76,30 +78,30 @@ async function addPackage(
   // An upgrade of Sailring is not a new version of the module.
   if (name === 'sailring') return undefined;
   const folders = createRequire(importer).resolve.paths(name) ?? [];
-  const path = await firstFile(folders.map((folder) => join(folder, name, 'package.json')));
+  const path = firstFile(folders.map((folder) => join(folder, name, 'package.json')));
   if (path === undefined || manifests.has(path)) return path;
   manifests.set(path, name);
-  const { version, dependencies, peerDependencies } = await readFile(path, 'utf8')
+  const { version, dependencies, peerDependencies } = await textOf(path)
     .then((text) => Object(JSON.parse(text)) as Manifest)
     .catch((): Manifest => ({}));
   manifests.set(path, JSON.stringify([name, version]));
   const needed = Object.keys({ ...dependencies, ...peerDependencies });
-  await Promise.all(needed.map((each) => addPackage(each, path, manifests)));
+  for (const each of needed) await addPackage(each, path, manifests);
   return path;
 }
 
-async function firstFile(paths: readonly string[]): Promise<string | undefined> {
-  for (const path of paths) {
-    const file = await realFile(path);
-    if (file !== undefined) return file;
-  }
-  return undefined;
-}
-
-async function realFile(path: string): Promise<string | undefined> {
+/** Returns the real path of the first candidate that is a regular file. */
+function firstFile(paths: readonly string[]): string | undefined {
   try {
-    return (await stat(path)).isFile() ? await realpath(path) : undefined;
+    const found = paths.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
+    return found && realpathSync.native(found);
   } catch {
     return undefined;
   }
+}
+
+/** Synchronous calls are several times faster than the thread pool. The peer serves its traffic between two files. */
+async function textOf(file: string): Promise<string> {
+  await nextTurn();
+  return readFileSync(file, 'utf8');
 }
