@@ -6,8 +6,12 @@
  * Node's permission model denies writes, child processes and native add-ons. In Node 24 it does not cover the network,
  * signals and SQLite, so their first use ends the process here. This prevents accidents, and is no defence against
  * hostile code.
+ *
+ * @param load imports the module; the compiler would rewrite an `import()` here into a call of its own helper
  */
-export async function confinedImport(url: string): Promise<void> {
+export async function confinedImport(
+  load: () => Promise<{ createApplication: unknown }>,
+): Promise<void> {
   const { writeSync } = process.getBuiltinModule('node:fs');
   const net = process.getBuiltinModule('node:net');
   const dns = process.getBuiltinModule('node:dns');
@@ -36,7 +40,7 @@ export async function confinedImport(url: string): Promise<void> {
   // A peer survives the uncaught errors of a module too.
   process.on('uncaughtException', () => undefined);
   try {
-    const { createApplication } = (await import(url)) as { createApplication: unknown };
+    const { createApplication } = await load();
     end(
       typeof createApplication === 'function'
         ? 'loaded'

@@ -36,7 +36,7 @@ export async function linkFailure(module: string): Promise<LinkFailure | undefin
 
 /** Returns why a module's top-level code has not finished, as the predicate of a sentence. */
 export async function topLevelFailure(module: string): Promise<string | undefined> {
-  const script = `await (${confinedImport.toString()})(${urlLiteral(module)});`;
+  const script = `await (${confinedImport.toString()})(() => import(${urlLiteral(module)}));`;
   const { code, output } = await runNode(['--permission', '--allow-fs-read=*'], script, 3);
   return output === 'loaded' ? undefined : output || ending(code);
 }
