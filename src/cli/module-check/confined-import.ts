@@ -1,7 +1,13 @@
+export interface TopLevelOutcome {
+  /** Why the import has not finished, as the predicate of a sentence. */
+  readonly cause?: string;
+  /** Whether the cause is a mistake in the code, which no host would cure. */
+  readonly isDefect?: boolean;
+}
+
 /**
- * Runs the top-level code of a module in a child process of `sailring check`, and writes the outcome to descriptor 3:
- * `loaded`, or the reason why the import has not finished. The child gets this function as text, so the function must
- * not refer to anything outside itself.
+ * Runs the top-level code of a module in a child process of `sailring check`, and writes the outcome to descriptor 3
+ * as JSON. The child gets this function as text, so the function must not refer to anything outside itself.
  *
  * Node's permission model denies writes, child processes and native add-ons. In Node 24 it does not cover the network,
  * signals and SQLite, so their first use ends the process here. This prevents accidents, and is no defence against
@@ -16,15 +22,15 @@ export async function confinedImport(
   const net = process.getBuiltinModule('node:net');
   const dns = process.getBuiltinModule('node:dns');
   const exit = process.exit.bind(process);
-  const end = (outcome: string): never => {
-    writeSync(3, outcome);
+  const end = (outcome: TopLevelOutcome): never => {
+    writeSync(3, JSON.stringify(outcome));
     process.removeAllListeners('exit');
     return exit(0);
   };
   const deny = (owner: object, names: RegExp, action: string): void => {
     // An arrow function could not replace a constructor.
     function denied(): never {
-      return end(`${action}, which the check does not allow`);
+      return end({ cause: `${action}, which the check does not allow` });
     }
     for (const name of Object.getOwnPropertyNames(owner))
       if (names.test(name)) Reflect.set(owner, name, denied);
@@ -36,22 +42,35 @@ export async function confinedImport(
     deny(owner, /^(?:lookup|resolve|reverse)/u, 'queries DNS');
   deny(process.getBuiltinModule('node:sqlite'), /^Database/u, 'opens a database');
   deny(process, /^kill$/u, 'sends a signal');
-  process.getBuiltinModule('node:module').syncBuiltinESMExports();
   // A peer survives the uncaught errors of a module too.
   process.on('uncaughtException', () => undefined);
+  // Code that has looked for a variable may take another branch on its host. Node and most packages read some too.
+  const seen = { hasReadVariable: false };
+  const read = (env: NodeJS.ProcessEnv, name: string): string | undefined => {
+    const callers = process.getBuiltinModule('node:util').getCallSites(3, { sourceMap: false });
+    seen.hasReadVariable ||= !/^node:|node_modules/u.test(callers.at(-1)?.scriptName ?? '');
+    return env[name];
+  };
+  process.env = new Proxy(
+    { ...process.env },
+    {
+      get: (env, name: string): string | undefined => read(env, name),
+      has: (env, name: string): boolean => read(env, name) !== undefined,
+    },
+  );
+  process.getBuiltinModule('node:module').syncBuiltinESMExports();
   try {
     const { createApplication } = await load();
-    end(
-      typeof createApplication === 'function'
-        ? 'loaded'
-        : 'exports a createApplication that is not a function',
-    );
+    const cause = 'exports a createApplication that is not a function';
+    end(typeof createApplication === 'function' ? {} : { cause, isDefect: !seen.hasReadVariable });
   } catch (error) {
     const { code } = Object(error) as { code?: unknown };
-    end(
+    const cause =
       code === 'ERR_ACCESS_DENIED' || code === 'ERR_DLOPEN_DISABLED'
         ? 'writes a file, or starts a program, a thread or an add-on, which the check does not allow'
-        : `fails with ${String(error).split('\n')[0]!}`,
-    );
+        : `fails with ${String(error).split('\n')[0]!}`;
+    // A library may throw a ReferenceError of their own for a missing variable.
+    const isUnknownName = /^ReferenceError: \S+ is not defined/u.test(String(error));
+    end({ cause, isDefect: isUnknownName && !seen.hasReadVariable });
   }
 }

@@ -5,8 +5,8 @@ import type { CliOutput } from '../output.ts';
 import { linkFailure, loaderOption, topLevelFailure } from './trial-load.ts';
 
 /*
- * Checks whether a peer could load an application module. An error in the module's files fails the check. A failure of
- * its top-level code is only a warning, because that code may need the environment, the user or the network of the
+ * Checks whether a peer could load an application module. An error in the module's files fails the check. Most failures of
+ * its top-level code are only warnings, because that code may need the environment, the user or the network of the
  * service. The check never calls `createApplication`.
  */
 
@@ -27,14 +27,9 @@ export async function checkModule(
     out.err(`${file}: warning: ${subject} was not fully checked: ${text}\n`);
     return true;
   };
-  const failure = await linkFailure(module);
-  if (failure === undefined) {
-    const cause = runsTopLevel ? await topLevelFailure(module) : undefined;
-    return (
-      cause === undefined ||
-      warn(`its top-level code ${cause}; the peer starts only if that code succeeds on its host`)
-    );
-  }
+  const failure =
+    (await linkFailure(module)) ?? (runsTopLevel ? await topLevelFailure(module) : undefined);
+  if (failure === undefined) return true;
   const { kind, text } = failure;
   const folder = dirname(resolve(file));
   if (kind === 'unknown') return warn(text);

@@ -2,12 +2,12 @@ import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 import { cliLimits } from '../limits.ts';
-import { confinedImport } from './confined-import.ts';
+import { confinedImport, type TopLevelOutcome } from './confined-import.ts';
 
 /* Loads an application module in child processes, so that it can neither block nor end the command. */
 
-export interface LinkFailure {
-  /** The kind is `unknown` if the attempt has failed for a reason that says nothing about the module. */
+export interface LoadFailure {
+  /** The kind is `unknown` if the attempt has failed for a reason that may not exist on the module's host. */
   readonly kind: 'invalid' | 'missing' | 'unknown';
   readonly text: string;
 }
@@ -16,7 +16,7 @@ export interface LinkFailure {
  * Parses and links a module with its static imports, and runs none of their code. Node links the whole graph before it
  * evaluates the first import, and that import ends the process.
  */
-export async function linkFailure(module: string): Promise<LinkFailure | undefined> {
+export async function linkFailure(module: string): Promise<LoadFailure | undefined> {
   const script = `import 'data:text/javascript,process.exit(0)'; import { createApplication } from ${urlLiteral(module)};`;
   const { code, output } = await runNode([], script, 2);
   if (code === 0) return undefined;
@@ -34,11 +34,24 @@ export async function linkFailure(module: string): Promise<LinkFailure | undefin
   };
 }
 
-/** Returns why a module's top-level code has not finished, as the predicate of a sentence. */
-export async function topLevelFailure(module: string): Promise<string | undefined> {
+async function runTopLevel(module: string): Promise<TopLevelOutcome> {
   const script = `await (${confinedImport.toString()})(() => import(${urlLiteral(module)}));`;
   const { code, output } = await runNode(['--permission', '--allow-fs-read=*'], script, 3);
-  return output === 'loaded' ? undefined : output || ending(code);
+  try {
+    return JSON.parse(output) as TopLevelOutcome;
+  } catch {
+    return { cause: ending(code) };
+  }
+}
+
+/** Runs a module's top-level code, as far as that is possible without side effects. */
+export async function topLevelFailure(module: string): Promise<LoadFailure | undefined> {
+  const { cause, isDefect } = await runTopLevel(module);
+  if (cause === undefined) return undefined;
+  const text = `its top-level code ${cause}`;
+  return isDefect === true
+    ? { kind: 'invalid', text }
+    : { kind: 'unknown', text: `${text}; the peer starts only if that code succeeds on its host` };
 }
 
 function urlLiteral(path: string): string {

@@ -48,6 +48,9 @@ const cases: readonly [name: string, code: string, expected: RegExp, files?: Fil
   ['warns of an absolute import', 'import "/opt/absent/x.mjs";', /^0 .*warning.*absent/u],
   ['warns if the unit has a loader', 'import "./state.ts";', /^0 .*Node options/u, { ...withEnum, ...unit }],
   ['warns of a missing variable', 'JSON.parse(process.env.ABSENT);', /^0 .*fails with SyntaxError/u],
+  ['rejects an undefined name', 'import "./state.ts"; __dirname;', /^1 .*__dirname is not defined/u, { 'state.ts': 'export {};' }],
+  ['rejects an export that is no function', '', /^1 .*not a function/u, { 'app.mjs': 'export const createApplication = {};' }],
+  ['warns of an undefined name that a variable avoids', 'import { env } from "node:process"; env.ABSENT ?? __dirname;', /^0 .*__dirname/u],
   ['warns of an exit', 'process.exit(0);', /^0 .*exits with code 0/u],
   ['binds no port', 'import net from "node:net"; net.createServer().listen(0, "127.0.0.1");', /^0 .*listens/u],
   ['opens no connection', 'import net from "node:net"; net.connect(import.meta.dirname + "/socket");', /^0 .*opens a connection/u],
@@ -71,6 +74,6 @@ describe('sailring check with a module', () => {
   it('ends top-level code that never finishes', async (t) => {
     lowerLimits(t, cliLimits, { moduleCheckMs: 200 });
     const module = join(temporaryTree(t, { 'app.mjs': 'for (;;);' }), 'app.mjs');
-    assert.equal(await topLevelFailure(module), 'has not finished within 0.2 s');
+    assert.match((await topLevelFailure(module))!.text, /has not finished within 0\.2 s/u);
   });
 });
