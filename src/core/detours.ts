@@ -63,6 +63,13 @@ export class Detours {
     return isSent;
   }
 
+  /** Whether requests to or from a peer take a detour at present. */
+  isInUse(peer: string): boolean {
+    return (
+      this.#via(peer, detourLimits.requestsMs) !== undefined && !this.#options.links.isUp(peer)
+    );
+  }
+
   /** Sends a response through a third peer, preferably the one that has passed its request on. Returns false if there is none. */
   sendResponse(peer: string, message: Buffer): boolean {
     if (this.#hasOffered(peer)) {

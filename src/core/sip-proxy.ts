@@ -484,8 +484,12 @@ export class SipProxy implements ApplicationOutlet {
   }
 
   #relayResponse(peer: string, message: Buffer): boolean {
+    const { detours } = this;
+    // A response normally returns on the connection that this peer has accepted, whose failure shows seconds later.
     const isSent =
-      this.#world.links.sendSipResponse(peer, message) || this.detours.sendResponse(peer, message);
+      (detours.isInUse(peer) && detours.sendResponse(peer, message)) ||
+      this.#world.links.sendSipResponse(peer, message) ||
+      detours.sendResponse(peer, message);
     if (!this.#node.tables.isCatchingUp() || this.#node.hasEnded(peer)) return isSent;
     return this.#resumed.afterOwnPause(peer, message, isSent);
   }

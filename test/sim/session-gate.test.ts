@@ -210,3 +210,29 @@ describe('A module with calls', () => {
     assert.ok(hasMoved());
   });
 });
+
+it('a response follows its request around a broken link, although the accepted connection still seems open', async () => {
+  const cluster = new SimulatedCluster<HostedModule>(
+    { seed: 1, sprayer: 'per-packet', peers: 3, config: moduleConfig },
+    hostModule(
+      () => ({ sip: (request) => void request.accept() }),
+      () => undefined,
+    ),
+  );
+  const time = new VirtualTime(cluster.clock);
+  await time.run(100);
+  const calls = Array.from({ length: 30 }, () =>
+    cluster.phone().call({ uri: 'sip:42@example.com' }),
+  );
+  for (const call of calls) call.start();
+  await time.run(500);
+  cluster.cut('p1', 'p2');
+  const { links } = cluster.peer('p1').core.world;
+  const send = links.sendSipResponse.bind(links);
+  let lost = 0;
+  links.sendSipResponse = (peer, message) => (peer === 'p2' ? ++lost > 0 : send(peer, message));
+  for (const call of calls) call.bye();
+  await time.run(2_000);
+  assert.ok(cluster.peer('p2').counters.get('sip_slow_links', 'detour') > 0);
+  assert.equal(lost, 0);
+});
