@@ -112,6 +112,8 @@ export class EmbeddedCalls implements DialogActions {
   readonly #registrations: OwnRegistrations;
   /** For INVITEs that a failed instance sent: the time at which the first 2xx arrived here, by dialog id. */
   readonly #orphans = new Map<string, number>();
+  /** Resolves when the latest response that waits for its replica is sent. */
+  #heldResponse: Promise<undefined> | undefined;
 
   constructor(options: EmbeddedCallsOptions) {
     const { application, sessions: store, instance, send, newToken } = options;
@@ -219,10 +221,21 @@ export class EmbeddedCalls implements DialogActions {
 
   // --- Out-of-dialog requests
 
+  /** Makes later requests wait until the returned function is called, so that a NOTIFY, for example, follows its 200. */
+  holdRequests(): () => void {
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    this.#heldResponse = promise;
+    return () => {
+      if (this.#heldResponse === promise) this.#heldResponse = undefined;
+      resolve(undefined);
+    };
+  }
+
   async call(call: OutgoingCall): Promise<CallAnswer> {
     const content = checkedContent(call);
     const key =
       (call.session as KeyedSession | undefined)?.key ?? this.#digestOf(this.#options.newToken());
+    if (this.#heldResponse !== undefined) await this.#heldResponse;
     const mayAct =
       call.session === undefined ||
       (await new Promise<boolean>((done) => this.dialogs.whenEntitled(key, done)));
@@ -267,6 +280,7 @@ export class EmbeddedCalls implements DialogActions {
       );
     }
     const parts = this.#outside(method, uri, from, checkedContent(request));
+    if (this.#heldResponse !== undefined) await this.#heldResponse;
     const numbered = method === 'REGISTER' ? this.#registrations.continued(parts) : { parts };
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
     const answered = (response: SipMessage | undefined): void => resolve(answerOf(response));

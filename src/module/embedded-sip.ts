@@ -88,9 +88,10 @@ export class EmbeddedSip {
     for (const request of this.#unanswered.values()) yield [request.key, request];
   }
 
-  /** Lists the session keys of those requests that do not ring. */
-  *handlers(): Generator<KeyDigest> {
-    for (const { key, isRinging } of this.#unanswered.values()) if (!isRinging) yield key;
+  /** Lists the session keys of those requests that ring, or of the others. */
+  *keys(areRinging: boolean): Generator<KeyDigest> {
+    for (const { key, isRinging } of this.#unanswered.values())
+      if (isRinging === areRinging) yield key;
   }
 
   /** Ends an INVITE that another peer has rejected while it took this process for dead. */

@@ -54,7 +54,7 @@ export class HttpSessionScope {
         return openSession();
       },
     });
-    if (this.#session === undefined && /^(?:GET|HEAD)$/u.test(request.method)) return response;
+    if (this.#session === undefined && !this.#fence.maySeeWrites) return response;
     if (this.#session !== undefined) this.#dialogs.settle(this.#key);
     const isKept = await new Promise<boolean>((resolve) => this.#fence.settle(this.#key, resolve));
     if (!isKept) return closeUnread(response.body).then(() => moved);

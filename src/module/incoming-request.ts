@@ -21,6 +21,8 @@ import { readSource } from '../sip-proxy/rewrite/source-parameter.ts';
 /** The operations on sessions and dialogs that an {@link IncomingRequest} delegates to the user agent. */
 export interface RequestActions {
   fence(key: KeyDigest): RequestFence;
+  /** Keeps the module's next requests behind a response, until the returned function is called. */
+  holdRequests(): () => void;
   session(request: IncomingRequest): Session;
   accept(request: IncomingRequest, answer: Content): Dialog;
   connect(request: IncomingRequest, call: BridgedCall): Promise<CallAnswer>;
@@ -190,7 +192,9 @@ export class IncomingRequest implements EmbeddedSipRequest {
     if (parts.status < 200 || parts.status >= 300) return this.#send(parts);
     this.#state = 'answered';
     this.#cancelListeners = [];
+    const sent = this.#parts.actions.holdRequests();
     this.fence.settle(this.key, (isKept) => {
+      sent();
       // The transaction may have timed out during a stall.
       if (this.#state !== 'abandoned') this.#send(isKept ? parts : sessionMoved);
     });
@@ -202,12 +206,14 @@ export class IncomingRequest implements EmbeddedSipRequest {
     if (this.#state === 'answered') throw new Error(`${this.method} already has a final response`);
   }
 
-  /** Sends a response that the peer generated. Returns false if the request can no longer be responded to. */
+  /** Sends a response that the peer generated. Returns false if it was not sent. */
   answer(response: ResponseParts): boolean {
     if (!this.isOpen) return false;
     const headers = [...this.#parts.ownHeaders, ...(response.headers ?? [])];
-    this.#send({ ...response, headers });
-    return true;
+    // A call may ring while its session is away, so only a write of its own handler makes it fail.
+    const isVoid = this.fence.hasLostOwnWrite && response.status >= 200 && response.status < 300;
+    this.#send(isVoid ? sessionMoved : { ...response, headers });
+    return !isVoid;
   }
 
   #send(response: ResponseParts): void {
@@ -289,5 +295,10 @@ function checkedParts(response: EmbeddedSipResponse): ResponseParts {
   if (/[\r\n\0]/u.test(response.reason ?? ''))
     throw new TypeError('reason contains a line break or NUL');
   checkFields(headers ?? [], responseFields);
-  return { ...response, body: checkedBody(response.body) };
+  // A 2xx is sent later, when the module may have reused its objects and can no longer catch an error.
+  const fields = Array.from(headers ?? [], ([name, value]: readonly [string, unknown]): Field => [
+    name,
+    String(value),
+  ]);
+  return { ...response, headers: fields, body: Buffer.from(checkedBody(response.body)) };
 }

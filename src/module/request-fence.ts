@@ -14,12 +14,19 @@ export class RequestFence {
   readonly #mark: number;
   /** The session as the request found it. The handler can still read it after a move, until the response leaves. */
   session: HeldSession | undefined;
+  /** Whether a write through the request's own `Session` object was ignored. */
+  hasLostOwnWrite = false;
 
   /** Must be called when the request reaches the module. */
   constructor(store: SessionStore, key: KeyDigest) {
     this.#store = store;
     this.#mark = store.mark();
     this.session = store.find(key);
+  }
+
+  /** Whether the module has written to any session since the request began. */
+  get maySeeWrites(): boolean {
+    return this.#store.mark() !== this.#mark;
   }
 
   /** Calls back, possibly synchronously, with whether all that was written to the session since the request began is kept. */

@@ -9,12 +9,17 @@ import { sessionLimits } from './limits.ts';
  */
 export class Departures {
   readonly #leftAtMs = new OldestFirstMap<KeyDigest, number>(sessionLimits.sessionsMax);
-  /** The number of each session's latest discard. */
+  /** The number of each session's latest write that may be lost. */
   readonly #discards = new OldestFirstMap<KeyDigest, number>(sessionLimits.sessionsMax);
-  #discardCount = 0;
+  #writeCount = 0;
 
-  get discardCount(): number {
-    return this.#discardCount;
+  get writeCount(): number {
+    return this.#writeCount;
+  }
+
+  /** Returns the number of a new write. */
+  nextWrite(): number {
+    return ++this.#writeCount;
   }
 
   left(key: KeyDigest, nowMs: number): void {
@@ -30,11 +35,12 @@ export class Departures {
     return this.#leftAtMs.get(key);
   }
 
-  discarded(key: KeyDigest): void {
-    this.#discards.set(own(key), ++this.#discardCount);
+  /** Records that a session's writes up to a number may be lost. */
+  discarded(key: KeyDigest, write: number = this.nextWrite()): void {
+    this.#discards.set(own(key), Math.max(write, this.#discards.get(key) ?? 0));
   }
 
-  /** @param count an earlier value of {@link discardCount} */
+  /** @param count an earlier value of {@link writeCount} */
   hasDiscardedSince(key: KeyDigest, count: number): boolean {
     return (this.#discards.get(key) ?? 0) > count;
   }

@@ -73,7 +73,7 @@ export const sessionLimits = {
    * The time for which an instance that may have stalled waits for confirmation that it is still a session's primary.
    */
   sureMs: 10_000,
-  /** The time in which links and replicas catch up with a stall, a change of the ring or the move of a session. */
+  /** The time in which links and replicas catch up with a stall or the move of a session. */
   resumeMs: 3_000,
   /** The number of requests that wait at one instance for their sessions to move or to be confirmed. */
   gatedRequestsMax: 16_384,
@@ -102,10 +102,10 @@ export const sessionLimits = {
   batchPauseMs: 5,
   /** The time from the start of a drain to the first handover, in which the other peers learn of the drain. */
   handoverDelayMs: 1_000,
-  /** The time for which a drain waits for a session to have no ringing call and no request in progress. */
+  /** The time for which a drain waits for a session to be idle, before it holds the session's requests back. */
   handoverPatienceMs: 10_000,
-  /** The time for which a drain waits for a session to have no `dialog.connect` under way. */
-  bridgingPatienceMs: 60_000,
+  /** The time for which a drain waits for a session to have no caller who waits for an answer. */
+  ringingPatienceMs: 60_000,
   /** The time for which a session's requests wait for its replica to take over. The handover is then tried again. */
   handoverMs: 1_000,
   /** The number of sessions that are handed over at a time, four times a second. */

@@ -67,6 +67,8 @@ export class SessionRecord {
   mayBeBehind = false;
   /** On the primary, the logical time after which the changes are its own. */
   ownSince = 0;
+  /** The number that `Departures` has given to this instance's latest write. */
+  lastWrite = 0;
   /** Whether the session has ended, so that only the tombstones of its entries remain. */
   isOver = false;
   /** On the primary, or on the instance that ended the session: the instances that may have a replica. */

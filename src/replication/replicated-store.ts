@@ -153,7 +153,7 @@ export class ReplicatedStore implements SessionStore {
   }
 
   mark(): number {
-    return this.#departures.discardCount;
+    return this.#departures.writeCount;
   }
 
   hasDiscardedSince(key: KeyDigest, mark: number): boolean {
@@ -362,7 +362,9 @@ export class ReplicatedStore implements SessionStore {
     record.homes = [self];
     record.deaths = [];
     this.#records.set(record.key, record);
-    return this.#hold(record, this.leftAtMs(key) !== undefined);
+    // The routing keys of a draining instance already lead elsewhere.
+    const isLeaving = this.#handover?.isDraining === true;
+    return this.#hold(record, isLeaving || this.leftAtMs(key) !== undefined);
   }
 
   #hasRoom(characters: number): boolean {
@@ -443,8 +445,10 @@ export class ReplicatedStore implements SessionStore {
     if (!entries.set(name, text, this.roles.stampOf(record))) return;
     this.#held.count(record);
     this.#replicator.changed(record);
+    record.lastWrite = this.#departures.nextWrite();
     // The replica may already have taken the session, without this change.
-    if (this.#ports.now() < record.offeredUntilMs) this.#departures.discarded(record.key);
+    if (this.#ports.now() < record.offeredUntilMs)
+      this.#departures.discarded(record.key, record.lastWrite);
     else if (record.waits.length === 0 && this.roles.mayBeStale(record))
       this.roles.confirm(record, () => undefined);
   }
@@ -481,7 +485,7 @@ export class ReplicatedStore implements SessionStore {
     this.#copied.count(record);
     const isHandedOver = this.#ports.now() < record.offeredUntilMs;
     this.#departures.left(record.key, this.#ports.now());
-    if (!isHandedOver) this.#departures.discarded(record.key);
+    if (!isHandedOver) this.#departures.discarded(record.key, record.lastWrite);
     this.#replicator.lost(record);
     this.#count(isHandedOver ? 'handed-over' : 'lost');
     if (held !== undefined) this.#owner?.lost(held);
@@ -490,7 +494,8 @@ export class ReplicatedStore implements SessionStore {
 
   /** Merges the state of another instance into a session for which this instance is primary. */
   #merge(record: SessionRecord, { homes = [], copies = [], entries = [] }: PrimaryUpdate): void {
-    if (record.entries.wouldUndo(entries, record.ownSince)) this.#departures.discarded(record.key);
+    if (record.entries.wouldUndo(entries, record.ownSince))
+      this.#departures.discarded(record.key, record.lastWrite);
     const isChanged = record.entries.merge(entries);
     const isMoved = record.addHomes(homes);
     record.addReplicas(copies);

@@ -17,8 +17,8 @@ import type { SessionActivity } from './store.ts';
  * other sessions move just before the instance is disabled.
  *
  * A drain first moves the sessions that are idle, which delays no request. A session that is never idle, such as a busy
- * queue, moves once the work from the start of the drain has ended. Its ringing calls stay behind. If one of them is
- * answered, the former primary recalls the session, which comes back in the same three steps.
+ * queue, moves once the work from the start of the drain has ended, preferably while no call rings. Ringing calls stay
+ * behind. If one is answered, the former primary recalls the session, which comes back in the same three steps.
  */
 
 /** `ending` means that the instance is about to be disabled, so that all its sessions must move. */
@@ -35,8 +35,8 @@ interface Drain {
   readonly beganMs: number;
   /** The work that was in progress when the first sessions were offered. */
   earlyWork?: WeakSet<object>;
-  /** Whether a session stays for as long as one of its calls is being bridged. */
-  sparesBridges?: boolean;
+  /** Whether a session stays for as long as one of its callers waits for an answer. */
+  sparesRinging?: boolean;
 }
 
 interface Closing {
@@ -57,6 +57,10 @@ export class SessionHandover {
 
   constructor(parts: SessionHandoverParts) {
     this.#parts = parts;
+  }
+
+  get isDraining(): boolean {
+    return this.#drain !== undefined;
   }
 
   /** A draining instance declines an offer that it has not asked for, because two of them would pass a session back and forth. */
@@ -109,7 +113,7 @@ export class SessionHandover {
     if (isEarly && elapsedMs < sessionLimits.handoverDelayMs) return false;
     if (drain.earlyWork === undefined) activity.drainBegan();
     drain.earlyWork ??= new WeakSet(Array.from(activity.work(), ([, each]) => each));
-    drain.sparesBridges = isEarly && elapsedMs < sessionLimits.bridgingPatienceMs;
+    drain.sparesRinging = isEarly && elapsedMs < sessionLimits.ringingPatienceMs;
     if (!isEarly) return this.#moveAllBut(new Set());
     return activity.canResume && this.#moveAllBut(this.#awaited(drain.earlyWork, elapsedMs));
   }
@@ -163,10 +167,11 @@ export class SessionHandover {
     const { ports, activity } = this.#parts;
     if (this.#closing.size === 0) return;
     const nowMs = ports.now();
-    const bridging = new Set(activity.bridging());
+    const bridging = [...activity.bridging()];
+    const ringing = new Set([...bridging, ...activity.ringing()]);
     const running = new Set([...activity.handlers(), ...bridging, ...this.#recalled.keys()]);
     const isDrained = ({ key }: SessionRecord): boolean =>
-      this.#drain !== undefined && !(this.#drain.sparesBridges === true && bridging.has(key));
+      this.#drain !== undefined && !(this.#drain.sparesRinging === true && ringing.has(key));
     for (const [record, { to, awaitedSinceMs }] of this.#closing) {
       const isWanted = record.held !== undefined && (to !== undefined || isDrained(record));
       const isBusy = running.has(record.key) || record.waits.length > 0;

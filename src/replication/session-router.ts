@@ -358,12 +358,12 @@ export class SessionRouter {
 
   /**
    * Whether another peer may have a session that is unknown here. That is possible after this peer has restarted, stalled or
-   * given the session up, and until the replicas have followed a change of the ring.
+   * given the session up, and after a change of the ring, while the former owner's handlers may still begin it.
    */
   #mayHaveLost({ keyDigest: key, ringVersion, pool = defaultPool }: Envelope): boolean {
     const { store } = this;
     const { view } = this.#options.cluster;
-    const { self, ring, ringSinceMs } = view;
+    const { self, ring, convergingUntilMs } = view;
     const nowMs = this.#time.now();
     const wasAway =
       nowMs < this.#restoredAtMs || store.roles.isResuming || store.leftAtMs(key) !== undefined;
@@ -371,7 +371,7 @@ export class SessionRouter {
     const isSameRing = [view, viewOfPool(view, pool)].some(
       (it) => it?.ring.version === ringVersion,
     );
-    const isMoving = !isSameRing || nowMs - ringSinceMs < sessionLimits.resumeMs;
+    const isMoving = !isSameRing || nowMs < convergingUntilMs;
     if (!wasAway && !isMoving && this.#status === 'ready') return false;
     return (
       store.findPrimary({ digest: key }) === undefined &&

@@ -35,6 +35,8 @@ export interface SessionActivity {
   work(): Iterable<readonly [key: KeyDigest, work: object]>;
   /** Lists the keys of the sessions whose requests a handler is working on. A call that rings is not among them. */
   handlers(): Iterable<KeyDigest>;
+  /** Lists the keys of the sessions whose incoming calls ring. */
+  ringing(): Iterable<KeyDigest>;
   /** Lists the keys of the sessions in which an answered call is being bridged to a new one, which a move would cancel. */
   bridging(): Iterable<KeyDigest>;
   /** Returns whether a request belongs to a server transaction of the application. */

@@ -26,7 +26,7 @@ const ledger: CreateApplication = ({ instance }) => ({
 });
 
 /** Starts three peers and one session with the list `a`. Requests enter at a peer other than its first primary. */
-async function site() {
+async function site(firstQuery = 'id=a') {
   const config = () => ({ ...moduleConfig(), http: { affinityKeys: ['room'] } });
   const cluster = new SimulatedCluster<HostedModule>(
     { seed: 1, sprayer: 'per-packet', peers: 3, config },
@@ -45,7 +45,7 @@ async function site() {
     const [instance = '', list] = String(pages[0]?.body).split(' ');
     return { status: pages[0]?.status, instance, list };
   };
-  const { instance: first } = await post('id=a');
+  const { instance: first } = await post(firstQuery);
   ingress = first === 'p1' ? 'p2' : 'p1';
   return { cluster, time, post, first, counters: cluster.peer(first).counters };
 }
@@ -111,6 +111,26 @@ it('the handler of a paused primary undoes no write of its successor, and report
   assert.equal((await post()).list, 'ab');
 });
 
+it('a request that only reads outlasts the pause of its primary', async () => {
+  const { cluster, time, post, first } = await site();
+  const reading = post('wait=9000', first);
+  await time.run(100);
+  cluster.standStill(first, 5_000, 3_000);
+  assert.deepEqual(await reading, { status: 200, instance: first, list: 'a' });
+});
+
+it('a drain loses no write to a slow handler that begins its session', async () => {
+  const { cluster, time, post, first } = await site('');
+  const slow = post('id=x&wait=5000');
+  await time.run(100);
+  cluster.drain(first);
+  await time.run(4_500);
+  assert.deepEqual(
+    [(await post('id=y')).list, (await slow).list, (await post()).list],
+    ['y', 'yx', 'yx'],
+  );
+});
+
 it('a session that is away from its place on the ring stays there while one link is down', async () => {
   const { cluster, time, post, first } = await site();
   cluster.disable(first);
@@ -163,7 +183,50 @@ describe('A module with calls', () => {
     );
   });
 
-  /** Drains a session in which a call always rings, until the drain has lost its patience. */
+  it('does not answer a ringing call whose write was discarded', async () => {
+    const module: CreateApplication = () => ({
+      async sip(request) {
+        request.session.set('state', 'ringing');
+        request.respond({ status: 180 });
+        await sleep(7_000);
+        request.session.set('state', 'answered');
+        request.accept();
+      },
+    });
+    const cluster = await simulate(module, { rules });
+    const call = cluster.phone('sip:ann@192.0.2.1').call(room);
+    await cluster.run(500);
+    cluster.standStill(cluster.holderOf(call), 5_000);
+    await cluster.run(8_000);
+    assert.equal(call.status, 500);
+  });
+
+  it('sends a 2xx as it was given, and before its next request', async () => {
+    const module: CreateApplication = ({ send }) => ({
+      sip(request) {
+        const headers = [['Expires', 60]] as unknown as [string, string][];
+        request.session.set('state', 'on');
+        request.respond({ status: 200, headers });
+        headers.length = 0;
+        void send({ method: 'NOTIFY', uri });
+      },
+    });
+    const cluster = new SimulatedCluster(
+      { seed: 1, sprayer: 'per-packet', peers: 2, config: moduleConfig },
+      hostModule(module, () => undefined),
+    );
+    const time = new VirtualTime(cluster.clock);
+    await time.run(100);
+    cluster.phone().single('MESSAGE', []);
+    await time.run(100);
+    const [response, next] = cluster.trace.hops.filter(({ from }) => from.endsWith('-app'));
+    assert.deepEqual(
+      [response?.message?.header('Expires'), next?.message?.method],
+      ['60', 'NOTIFY'],
+    );
+  });
+
+  /** Drains a session in which a call always rings, for `handoverPatienceMs`. */
   async function busyRoom(isAccepted: boolean) {
     const module: CreateApplication = () => ({
       async sip(request) {
@@ -193,6 +256,7 @@ describe('A module with calls', () => {
 
   it('fails no request when a call is answered at the former primary', async () => {
     const { cluster, ann, bob, ringing, hasMoved } = await busyRoom(false);
+    await cluster.run(sessionLimits.ringingPatienceMs);
     assert.ok(hasMoved());
     const message = ann.send({ method: 'MESSAGE', uri: room });
     await cluster.run(100);
@@ -201,10 +265,10 @@ describe('A module with calls', () => {
     assert.deepEqual([(await message).status, ringing.status, hasMoved()], [200, 200, true]);
   });
 
-  it('keeps a session with a ringing dialog.connect for bridgingPatienceMs', async () => {
+  it('keeps a session with a ringing dialog.connect for ringingPatienceMs', async () => {
     const { cluster, bob, hasMoved } = await busyRoom(true);
     assert.deepEqual([hasMoved(), bob.calls.at(-1)!.state], [false, 'ringing']);
-    await cluster.run(sessionLimits.bridgingPatienceMs);
+    await cluster.run(sessionLimits.ringingPatienceMs);
     cluster.phone('sip:cy@192.0.2.3').call(room);
     await cluster.run(sessionLimits.handlersMs + 1_000);
     assert.ok(hasMoved());

@@ -110,7 +110,7 @@ it('a session in which a call always rings moves too, and its ringing calls comp
   const [answered, cancelled] = [ann.call(room), ann.call(room)];
   await cluster.run(500);
   await early.hangUp();
-  await cluster.run(sessionLimits.handoverPatienceMs);
+  await cluster.run(sessionLimits.ringingPatienceMs);
   assert.notEqual(cluster.holderOf(call), first);
   assert.equal(await cancelled.hangUp(), 200);
   await cluster.run(500);

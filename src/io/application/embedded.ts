@@ -161,6 +161,7 @@ export class EmbeddedApplicationHost implements Application {
       canResume: application.resumed !== undefined,
       work: () => this.#work(),
       handlers: () => this.#handlers(),
+      ringing: () => this.#sip?.keys(true) ?? [],
       bridging: () => calls.dialogs.bridging(),
       hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
       // The connections of a session follow it later. The others have no reason to stay.
@@ -276,7 +277,7 @@ export class EmbeddedApplicationHost implements Application {
   }
 
   *#handlers(): Generator<KeyDigest> {
-    yield* this.#sip?.handlers() ?? [];
+    yield* this.#sip?.keys(false) ?? [];
     for (const { key } of this.#handling) yield key;
   }
 

@@ -62,6 +62,10 @@ export class DialogRequests implements RequestActions {
     return this.#calls.dialogs.fence(key);
   }
 
+  holdRequests(): () => void {
+    return this.#calls.holdRequests();
+  }
+
   session({ key, method, dialog, fence }: IncomingRequest): Session {
     const isOfCall = (dialog?.method ?? method) === 'INVITE';
     return this.#calls.dialogs.session(key, isOfCall ? 'call' : 'other', fence);

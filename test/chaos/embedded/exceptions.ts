@@ -6,7 +6,7 @@ import type { Finding } from './checks.ts';
 import { isOnConnection, receiverOf, type Records } from './records.ts';
 import type { Operation } from './workload.ts';
 
-/* The losses that no design can prevent. A planned move excuses nothing, and only a partition excuses a lost write. */
+/* The losses that no design can prevent. Only a partition excuses a lost write. */
 
 interface Exception {
   readonly name: string;
