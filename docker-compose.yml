@@ -24,10 +24,13 @@ x-environment: &environment
 x-peer: &peer
   <<: *sailring
   # Each start generates a new admin token. A web page could use a well-known default token through DNS rebinding.
+  # Only the demo gets a short drain, so that a forgotten test call does not delay `docker compose down`.
   entrypoint:
     - sh
     - -c
-    - head -c 24 /dev/urandom | base64 >/dev/shm/admin.token && exec sailring start -c /etc/sailring/peer.yaml
+    - |
+      if grep -qx ' *module: demo[[:space:]]*' /etc/sailring/peer.yaml; then export DEMO_DRAIN_TIMEOUT=20s; fi
+      head -c 24 /dev/urandom | base64 >/dev/shm/admin.token && exec sailring start -c /etc/sailring/peer.yaml
   volumes:
     - ./deploy/compose-peer.yaml:/etc/sailring/peer.yaml:ro
     # To use your own XML rule file, set SAILRING_RULES to a path that begins with ./ or /.

@@ -51,3 +51,5 @@ application:
 
 # An idle peer waits this long before it exits. The default of 32 s would delay every `docker compose down`.
 drainQuietMs: 4s
+# A stopping peer waits this long for its calls. docker-compose.yml sets the variable only while the module is the demo.
+drainTimeoutMs: { env: DEMO_DRAIN_TIMEOUT, default: 600s }

@@ -60,6 +60,8 @@ const beforeRelease = [
   'e2e/outliving',
   // `sim/restart` and `sim/web-handover` restart all peers in turn, and `chaos/chaos` restarts peers during calls.
   'e2e/rolling-restart',
+  // `sim/session-handover` drains a module, and `cli/module-check/` and `cli/reload` run the same commands.
+  'e2e/containers/module-deployment',
   // `chaos/chaos` checks web sessions while peers join and leave, and `e2e/http-pools-browser` still runs Chromium.
   'e2e/http-browser',
   // `chaos/single-faults` kills a peer during calls, and `docs/first-steps` and `e2e/processes` still kill real ones.

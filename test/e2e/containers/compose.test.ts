@@ -125,6 +125,18 @@ it('docker-compose.yml serves a Docker Desktop host', async (t) => {
     assert.match(findings, /^ok .* udp 127\.0\.0\.1:5060: OPTIONS/mu);
   });
 
+  await t.test('shortens the drain only while the peers run the demo', async () => {
+    const script = services['peer-1']!.entrypoint!.at(-1)!.split('\n')[0]!;
+    const timeoutAfter = (edit: string): Promise<string> => {
+      const edited = script.replace('/etc/sailring/peer.yaml', '-');
+      const command = `sed '${edit}' /etc/sailring/peer.yaml | (${edited}; echo $DEMO_DRAIN_TIMEOUT)`;
+      return first.exec(['sh', '-c', command]);
+    };
+    assert.equal(await timeoutAfter(''), '20s\n');
+    for (const edit of ['/module:/d', 's/module:/# &/', 's/module: demo/&.mjs/'])
+      assert.equal(await timeoutAfter(edit), '\n');
+  });
+
   // The next test runs while peer-4 starts. The calls of the later tests enter at all four peers.
   const fourth = run('peer-4');
 

@@ -27,7 +27,7 @@ const instruction = (name: string): string =>
 
 /** On a busy test machine, a drain could wait for minutes for an INVITE that was retransmitted to another peer. */
 export function forBusyMachine(config: string): string {
-  return `drainTimeoutMs: 20s\n${config}`;
+  return `drainTimeoutMs: 20s\n${config.replace(/^drainTimeoutMs:.*/mu, '')}`;
 }
 
 export interface ContainerSpec {
