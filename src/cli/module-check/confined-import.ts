@@ -51,25 +51,27 @@ export async function confinedImport(
     seen.hasReadVariable ||= !/^node:|node_modules/u.test(callers.at(-1)?.scriptName ?? '');
     return env[name];
   };
-  process.env = new Proxy(
-    { ...process.env },
-    {
-      get: (env, name: string): string | undefined => read(env, name),
-      has: (env, name: string): boolean => read(env, name) !== undefined,
-    },
-  );
+  process.env = new Proxy(process.env, {
+    set: (env, name: string, value: string): boolean => Reflect.set(env, name, value),
+    get: (env, name: string): string | undefined => read(env, name),
+    has: (env, name: string): boolean => read(env, name) !== undefined,
+  });
+  // A module may compare its own path with that of the main script.
+  process.argv[1] ??= process.execPath;
   process.getBuiltinModule('node:module').syncBuiltinESMExports();
   try {
     const { createApplication } = await load();
     const cause = 'exports a createApplication that is not a function';
-    end(typeof createApplication === 'function' ? {} : { cause, isDefect: !seen.hasReadVariable });
+    // A module that has caught a denial of the check may have left its export undefined.
+    const isDefect = createApplication !== undefined && !seen.hasReadVariable;
+    end(typeof createApplication === 'function' ? {} : { cause, isDefect });
   } catch (error) {
     const { code } = Object(error) as { code?: unknown };
     const cause =
       code === 'ERR_ACCESS_DENIED' || code === 'ERR_DLOPEN_DISABLED'
         ? 'writes a file, or starts a program, a thread or an add-on, which the check does not allow'
         : `fails with ${String(error).split('\n')[0]!}`;
-    // A library may throw a ReferenceError of their own for a missing variable.
+    // A library may throw a ReferenceError of its own for a missing variable.
     const isUnknownName = /^ReferenceError: \S+ is not defined/u.test(String(error));
     end({ cause, isDefect: isUnknownName && !seen.hasReadVariable });
   }

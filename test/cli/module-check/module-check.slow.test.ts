@@ -37,6 +37,9 @@ const unit = { 'sailring.service': 'Environment=NODE_OPTIONS=--experimental-tran
 // prettier-ignore
 const cases: readonly [name: string, code: string, expected: RegExp, files?: FileTree][] = [
   ['passes a timer and output', 'setInterval(() => {}, 9); console.error(1);', /^0$/u],
+  ['passes a file of variables', 'process.loadEnvFile(import.meta.dirname + "/env"); JSON.parse(process.env.PORT_OF_APP);', /^0$/u, { env: 'PORT_OF_APP=1' }],
+  ['passes a test for the main script', 'process.argv[1].endsWith("app.mjs");', /^0$/u],
+  ['warns of an export that is undefined', '', /^0 .*not a function/u, { 'app.mjs': 'export let createApplication;' }],
   ['rejects a syntax error', '\n}', /^1 .*Unexpected token.*app\.mjs:2/u],
   ['rejects an enum', 'import "./state.ts";', /^1 .*enum.*state\.ts:1/u, withEnum],
   ['rejects an unknown name', 'import { Session } from "node:os";', /^1 .*'Session'/u],
