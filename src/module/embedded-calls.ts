@@ -231,7 +231,9 @@ export class EmbeddedCalls implements DialogActions {
     };
   }
 
-  async call(call: OutgoingCall): Promise<CallAnswer> {
+  async call(given: OutgoingCall): Promise<CallAnswer> {
+    // The module may reuse its object while this call waits.
+    const call = { ...given };
     const content = checkedContent(call);
     const key =
       (call.session as KeyedSession | undefined)?.key ?? this.#digestOf(this.#options.newToken());

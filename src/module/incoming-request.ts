@@ -15,6 +15,7 @@ import type {
   Session,
 } from './interface.ts';
 import { addressesIn, soleAddress, uriAddress } from './messages/parsed-address.ts';
+import type { Ending } from './dialogs/ending.ts';
 import type { RequestFence } from './request-fence.ts';
 import { readSource } from '../sip-proxy/rewrite/source-parameter.ts';
 
@@ -46,7 +47,7 @@ export interface IncomingRequestParts {
 }
 
 /** The handler has run, and a proxy would repeat the request after 503 (RFC 3261 section 21.5.4). */
-const sessionMoved: ResponseParts = {
+export const sessionMoved: ResponseParts = {
   status: 500,
   reason: 'Session Moved',
   headers: [['Retry-After', '1']],
@@ -71,7 +72,6 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** The number of outgoing calls from `connect` that are still ringing. */
   #connecting = 0;
   #isHandled = false;
-  #hasProgress = false;
   /** The failure response of the last outgoing call that `connect` placed for this request. */
   #rejection: ResponseParts | undefined;
 
@@ -142,7 +142,14 @@ export class IncomingRequest implements EmbeddedSipRequest {
 
   /** Whether the request waits for a person to answer, and not for its handler. */
   get isRinging(): boolean {
-    return this.#connecting > 0 || this.#hasProgress;
+    return this.fence.hasRung;
+  }
+
+  /** The end of a call whose 2xx was not sent. A CANCEL has arrived during its replication, or its write was lost. */
+  get unansweredEnding(): Ending {
+    return this.fence.hasLostOwnWrite
+      ? { by: 'peer', cause: 'failed' }
+      : { by: 'caller', cause: 'hangup' };
   }
 
   get isCancelled(): boolean {
@@ -219,7 +226,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   #send(response: ResponseParts): void {
     const { send, actions } = this.#parts;
     send(this.toTag === undefined ? response : actions.inDialog(this, response));
-    this.#hasProgress ||= response.status > 100;
+    this.fence.hasRung ||= response.status > 100;
     if (response.status >= 200) {
       this.fence.session = undefined;
       this.#state = 'answered';
@@ -255,6 +262,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** Records that `connect` has placed an outgoing call. */
   connecting(): void {
     this.#connecting++;
+    this.fence.hasRung = true;
   }
 
   /** Records that an outgoing call from `connect` has failed, with no response if it could not be placed. */

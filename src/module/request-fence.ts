@@ -14,8 +14,10 @@ export class RequestFence {
   readonly #mark: number;
   /** The session as the request found it. The handler can still read it after a move, until the response leaves. */
   session: HeldSession | undefined;
-  /** Whether a write through the request's own `Session` object was ignored. */
+  /** Whether a write through the request's own `Session` object was lost. */
   hasLostOwnWrite = false;
+  /** Whether the request is a call that has begun to ring, which a move does not wait for. */
+  hasRung = false;
 
   /** Must be called when the request reaches the module. */
   constructor(store: SessionStore, key: KeyDigest) {
@@ -27,6 +29,25 @@ export class RequestFence {
   /** Whether the module has written to any session since the request began. */
   get maySeeWrites(): boolean {
     return this.#store.mark() !== this.#mark;
+  }
+
+  /**
+   * Handles the request's write to a session that has left. A ringing call takes the session back, as its answer would,
+   * because it would otherwise have to fail.
+   */
+  writeLate(key: KeyDigest, write: () => void): void {
+    const store = this.#store;
+    const held =
+      this.hasRung && this.session !== undefined ? store.takeBack(this.session) : undefined;
+    if (held === undefined) {
+      this.hasLostOwnWrite = true;
+      return store.discarded(key);
+    }
+    const mark = store.mark();
+    write();
+    store.whenReplicated(held, () => {
+      this.hasLostOwnWrite ||= store.hasDiscardedSince(key, mark);
+    });
   }
 
   /** Calls back, possibly synchronously, with whether all that was written to the session since the request began is kept. */

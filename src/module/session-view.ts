@@ -56,18 +56,18 @@ export class SessionView implements Session {
     const text = value === undefined ? undefined : JSON.stringify(value);
     if (value !== undefined && text === undefined)
       throw new TypeError(`The session value "${name}" cannot be serialised as JSON`);
-    if (this.#store.hasLeft(this.key)) return this.#discard();
+    if (!this.#store.hasLeft(this.key)) this.#apply(name, text, untilMs);
+    else if (this.#fence === undefined) this.#store.discarded(this.key);
+    else this.#fence.writeLate(this.key, () => this.#apply(name, text, untilMs));
+  }
+
+  #apply(name: string, text: string | undefined, untilMs: number | undefined): void {
     const held = text === undefined ? this.#store.find(this.key) : this.#store.open(this.key);
     if (text !== undefined && held === undefined) {
       throw new RangeError('Cannot create a session: the limit on stored sessions was reached');
     }
     if (held !== undefined) this.#write(held, name, text, untilMs);
     this.#dialogs.settle(this.key);
-  }
-
-  #discard(): void {
-    this.#store.discarded(this.key);
-    if (this.#fence !== undefined) this.#fence.hasLostOwnWrite = true;
   }
 
   #write(held: HeldSession, name: string, text: string | undefined, untilMs?: number): void {

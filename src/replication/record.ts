@@ -139,6 +139,10 @@ export class PrimarySession implements HeldSession {
     return this.#record.held === this;
   }
 
+  isOf(record: SessionRecord | undefined): boolean {
+    return this.#record === record;
+  }
+
   get size(): number {
     return this.#record.entries.size;
   }

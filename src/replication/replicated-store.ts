@@ -160,6 +160,12 @@ export class ReplicatedStore implements SessionStore {
     return this.#departures.hasDiscardedSince(key, mark);
   }
 
+  takeBack(former: HeldSession): HeldSession | undefined {
+    const isReplica =
+      former instanceof PrimarySession && former.isOf(this.#records.get(former.key));
+    return isReplica ? this.open(former.key) : undefined;
+  }
+
   recall(key: KeyDigest, done: () => void): void {
     if (this.#handover === undefined) done();
     else this.#handover.recall(key, () => this.holderOf(key), done);

@@ -72,6 +72,8 @@ export interface SessionStore {
   mark(): number;
   /** Returns whether a write to a session may have been lost here since a {@link mark}. */
   hasDiscardedSince(key: KeyDigest, mark: number): boolean;
+  /** Takes a session back at once, if a former handle on it still shows the entries of this instance's replica. */
+  takeBack(former: HeldSession): HeldSession | undefined;
   /** Asks for a session back, and calls `done` when it has come or the wait has timed out. */
   recall(key: KeyDigest, done: () => void): void;
   /** Returns the entry names of a session or its replica, or undefined if this instance has no record of it. */

@@ -201,6 +201,48 @@ describe('A module with calls', () => {
     assert.equal(call.status, 500);
   });
 
+  it('answers a call that writes after a drain has left it behind, and keeps the write', async () => {
+    const lists: string[] = [];
+    const module: CreateApplication = () => ({
+      async sip(request) {
+        request.respond({ status: 180 });
+        await sleep(listOf(request.session).length === 0 ? 1_500 : 70_000);
+        request.session.set('list', [...listOf(request.session), 'a']);
+        request.accept();
+      },
+      resumed: (session) => void lists.push(listOf(session).join('')),
+    });
+    const cluster = await simulate(module, { rules });
+    const ann = cluster.phone('sip:ann@192.0.2.1');
+    const first = ann.call(room);
+    await cluster.run(1_400);
+    ann.call(room);
+    await cluster.run(200);
+    cluster.drain(cluster.holderOf(first));
+    await cluster.run(1_260);
+    const late = ann.call(room);
+    await cluster.run(75_000);
+    assert.deepEqual([late.status, lists], [200, ['aa', 'aa', 'aaa']]);
+  });
+
+  it('calls both parties for which it has used one object', async () => {
+    const other = 'sip:cy@192.0.2.3';
+    const module: CreateApplication = ({ call }) => ({
+      sip(request) {
+        const options = { uri, session: request.accept().session };
+        for (options.uri of [uri, other]) void call(options);
+      },
+    });
+    const cluster = await simulate(module);
+    const phones = [cluster.phone(uri), cluster.phone(other)];
+    cluster.phone('sip:ann@192.0.2.1').call(room);
+    await cluster.run(500);
+    assert.deepEqual(
+      phones.map(({ calls }) => calls.length),
+      [1, 1],
+    );
+  });
+
   it('sends a 2xx as it was given, and before its next request', async () => {
     const module: CreateApplication = ({ send }) => ({
       sip(request) {

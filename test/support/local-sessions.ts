@@ -59,6 +59,10 @@ export class LocalSessions implements SessionStore {
     return false;
   }
 
+  takeBack(former: HeldSession): HeldSession {
+    return former;
+  }
+
   recall(_key: string, done: () => void): void {
     done();
   }

@@ -11,7 +11,6 @@ import { addressText } from '../messages/call-address.ts';
 import { acceptedAnswer, decliningAck, localAnswer, rejectionOf } from '../dialogs/call-answer.ts';
 import { checkedContent, hasField, type CheckedContent, type Field } from '../messages/content.ts';
 import type { EmbeddedCalls } from '../embedded-calls.ts';
-import type { Ending } from '../dialogs/ending.ts';
 import type { IncomingRequest } from '../incoming-request.ts';
 import type { BridgedCall, CallAnswer, Side } from '../interface.ts';
 import {
@@ -246,8 +245,7 @@ export class IncomingBridge {
         this.#acknowledge(outcome, caller, callee);
         return this.#result.resolve(acceptedAnswer(response, callee));
       }
-      // A CANCEL arrived during replication.
-      const ending: Ending = { by: 'caller', cause: 'hangup' };
+      const ending = request.unansweredEnding;
       this.#decline(outcome);
       dialogs.over(caller, ending);
       void client.hangUp(callee, ending);

@@ -21,7 +21,7 @@ import {
   type Field,
 } from '../messages/content.ts';
 import type { EmbeddedCalls } from '../embedded-calls.ts';
-import type { IncomingRequest, RequestActions } from '../incoming-request.ts';
+import { sessionMoved, type IncomingRequest, type RequestActions } from '../incoming-request.ts';
 import type { RequestFence } from '../request-fence.ts';
 import type { Acknowledgement } from './invitation.ts';
 import { admitInTurn } from './overlapping-requests.ts';
@@ -135,8 +135,7 @@ export class DialogRequests implements RequestActions {
     request.dialog = dialog;
     this.#calls.dialogs.whenReplicated(key, () => {
       const isSent = request.answer(response);
-      // The 200 was not sent, because a CANCEL arrived during replication.
-      if (!isSent) this.#calls.dialogs.over(dialog, { by: 'caller', cause: 'hangup' });
+      if (!isSent) this.#calls.dialogs.over(dialog, request.unansweredEnding);
       else if (method === 'SUBSCRIBE') {
         // Delay the first NOTIFY. RFC 6665 section 4.1.2.4 requires phones to accept a NOTIFY that overtakes the 2xx,
         // but many reject it.
@@ -183,6 +182,11 @@ export class DialogRequests implements RequestActions {
     }
     if (request.isCancelled) return localAnswer(487);
     request.checkOpen();
+    if (request.fence.hasLostOwnWrite) {
+      request.answer(sessionMoved);
+      request.abandon();
+      return localAnswer(503);
+    }
     return new IncomingBridge(this.#calls, request, call).start();
   }
 
