@@ -152,11 +152,11 @@ describe('A module with calls', () => {
 
   it('places no call from the timer of a former primary', async () => {
     const results: unknown[] = [];
-    const module: CreateApplication = ({ call }) => {
+    const module: CreateApplication = (context) => {
       const arm = async (session: Session): Promise<void> => {
         await sleep(Number(session.get('atMs')) - Date.now());
         const isKnown = session.get('atMs') !== undefined;
-        results.push([isKnown, (await call({ uri, session })).status]);
+        results.push([isKnown, (await context.call({ uri, session })).status]);
       };
       return {
         sip(request) {
@@ -227,10 +227,10 @@ describe('A module with calls', () => {
 
   it('calls both parties for which it has used one object', async () => {
     const other = 'sip:cy@192.0.2.3';
-    const module: CreateApplication = ({ call }) => ({
+    const module: CreateApplication = (context) => ({
       sip(request) {
         const options = { uri, session: request.accept().session };
-        for (options.uri of [uri, other]) void call(options);
+        for (options.uri of [uri, other]) void context.call(options);
       },
     });
     const cluster = await simulate(module);
@@ -244,13 +244,13 @@ describe('A module with calls', () => {
   });
 
   it('sends a 2xx as it was given, and before its next request', async () => {
-    const module: CreateApplication = ({ send }) => ({
+    const module: CreateApplication = (context) => ({
       sip(request) {
         const headers = [['Expires', 60]] as unknown as [string, string][];
         request.session.set('state', 'on');
         request.respond({ status: 200, headers });
         headers.length = 0;
-        void send({ method: 'NOTIFY', uri });
+        void context.send({ method: 'NOTIFY', uri });
       },
     });
     const cluster = new SimulatedCluster(
