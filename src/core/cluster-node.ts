@@ -353,7 +353,7 @@ export class ClusterNode {
     this.life = new LifeCycle({
       ...common,
       dialogs,
-      exchanges: () => world.application.exchanges,
+      exchanges: () => world.application.exchanges + (this.sessions?.forwarded.size ?? 0),
       served: () => dialogs.requests,
       hasOtherWorker: () =>
         membership.otherWorkers.some(({ announced }) => announced?.status === 'ready'),

@@ -361,16 +361,17 @@ export class ReplicatedStore implements SessionStore {
   #begin(key: KeyDigest, former: SessionRecord | undefined): HeldSession | undefined {
     if (!this.#hasRoom(0)) return undefined;
     const { self, epoch } = this.#ports;
-    const term = (former?.holder.term ?? 0) + 1;
+    // The routing keys of a draining instance already lead elsewhere.
+    const mayBeBehind = this.#handover?.isDraining === true || this.leftAtMs(key) !== undefined;
+    // If another instance has begun the session too, the one that was in doubt gives way.
+    const term = (former?.holder.term ?? 0) + (mayBeBehind || this.roles.isResuming ? 0 : 1);
     const holder = { instance: self, epoch, term };
     const record = former ?? new SessionRecord(own(key), holder);
     record.holder = holder;
     record.homes = [self];
     record.deaths = [];
     this.#records.set(record.key, record);
-    // The routing keys of a draining instance already lead elsewhere.
-    const isLeaving = this.#handover?.isDraining === true;
-    return this.#hold(record, isLeaving || this.leftAtMs(key) !== undefined);
+    return this.#hold(record, mayBeBehind);
   }
 
   #hasRoom(characters: number): boolean {

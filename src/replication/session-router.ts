@@ -13,6 +13,7 @@ import type { KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Dialogs } from '../calls/dialogs.ts';
 import { lastingKey, type Envelope } from '../routing/envelope.ts';
 import { DeferredRequest } from './deferred-request.ts';
+import { ForwardedRequests } from './forwarded-requests.ts';
 import { sessionLimits } from './limits.ts';
 import { ReplicaPlacement } from './replica-placement.ts';
 import { isRetransmitted } from '../sip-proxy/rewrite/return-path.ts';
@@ -88,6 +89,7 @@ export class SessionRouter {
   readonly store: ReplicatedStore;
   /** The values that an upstream server stores in its sessions; undefined if the application is an embedded module. */
   readonly values: StoredValues | undefined;
+  readonly forwarded: ForwardedRequests = new ForwardedRequests();
   readonly #options: SessionRouterOptions;
   readonly #time: SessionTime;
   readonly #gate: SessionGate;
@@ -348,10 +350,11 @@ export class SessionRouter {
     const isDirect =
       links.isUp(envelope.instance) || cluster.view.level < featureLevels.httpDetours;
     const via = isDirect ? undefined : detours.viaForHttp(envelope.instance);
-    const receiver =
+    const receiver = this.forwarded.track(request, response, (watched) =>
       via === undefined
-        ? links.openHttp(envelope.instance, request, envelope, response)
-        : links.openHttp(via, request, { ...envelope, hop: 2 }, response);
+        ? links.openHttp(envelope.instance, request, envelope, watched)
+        : links.openHttp(via, request, { ...envelope, hop: 2 }, watched),
+    );
     if (receiver !== undefined) counters.requests.paths.http.toPeer++;
     return receiver;
   }
@@ -363,7 +366,7 @@ export class SessionRouter {
   #mayHaveLost({ keyDigest: key, ringVersion, pool = defaultPool }: Envelope): boolean {
     const { store } = this;
     const { view } = this.#options.cluster;
-    const { self, ring, convergingUntilMs } = view;
+    const { instances, convergingUntilMs } = view;
     const nowMs = this.#time.now();
     const wasAway =
       nowMs < this.#restoredAtMs || store.roles.isResuming || store.leftAtMs(key) !== undefined;
@@ -375,7 +378,7 @@ export class SessionRouter {
     if (!wasAway && !isMoving && this.#status === 'ready') return false;
     return (
       store.findPrimary({ digest: key }) === undefined &&
-      ring.members.some(({ name }) => name !== self)
+      [...instances.values()].some(({ name, status }) => name !== view.self && status !== 'joining')
     );
   }
 

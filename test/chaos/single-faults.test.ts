@@ -115,9 +115,13 @@ for (const seed of seedsBySuite({ full: 1, release: 3 }))
 
 describe('one fault loses no write and no call of an embedded module', () => {
   const lineCount = singleFaults.length;
-  // With this seed, a request waits in the admission queue for a host that has lost power.
-  const rareSeed = 171;
-  for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), rareSeed]) {
+  const rareSeeds = [
+    171, // A request waits in the admission queue for a host that has lost power.
+    10047, // A session gets its first write while one of two peers drains.
+    10190, // A peer stops while a request that it has forwarded is open.
+    10276, // A peer resumes and begins a session that its successor has begun too.
+  ];
+  for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), ...rareSeeds]) {
     const history = singleFaultHistory(seed);
     it(`${nameOfFault(history.faults[0]!)}, ${describeSite(history)}`, async () => {
       const outcome = await outcomeOf(history);
