@@ -5,7 +5,7 @@ import { sessionLimits } from './limits.ts';
 
 /**
  * Remembers the sessions that have left this instance, and those that have lost a write here. A former primary may have
- * to drop its copy while its handlers and timers still run, and these must not begin the session anew.
+ * to drop its copy while its handlers and timers still run, and these must not begin the session again.
  */
 export class Departures {
   readonly #leftAtMs = new OldestFirstMap<KeyDigest, number>(sessionLimits.sessionsMax);

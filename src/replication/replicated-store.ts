@@ -133,7 +133,7 @@ export class ReplicatedStore implements SessionStore {
     return this.roles.isConfirmed(record, sinceMs) ? undefined : 'unconfirmed';
   }
 
-  /** Records that a request was routed to the local application, which may therefore begin its session anew. */
+  /** Records that a request was routed to the local application, which may therefore begin its session again. */
   admitted(key: KeyDigest): void {
     if (this.holderOf(key) === undefined) this.#departures.returned(key);
   }

@@ -42,6 +42,9 @@ export async function confinedImport(
     deny(owner, /^(?:lookup|resolve|reverse)/u, 'queries DNS');
   deny(process.getBuiltinModule('node:sqlite'), /^Database/u, 'opens a database');
   deny(process, /^kill$/u, 'sends a signal');
+  // The listeners of `exit` must not run, because one that writes a file would hide the cause.
+  process.exit = (code): never =>
+    end({ cause: `exits with code ${code ?? process.exitCode ?? 0}` });
   // A peer survives the uncaught errors of a module too.
   process.on('uncaughtException', () => undefined);
   // Code that has looked for a variable may take another branch on its host. Node and most packages read some too.

@@ -54,7 +54,7 @@ const cases: readonly [name: string, code: string, expected: RegExp, files?: Fil
   ['rejects an undefined name', 'import "./state.ts"; __dirname;', /^1 .*__dirname is not defined/u, { 'state.ts': 'export {};' }],
   ['rejects an export that is no function', '', /^1 .*not a function/u, { 'app.mjs': 'export const createApplication = {};' }],
   ['warns of an undefined name that a variable avoids', 'import { env } from "node:process"; env.ABSENT ?? __dirname;', /^0 .*__dirname/u],
-  ['warns of an exit', 'process.exit(0);', /^0 .*exits with code 0/u],
+  ['warns of an exit', 'import fs from "node:fs"; process.on("exit", () => fs.mkdirSync(import.meta.dirname + "/x")); process.exit(0);', /^0 .*exits with code 0/u],
   ['binds no port', 'import net from "node:net"; net.createServer().listen(0, "127.0.0.1");', /^0 .*listens/u],
   ['opens no connection', 'import net from "node:net"; net.connect(import.meta.dirname + "/socket");', /^0 .*opens a connection/u],
   ['writes no file', 'import fs from "node:fs"; fs.writeFileSync(import.meta.dirname + "/x", "");', /^0 .*writes a file/u],

@@ -94,6 +94,11 @@ const latestReport: Partial<PeerReport> = {
   ],
 };
 
+/** The members that reports have gained since 0.6.0. */
+const moduleReport: Partial<PeerReport> = {
+  module: { pool: 'default', running: '3f2a9c01', installed: '7be04d55' },
+};
+
 const reports = recorded['POST /report'];
 const filters = { instance: 'p2', trunk: 'acme', digests: ['1HNeOiZeFu7gP1lxi5tdAw'] };
 
@@ -122,7 +127,7 @@ export const requests = {
   ],
   'POST /report': [
     ...reports,
-    ...[laterReport, latestReport].map((members) => ({
+    ...[laterReport, latestReport, moduleReport].map((members) => ({
       ...reports[0],
       reply: { ...reports[0]!.reply, ...members },
     })),
