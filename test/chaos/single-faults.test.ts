@@ -120,6 +120,8 @@ describe('one fault loses no write and no call of an embedded module', () => {
     10047, // A session gets its first write while one of two peers drains.
     10190, // A peer stops while a request that it has forwarded is open.
     10276, // A peer resumes and begins a session that its successor has begun too.
+    20069, // Without the gate, a primary that resumes ends a leg for the second time.
+    20104, // Without the gate, a BYE fails after a restart.
   ];
   for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), ...rareSeeds]) {
     const history = singleFaultHistory(seed);
