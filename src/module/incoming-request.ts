@@ -80,6 +80,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
     this.message = parts.message;
     this.key = parts.key;
     this.fence = parts.actions.fence(parts.key);
+    this.fence.awaitsAnswer = parts.message.method === 'INVITE';
   }
 
   get method(): string {
@@ -229,6 +230,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
     this.fence.hasRung ||= response.status > 100;
     if (response.status >= 200) {
       this.fence.session = undefined;
+      this.fence.awaitsAnswer = false;
       this.#state = 'answered';
       this.#cancelListeners = [];
       this.closed?.();

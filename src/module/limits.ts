@@ -105,6 +105,8 @@ export const applicationLimits = {
   webSocketUnsentBytesMax: 4_194_304,
   /** The time that a client gets to complete the closing handshake of a WebSocket. */
   webSocketCloseMs: 3_000,
+  /** The part of that time for which the move of a session waits. `onClose` then runs without the client's reply. */
+  webSocketLeaveMs: 250,
   /** Log lines per window for each source of module errors: handlers, the rule plug-in, uncaught errors. Further errors are only counted. */
   errorLogLinesMax: 10,
   /** Length of the window in which `errorLogLinesMax` applies. */

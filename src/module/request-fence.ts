@@ -18,6 +18,8 @@ export class RequestFence {
   hasLostOwnWrite = false;
   /** Whether the request is a call that has begun to ring, which a move does not wait for. */
   hasRung = false;
+  /** Whether the request is an open INVITE. Its answer may come after many moves, so each of its writes is watched. */
+  awaitsAnswer = false;
 
   /** Must be called when the request reaches the module. */
   constructor(store: SessionStore, key: KeyDigest) {
@@ -32,19 +34,20 @@ export class RequestFence {
   }
 
   /**
-   * Handles the request's write to a session that has left. A ringing call takes the session back, as its answer would,
-   * because it would otherwise have to fail.
+   * Applies a write of the request, unless its session has left. A ringing call takes the session back, as its answer
+   * would, because it would otherwise have to fail.
    */
-  writeLate(key: KeyDigest, write: () => void): void {
+  write(key: KeyDigest, apply: () => void): void {
     const store = this.#store;
-    const held =
-      this.hasRung && this.session !== undefined ? store.takeBack(this.session) : undefined;
-    if (held === undefined) {
+    if (this.hasRung && this.session !== undefined) store.takeBack(this.session);
+    if (store.hasLeft(key)) {
       this.hasLostOwnWrite = true;
       return store.discarded(key);
     }
     const mark = store.mark();
-    write();
+    apply();
+    const held = this.awaitsAnswer ? store.find(key) : undefined;
+    if (held === undefined) return;
     store.whenReplicated(held, () => {
       this.hasLostOwnWrite ||= store.hasDiscardedSince(key, mark);
     });

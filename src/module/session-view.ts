@@ -56,9 +56,10 @@ export class SessionView implements Session {
     const text = value === undefined ? undefined : JSON.stringify(value);
     if (value !== undefined && text === undefined)
       throw new TypeError(`The session value "${name}" cannot be serialised as JSON`);
-    if (!this.#store.hasLeft(this.key)) this.#apply(name, text, untilMs);
-    else if (this.#fence === undefined) this.#store.discarded(this.key);
-    else this.#fence.writeLate(this.key, () => this.#apply(name, text, untilMs));
+    const apply = (): void => this.#apply(name, text, untilMs);
+    if (this.#fence !== undefined) this.#fence.write(this.key, apply);
+    else if (this.#store.hasLeft(this.key)) this.#store.discarded(this.key);
+    else apply();
   }
 
   #apply(name: string, text: string | undefined, untilMs: number | undefined): void {

@@ -160,10 +160,20 @@ export class ReplicatedStore implements SessionStore {
     return this.#departures.hasDiscardedSince(key, mark);
   }
 
-  takeBack(former: HeldSession): HeldSession | undefined {
-    const isReplica =
-      former instanceof PrimarySession && former.isOf(this.#records.get(former.key));
-    return isReplica ? this.open(former.key) : undefined;
+  takeBack(former: HeldSession): void {
+    const record = this.#records.get(former.key);
+    if (record === undefined || !(former instanceof PrimarySession && former.isOf(record))) return;
+    if (this.hasLeft(record.key)) this.open(record.key);
+    else if (record.held && this.#ports.now() < record.offeredUntilMs) this.#withdrawOffer(record);
+  }
+
+  /** Keeps an offered session, with a term above the one that its replica may already have taken. */
+  #withdrawOffer(record: SessionRecord): void {
+    record.offeredUntilMs = 0;
+    record.mayBeBehind = true;
+    record.resetReplicas();
+    this.#winConflict(record, { ...record.holder, term: record.holder.term + 1 });
+    this.#handover?.returned(record);
   }
 
   recall(key: KeyDigest, done: () => void): void {
@@ -401,7 +411,9 @@ export class ReplicatedStore implements SessionStore {
       return undefined;
     }
     record.addHomes([self]);
+    const hasReturned = this.leftAtMs(record.key) !== undefined;
     const held = this.#hold(record, !isOffered);
+    if (hasReturned) this.#handover?.returned(record);
     record.entries.tick(this.roles.stampOf(record));
     this.#replicator.changed(record);
     this.#count('resumed');

@@ -133,6 +133,13 @@ export class SessionHandover {
     this.#offerSettled();
   }
 
+  /** Closes a session that has come back for a call that was left behind, so that no further call begins to ring here. */
+  returned(record: SessionRecord): void {
+    if (this.#drain?.sparesRinging !== false) return;
+    this.#close(record, undefined);
+    this.#poll();
+  }
+
   #moveAllBut(busy: ReadonlySet<KeyDigest>): boolean {
     let count = 0;
     for (const record of this.#parts.records.values()) {
@@ -162,24 +169,39 @@ export class SessionHandover {
     this.#closing.set(record, { to, awaitedSinceMs: to === undefined ? Infinity : nowMs });
   }
 
-  /** Offers the closing sessions whose handlers have ended, or at whose gate a request has waited for too long. */
+  /** Offers the settled sessions once their WebSockets have closed, because `onClose` may still write. */
   #offerSettled(): void {
-    const { ports, activity } = this.#parts;
     if (this.#closing.size === 0) return;
-    const nowMs = ports.now();
+    const settled = this.#settled();
+    const open = this.#parts.activity.closeWebSockets(new Set(settled.map(([{ key }]) => key)));
+    for (const [record, closing] of settled) {
+      if (open.has(record.key) && !this.#isOverdue(closing)) continue;
+      this.#closing.delete(record);
+      if (record.held !== undefined) this.#offer(record, closing.to ?? this.#takerOf(record));
+    }
+    this.#poll();
+  }
+
+  /** Returns the closing sessions whose handlers have ended or are overdue, and opens those that are no longer to move. */
+  #settled(): (readonly [SessionRecord, Closing])[] {
+    const { activity } = this.#parts;
     const bridging = [...activity.bridging()];
     const ringing = new Set([...bridging, ...activity.ringing()]);
     const running = new Set([...activity.handlers(), ...bridging, ...this.#recalled.keys()]);
     const isDrained = ({ key }: SessionRecord): boolean =>
       this.#drain !== undefined && !(this.#drain.sparesRinging === true && ringing.has(key));
-    for (const [record, { to, awaitedSinceMs }] of this.#closing) {
+    for (const [record, { to }] of this.#closing) {
       const isWanted = record.held !== undefined && (to !== undefined || isDrained(record));
-      const isBusy = running.has(record.key) || record.waits.length > 0;
-      if (isWanted && isBusy && nowMs - awaitedSinceMs < sessionLimits.handlersMs) continue;
-      this.#closing.delete(record);
-      if (isWanted) this.#offer(record, to ?? this.#takerOf(record));
+      if (!isWanted) this.#closing.delete(record);
     }
-    this.#poll();
+    const isBusy = ({ key, waits }: SessionRecord): boolean => running.has(key) || waits.length > 0;
+    return [...this.#closing].filter(
+      ([record, closing]) => !isBusy(record) || this.#isOverdue(closing),
+    );
+  }
+
+  #isOverdue({ awaitedSinceMs }: Closing): boolean {
+    return this.#parts.ports.now() - awaitedSinceMs >= sessionLimits.handlersMs;
   }
 
   #offer(record: SessionRecord, to: string | undefined): void {

@@ -43,6 +43,8 @@ export interface SessionActivity {
   hasTransaction(request: Buffer): boolean;
   /** Called once the other peers have had time to learn of a drain, before the first session is handed over. */
   drainBegan(): void;
+  /** Closes the WebSockets of sessions that are about to move. Returns the keys of those whose listeners may still write. */
+  closeWebSockets(keys: ReadonlySet<KeyDigest>): ReadonlySet<KeyDigest>;
   /** Called when another instance has become the primary of a session, for any reason. */
   moved(key: KeyDigest): void;
 }
@@ -72,8 +74,8 @@ export interface SessionStore {
   mark(): number;
   /** Returns whether a write to a session may have been lost here since a {@link mark}. */
   hasDiscardedSince(key: KeyDigest, mark: number): boolean;
-  /** Takes a session back at once, if a former handle on it still shows the entries of this instance's replica. */
-  takeBack(former: HeldSession): HeldSession | undefined;
+  /** Takes a moved or offered session back at once, if a former handle on it still shows the entries of this instance's replica. */
+  takeBack(former: HeldSession): void;
   /** Asks for a session back, and calls `done` when it has come or the wait has timed out. */
   recall(key: KeyDigest, done: () => void): void;
   /** Returns the entry names of a session or its replica, or undefined if this instance has no record of it. */

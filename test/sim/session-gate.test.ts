@@ -225,6 +225,41 @@ describe('A module with calls', () => {
     assert.deepEqual([late.status, lists], [200, ['aa', 'aa', 'aaa']]);
   });
 
+  it('keeps the write of every answered call while calls ring at two instances', async (t) => {
+    lowerLimits(t, sessionLimits, { handoverPatienceMs: 1_000, ringingPatienceMs: 3_000 });
+    let list: string[] = [];
+    const module: CreateApplication = () => ({
+      async sip(request) {
+        const { method, session } = request;
+        list = listOf(session);
+        if (method === 'MESSAGE') request.respond({ status: 200 });
+        if (method !== 'INVITE') return;
+        const id = request.header('Subject');
+        request.respond({ status: 180 });
+        await sleep((Number(id) * 677) % 2_000);
+        session.set('list', [...listOf(session), id]);
+        request.accept();
+      },
+      resumed: () => undefined,
+    });
+    const cluster = await simulate(module, { rules, timing: 'erratic' });
+    const ann = cluster.phone('sip:ann@192.0.2.1');
+    const place = (id: number) => ann.call(room, { headers: [['Subject', `${id}`]] });
+    const calls = [place(0)];
+    await cluster.run(500);
+    cluster.drain(cluster.holderOf(calls[0]!));
+    while (calls.push(place(calls.length)) < 200) await cluster.run(40);
+    await cluster.run(5_000);
+    await ann.send({ method: 'MESSAGE', uri: room });
+    const answered = calls.flatMap(({ status }, id) => (status === 200 ? `${id}` : []));
+    assert.deepEqual(
+      answered.filter((id) => !list.includes(id)),
+      [],
+    );
+    // Two calls can conflict only until those that were left behind have been answered.
+    assert.deepEqual(new Set(calls.slice(150).map(({ status }) => status)), new Set([200]));
+  });
+
   it('calls both parties for which it has used one object', async () => {
     const other = 'sip:cy@192.0.2.3';
     const module: CreateApplication = (context) => ({

@@ -59,8 +59,8 @@ export class LocalSessions implements SessionStore {
     return false;
   }
 
-  takeBack(former: HeldSession): HeldSession {
-    return former;
+  takeBack(): void {
+    // No session leaves a lone instance.
   }
 
   recall(_key: string, done: () => void): void {

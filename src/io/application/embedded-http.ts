@@ -103,6 +103,10 @@ export class EmbeddedExchange implements RequestReceiver {
     return this.#tunnel !== undefined || this.#isEventStream;
   }
 
+  get tunnel(): WebSocketTunnel | undefined {
+    return this.#tunnel;
+  }
+
   data(chunk: Uint8Array): void {
     if (this.#tunnel?.data(chunk) === false) this.#response.pause();
     else if (!this.#body.push(chunk)) {

@@ -55,6 +55,9 @@ export class WebSocketTunnel {
   readonly #events: WebSocketEvents;
   readonly #stream: Duplex;
   readonly #webSocket: WebSocket;
+  readonly #closeListeners: Parameters<EmbeddedWebSocket['onClose']>[0][] = [];
+  #runningListeners = 0;
+  #isReleased = false;
   #isPaused = false;
   #written: (() => void) | undefined;
   /** Whether the exchange needs no reset, because the client has reset it or this side has ended it. */
@@ -68,22 +71,44 @@ export class WebSocketTunnel {
       const isLimit = code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';
       events.count(isLimit ? 'websocket-message-limit' : 'websocket-protocol');
     });
-    webSocket.on('close', () => {
+    webSocket.on('close', (code, reason) => {
       if (!this.#isSettled) response.reset('broken');
       events.ended();
+      this.release(code, reason.toString());
     });
     this.socket = {
       send: (message) => this.#send(message),
       close: (code = 1000, reason) => webSocket.close(code, reason),
       onMessage: (listener) =>
         void webSocket.on('message', (data: Buffer, isBinary) =>
-          this.guard(() => listener(isBinary ? data : data.toString())),
+          this.#runListener(() => listener(isBinary ? data : data.toString())),
         ),
-      onClose: (listener) =>
-        void webSocket.on('close', (code, reason) =>
-          this.guard(() => listener(code, reason.toString())),
-        ),
+      onClose: (listener) => void this.#closeListeners.push(listener),
     };
+  }
+
+  /** Whether the module has been told of the close, and all its listeners have ended. */
+  get isFinished(): boolean {
+    return this.#isReleased && this.#runningListeners === 0;
+  }
+
+  /** Reports the close to the module, which gets no further message. The closing handshake may still go on. */
+  release(code: number = serviceRestart, reason = ''): void {
+    this.#isReleased = true;
+    this.#webSocket.removeAllListeners('message');
+    for (const listener of this.#closeListeners.splice(0))
+      this.#runListener(() => listener(code, reason));
+  }
+
+  #runListener(call: () => unknown): void {
+    this.guard(async () => {
+      this.#runningListeners++;
+      try {
+        await call();
+      } finally {
+        this.#runningListeners--;
+      }
+    });
   }
 
   /** Runs module code. If it throws or rejects, the connection is closed with 1011. */

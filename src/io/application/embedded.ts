@@ -16,6 +16,7 @@ import { DigestAuthenticator } from '../../module/authentication/digest-authenti
 import type { Stamper } from '../../routing/stamp.ts';
 import { EmbeddedCalls, type EmbeddedCallsOptions } from '../../module/embedded-calls.ts';
 import { EmbeddedExchange, type HttpHandler } from './embedded-http.ts';
+import { LeavingSockets } from './leaving-sockets.ts';
 import { EmbeddedSip } from '../../module/embedded-sip.ts';
 import { lateApplication } from '../../module/late-application.ts';
 import { ModuleErrorLog } from '../../module/module-error-log.ts';
@@ -83,6 +84,7 @@ export class EmbeddedApplicationHost implements Application {
   readonly #spareExchanges = new SourceQuota(applicationLimits.httpSpareExchanges);
   /** The keys of the sessions that have just moved away, whose connections are still to be closed. */
   readonly #moved = new Set<KeyDigest>();
+  readonly #leavingSockets = new LeavingSockets();
   readonly #errors: ModuleErrorLog;
   #application: EmbeddedApplication | undefined;
   #sip: EmbeddedSip | undefined;
@@ -166,6 +168,7 @@ export class EmbeddedApplicationHost implements Application {
       hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
       // The connections of a session follow it later. The others have no reason to stay.
       drainBegan: () => this.#endConnections((key) => sessions.find(key) === undefined),
+      closeWebSockets: (keys) => this.#closeWebSockets(keys),
       moved: (key) => this.#sessionMoved(key),
     });
     if (outlet.legs !== undefined)
@@ -279,6 +282,15 @@ export class EmbeddedApplicationHost implements Application {
   *#handlers(): Generator<KeyDigest> {
     yield* this.#sip?.keys(false) ?? [];
     for (const { key } of this.#handling) yield key;
+  }
+
+  #closeWebSockets(keys: ReadonlySet<KeyDigest>): ReadonlySet<KeyDigest> {
+    const nowMs = this.#options.clock.now();
+    for (const [{ tunnel }, scope] of this.#exchanges) {
+      if (tunnel !== undefined && scope !== undefined && keys.has(scope.key))
+        this.#leavingSockets.close(tunnel, scope.key, nowMs);
+    }
+    return this.#leavingSockets.poll(nowMs);
   }
 
   /** Sessions move by the thousand, so one pass over the exchanges serves all that have moved in this turn. */

@@ -66,6 +66,30 @@ describe('a WebSocket of a module', () => {
     assert.deepEqual([codes, bench.host.exchanges, client.resetCode], [[1012], 0, undefined]);
   });
 
+  it('makes a move wait for onClose, but only webSocketLeaveMs for a silent client', async () => {
+    const query = Promise.withResolvers<undefined>();
+    const events: unknown[] = [];
+    const { bench, sender, exchange } = await open((socket) => {
+      socket.onMessage((message) => void events.push(message));
+      socket.onClose(async (code) => {
+        events.push(code);
+        await query.promise;
+      });
+    });
+    const isAwaited = (key = envelope.keyDigest): boolean =>
+      bench.sessions.activity!.closeWebSockets(new Set([key])).size > 0;
+    assert.deepEqual([isAwaited('other'), await exchange()], [false, '']);
+    assert.deepEqual([isAwaited(), await exchange(frames.text), events], [true, '880203f4', ['a']]);
+    bench.advance(applicationLimits.webSocketLeaveMs);
+    assert.ok(isAwaited());
+    query.resolve(undefined);
+    await exchange(frames.text);
+    assert.equal(isAwaited(), false);
+    sender.reset('cancelled');
+    await exchange();
+    assert.deepEqual(events, ['a', 1012]);
+  });
+
   it('lets the module reuse a buffer that it has sent', async () => {
     const buffer = Buffer.alloc(1);
     const { sender, exchange } = await open((socket) =>
