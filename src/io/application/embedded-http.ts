@@ -29,6 +29,8 @@ export interface EmbeddedExchangeEvents {
   failed(error: unknown): void;
   /** Reports that the client has exceeded a limit or violated a protocol. */
   count(reason: string): void;
+  /** Reports that a listener of a WebSocket goes on asynchronously. */
+  listenerRuns(result: Promise<unknown>): void;
   /** Reports the end of the exchange, successful or not. It is called once. */
   ended(): void;
 }

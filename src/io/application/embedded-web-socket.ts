@@ -12,6 +12,8 @@ export interface WebSocketEvents {
   /** Reports that a listener of the module has thrown or rejected. */
   failed(error: unknown): void;
   count(reason: string): void;
+  /** Reports that a listener of a WebSocket goes on asynchronously. */
+  listenerRuns(result: Promise<unknown>): void;
   /** Reports that the connection has ended. It is called once. */
   ended(): void;
 }
@@ -56,7 +58,6 @@ export class WebSocketTunnel {
   readonly #stream: Duplex;
   readonly #webSocket: WebSocket;
   readonly #closeListeners: Parameters<EmbeddedWebSocket['onClose']>[0][] = [];
-  #runningListeners = 0;
   #isReleased = false;
   #isPaused = false;
   #written: (() => void) | undefined;
@@ -87,9 +88,8 @@ export class WebSocketTunnel {
     };
   }
 
-  /** Whether the module has been told of the close, and all its listeners have ended. */
-  get isFinished(): boolean {
-    return this.#isReleased && this.#runningListeners === 0;
+  get isReleased(): boolean {
+    return this.#isReleased;
   }
 
   /** Reports the close to the module, which gets no further message. The closing handshake may still go on. */
@@ -101,13 +101,10 @@ export class WebSocketTunnel {
   }
 
   #runListener(call: () => unknown): void {
-    this.guard(async () => {
-      this.#runningListeners++;
-      try {
-        await call();
-      } finally {
-        this.#runningListeners--;
-      }
+    this.guard(() => {
+      const result = call();
+      if (result instanceof Promise) this.#events.listenerRuns(result);
+      return result;
     });
   }
 

@@ -3,25 +3,45 @@ import { applicationLimits } from '../../module/limits.ts';
 import { sessionLimits } from '../../replication/limits.ts';
 import type { WebSocketTunnel } from './embedded-web-socket.ts';
 
+interface Awaited {
+  readonly key: KeyDigest;
+  readonly sinceMs: number;
+}
+
 /** Closes WebSockets before their sessions move, so that their last listeners still run at the primary. */
 export class LeavingSockets {
-  readonly #leaving = new Map<WebSocketTunnel, { key: KeyDigest; sinceMs: number }>();
+  readonly #closing = new Map<WebSocketTunnel, Awaited>();
+  /** The running listeners of all WebSockets, oldest first. They may outlast their connections. */
+  readonly #listeners = new Set<Awaited>();
+
+  watch(result: Promise<unknown>, key: KeyDigest, nowMs: number): void {
+    const listener = { key, sinceMs: nowMs };
+    const ended = (): void => void this.#listeners.delete(listener);
+    this.#forgetSlowListeners(nowMs);
+    this.#listeners.add(listener);
+    result.then(ended, ended);
+  }
 
   close(tunnel: WebSocketTunnel, key: KeyDigest, nowMs: number): void {
-    if (this.#leaving.has(tunnel)) return;
-    this.#leaving.set(tunnel, { key, sinceMs: nowMs });
+    if (this.#closing.has(tunnel)) return;
+    this.#closing.set(tunnel, { key, sinceMs: nowMs });
     tunnel.leave();
   }
 
   /** Returns the keys of the sessions that must still wait. They wait only briefly for a client to confirm the close. */
   poll(nowMs: number): ReadonlySet<KeyDigest> {
-    const awaited = new Set<KeyDigest>();
-    for (const [tunnel, { key, sinceMs }] of this.#leaving) {
-      const ageMs = nowMs - sinceMs;
-      if (ageMs >= applicationLimits.webSocketLeaveMs) tunnel.release();
-      if (tunnel.isFinished || ageMs >= sessionLimits.handlersMs) this.#leaving.delete(tunnel);
-      else awaited.add(key);
+    for (const [tunnel, { sinceMs }] of this.#closing) {
+      if (nowMs - sinceMs >= applicationLimits.webSocketLeaveMs) tunnel.release();
+      if (tunnel.isReleased) this.#closing.delete(tunnel);
     }
-    return awaited;
+    this.#forgetSlowListeners(nowMs);
+    return new Set([...this.#closing.values(), ...this.#listeners].map(({ key }) => key));
+  }
+
+  #forgetSlowListeners(nowMs: number): void {
+    for (const listener of this.#listeners) {
+      if (nowMs - listener.sinceMs < sessionLimits.handlersMs) return;
+      this.#listeners.delete(listener);
+    }
   }
 }

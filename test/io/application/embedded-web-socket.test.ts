@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { HeaderBlock, type RequestReceiver } from '../../../src/http/index.ts';
 import type { EmbeddedWebSocket } from '../../../src/module/interface.ts';
 import { applicationLimits } from '../../../src/module/limits.ts';
+import { sessionLimits } from '../../../src/replication/limits.ts';
 import { envelope, HostBench, HttpClient } from '../../module/embedded-bench.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 
@@ -88,6 +89,17 @@ describe('a WebSocket of a module', () => {
     sender.reset('cancelled');
     await exchange();
     assert.deepEqual(events, ['a', 1012]);
+  });
+
+  it('makes a move wait up to handlersMs for onClose after the client has gone', async () => {
+    const endless = Promise.withResolvers<undefined>().promise;
+    const { bench, sender, exchange } = await open((socket) => socket.onClose(() => endless));
+    sender.reset('cancelled');
+    await exchange();
+    const keys = new Set([envelope.keyDigest]);
+    assert.deepEqual(bench.sessions.activity!.closeWebSockets(keys), keys);
+    bench.advance(sessionLimits.handlersMs);
+    assert.equal(bench.sessions.activity!.closeWebSockets(keys).size, 0);
   });
 
   it('lets the module reuse a buffer that it has sent', async () => {
