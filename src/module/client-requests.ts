@@ -74,6 +74,17 @@ interface PendingRequest {
   isCancelled: boolean;
 }
 
+/** Ends the branch of a re-INVITE, because nothing else tells its 2xx from that of a new call. */
+const reInviteMark = '-re';
+
+function markOf({ parts, nextSequence }: ClientRequest): string {
+  return parts.method === 'INVITE' && nextSequence !== undefined ? reInviteMark : '';
+}
+
+export function isResponseToReInvite({ topVia }: SipMessage): boolean {
+  return topVia?.branch?.endsWith(reInviteMark) === true;
+}
+
 /** Sends the module's requests through client transactions and responds to digest challenges. */
 export class ClientRequests {
   readonly #options: ClientRequestsOptions;
@@ -129,12 +140,12 @@ export class ClientRequests {
    * Adds a new branch and the session's key digest to the Via. The digest lets the peer route the response to the
    * session, even after a failover.
    */
-  #withTransactionId(parts: UnsentRequest, key: KeyDigest): RequestParts {
+  #withTransactionId(parts: UnsentRequest, key: KeyDigest, mark = ''): RequestParts {
     const { sentBy, newToken } = this.#options;
     return {
       ...parts,
       sentBy: `${sentBy};${sessionParameter}=${key}`,
-      branch: `z9hG4bK${newToken()}`,
+      branch: `z9hG4bK${newToken()}${mark}`,
     };
   }
 
@@ -160,7 +171,7 @@ export class ClientRequests {
     const begun = this.#isStopped
       ? undefined
       : this.#transactions.begin(
-          this.#withTransactionId(pending.parts, pending.request.key),
+          this.#withTransactionId(pending.parts, pending.request.key, markOf(pending.request)),
           now(),
         );
     if (begun === undefined) {

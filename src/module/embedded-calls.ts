@@ -31,7 +31,7 @@ import {
   rejectionOf,
   acceptedAnswer,
 } from './dialogs/call-answer.ts';
-import { ClientRequests, type UnsentRequest } from './client-requests.ts';
+import { ClientRequests, isResponseToReInvite, type UnsentRequest } from './client-requests.ts';
 import {
   bodyType,
   checkedContent,
@@ -505,6 +505,8 @@ export class EmbeddedCalls implements DialogActions {
       // When the proxy delivered the 2xx, it counted the call as active on the local instance. The call does not
       // continue here, so remove it from that count.
       this.#options.callTaken(callId);
+      // An answered call may go on across a partition. If it does not, its party hangs up (RFC 3261 section 13.3.1.4).
+      if (isResponseToReInvite(response)) return;
       // The failed instance may have used the next CSeq numbers for PRACKs.
       const dialog = dialogOfResponse(response, sequence + applicationLimits.sequencesSkipped);
       if (dialog === undefined || !this.#isOrphaned(name)) return;

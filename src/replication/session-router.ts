@@ -94,8 +94,10 @@ export class SessionRouter {
   readonly #time: SessionTime;
   readonly #gate: SessionGate;
   readonly #placement: ReplicaPlacement;
-  /** The instance to which each recent initial request was forwarded. Its transaction stays there if the session moves. */
-  readonly #passedTo = new BoundedCache<string>(sessionLimits.requestsRemembered);
+  /** The process to which each recent initial request was forwarded. Its transaction stays there if the session moves. */
+  readonly #passedTo = new BoundedCache<{ instance: string; epoch: number | undefined }>(
+    sessionLimits.requestsRemembered,
+  );
   #members: ReadonlyMap<string, AnnouncedMember> = new Map();
   /**
    * The instances that cannot hold this instance's replicas: remote servers, instances with worker processes, instances
@@ -221,7 +223,7 @@ export class SessionRouter {
     // An upstream server responds only to its own peer, so its requests are never forwarded.
     if (this.values !== undefined) return here();
     if (this.#isForRingingCall(request)) return here();
-    const former = envelope.hop < 2 ? this.#passedTo.peek(envelope.transaction) : undefined;
+    const former = envelope.hop < 2 ? this.#instanceWith(envelope.transaction) : undefined;
     if (former !== undefined && this.#sendSip(former, message, envelope)) return true;
     const isInDialog = request.toTag !== undefined;
     const route = (): boolean => this.#toPrimary(message, envelope, request, here);
@@ -230,6 +232,16 @@ export class SessionRouter {
       if (!route()) this.#drop('application-lost');
     };
     return this.#gate.hold(envelope.keyDigest, { isInDialog, proceed });
+  }
+
+  /** Returns the instance to which a transaction was forwarded, unless a restart has ended the transaction there. */
+  #instanceWith(transaction: string): string | undefined {
+    const { instance, epoch } = this.#passedTo.peek(transaction) ?? {};
+    return instance !== undefined && epoch === this.#epochOf(instance) ? instance : undefined;
+  }
+
+  #epochOf(instance: string): number | undefined {
+    return this.#members.get(instance)?.announced?.epoch;
   }
 
   /** A ringing call is not replicated, so it stays at this instance even if its session has moved. */
@@ -439,7 +451,11 @@ export class SessionRouter {
 
   #passSip(primary: string, message: Buffer, envelope: Envelope): boolean {
     const isPassed = this.#sendSip(primary, message, envelope);
-    if (isPassed && envelope.transaction !== '') this.#passedTo.set(envelope.transaction, primary);
+    if (isPassed && envelope.transaction !== '')
+      this.#passedTo.set(envelope.transaction, {
+        instance: primary,
+        epoch: this.#epochOf(primary),
+      });
     this.#passed(envelope, isPassed);
     return isPassed;
   }

@@ -122,6 +122,8 @@ describe('one fault loses no write and no call of an embedded module', () => {
     10276, // A peer resumes and begins a session that its successor has begun too.
     20069, // Without the gate, a primary that resumes ends a leg for the second time.
     20104, // Without the gate, a BYE fails after a restart.
+    30187, // A late ACK belongs to a transaction whose instance has restarted.
+    30214, // The 2xx to a re-INVITE reaches a side of a partition that has no copy of the call.
   ];
   for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), ...rareSeeds]) {
     const history = singleFaultHistory(seed);
