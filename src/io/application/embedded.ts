@@ -261,8 +261,9 @@ export class EmbeddedApplicationHost implements Application {
         count: (reason) => {
           this.#count(reason);
         },
-        listenerRuns: (result) =>
-          this.#leavingSockets.watch(result, scope?.key ?? '', this.#options.clock.now()),
+        listenerRuns: (result) => {
+          if (scope) this.#leavingSockets.watch(result, scope.key, this.#options.clock.now());
+        },
         ended: () => {
           if (scope !== undefined) this.#handling.delete(scope);
           if (this.#exchanges.delete(exchange) && spare) this.#spareExchanges.release(spare);
