@@ -87,6 +87,11 @@ module.exports = {
         '/limits\\.ts$',
       ]),
     ),
+    forbid(
+      'transactions-have-one-entry',
+      { pathNot: folders('sip-proxy/transactions') },
+      { path: folders('sip-proxy/transactions'), pathNot: '/index\\.ts$' },
+    ),
     only('config-stands-alone', folders('config'), [folders('config', 'base'), '/limits\\.ts$']),
     forbid(
       'admin-uses-interfaces-from-peer',

@@ -56,6 +56,7 @@ const planted: readonly (readonly [rule: string, from: string, to: string])[] = 
   ['cluster-uses-only-cores', 'src/cluster/view/planted.ts', 'src/routing/target.ts'],
   ['features-use-only-pure-code', 'src/sip-proxy/planted.ts', 'src/io/sip/target.ts'],
   ['features-use-only-pure-code', 'src/module/planted.ts', 'src/io/udp/limits.ts'],
+  ['transactions-have-one-entry', 'src/core/reaches-in.ts', 'src/sip-proxy/transactions/target.ts'],
   ['pure-code-does-no-io', 'src/sip/reads-files.ts', 'node:fs'],
   ['pure-code-does-no-io', 'src/cluster/view/reads-files.ts', 'node:fs'],
   ['pure-code-does-no-io', 'src/calls/opens-sockets.ts', 'node:dgram'],

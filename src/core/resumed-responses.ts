@@ -1,7 +1,7 @@
 import { healthLimits } from '../availability/limits.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
-import { messageOf } from '../sip-proxy/transactions/transaction.ts';
+import { messageOf } from '../sip/index.ts';
 import { detourLimits } from './limits.ts';
 
 /**

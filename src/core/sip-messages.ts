@@ -17,11 +17,15 @@ export function subscribePipeline(
   pipeline: () => Pipeline | undefined,
 ): void {
   dispatcher.on('directory-entry', (entry) => {
-    if (pipeline()?.divertedInvites.isOutdated(entry) === true) return;
+    if (pipeline()?.transactions.diverted.isOutdated(entry) === true) return;
     pipeline()?.directory.store(entry.transaction, entry.assignment);
   });
-  dispatcher.on('invite-diverted', (message) => pipeline()?.divertedInvites.announced(message));
-  dispatcher.on('invite-conflict', (message) => pipeline()?.divertedInvites.conflict(message));
+  dispatcher.on('invite-diverted', (message) =>
+    pipeline()?.transactions.diverted.announced(message),
+  );
+  dispatcher.on('invite-conflict', (message) =>
+    pipeline()?.transactions.diverted.conflict(message),
+  );
   dispatcher.on('invite-responded', ({ branch }) =>
     pipeline()?.transactions.respondedElsewhere(branch),
   );
@@ -48,7 +52,7 @@ export function subscribePipeline(
     'call-moved',
   ] as const) {
     dispatcher.answer(kind, (query) =>
-      pipeline()?.answerPeer(query) === true ? answerOf('yes') : undefined,
+      pipeline()?.transactions.answerPeer(query) === true ? answerOf('yes') : undefined,
     );
   }
 }

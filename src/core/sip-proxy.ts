@@ -270,7 +270,7 @@ export class SipProxy implements ApplicationOutlet {
   /** Must be called when a link to a peer has come up. */
   peerUp(peer: string): void {
     this.detours.peerUp();
-    this.pipeline?.peerUp(peer);
+    this.pipeline?.transactions.peerUp(peer);
     for (const message of this.#resumed.of(peer)) this.#world.links.sendSipResponse(peer, message);
   }
 

@@ -1,14 +1,11 @@
 import { Timer } from '../base/timer.ts';
 import type { Located } from '../routing/locate.ts';
-import type { Rejection } from '../sip/index.ts';
+import { cancelAccepted, terminated } from '../sip-proxy/own-response.ts';
 import { followsAnother } from '../sip-proxy/classify.ts';
 import type { RouterHost } from '../sip-proxy/held-requests.ts';
 import type { PipelineOptions } from '../sip-proxy/ports.ts';
-import type { SipRequest } from '../sip-proxy/request.ts';
-import { usableVia } from '../sip-proxy/flows/client-address.ts';
+import { detached, type SipRequest } from '../sip-proxy/request.ts';
 import { branchOf } from '../sip-proxy/rewrite/branch.ts';
-import { cancelAccepted } from '../sip-proxy/transactions/table.ts';
-import { detached } from '../sip-proxy/transactions/transaction.ts';
 import type { Leave, WaitKind, WaitQueue } from '../sip-proxy/waiting.ts';
 import { admissionQueueLimits } from './limits.ts';
 import type { PipelineWindows } from './sip-windows.ts';
@@ -35,7 +32,6 @@ const callWait: WaitKind = {
 };
 const otherWait: WaitKind = { ...callWait };
 
-const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
 const { waitMsMax, retryMs, retriesMax, releasedShare } = admissionQueueLimits;
 
 /**
@@ -152,5 +148,5 @@ export class AdmissionQueue {
 
 /** Names a transaction together with its source, because only that source may cancel it. */
 function nameOf({ message, arrival }: SipRequest): string {
-  return `${branchOf(message, usableVia(message))} ${arrival.address}`;
+  return `${branchOf(message)} ${arrival.address}`;
 }

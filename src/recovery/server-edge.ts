@@ -2,7 +2,6 @@ import { noDigest } from '../base/key-digest.ts';
 import { withSdp } from '../media/sdp-body.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { stampParameters } from '../routing/stamp.ts';
-import { messageOf } from '../sip-proxy/transactions/transaction.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import { withoutBrackets } from '../sip-proxy/flows/client-address.ts';
 import { messageWithSource } from '../sip-proxy/media/behind-nat.ts';
@@ -14,10 +13,11 @@ import { translationParameterIn } from '../sip-proxy/trunks/translation/paramete
 import { changeReference } from '../sip-proxy/trunks/translation/sequences.ts';
 import { setSequence } from '../sip-proxy/trunks/translation/user-parts.ts';
 import {
-  nameOfLine,
   Edits,
   hashOfTexts,
   HeaderId,
+  messageOf,
+  nameOfLine,
   parseSipMessage,
   readRouteUri,
   readUri,

@@ -7,11 +7,11 @@ import { anchorParameterIn } from '../sip-proxy/media/anchor.ts';
 import { moduleFlow, sessionKeyOf } from '../sip-proxy/module-flow.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
 import { recoveredHeader, trunkHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
-import { messageOf } from '../sip-proxy/transactions/transaction.ts';
 import type { Trunk } from '../sip-proxy/trunks/trunks.ts';
 import {
   Edits,
   HeaderId,
+  messageOf,
   readRouteUri,
   requestIn,
   tagOf,
@@ -185,7 +185,7 @@ export class StandIn {
     if (via.start < response.valueEnd(line)) edits.remove(response.topVia!.start, via.start);
     else edits.remove(response.lineStart(line), response.lineEnd(line));
     const deliver = (): void => {
-      transactions.ringing.responded(via, response);
+      transactions.responseSent(via, response);
       options.events.responded(response, via, moduleFlow, false);
       this.take(edits.toBuffer());
     };

@@ -1,8 +1,7 @@
 import type { Rejection } from '../sip/index.ts';
 import { slowLinkLimits } from './limits.ts';
 import type { PipelineOptions } from './ports.ts';
-import type { SipRequest } from './request.ts';
-import { detached } from './transactions/transaction.ts';
+import { detached, type SipRequest } from './request.ts';
 import type { Waiting, WaitKind, WaitQueue } from './waiting.ts';
 
 /** The response has no Retry-After, which would make a trunk avoid the whole cluster (RFC 3261 section 21.5.4). */

@@ -3,36 +3,32 @@ import { pauseLimits } from '../base/limits.ts';
 import { AdmissionQueue } from '../overload/admission-queue.ts';
 import type { Rejection, SipMessage } from '../sip/index.ts';
 import { Decider } from './decide.ts';
-import { deliver, transactionOf, waitForInstance } from './deliver.ts';
+import { deliver, waitForInstance } from './deliver.ts';
 import type { Searcher } from './directory/search.ts';
 import { HeldRequests } from './held-requests.ts';
 import { pipelineLimits, retryLimits } from './limits.ts';
+import { cancelAccepted } from './own-response.ts';
 import { RecentRequests, type RecentRequest } from './recent-requests.ts';
 import { asReceived, type SipRequest, type SipRoute } from './request.ts';
 import type { SipResponse, Verdict } from './stage.ts';
-import type { DivertedInvites } from './transactions/diverted-invites.ts';
-import { StrayCancels } from './transactions/stray-cancels.ts';
-import { cancelAccepted } from './transactions/table.ts';
+import { overtaken } from './transactions/index.ts';
 import {
   rejectersOf,
   trackAvoidance,
   trackDelivery,
   trackSpillOver,
   type InstanceTools,
-} from './transactions/to-instance.ts';
+} from './failover/to-instance.ts';
 import type { Waiting } from './waiting.ts';
 
 /** The parts of a peer that {@link InstanceRouter} needs. */
 export interface RouterTools extends InstanceTools {
   readonly waiting: Waiting;
   readonly searcher: Searcher;
-  readonly divertedInvites: DivertedInvites;
   /** Ends a request and its transaction at this peer. */
   readonly reject: (request: SipRequest, verdict: Verdict) => void;
   /** Passes on a response that {@link InstanceRouter.delays} has taken. */
   readonly resumeResponse: (response: SipResponse) => void;
-  /** Runs a step, and catches its exceptions. */
-  readonly guard: (step: () => void) => void;
 }
 
 /**
@@ -44,7 +40,6 @@ export interface RouterTools extends InstanceTools {
  * 4. transactions/ keeps soft state if the request may have to fail over or to be retransmitted.
  */
 export class InstanceRouter {
-  readonly strayCancels: StrayCancels;
   readonly #tools: RouterTools;
   readonly #decider: Decider;
   readonly #held: HeldRequests;
@@ -58,7 +53,6 @@ export class InstanceRouter {
   constructor(tools: Omit<RouterTools, 'retryBudgets'>) {
     const { options, waiting, directory, searcher } = tools;
     this.#tools = { ...tools, retryBudgets: new BoundedCache(retryLimits.remembered) };
-    this.strayCancels = new StrayCancels(options, searcher);
     const route = (request: SipRequest): void => this.route(request);
     const reject = (request: SipRequest, answer: Rejection): void =>
       tools.reject(request, { kind: 'answer', answer });
@@ -90,21 +84,18 @@ export class InstanceRouter {
     const { message, heldSinceMs, queuedSinceMs, lookedUp } = request;
     if (message.method !== 'INVITE' || (heldSinceMs ?? queuedSinceMs ?? lookedUp) === undefined)
       return false;
-    return this.#tools.table.hasOvertaken(request);
+    return this.#tools.transactions.of(request)?.hasOvertaken(request) === true;
   }
 
   #carryOut(request: SipRequest, decision: SipRoute | Verdict): void {
     if (decision.kind !== 'route') {
-      const isPostponed = this.strayCancels.postpones(request, decision);
+      const isPostponed = this.#tools.transactions.strayCancels.postpones(request, decision);
       return this.#reject(request, isPostponed ? waitForInstance : decision);
     }
     const answer = rejectionOf(request, decision);
     if (answer !== undefined) return this.#carryOut(request, { kind: 'answer', answer });
 
-    if (isOvertaken(request, decision)) {
-      this.#tools.table.ringing.rejected(request.message);
-      return this.#reject(request, { kind: 'drop', reason: 'stale' });
-    }
+    if (isOvertaken(request, decision)) return this.#reject(request, overtaken);
     if (request.message.method === 'CANCEL') return this.#cancel(request, decision);
     if (request.message.method !== 'INVITE') return this.#deliver(request, decision);
 
@@ -144,24 +135,20 @@ export class InstanceRouter {
   }
 
   #cancel(request: SipRequest, decision: SipRoute): void {
-    const { options, otherPeers, guard } = this.#tools;
-    const transaction = transactionOf(request, options.view().pools !== undefined);
-    otherPeers.cancelSeen(request.message, transaction, (isCancelled) =>
-      guard(() => {
-        this.strayCancels.delivering(request, decision);
-        if (!isCancelled) return this.#deliver(request, decision);
-        // The other peer may die before its own CANCEL has arrived.
-        deliver({ ...request, isOwn: true }, decision, options, []);
-        this.#reject(request, { kind: 'answer', answer: cancelAccepted });
-      }),
-    );
+    const { options, transactions } = this.#tools;
+    transactions.cancelRouted(request, decision, (isCancelled) => {
+      if (!isCancelled) return this.#deliver(request, decision);
+      // The other peer may die before its own CANCEL has arrived.
+      deliver({ ...request, isOwn: true }, decision, options, []);
+      this.#reject(request, { kind: 'answer', answer: cancelAccepted });
+    });
   }
 
   #deliver(request: SipRequest, decision: SipRoute): void {
     const tools = this.#tools;
-    const { options, directory, divertedInvites } = tools;
+    const { options, directory, transactions } = tools;
     const { message, arrival } = request;
-    const acceptedBy = deliver(request, decision, options, rejectersOf(request, tools.table));
+    const acceptedBy = deliver(request, decision, options, rejectersOf(request, transactions));
     this.#reportMissedBye(request, acceptedBy);
     // Only the instance of its INVITE can serve a CANCEL, so it waits for that instance, and does not move the INVITE.
     const isBound = message.method === 'CANCEL' && decision.known !== undefined;
@@ -169,9 +156,9 @@ export class InstanceRouter {
       return this.#reject(request, isBound ? waitForInstance : acceptedBy);
 
     const isInvite = message.method === 'INVITE';
-    if (isInvite) divertedInvites.delivered(request, decision, acceptedBy);
+    if (isInvite) transactions.diverted.delivered(request, decision, acceptedBy);
     if (!isBound) directory.remember(request, decision, acceptedBy);
-    if (isInvite) divertedInvites.reportConflicts(decision.transaction);
+    if (isInvite) transactions.diverted.reportConflicts(decision.transaction);
     trackDelivery(request, decision, acceptedBy, tools);
     if (decision.located.spilledFrom !== undefined) {
       trackSpillOver(request, decision, acceptedBy, tools);

@@ -5,6 +5,9 @@ export const ownTagPrefix = 'sr-';
 export const noProgressTag = 'no-progress';
 export const noInstanceReason = 'No instance available';
 export const timedOut: Rejection = { status: 408, reason: 'Request Timeout', cause: 'no-response' };
+/** The response to a CANCEL that the peer takes responsibility for (RFC 3261 section 16.10). */
+export const cancelAccepted: Rejection = { status: 200, reason: 'OK', cause: 'cancel' };
+export const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
 export const noEngine: Rejection = {
   status: 500,
   reason: 'No media engine available',

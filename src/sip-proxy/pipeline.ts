@@ -1,10 +1,8 @@
 import { emergencyNumbersOf } from '../base/emergency-numbers.ts';
-import type { ForwardingQuery } from '../cluster/messages/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
-import { parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
+import { messageOf, parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import type { Arrival } from './arrival.ts';
-import { waitForInstance } from './deliver.ts';
 import { Directory } from './directory/directory.ts';
 import { mayHaveCopies } from './directory/rejections.ts';
 import { RelayedKeys } from './directory/relayed-keys.ts';
@@ -31,12 +29,7 @@ import {
   tryingStage,
   type StageParts,
 } from './stages.ts';
-import { DivertedInvites } from './transactions/diverted-invites.ts';
-import { OtherPeers } from './transactions/other-peers.ts';
-import { SilentCalls } from './transactions/silent-calls.ts';
-import { nameOf } from './transactions/names.ts';
-import { TransactionTable } from './transactions/table.ts';
-import { messageOf } from './transactions/transaction.ts';
+import { Transactions } from './transactions/index.ts';
 import { arrivingMessage } from './trunks/border/border.ts';
 import { admitToTrunk } from './trunks/limits/limit-stage.ts';
 import { Waiting } from './waiting.ts';
@@ -72,9 +65,7 @@ export class Pipeline {
   readonly waiting: Waiting;
   readonly directory: Directory;
   readonly searcher: Searcher;
-  readonly transactions: TransactionTable;
-  readonly otherPeers: OtherPeers;
-  readonly divertedInvites: DivertedInvites;
+  readonly transactions: Transactions;
   readonly #services: StageServices;
   readonly #parts: StageParts;
   readonly #relayed: RelayedRequests;
@@ -85,35 +76,29 @@ export class Pipeline {
     this.options = options;
     this.#services = services;
     const guard = (step: () => void): void => this.#guard(step);
-    const reject = (request: SipRequest, verdict: Verdict): void => this.#reject(request, verdict);
+    const reject = (request: SipRequest, verdict: Verdict): void =>
+      this.#end(request, verdict, true);
     const waiting = (this.waiting = new Waiting(options, guard));
     const relayedKeys = new RelayedKeys((branch) => this.transactions.isSilent(branch));
     const searcher = (this.searcher = new Searcher(options, waiting, relayedKeys));
     const directory = (this.directory = new Directory(options, searcher));
-    const table = (this.transactions = new TransactionTable(options, {
+    const transactions = (this.transactions = new Transactions(options, {
       route: (request) => this.#stages.requests.runFrom(forwardingStage, request),
+      retransmit: (request) => this.#stages.requests.runFrom(tryingStage, request),
       respond: (response) => this.#repeat(response),
-      answer: (request, rejection) => this.#answer(request, rejection),
-      takeOver: (name, done) =>
-        this.otherPeers.takeOver(name, (...reply) => guard(() => done(...reply))),
+      answer: (request, rejection) => this.#answer(request, rejection, false),
+      directory,
+      searcher,
       guard,
     }));
-    const otherPeers = (this.otherPeers = new OtherPeers(options, table, directory, searcher));
-    const tools = { options, table, otherPeers, directory, searcher, waiting, guard, reject };
-    const divertedInvites = (this.divertedInvites = new DivertedInvites(options, tools));
+    const tools = { options, transactions, directory, searcher, waiting, reject };
     this.#parts = {
       directory,
-      divertedInvites,
-      silentCalls: new SilentCalls(options, {
-        ...tools,
-        retransmit: (request) => this.#stages.requests.runFrom(tryingStage, request),
-      }),
-      transactions: table,
+      transactions,
       movedFlows: services.movedFlows,
       registeredFlows: new RegisteredFlows(options, services.flowRegistry),
       router: new InstanceRouter({
         ...tools,
-        divertedInvites,
         resumeResponse: (response) =>
           guard(() => this.#stages.responses.runFrom(progressStage, response)),
       }),
@@ -123,8 +108,7 @@ export class Pipeline {
           admitToTrunk(request, options, services.trunkAdmission, (result) =>
             guard(() => done(result)),
           ),
-        table,
-        otherPeers,
+        transactions,
         history: new TargetHistory(),
       },
     };
@@ -171,23 +155,7 @@ export class Pipeline {
   stop(): void {
     this.waiting.stop();
     this.transactions.stop();
-    this.divertedInvites.stop();
     this.#parts.router.stop();
-    this.#parts.silentCalls.stop();
-  }
-
-  /** Must be called when a link to a peer has come up. */
-  peerUp(peer: string): void {
-    for (const branch of this.#parts.silentCalls.proceeding())
-      this.otherPeers.announceTrying(peer, branch);
-  }
-
-  /** Answers another peer's query about a forwarded request with yes or no. */
-  answerPeer(query: ForwardingQuery): boolean {
-    const { silentCalls } = this.#parts;
-    if (query.kind === 'find-response') return silentCalls.answer(query.branch);
-    const isCancelled = query.kind === 'cancel-forwarded' && silentCalls.cancel(query.branch);
-    return isCancelled || this.otherPeers.answer(query);
   }
 
   /**
@@ -362,34 +330,19 @@ export class Pipeline {
     const isCopy = mayHaveCopies(request) && request.arrival.returnCount === undefined;
     const isRecent = this.options.now() - this.#reloadedAtMs < transactionLimits.timeoutMs;
     if (kind !== 'answer' || !isCopy || !isRecent) return false;
-    return (
-      this.transactions.ringing.has(request.message) || this.waiting.hasCopyOf(request.message)
-    );
+    return this.transactions.isRinging(request.message) || this.waiting.hasCopyOf(request.message);
   }
 
-  /** Ends a request that could not be forwarded, and its transaction. */
-  #reject(request: SipRequest, verdict: Verdict): void {
-    if (verdict.kind === 'answer') this.transactions.rejected(request, verdict.answer);
-    this.#end(request, verdict);
-  }
-
-  #end(request: SipRequest, verdict: Verdict): void {
-    if (verdict.kind === 'answer') return this.#answer(request, verdict.answer);
-    if (verdict !== waitForInstance) this.#parts.silentCalls.dropped(request.message);
+  /** Ends a request with a verdict. If the request has been routed, a response ends its transaction too. */
+  #end(request: SipRequest, verdict: Verdict, isRouted = false): void {
+    if (verdict.kind === 'answer') return this.#answer(request, verdict.answer, isRouted);
+    this.transactions.dropped(request, verdict);
     this.options.events.dropped(request, verdict.reason);
     this.#drop(verdict.reason);
   }
 
-  #answer(request: SipRequest, rejection: Rejection): void {
-    this.transactions.ringing.rejected(request.message);
-    const { message, arrival } = request;
-    if (message.method === 'INVITE') {
-      const repeat = (): void => void sendOwnResponse(request, rejection, this.options);
-      this.#parts.silentCalls.responded(
-        nameOf(message),
-        arrival.transport === 'UDP' ? repeat : undefined,
-      );
-    }
+  #answer(request: SipRequest, rejection: Rejection, isRouted: boolean): void {
+    this.transactions.rejected(request, rejection, isRouted);
     request.media?.rejected(request.message, rejection.status);
     const reason = sendOwnResponse(request, rejection, this.options);
     if (reason !== undefined) this.#drop(reason);

@@ -53,7 +53,7 @@ export class RelayedRequests {
   /** Delivers a request that another peer has routed to this peer's instance. It is not routed again. */
   receive(bytes: Buffer, envelope: Envelope): void {
     const { names, view, counters, events, ports } = this.#options;
-    const { directory, divertedInvites, movedFlows } = this.#parts;
+    const { directory, transactions, movedFlows } = this.#parts;
     if (isReturned(envelope, names.self)) return this.#reroute(bytes, envelope.instance);
     if (compareRings(envelope, view(), counters, 'sip') === 'unknown') events.otherRingSeen();
     const parsed = parseSipMessage(bytes);
@@ -61,7 +61,7 @@ export class RelayedRequests {
     const { message } = parsed;
     const tooOld = this.#tooOld(message);
     if (tooOld !== undefined) return this.#drop(tooOld);
-    if (divertedInvites.isLateCopy(message, envelope)) return this.#drop('duplicate-invite');
+    if (transactions.diverted.isLateCopy(message, envelope)) return this.#drop('duplicate-invite');
     // The envelope may be faster than the shared table, but only the ingress peer can prove a return to the first flow.
     if (envelope.flow !== undefined || view().level < featureLevels.movedFlows)
       movedFlows?.learn(message, envelope.flow);
@@ -69,7 +69,7 @@ export class RelayedRequests {
     const isDelivered = isOurs && ports.deliver(bytes, envelope, message, names.self);
     if (!isDelivered) return this.undelivered(bytes, view().instance);
     directory.learn(envelope);
-    divertedInvites.reportConflicts(envelope.transaction);
+    transactions.diverted.reportConflicts(envelope.transaction);
   }
 
   /** Sends a request that an instance did not accept back to its ingress peer. */
@@ -114,7 +114,7 @@ export class RelayedRequests {
     const failed = (): void => this.#host.guard(() => this.#reject(bytes, gatewayUnreachable));
     const parsed = this.#parse(bytes);
     if (!parsed.ok) return this.#drop(parsed.fault);
-    this.#parts.transactions.ringing.relayed(parsed.message);
+    this.#parts.transactions.relayed(parsed.message);
     this.#options.ports.send(target, bytes, failed);
   }
 

@@ -1,5 +1,11 @@
 import type { NumberPlan } from '../base/number-formats.ts';
-import type { Assignment, Edits, Rejection, SipMessage } from '../sip/index.ts';
+import {
+  messageOf,
+  type Assignment,
+  type Edits,
+  type Rejection,
+  type SipMessage,
+} from '../sip/index.ts';
 import type { Arrival, ListenerNames, SipNames } from './arrival.ts';
 import type { Located } from '../routing/locate.ts';
 import type { Key } from '../routing/routing-key.ts';
@@ -193,4 +199,9 @@ export interface SipRoute {
   readonly transaction: string;
   /** The instance assignment that the transaction had before this decision, if any. */
   readonly known: Assignment | undefined;
+}
+
+/** Copies a request that is kept, because a slice of a receive buffer would keep that whole buffer alive. */
+export function detached(request: SipRequest): SipRequest {
+  return { ...request, message: messageOf(Buffer.from(request.message.bytes)) };
 }

@@ -10,6 +10,7 @@ import { readAnsweredAt } from './flows/client-address.ts';
 import { digestOf } from '../routing/routing-key.ts';
 import type { PipelineOptions } from './ports.ts';
 import { unwantedBranch } from './rewrite/branch.ts';
+import { withoutRetryAfter } from './rewrite/retry-after.ts';
 import { stateLength } from './rewrite/rewrite.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import {
@@ -18,10 +19,7 @@ import {
   readReturnPath,
   type ReturnPath,
 } from './rewrite/return-path.ts';
-import { withoutRetryAfter } from './transactions/retry-after.ts';
-import type { SilentCalls } from './transactions/silent-calls.ts';
-import { withoutAttempt } from './transactions/names.ts';
-import type { TransactionTable } from './transactions/table.ts';
+import type { Transactions } from './transactions/index.ts';
 import { isChallengeForPeer } from './trunks/account/challenged-requests.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { isApplicationFlow, isWebSocketFlow } from './flows/flow-id.ts';
@@ -34,39 +32,31 @@ import { leavingResponse } from './trunks/border/border.ts';
  * Forwards a response along the return path in our Via: to the peer that holds the flow, or out on the flow. The
  * response leaves the cluster only if this cluster signed that Via, regardless of its source (RFC 3261 section 16.11).
  *
- * @param tables see the responses of other peers' requests, because this peer may have forwarded a copy
+ * @param transactions see the responses of other peers' requests, because this peer may have forwarded a copy
  * @param isFromApplication whether an application that this peer serves has sent the response
  * @returns the reason if the response was dropped
  */
 export function returnResponse(
   response: SipMessage,
   options: PipelineOptions,
-  tables?: ResponseTables,
+  transactions?: Transactions,
   isFromApplication = false,
 ): string | undefined {
   const message = withoutRetryAfter(response);
-  const peer = isFromApplication ? verifyingPeer(message, options, tables) : undefined;
+  const peer = isFromApplication ? verifyingPeer(message, options, transactions) : undefined;
   if (peer !== undefined && relay(peer, message.bytes, options)) return undefined;
   if (isBadResponse(message)) return 'bad-response';
   const path = readReturnPath(message, options.stamper);
   if (path === undefined) return passUnread(message, options) ? undefined : 'response-not-ours';
-  if (path.ingressPeer === options.names.self) return leave(message, path, options, tables);
+  if (path.ingressPeer === options.names.self) return leave(message, path, options, transactions);
   const relayed = isFromApplication ? message : forIngressPeer(response, options);
   const isRelayed = peer === undefined && relayVerified(relayed, path, options);
-  return returnForOtherPeer(message, isRelayed ? undefined : path, options, tables);
+  return returnForOtherPeer(message, isRelayed ? undefined : path, options, transactions);
 }
 
 /** The ingress peer reads a gateway's Retry-After before it removes the header, which an older peer might not do. */
 function forIngressPeer(response: SipMessage, { view }: PipelineOptions): SipMessage {
   return view().level >= featureLevels.gatewayPauses ? response : withoutRetryAfter(response);
-}
-
-interface ResponseTables {
-  readonly transactions: Pick<
-    TransactionTable,
-    'hasTransactionOf' | 'responseOfOtherPeer' | 'ringing'
-  >;
-  readonly silentCalls: Pick<SilentCalls, 'responded'>;
 }
 
 /**
@@ -76,13 +66,13 @@ interface ResponseTables {
 function verifyingPeer(
   message: SipMessage,
   { names, view }: PipelineOptions,
-  tables: ResponseTables | undefined,
+  transactions: Transactions | undefined,
 ): string | undefined {
   const peer = message.topVia === undefined ? '' : readUnverified(message.topVia).ingressPeer;
   if (peer === '' || peer === names.self || view().level < featureLevels.shortReturnPath) {
     return undefined;
   }
-  return tables?.transactions.hasTransactionOf(message) === true ? undefined : peer;
+  return transactions?.ofResponse(message) === undefined ? peer : undefined;
 }
 
 /** Sends a response to the sender of its request, after a media engine has seen its SDP. */
@@ -90,17 +80,17 @@ function leave(
   message: SipMessage,
   path: ReturnPath,
   options: PipelineOptions,
-  tables: ResponseTables | undefined,
+  transactions: Transactions | undefined,
 ): string | undefined {
-  const { cseqMethod, status, topVia, secondVia } = message;
+  const { cseqMethod, status, secondVia } = message;
   if (cseqMethod === 'INVITE' && secondVia !== undefined) {
     const mayBeLost = status >= 300 && secondVia.transport === 'UDP';
     const repeat = mayBeLost ? () => leave(message, path, options, undefined) : undefined;
-    tables?.silentCalls.responded(withoutAttempt(topVia?.branch ?? ''), repeat);
+    transactions?.responseAccepted(message, repeat);
   }
-  if (options.media === undefined) return popAndSend(message, path, options, tables);
+  if (options.media === undefined) return popAndSend(message, path, options, transactions);
   options.media.response(message, (anchored) => {
-    const reason = popAndSend(anchored, path, options, tables);
+    const reason = popAndSend(anchored, path, options, transactions);
     if (reason !== undefined) options.counters.count('sip_drops', reason);
   });
   return undefined;
@@ -110,7 +100,7 @@ function popAndSend(
   message: SipMessage,
   path: ReturnPath,
   options: PipelineOptions,
-  tables: ResponseTables | undefined,
+  transactions: Transactions | undefined,
 ): string | undefined {
   const popped = popOwnVia(message);
   if (popped === undefined) return 'response-without-via';
@@ -121,7 +111,7 @@ function popAndSend(
       options.ports.keepResponse(path.ingressPeer, message.bytes);
     return reason;
   }
-  tables?.transactions.ringing.responded(popped.next, message);
+  transactions?.responseSent(popped.next, message);
   answerHere(popped, path, options);
   return undefined;
 }
@@ -131,16 +121,14 @@ function returnForOtherPeer(
   message: SipMessage,
   lost: ReturnPath | undefined,
   options: PipelineOptions,
-  tables: ResponseTables | undefined,
+  transactions: Transactions | undefined,
 ): string | undefined {
   // A paused peer has lost its links, but the ingress peer may be alive and have moved the call.
   if (lost && isRepeatedFailure(message) && options.peer.isResuming()) return 'stood-still';
-  // This peer may have sent the request to a trunk for its ingress peer.
-  if (message.topVia !== undefined) tables?.transactions.ringing.responded(message.topVia, message);
-  const fate = tables?.transactions.responseOfOtherPeer(message, lost === undefined);
+  const fate = transactions?.responseOfOtherPeer(message, lost === undefined);
   if (fate === 'handled' || lost === undefined) return undefined;
   const reason = fate ?? reasonToWithhold(message);
-  if (reason === undefined) return leave(message, lost, options, tables);
+  if (reason === undefined) return leave(message, lost, options, transactions);
   if (mayArriveLate(message, options)) options.ports.keepResponse(lost.ingressPeer, message.bytes);
   return reason;
 }

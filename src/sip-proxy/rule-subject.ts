@@ -3,9 +3,8 @@ import type { ClusterView } from '../cluster/view/index.ts';
 import type { LiveSipSubject } from '../dcr/index.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import { bodyText } from '../routing/rule-subjects.ts';
-import { Edits, type SipMessage } from '../sip/index.ts';
+import { Edits, messageOf, type SipMessage } from '../sip/index.ts';
 import type { SipRequest } from './request.ts';
-import { messageOf } from './transactions/transaction.ts';
 
 /**
  * A request as the rules read it. Its headers are those that the server will receive, so a caller cannot select a pool

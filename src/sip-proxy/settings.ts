@@ -53,7 +53,7 @@ export interface OutboundRoute {
   readonly trunks: readonly string[];
 }
 
-/** The keys of `sip.failover`. `transactions/pool-failover.ts` turns them into the policy of a pool. */
+/** The keys of `sip.failover`. `failover/pool-failover.ts` turns them into the policy of a pool. */
 interface FailoverSettings extends Required<Omit<FailoverPolicy, 'responseMs'>> {
   readonly responseMs?: number;
   /** The default of `responseMs`, unless `statuses` is empty. */

@@ -11,13 +11,11 @@ import { sendIfOutgoing } from './outgoing/outgoing.ts';
 import type { Outgoing } from './outgoing/to-target.ts';
 import type { PipelineOptions, StageServices } from './ports.ts';
 import { returnResponse } from './return-response.ts';
+import { withViasOf } from './rewrite/missing-vias.ts';
 import { sourceHeaderStage, trustedHeaderStage } from './rewrite/trusted-headers.ts';
 import { sessionValueStage } from './session-values.ts';
 import { handled, type SipStage } from './stage.ts';
-import type { DivertedInvites } from './transactions/diverted-invites.ts';
-import { withViasOf } from './transactions/missing-vias.ts';
-import { cancelWait, type SilentCalls } from './transactions/silent-calls.ts';
-import type { TransactionTable } from './transactions/table.ts';
+import { cancelWait, type Transactions } from './transactions/index.ts';
 import { acceptStage } from './trunks/accept/accept-stage.ts';
 import { catchUpStage } from './trunks/account/catch-up-stage.ts';
 import { serviceRouteStage } from './trunks/account/service-route.ts';
@@ -28,9 +26,7 @@ import { trunkStage } from './trunks/trunk-stage.ts';
 /** The tables of a peer that outlive a reload, and that the stages work on. */
 export interface StageParts {
   readonly directory: Directory;
-  readonly transactions: TransactionTable;
-  readonly silentCalls: SilentCalls;
-  readonly divertedInvites: DivertedInvites;
+  readonly transactions: Transactions;
   readonly movedFlows: StageServices['movedFlows'];
   readonly registeredFlows: RegisteredFlows;
   readonly outgoing: Outgoing;
@@ -55,7 +51,8 @@ export function listStages(
   services: StageServices,
   parts: StageParts,
 ): (SipStage | undefined)[] {
-  const { directory, transactions, divertedInvites, movedFlows, registeredFlows, router } = parts;
+  const { directory, transactions, movedFlows, registeredFlows, router } = parts;
+  const { diverted, strayCancels } = transactions;
   const { windows, events, media } = options;
   const recovery = services.recovery?.(options);
   return [
@@ -80,11 +77,11 @@ export function listStages(
     {
       name: tryingStage,
       waitsFor: cancelWait,
-      request: (request) => parts.silentCalls.request(request),
+      request: (request) => transactions.arrived(request),
       response: (response) => {
         const { message } = response;
         if (message.status !== 100 || message.secondVia !== undefined) return response;
-        const request = transactions.requestOf(message);
+        const request = transactions.ofResponse(message)?.request();
         return request ? { ...response, message: withViasOf(request, message) } : response;
       },
     },
@@ -124,11 +121,10 @@ export function listStages(
     },
     {
       name: 'duplicates',
-      request: (request) => divertedInvites.request(request),
+      request: (request) => diverted.request(request),
       response: (response) => {
         const { message } = response;
-        const isAbsorbed =
-          divertedInvites.response(message) || router.strayCancels.withholds(message);
+        const isAbsorbed = diverted.response(message) || strayCancels.withholds(message);
         return isAbsorbed ? handled : response;
       },
     },
@@ -137,7 +133,7 @@ export function listStages(
       request: (request) => transactions.request(request) ?? handled,
       response: (response) => (transactions.response(response.message) ? handled : response),
     },
-    { name: 'shutdown', request: (request) => transactions.ringing.admit(request) ?? request },
+    { name: 'shutdown', request: (request) => transactions.admit(request) ?? request },
 
     // These stages send a message on.
     {
@@ -161,7 +157,7 @@ export function listStages(
     {
       name: 'return-path',
       response: ({ message, sender }) => {
-        const reason = returnResponse(message, options, parts, sender !== undefined);
+        const reason = returnResponse(message, options, transactions, sender !== undefined);
         return reason === undefined ? handled : { kind: 'drop', reason };
       },
     },

@@ -4,7 +4,6 @@ import { SourceQuota, type Reservation } from '../base/source-quota.ts';
 import { Timer } from '../base/timer.ts';
 import type { SipMessage } from '../sip/index.ts';
 import type { Arrival } from './arrival.ts';
-import { usableVia } from './flows/client-address.ts';
 import { waitLimits } from './limits.ts';
 import { isResuming, type PauseOptions } from './pause.ts';
 import { branchOf } from './rewrite/branch.ts';
@@ -283,7 +282,7 @@ function isBlocked({ first }: Line): boolean {
  */
 function identityOf(message: SipMessage, method = message.method): string {
   if (!message.isRequest) return message.bytes.toString('latin1');
-  return `${method} ${branchOf(message, usableVia(message))} ${message.toTag ?? ''}`;
+  return `${method} ${branchOf(message)} ${message.toTag ?? ''}`;
 }
 
 /** Whether a request has waited during a pause, in which other peers may have served its retransmissions. */

@@ -42,7 +42,7 @@ export { canonicalName, HeaderId } from './header-names.ts';
 export { matchesHeader } from './header-patterns.ts';
 export { SipMessage, splitList } from './message.ts';
 export { withRenamedDialog, type NamedDialog } from './named-dialog.ts';
-export { hasStatusLine, parseSipMessage } from './parse.ts';
+export { hasStatusLine, messageOf, parseSipMessage } from './parse.ts';
 export { buildDialogProbe, probeUri, type ProbedDialog } from './dialog-probe.ts';
 export { buildProbe } from './probe.ts';
 export { buildRequest, type RequestParts } from './request.ts';

@@ -43,6 +43,13 @@ export function parseSipMessage(bytes: Buffer): SipParseResult {
   return typeof message === 'string' ? { ok: false, fault: message } : { ok: true, message };
 }
 
+/** Parses bytes that have been parsed before, or that the peer built itself. */
+export function messageOf(bytes: Buffer): SipMessage {
+  const parsed = parseSipMessage(bytes);
+  if (!parsed.ok) throw new Error(`a stored SIP message cannot be parsed: ${parsed.fault}`);
+  return parsed.message;
+}
+
 const responseStart = Buffer.from('sip/2.0 ');
 
 /** Whether the bytes at `start` begin like a status line (RFC 3261 section 7.2). Nothing is parsed or copied. */

@@ -7,7 +7,7 @@ import { readSession } from '../../src/media/session.ts';
 import { ForkMemory } from '../../src/sip-proxy/media/fork-memory.ts';
 import { UnansweredOffers } from '../../src/sip-proxy/media/unanswered-offers.ts';
 import type { PipelineOptions } from '../../src/sip-proxy/ports.ts';
-import { messageOf } from '../../src/sip-proxy/transactions/transaction.ts';
+import { messageOf } from '../../src/sip/index.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { loneTracker } from '../support/lone-tracker.ts';
 

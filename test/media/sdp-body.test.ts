@@ -3,8 +3,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { sdpOf, withSdp } from '../../src/media/sdp-body.ts';
 import { profileOf } from '../../src/media/transport.ts';
-import type { SipMessage } from '../../src/sip/index.ts';
-import { messageOf } from '../../src/sip-proxy/transactions/transaction.ts';
+import { messageOf, type SipMessage } from '../../src/sip/index.ts';
 
 const sdp = 'v=0\r\ns=caf\xe9\r\nm=audio 4000 RTP/AVP 0\r\n';
 const other = 'v=0\r\ns=$1 $&\r\nm=audio 50000 RTP/AVP 0\r\na=sendrecv\r\n';

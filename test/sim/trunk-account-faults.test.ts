@@ -188,7 +188,7 @@ describe('a trunk with an account', () => {
     for (let count = 0; count < 9; count++) rig.callOut(count % 3);
     rig.run(9_000);
     for (const { core } of rig.site.cluster.running)
-      assert.equal(core.sip.pipeline!.transactions.ringing.size, 0);
+      assert.equal(core.sip.pipeline!.transactions.usage.ringing, 0);
   });
 
   it("leaves a proxy's challenged fork ringing when another fork is acknowledged", (t) => {

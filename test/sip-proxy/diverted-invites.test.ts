@@ -29,7 +29,11 @@ class DivertingPeer extends PipelinePeer {
 
   cancelsDuplicateOf(transaction: string): boolean {
     const before = this.counters.get('sip_slow_links', 'duplicate-cancelled');
-    this.pipeline.divertedInvites.conflict({ kind: 'invite-conflict', transaction, instance: 'b' });
+    this.pipeline.transactions.diverted.conflict({
+      kind: 'invite-conflict',
+      transaction,
+      instance: 'b',
+    });
     return this.counters.get('sip_slow_links', 'duplicate-cancelled') > before;
   }
 }

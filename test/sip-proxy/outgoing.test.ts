@@ -83,8 +83,7 @@ class Peer {
     const sent = { ...plainContext, message, arrival, recognised, sender };
     const hasLeft = sendIfOutgoing(sent, this.options, {
       reject: (_request, refusal) => this.refusals.push(refusal),
-      table: this.#pipeline.transactions,
-      otherPeers: this.#pipeline.otherPeers,
+      transactions: this.#pipeline.transactions,
       history: new TargetHistory(),
     });
     return hasLeft ? undefined : recognised;

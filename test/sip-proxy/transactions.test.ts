@@ -398,7 +398,7 @@ describe("A trunk's failover policy", () => {
         answers(a).filter((status) => status > 100),
         [408, 408],
       );
-      assert.equal(a.pipeline.transactions.ringing.size, 0);
+      assert.equal(a.pipeline.transactions.usage.ringing, 0);
     });
   }
 
@@ -496,7 +496,10 @@ describe('Where a connection meets UDP', () => {
       // The 408 to an INVITE is kept for a further transaction timeout.
       run(method === 'INVITE' ? 65_000 : 33_000);
       assert.equal(a.delivered.length, copies);
-      assert.deepEqual([a.pipeline.transactions.size, a.pipeline.transactions.bytes], [0, 0]);
+      assert.deepEqual(
+        [a.pipeline.transactions.usage.size, a.pipeline.transactions.usage.bytes],
+        [0, 0],
+      );
     });
   }
 
@@ -534,16 +537,16 @@ describe('The transaction table', () => {
   it('keeps nothing of a call between UDP parties once it rings', () => {
     const { a } = cluster();
     a.route({});
-    assert.equal(a.pipeline.transactions.size, 1);
+    assert.equal(a.pipeline.transactions.usage.size, 1);
     respond(a, a.last.message, 180);
-    assert.equal(a.pipeline.transactions.size, 0);
+    assert.equal(a.pipeline.transactions.usage.size, 0);
   });
 
   it('forwards statelessly beyond its number of transactions', (t) => {
     lowerLimits(t, forwardingLimits, { transactionsMax: 512 });
     const transactionsMax = Math.floor(withReserve * forwardingLimits.transactionsMax);
     assert.equal(
-      fill(transactionsMax + 1, '', fromServer).pipeline.transactions.size,
+      fill(transactionsMax + 1, '', fromServer).pipeline.transactions.usage.size,
       transactionsMax,
     );
   });
@@ -564,7 +567,7 @@ describe('The transaction table', () => {
 
   it('forwards statelessly beyond its memory', (t) => {
     lowerLimits(t, forwardingLimits, { bytesMax: forwardingLimits.bytesMax / 10 });
-    const { bytes } = fill(180, 'x'.repeat(60_000), fromServer).pipeline.transactions;
+    const { bytes } = fill(180, 'x'.repeat(60_000), fromServer).pipeline.transactions.usage;
     const bytesMax = withReserve * forwardingLimits.bytesMax;
     assert.ok(bytes <= bytesMax && bytes > bytesMax - 70_000);
   });

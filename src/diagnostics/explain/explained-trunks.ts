@@ -1,4 +1,4 @@
-import { Edits, type SipMessage } from '../../sip/index.ts';
+import { Edits, messageOf, type SipMessage } from '../../sip/index.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
 import type { PipelineOptions, StageServices } from '../../sip-proxy/ports.ts';
 import { dialledTrunk, type Dialling } from '../../sip-proxy/trunks/dialled-trunk.ts';
@@ -7,7 +7,6 @@ import { carrierDomain } from '../../sip-proxy/trunks/gateways.ts';
 import { trunkCallLimits } from '../../sip-proxy/limits.ts';
 import { trunkOfNewCall } from '../../sip-proxy/trunks/limits/limit-stage.ts';
 import { otherDirection, type TrunkAdmission } from '../../sip-proxy/trunks/limits/settings.ts';
-import { messageOf } from '../../sip-proxy/transactions/transaction.ts';
 import { partyFields } from '../../sip-proxy/trunks/translation/fields.ts';
 import {
   translateIncoming,

@@ -4,8 +4,7 @@ import { featureLevels } from '../../cluster/features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
 import { moduleArrival } from '../../sip-proxy/module-flow.ts';
 import type { Pipeline } from '../../sip-proxy/pipeline.ts';
-import { messageOf } from '../../sip-proxy/transactions/transaction.ts';
-import { hash64, HeaderId, type SipMessage, type Via } from '../../sip/index.ts';
+import { hash64, HeaderId, messageOf, type SipMessage, type Via } from '../../sip/index.ts';
 import { recoveryLimits } from '../limits.ts';
 import { standInHosts } from '../messages.ts';
 
@@ -54,7 +53,7 @@ export class EndedLegs {
     const { self, pipeline, onOwnEnded } = this.#parts;
     const message = messageOf(bytesOf(text));
     // The proxy would otherwise take a gateway's 487 for that of an attempt which the dead peer has abandoned.
-    if (message.isRequest) pipeline()?.transactions.cancelledWithoutState({ message });
+    if (message.isRequest) pipeline()?.transactions.cancelledWithoutState(message);
     // The incoming legs end first, so that the module tries no further callee for a caller that has gone.
     if (peer === self)
       this.#after(message.isRequest ? recoveryLimits.legCheckMs : 0, () => onOwnEnded(message));

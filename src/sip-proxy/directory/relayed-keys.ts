@@ -4,7 +4,6 @@ import { BoundedCache } from '../../base/bounded-cache.ts';
 import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { SipMessage } from '../../sip/index.ts';
-import { usableVia } from '../flows/client-address.ts';
 import { branchOf } from '../rewrite/branch.ts';
 
 /**
@@ -24,7 +23,7 @@ export class RelayedKeys {
     if (request.method !== 'INVITE' || request.toTag !== undefined) return;
     const { instance, keyDigest } = envelope;
     if (ruleKeyOf(envelope, request) === noDigest || this.has(instance, keyDigest)) return;
-    this.#branches.set(`${instance} ${keyDigest}`, branchOf(request, usableVia(request)));
+    this.#branches.set(`${instance} ${keyDigest}`, branchOf(request));
   }
 
   has(instance: string, digest: KeyDigest): boolean {

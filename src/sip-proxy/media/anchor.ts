@@ -8,7 +8,6 @@ import {
 } from '../../media/session.ts';
 import { brief, type Stamper } from '../../routing/stamp.ts';
 import { hash64, type SipMessage } from '../../sip/index.ts';
-import { usableVia } from '../flows/client-address.ts';
 import type { SipRequest } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
 
@@ -82,7 +81,7 @@ export function anchorsOfRoutes({ message, recognised }: SipRequest, stamper: St
 
 /** Returns the ID of the session of an initial INVITE, from that INVITE or its CANCEL. */
 export function sessionIdOf(message: SipMessage): string {
-  return shortHash(branchOf(message, usableVia(message)), 8);
+  return shortHash(branchOf(message), 8);
 }
 
 /** Identifies the party with a From or To tag. */

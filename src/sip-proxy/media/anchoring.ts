@@ -8,7 +8,7 @@ import type { MediaAnchoring } from '../ports.ts';
 import type { RequestMedia, SipRequest } from '../request.ts';
 import { addToOwnRecordRoutes } from '../rewrite/record-route.ts';
 import type { Outcome, SipResponse } from '../stage.ts';
-import { nameOf } from '../transactions/names.ts';
+import { nameOf } from '../transactions/index.ts';
 import type { Waiting, WaitKind, WaitQueue } from '../waiting.ts';
 import { anchorParameter, anchorsOfRoutes, readAnchors, type Anchor } from './anchor.ts';
 import { responseWithSource } from './behind-nat.ts';

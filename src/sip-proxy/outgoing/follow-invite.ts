@@ -1,8 +1,8 @@
 import { followsAnother } from '../classify.ts';
 import type { InstanceRouter } from '../instance-router.ts';
+import { cancelAccepted } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
-import { cancelAccepted } from '../transactions/table.ts';
 import { isRoutedByNumber } from '../trunks/outbound-routes.ts';
 import { sendOut, type Outgoing } from './to-target.ts';
 
@@ -25,7 +25,7 @@ export function followInvite(
   if (route === undefined && message.method !== 'CANCEL') return undefined;
   const leaveIfUnknown = (): void => {
     if (route !== undefined) return sendOut(request, options, outgoing);
-    outgoing.otherPeers.cancel(message, (isCancelled) =>
+    outgoing.transactions.cancelAtOtherPeer(message, (isCancelled) =>
       isCancelled ? outgoing.reject(request, cancelAccepted) : router.route(request),
     );
   };

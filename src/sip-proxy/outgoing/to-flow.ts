@@ -13,10 +13,9 @@ import { rewriteOutgoing } from '../rewrite/rewrite.ts';
 import { isForSips, schemeOf } from '../rewrite/route-uri.ts';
 import { staysInside } from '../sender.ts';
 import type { SipTarget } from '../sip-target.ts';
+import { nameOf, soleDestination, type Destination } from '../transactions/index.ts';
 import { dialogTargets, farEndOf } from './dialog-targets.ts';
 import { destinationOf, hostPortOf, listenerFor, looseRoute, nextHopOf } from './next-hop.ts';
-import { soleDestination, type Destination } from '../transactions/destination.ts';
-import { nameOf } from '../transactions/names.ts';
 import {
   answersChallenges,
   attemptId,
@@ -61,7 +60,7 @@ export function sendToFlow(
   const final = writeForFlow(token, request, options);
   if (sendFinal(token, final, options)) {
     options.counters.count('sip_outgoing', 'flow');
-    outgoing.table.track(request, flowDestination(request, token, options, outgoing));
+    outgoing.transactions.track(request, flowDestination(request, token, options, outgoing));
     const destination = token.target === undefined ? token.peer : hostPortOf(token.target);
     options.events.sent(request, destination, trunkOf(request, options)?.name);
     if (!isOutside) copyToContact(request, token, final, options);
@@ -85,7 +84,7 @@ function flowDestination(
     if (sendFinal(token, writeForFlow(token, own, options, challenges), options)) return;
     if (followsAnother(message) || !mayReconnect(message, token.transport)) return;
     // The connection was lost after the first copy. Without its transaction, the request can take a new one.
-    outgoing.table.forget(nameOf(message));
+    outgoing.transactions.forget(nameOf(message));
     sendToFlow({ ...own, attempt: '' }, token, options, outgoing);
   };
   const needsResend = watchWay(request, token, options);
@@ -100,7 +99,7 @@ function flowDestination(
       const next = response && nextChallenges(challenges, response, trunk, options);
       if (next === undefined) return false;
       const answering = flowDestination(stored, token, options, outgoing, next);
-      outgoing.table.track(stored, answering);
+      outgoing.transactions.track(stored, answering);
       answering.send(stored);
       return true;
     },
@@ -139,7 +138,7 @@ function waitOrReject(
   request: SipRequest,
   { peer }: FlowToken,
   { ports, names, counters }: PipelineOptions,
-  { table, reject }: Outgoing,
+  { transactions, reject }: Outgoing,
   hasRedialled: boolean,
 ): void {
   const { message, arrival } = request;
@@ -151,10 +150,10 @@ function waitOrReject(
   }
   counters.count('sip_drops', 'instance-silent');
   // The failed connection must not attract the sender's retransmissions.
-  if (hasRedialled && !followsAnother(message)) table.forget(nameOf(message));
+  if (hasRedialled && !followsAnother(message)) transactions.forget(nameOf(message));
   // With an unreliable destination, the table retransmits for a sender on a connection.
   const unreliable = soleDestination(false, () => undefined);
-  if (arrival.transport !== 'UDP') table.track(request, unreliable);
+  if (arrival.transport !== 'UDP') transactions.track(request, unreliable);
 }
 
 function writeForFlow(

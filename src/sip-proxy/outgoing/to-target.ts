@@ -4,17 +4,16 @@ import type { SipNames } from '../arrival.ts';
 import { followsAnother } from '../classify.ts';
 import { dialsEmergency } from '../emergency-call.ts';
 import { forwardingLimits, pipelineLimits, waitLimits } from '../limits.ts';
+import { cancelAccepted, terminated } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
-import type { SipRequest } from '../request.ts';
+import { detached, type SipRequest } from '../request.ts';
 import type { SipTarget } from '../sip-target.ts';
-import type { OtherPeers } from '../transactions/other-peers.ts';
 import {
   soleDestination,
   type Destination,
   type FailoverCause,
-} from '../transactions/destination.ts';
-import { cancelAccepted, type TransactionTable } from '../transactions/table.ts';
-import { detached } from '../transactions/transaction.ts';
+  type Transactions,
+} from '../transactions/index.ts';
 import {
   answersChallenges,
   attemptId,
@@ -42,8 +41,7 @@ export interface Outgoing {
   readonly reject: Reject;
   /** Applies the limits of the trunk that a request has reached in its route, and of the further ones if it exceeds them. */
   readonly admit: (request: SipRequest, done: (result: SipRequest | Rejection) => void) => void;
-  readonly table: TransactionTable;
-  readonly otherPeers: OtherPeers;
+  readonly transactions: Transactions;
   readonly history: TargetHistory;
 }
 
@@ -59,8 +57,6 @@ const unreachable: Rejection = {
   cause: 'outgoing-unreachable',
 };
 
-const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
-
 /**
  * Sends a server's request to its Route or Request-URI. The targets are tried in order, and the next one gets the
  * request after a transport error, or as the failover policy says (RFC 3263 section 4.3). After the last one, the next
@@ -69,13 +65,13 @@ const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause
 export function sendOut(request: SipRequest, options: PipelineOptions, outgoing: Outgoing): void {
   const progress = { options, outgoing, trunkAt: 0 };
   // An earlier copy of the request may have waited for the same DNS lookup.
-  const isDue = (): boolean => outgoing.table.request(request) !== undefined;
+  const isDue = (): boolean => outgoing.transactions.request(request) !== undefined;
   if (request.message.method !== 'CANCEL') return resolveAndSend(request, progress, isDue);
   // The table would have handled the CANCEL if this peer had forwarded its INVITE.
-  outgoing.otherPeers.cancel(request.message, (isCancelled) => {
+  outgoing.transactions.cancelAtOtherPeer(request.message, (isCancelled) => {
     if (isCancelled) return outgoing.reject(request, cancelAccepted);
     options.counters.count('sip_outgoing', 'cancel-unmatched');
-    outgoing.table.cancelledWithoutState(request);
+    outgoing.transactions.cancelledWithoutState(request.message);
     resolveAndSend(request, progress, isDue);
   });
 }
@@ -98,7 +94,7 @@ function giveUp(request: SipRequest, rejection: Rejection, progress: RouteProgre
 function resumeSilent(request: SipRequest, progress: RouteProgress): boolean {
   const { outgoing, silent } = progress;
   progress.silent = undefined;
-  return request.route !== undefined && outgoing.table.resume(request, silent);
+  return request.route !== undefined && outgoing.transactions.of(request)?.resume(silent) === true;
 }
 
 /** @param isDue whether the request is still to be sent when its targets are known */
@@ -122,7 +118,7 @@ function resolveAndSend(request: SipRequest, progress: RouteProgress, isDue: () 
       .toSorted((one, other) => Number(other.isRedirected ?? 0) - Number(one.isRedirected ?? 0));
     const hops = targets.flatMap((target) => hopTo(request, target, targets.length, options) ?? []);
     if (hops.length === 0) return fail(unreachable);
-    if (!outgoing.table.isForLostInvite(message))
+    if (!outgoing.transactions.isForLostInvite(message))
       return void beginNext(request, planOf(request, hops, progress));
     sendEverywhere(request, hops, options);
     tryNextTrunk(request, progress);
@@ -134,7 +130,7 @@ function resolveAndSend(request: SipRequest, progress: RouteProgress, isDue: () 
 /** Sends a request to the next trunk of its route, once that trunk's limits allow it. Returns false if none is left. */
 function tryNextTrunk(request: SipRequest, progress: RouteProgress): boolean {
   const { options, outgoing } = progress;
-  const { table } = outgoing;
+  const { transactions } = outgoing;
   const next = onNextTrunk(request, progress.trunkAt);
   if (next === undefined) return false;
   if (followsAnother(request.message)) {
@@ -147,11 +143,11 @@ function tryNextTrunk(request: SipRequest, progress: RouteProgress): boolean {
     id: `.w${progress.trunkAt}`,
     isPinned: true,
   };
-  table.track(request, wait);
-  const isTracked = table.destinationOf(request) === wait;
+  transactions.track(request, wait);
+  const isTracked = transactions.destinationOf(request) === wait;
   const isDue = (): boolean => {
-    if (isTracked && !table.isWaitingFor(request, wait)) return false;
-    const isCancelled = table.isCancelled(request);
+    if (isTracked && !transactions.isWaitingFor(request, wait)) return false;
+    const isCancelled = transactions.of(request)?.isCancelled === true;
     if (isCancelled) outgoing.reject(request, terminated);
     return !isCancelled;
   };
@@ -408,12 +404,12 @@ class TargetDestination implements Destination {
   }
 
   #sendFailed(request: SipRequest): void {
-    const { table } = this.#outgoing;
+    const { transactions } = this.#outgoing;
     if (request.message.method === 'CANCEL') {
       // The INVITE may have waited for the same failed connection, and been sent to the same target over UDP since.
-      const running = table.destinationOf(request);
+      const running = transactions.destinationOf(request);
       if (running?.id === this.id && running.isReliable !== this.isReliable) running.send(request);
-    } else if (request.message.method !== 'ACK' && table.isWaitingFor(request, this)) {
+    } else if (request.message.method !== 'ACK' && transactions.isWaitingFor(request, this)) {
       this.#unreachable(request);
     }
   }
@@ -488,16 +484,16 @@ class TargetDestination implements Destination {
 
   /** @param failed called on a transport error, unless the transaction has moved on by then */
   #start(request: SipRequest, final: Buffer, failed: () => void): void {
-    const { table } = this.#outgoing;
-    table.track(request, this);
-    const isTracked = table.destinationOf(request) === this;
+    const { transactions } = this.#outgoing;
+    transactions.track(request, this);
+    const isTracked = transactions.destinationOf(request) === this;
     this.#transmit(final, () => {
-      if (!isTracked || table.isWaitingFor(request, this)) failed();
+      if (!isTracked || transactions.isWaitingFor(request, this)) failed();
     });
   }
 
   #unreachable(request: SipRequest): void {
-    const isCancelled = this.#outgoing.table.isCancelled(request);
+    const isCancelled = this.#outgoing.transactions.of(request)?.isCancelled === true;
     if (isCancelled) this.#outgoing.reject(request, unreachable);
     else if (!this.failOver(request, 'transport'))
       giveUp(request, unreachable, this.#plan.progress);

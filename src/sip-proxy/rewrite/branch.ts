@@ -1,4 +1,5 @@
 import { hash64, hasMagicCookie, type SipMessage, type Via } from '../../sip/index.ts';
+import { usableVia } from '../flows/client-address.ts';
 
 /** The prefix of the branch in every Via that the cluster adds. */
 export const ownBranch = 'z9hG4bKsr';
@@ -13,7 +14,8 @@ const last: { via: Via | undefined; branch: string } = { via: undefined, branch:
  * Computes the branch of our Via statelessly (RFC 3261 section 16.11). It depends only on the fields that a request
  * shares with its retransmissions, its CANCEL and the ACK for a non-2xx response, so it is the same at every peer.
  */
-export function branchOf(message: SipMessage, via: Via): string {
+export function branchOf(message: SipMessage): string {
+  const via = usableVia(message);
   if (via === last.via) return last.branch;
   const { callId, cseqNumber } = message;
   const name =

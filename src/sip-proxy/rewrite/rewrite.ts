@@ -153,7 +153,7 @@ function rewrite(
   const source = 'source' in leg ? leg.source : '';
   const via = usableVia(message);
   const edits = new Edits(message);
-  const branch = branchOf(message, via) + request.attempt;
+  const branch = branchOf(message) + request.attempt;
   const back = returnPath(request, stamp, tools) + borderParameters(request, outside?.trunk, tools);
   edits.insert(
     message.headersStart,

@@ -1,4 +1,5 @@
 import type { SipMessage } from '../../sip/index.ts';
+import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
 /** A place to which a request is forwarded: an instance, a client's flow or a resolved target. */
@@ -76,4 +77,11 @@ export function mayBeLeft({ failoverStatuses, progressMs, silenceMs }: Destinati
 /** Whether a destination is a target outside the cluster that is given up for the next one if it stays silent. */
 export function hasNextTarget({ isPinned, silenceMs }: Destination): boolean {
   return isPinned && silenceMs < Infinity;
+}
+
+/** Whether the way to an instance is reliable. A module counts like the sender, so that the peer retransmits nothing. */
+export function isReliableTo(name: string, request: SipRequest, options: PipelineOptions): boolean {
+  const instance = options.view().instances.get(name);
+  const isServer = instance !== undefined && instance.applications.length > 0;
+  return (isServer ? instance.sipTransport : request.arrival.transport) !== 'UDP';
 }

@@ -1,10 +1,9 @@
 import type { SipMessage } from '../../sip/index.ts';
-import { usableVia } from '../flows/client-address.ts';
 import { branchOf } from '../rewrite/branch.ts';
 
 /** The name of a request's transaction is the branch of our Via, which is the same at every peer. */
 export function nameOf(message: SipMessage): string {
-  const branch = branchOf(message, usableVia(message));
+  const branch = branchOf(message);
   return message.method === 'CANCEL' ? cancelName(branch) : branch;
 }
 
@@ -12,8 +11,9 @@ export function cancelName(branch: string): string {
   return `${branch} CANCEL`;
 }
 
-/** Removes the ID of the attempt, which follows a dot, from our branch. */
-export function withoutAttempt(branch: string): string {
+/** Returns our branch in a response, without the ID of the attempt, which follows a dot. */
+export function branchOfResponse({ topVia }: SipMessage): string {
+  const branch = topVia?.branch ?? '';
   const dot = branch.indexOf('.');
   return dot < 0 ? branch : branch.slice(0, dot);
 }

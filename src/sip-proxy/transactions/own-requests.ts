@@ -4,6 +4,7 @@ import {
   dialogOfResponse,
   hash64,
   isChallenge,
+  messageOf,
   requestIn,
   type ClientEffect,
   type ClientTransaction,
@@ -14,7 +15,14 @@ import { forwardingLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import { branchOf, unwantedBranch } from '../rewrite/branch.ts';
 import { usableVia } from '../flows/client-address.ts';
-import { messageOf, type Attempt, type Transaction } from './transaction.ts';
+import type { Destination } from './destination.ts';
+import type { StoredRequest } from './stored-request.ts';
+
+/** An attempt to deliver an INVITE. A CANCEL must wait while it is silent. */
+export interface Attempt {
+  readonly destination: Destination;
+  readonly state: 'silent' | 'responded' | 'ringing';
+}
 
 type Challenged = (challenge: SipMessage) => void;
 
@@ -28,6 +36,10 @@ type Challenged = (challenge: SipMessage) => void;
 export class OwnRequests {
   readonly #options: PipelineOptions;
   readonly #clients = new ClientTransactions({ transactionsMax: forwardingLimits.transactionsMax });
+  readonly #clientsByAttempt = new WeakMap<Attempt, ClientTransaction>();
+  readonly #cancelled = new WeakSet<Attempt>();
+  /** The To tags of the unwanted dialogs that have been ended with a BYE. */
+  readonly #endedTags = new WeakMap<Attempt, readonly string[]>();
   readonly #senders = new WeakMap<ClientTransaction, (bytes: Buffer) => void>();
   readonly #challenged = new WeakMap<ClientTransaction, Challenged>();
   readonly #wakeAt: (atMs: number) => void;
@@ -44,23 +56,34 @@ export class OwnRequests {
     return this.#clients.size === 0;
   }
 
+  /** Whether the peer cancels or acknowledges an attempt itself. */
+  has(attempt: Attempt): boolean {
+    return this.#clientsByAttempt.has(attempt);
+  }
+
+  /** Whether the peer has cancelled an attempt. Responses to a CANCEL are then not meant for the sender. */
+  hasCancelled(attempt: Attempt): boolean {
+    return this.#cancelled.has(attempt);
+  }
+
   /** Cancels an attempt as soon as it has had a provisional response (RFC 3261 section 9.1). */
-  cancel(transaction: Transaction, attempt: Attempt): void {
-    const client = this.#clientOf(transaction, attempt);
+  cancel(stored: StoredRequest, attempt: Attempt): void {
+    const client = this.#clientOf(stored, attempt);
     if (client === undefined) return;
-    attempt.isCancelled = true;
+    this.#cancelled.add(attempt);
     this.#apply(this.#clients.handle({ kind: 'cancel', transaction: client }, this.#options.now()));
   }
 
   /** Handles a response to an attempt's INVITE or CANCEL. A failure response to the INVITE is acknowledged. */
-  response(transaction: Transaction, attempt: Attempt, message: SipMessage): void {
-    const branch = this.#clientOf(transaction, attempt)?.branch;
+  response(stored: StoredRequest, attempt: Attempt, message: SipMessage): void {
+    const branch = this.#clientOf(stored, attempt)?.branch;
     if (branch === undefined) return;
     this.#apply(this.#clients.handle({ kind: 'response', message, branch }, this.#options.now()));
   }
 
   /** Handles a response to a BYE of {@link hangUp}. Returns false for any other response. */
   byeResponse(message: SipMessage, branch: string): boolean {
+    if (this.isEmpty || message.cseqMethod !== 'BYE') return false;
     const effects = this.#clients.handle(
       { kind: 'response', message, branch },
       this.#options.now(),
@@ -70,10 +93,10 @@ export class OwnRequests {
   }
 
   /** Confirms and ends the dialog of a 2xx that the sender of the INVITE will never see (RFC 3261 section 15). */
-  hangUp(transaction: Transaction, attempt: Attempt, response: SipMessage): void {
+  hangUp(stored: StoredRequest, attempt: Attempt, response: SipMessage): void {
     const dialog = dialogOfResponse(response, response.cseqNumber);
     if (dialog === undefined) return;
-    const invite = transaction.request(this.#options).message;
+    const invite = stored.request().message;
     const { sentBy } = usableVia(invite);
     // The proxies before this one have not seen the dialog, so their Record-Routes are left out.
     const routes = dialog.routes.slice(invite.headers('record-route').length);
@@ -81,24 +104,21 @@ export class OwnRequests {
       ...requestIn({ ...dialog, routes }, method).parts,
       sentBy,
       branch:
-        unwantedBranch + hash64(transaction.name, attempt.destination.id, dialog.remoteTag, method),
+        unwantedBranch + hash64(stored.name, attempt.destination.id, dialog.remoteTag, method),
     });
-    const send = this.#senderFor(transaction, attempt);
+    const send = this.#senderFor(stored, attempt);
     send(buildRequest(partsOf('ACK')));
-    const ended = (attempt.endedTags ??= []);
+    const ended = this.#endedTags.get(attempt) ?? [];
     if (ended.includes(dialog.remoteTag) || ended.length >= forwardingLimits.forksMax) return;
-    ended.push(dialog.remoteTag);
+    this.#endedTags.set(attempt, [...ended, dialog.remoteTag]);
     this.#options.counters.count('sip_transactions', 'late-answer');
     const bye = partsOf('BYE');
     this.#sendBye(bye, send, (challenge) => {
-      const destination = attempt.destination.answering?.(
-        transaction.request(this.#options),
-        challenge,
-      );
+      const destination = attempt.destination.answering?.(stored.request(), challenge);
       if (destination === undefined)
         return this.#options.counters.count('lost_calls', 'bye-rejected');
       const again = { ...bye, branch: `${bye.branch}a`, sequence: bye.sequence + 1 };
-      this.#sendBye(again, this.#senderFor(transaction, { destination }));
+      this.#sendBye(again, this.#senderFor(stored, { destination }));
     });
   }
 
@@ -106,7 +126,7 @@ export class OwnRequests {
     const message = messageOf(buildRequest(bye));
     // The responses carry the branch of our Via on top, so the transaction is stored under that name.
     const via = message.header('via') ?? '';
-    const parts = { ...bye, via, branch: branchOf(message, usableVia(message)) };
+    const parts = { ...bye, via, branch: branchOf(message) };
     const begun = this.#clients.begin(parts, this.#options.now());
     if (begun === undefined) return send(message.bytes);
     this.#senders.set(begun.transaction, send);
@@ -119,24 +139,23 @@ export class OwnRequests {
     this.#apply(this.#clients.handle({ kind: 'wake' }, this.#options.now()));
   }
 
-  #clientOf(transaction: Transaction, attempt: Attempt): ClientTransaction | undefined {
-    if (attempt.client !== undefined) return attempt.client;
-    const { message } = transaction.request(this.#options);
-    const parts = partsOfInvite(message, transaction.name + attempt.destination.id);
-    const adopted = this.#clients.adopt(parts, attempt.hasResponded, this.#options.now());
+  #clientOf(stored: StoredRequest, attempt: Attempt): ClientTransaction | undefined {
+    if (this.has(attempt)) return this.#clientsByAttempt.get(attempt);
+    const { message } = stored.request();
+    const parts = partsOfInvite(message, stored.name + attempt.destination.id);
+    const adopted = this.#clients.adopt(parts, attempt.state !== 'silent', this.#options.now());
     if (adopted === undefined) return undefined;
-    attempt.client = adopted.transaction;
-    this.#senders.set(adopted.transaction, this.#senderFor(transaction, attempt));
+    this.#clientsByAttempt.set(attempt, adopted.transaction);
+    this.#senders.set(adopted.transaction, this.#senderFor(stored, attempt));
     this.#apply(adopted.effects);
-    return attempt.client;
+    return adopted.transaction;
   }
 
   #senderFor(
-    transaction: Transaction,
+    stored: StoredRequest,
     attempt: Pick<Attempt, 'destination'>,
   ): (bytes: Buffer) => void {
-    return (bytes) =>
-      attempt.destination.send({ ...transaction.request(this.#options, bytes), isOwn: true });
+    return (bytes) => attempt.destination.send({ ...stored.request(bytes), isOwn: true });
   }
 
   #apply(effects: readonly ClientEffect[]): void {

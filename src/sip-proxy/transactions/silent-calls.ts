@@ -1,4 +1,3 @@
-import { BoundedCache } from '../../base/bounded-cache.ts';
 import { SourceQuota, type Reservation } from '../../base/source-quota.ts';
 import { Timer } from '../../base/timer.ts';
 import { TransientMap } from '../../base/transient-map.ts';
@@ -6,18 +5,16 @@ import { featureLevels } from '../../cluster/features.ts';
 import type { Rejection, SipMessage } from '../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../sip/transaction-timers.ts';
-import { usableVia } from '../flows/client-address.ts';
 import { forwardingLimits } from '../limits.ts';
 import { sendTrying } from '../local-response.ts';
 import { moduleFlow } from '../module-flow.ts';
-import { timedOut } from '../own-response.ts';
+import { cancelAccepted, terminated, timedOut } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
-import { chargedAddress, type SipRequest } from '../request.ts';
+import { chargedAddress, detached, type SipRequest } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
 import type { Outcome, StageWaitKind } from '../stage.ts';
-import type { OtherPeers } from './other-peers.ts';
-import { cancelAccepted, type TransactionTable } from './table.ts';
-import { detached } from './transaction.ts';
+import { facts, type InviteHistory } from './history.ts';
+import type { PeerQueries } from './peers/queries.ts';
 
 /*
  * Sends 100 Trying for a new call that has had no response for a second, because carriers give up a silent destination.
@@ -30,8 +27,10 @@ import { detached } from './transaction.ts';
  */
 
 export interface SilentCallTools {
-  readonly table: TransactionTable;
-  readonly otherPeers: OtherPeers;
+  readonly history: InviteHistory;
+  readonly peers: PeerQueries;
+  /** Rejects a call, and cancels it if its destination responds later. */
+  readonly abandon: (request: SipRequest, rejection: Rejection) => void;
   /** Runs a request through the stages again, beginning with {@link SilentCalls.request}. */
   readonly retransmit: (request: SipRequest) => void;
   readonly guard: (step: () => void) => void;
@@ -53,8 +52,6 @@ export const cancelWait: StageWaitKind = {
   messagesMax: transactionLimits.asksMax,
 };
 
-const terminated: Rejection = { status: 487, reason: 'Request Terminated', cause: 'cancel' };
-
 const { timeoutMs, inviteTimeoutMs } = transactionLimits;
 /** The times of Timers A and G, counted from the first transmission. */
 const retransmissionsMs = [1, 3, 7, 15, 31, 63].map((factor) => factor * sipTimers.t1Ms);
@@ -65,8 +62,7 @@ export class SilentCalls {
   readonly #options: PipelineOptions;
   readonly #tools: SilentCallTools;
   readonly #calls = new TransientMap<SilentCall>();
-  /** The recent INVITEs for which any peer may have sent 100 Trying, or this one has forwarded a response. */
-  readonly #states = new BoundedCache<'trying' | 'responded'>(forwardingLimits.callsRemembered);
+  readonly #history: InviteHistory;
   /** The INVITEs whose failure response is being retransmitted. */
   readonly #unacknowledged = new Set<string>();
   readonly #quota = new SourceQuota(forwardingLimits.transactionsMax, forwardingLimits.bytesMax);
@@ -76,6 +72,7 @@ export class SilentCalls {
   constructor(options: PipelineOptions, tools: SilentCallTools) {
     this.#options = options;
     this.#tools = tools;
+    this.#history = tools.history;
     this.#timer = new Timer(options, () => this.#wake());
   }
 
@@ -90,9 +87,9 @@ export class SilentCalls {
     if (message.toTag !== undefined || arrival.flow === moduleFlow) return request;
     if (message.method === 'CANCEL') return this.#cancelRequest(request);
     if (message.method !== 'INVITE') return request;
-    const call = this.#calls.get(nameOf(message));
+    const call = this.#calls.get(branchOf(message));
     if (call === undefined) this.#begin(request);
-    else if (call.request !== request && this.#states.peek(call.name) === 'trying')
+    else if (call.request !== request && this.#history.hasOnlyTrying(call.name))
       this.#sendTrying(call, request);
     return request;
   }
@@ -102,10 +99,9 @@ export class SilentCalls {
    * @param repeat sends a failure over UDP again. Its origin may rely on the retransmissions that the caller has stopped.
    */
   responded(name: string, repeat?: () => void): void {
-    const state = this.#states.peek(name);
-    if (state === 'responded') return;
+    if (this.#history.has(name, facts.responded)) return;
     this.#settle(name);
-    if (state === undefined || repeat === undefined) return;
+    if (repeat === undefined || !this.#history.has(name, facts.trying)) return;
     const { now, schedule } = this.#options;
     const delaysMs = retransmissionsMs.slice(0, forwardingLimits.failureRepeats);
     this.#unacknowledged.add(name);
@@ -123,7 +119,7 @@ export class SilentCalls {
   dropped(message: SipMessage): void {
     if (message.topVia === undefined) return;
     if (message.method === 'ACK') return this.#acknowledged(message);
-    const call = this.#calls.get(nameOf(message));
+    const call = this.#calls.get(branchOf(message));
     if (call?.hasSentTrying === false) this.#delete(call);
   }
 
@@ -132,7 +128,6 @@ export class SilentCalls {
     // One peer is enough to retransmit. This one keeps the call only because its copy may have to be cancelled.
     const call = this.#calls.get(name);
     if (call?.hasSentTrying === false) this.#schedule(call, call.sinceMs + timeoutMs);
-    this.#tools.table.keepForCancel(name);
     return this.#hasResponded(name);
   }
 
@@ -145,31 +140,31 @@ export class SilentCalls {
   }
 
   #hasResponded(name: string): boolean {
-    if (this.#states.peek(name) === 'responded' || this.#tools.table.wasBypassed(name)) return true;
-    this.#states.set(name, 'trying');
+    if (this.#history.barsOwnResponse(name)) return true;
+    this.#history.add(name, facts.trying);
     return false;
   }
 
   /** Ends a call with 487. Returns false unless this peer has it, and the caller has only had a peer's 100 Trying. */
   cancel(name: string): boolean {
-    const call = this.#states.peek(name) === 'trying' ? this.#calls.get(name) : undefined;
-    if (call !== undefined) this.#tools.table.abandon(call.request, terminated);
+    const call = this.#history.hasOnlyTrying(name) ? this.#calls.get(name) : undefined;
+    if (call !== undefined) this.#tools.abandon(call.request, terminated);
     return call !== undefined;
   }
 
   #begin(request: SipRequest): void {
     const { view, now, counters } = this.#options;
-    const name = nameOf(request.message);
-    const state = this.#states.peek(name);
-    if (view().level < featureLevels.ownTrying || state === 'responded') return;
+    const name = branchOf(request.message);
+    const isTrying = this.#history.has(name, facts.trying);
+    if (view().level < featureLevels.ownTrying || this.#history.has(name, facts.responded)) return;
     const room = this.#quota.reserve(chargedAddress(request), request.message.bytes.length);
     if (room === undefined) return counters.count('sip_transactions', 'table-full');
     // A copy that follows a query is the caller's second retransmission.
-    const sinceMs = now() - (state === 'trying' ? retransmissionsMs[1]! : 0);
+    const sinceMs = now() - (isTrying ? retransmissionsMs[1]! : 0);
     const call = { name, sinceMs, room, request, hasSentTrying: false, dueAt: 0, queueIndex: -1 };
     this.#calls.set(name, call);
     this.#schedule(call, sinceMs + forwardingLimits.tryingMs);
-    if (state === 'trying') this.#sendTrying(call, request);
+    if (isTrying) this.#sendTrying(call, request);
   }
 
   #sendTrying(call: SilentCall, copy: SipRequest): void {
@@ -180,16 +175,16 @@ export class SilentCalls {
   }
 
   #acknowledged(ack: SipMessage): void {
-    if (this.#unacknowledged.size > 0) this.#unacknowledged.delete(nameOf(ack));
+    if (this.#unacknowledged.size > 0) this.#unacknowledged.delete(branchOf(ack));
   }
 
   #cancelRequest(request: SipRequest): Outcome<SipRequest> {
-    const name = nameOf(request.message);
+    const name = branchOf(request.message);
     const forward = (): SipRequest => {
       this.#settle(name);
       return request;
     };
-    if (this.#states.peek(name) !== 'trying') return forward();
+    if (!this.#history.hasOnlyTrying(name)) return forward();
     // A client on a connection sends no copies to other peers.
     const isOnlyHere = request.arrival.transport !== 'UDP' && request.sender === undefined;
     return {
@@ -203,7 +198,7 @@ export class SilentCalls {
           // The 200 precedes the 487 if this peer has the call, because simple callers expect that order.
           else if (this.#calls.has(name)) resume({ kind: 'answer', answer: cancelAccepted });
           this.cancel(name);
-          this.#tools.otherPeers.cancel(request.message, (isCancelled) =>
+          this.#tools.peers.cancel(request.message, (isCancelled) =>
             resume(isCancelled ? { kind: 'answer', answer: cancelAccepted } : forward()),
           );
         }),
@@ -225,8 +220,8 @@ export class SilentCalls {
   }
 
   #query(name: string, done: (hasResponded: boolean, isCertain: boolean) => void): void {
-    const { otherPeers, guard } = this.#tools;
-    otherPeers.findResponse(name, (isFound, isCertain) =>
+    const { peers, guard } = this.#tools;
+    peers.findResponse(name, (isFound, isCertain) =>
       guard(() => done(isFound || this.#hasResponded(name), isCertain)),
     );
   }
@@ -240,7 +235,7 @@ export class SilentCalls {
     const ageMs = this.#ageOf(call);
     // The call may be ringing through a peer that is out of reach, so it then gets the time of Timer C.
     if (ageMs >= (isCertain ? timeoutMs : inviteTimeoutMs))
-      return this.#tools.table.abandon(call.request, timedOut);
+      return this.#tools.abandon(call.request, timedOut);
     this.#scheduleStep(call);
     if (!isUdp || ageMs >= timeoutMs) return;
     this.#options.counters.count('sip_transactions', 'request-retransmitted');
@@ -263,8 +258,8 @@ export class SilentCalls {
 
   #settle(name: string): void {
     const call = this.#calls.get(name);
-    if (call === undefined) return this.#states.set(name, 'responded');
-    this.#states.setComputed(call.name, 'responded');
+    if (call === undefined) return this.#history.add(name, facts.responded);
+    this.#history.add(call.name, facts.responded, true);
     this.#delete(call);
   }
 
@@ -273,9 +268,4 @@ export class SilentCalls {
     this.#timers.remove(call);
     this.#quota.release(call.room);
   }
-}
-
-/** Returns the branch of our Via, which an INVITE shares with its CANCEL and with the ACK of its failure. */
-function nameOf(message: SipMessage): string {
-  return branchOf(message, usableVia(message));
 }

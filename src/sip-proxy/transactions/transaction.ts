@@ -1,201 +1,774 @@
+import { own } from '../../base/bounded-cache.ts';
 import type { Reservation } from '../../base/source-quota.ts';
-import { callOf } from '../../calls/call-names.ts';
 import {
-  parseSipMessage,
-  type ClientTransaction,
+  attemptParameter,
+  buildResponse,
+  isChallenge,
+  messageOf,
+  routesOf,
+  viaParameter,
   type Rejection,
   type SipMessage,
 } from '../../sip/index.ts';
-import type { Timed } from '../../sip/transaction-timers.ts';
+import { sipTimers, transactionLimits } from '../../sip/limits.ts';
+import { isEmergencyCall } from '../emergency-call.ts';
 import { forwardingLimits } from '../limits.ts';
+import { cancelAccepted, noProgressTag } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
-import { withMessage, type RequestContext, type SipRequest } from '../request.ts';
-import type { Destination } from './destination.ts';
+import { hasDialogStamp } from '../recognise.ts';
+import type { SipRequest } from '../request.ts';
+import { hasNextTarget, mayBeLeft, withoutFailover, type Destination } from './destination.ts';
+import { facts, type InviteHistory } from './history.ts';
+import type { OwnRequests } from './own-requests.ts';
+import type { PeerQueries } from './peers/queries.ts';
+import type { RingingCalls } from './ringing-calls.ts';
+import type { Stored, TransactionStore } from './store.ts';
+import { fromText, StoredRequest, textOf } from './stored-request.ts';
+
+/**
+ * The states of a forwarded request, as its sender sees it (RFC 3261 sections 16.7 to 16.10). Responses in this table are
+ * those of the running attempt. An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers.
+ *
+ * | event                 | calling                | proceeding                   | completed                   |
+ * |-----------------------|------------------------|------------------------------|-----------------------------|
+ * | request again         | forward                | forward                      | repeat the final response   |
+ * | 1xx                   | forward → proceeding   | forward                      | absorb                      |
+ * | failover status       | next attempt           | next attempt                 | ACK, absorb                 |
+ * | other final response  | forward → completed    | forward → completed          | forward an INVITE's 2xx     |
+ * | `silenceMs`           | claim, next attempt    | claim, next attempt          | probe the silent attempts   |
+ * | `progressMs`          |                        | claim, CANCEL, next or 408   |                             |
+ * | own rejection         | → completed            | → completed                  |                             |
+ * | CANCEL                | no further attempt     | no further attempt           | forward, or respond 200     |
+ * | another peer's claim  | yield, unless ahead    | retain                       | retain                      |
+ * | ACK                   | forward                | forward                      | stop repeating the response |
+ * | deadline              | delete after 32 s      | delete after Timer C         | delete after 32 s           |
+ *
+ * To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
+ * this peer yields: it begins no further attempt, and only ends its own.
+ *
+ * A CANCEL is forwarded to the running attempt. If that follows a failover and is still silent, the CANCEL could overtake
+ * its INVITE. The peer then responds 200 itself, and cancels the attempt at its first provisional response.
+ *
+ * A transaction that has nothing left to do is deleted early, as an ordinary call's is at its 180.
+ */
+type State = 'calling' | 'proceeding' | 'completed';
 
 /** One try to deliver a request: a branch in the words of RFC 3261 section 16.6. */
-export interface Attempt {
+interface Attempt {
   destination: Destination;
-  hasResponded: boolean;
-  /** Whether the peer has cancelled the attempt itself. Responses to a CANCEL are then not meant for the sender. */
-  isCancelled: boolean;
-  /** Whether the destination has sent a provisional response other than 100 Trying. */
-  hasProgressed: boolean;
-  /** Whether the attempt has exceeded `progressMs`. Its responses are then not meant for the sender. */
-  hasTimedOut: boolean;
-  /** The client transaction that cancels or acknowledges the attempt, once the peer has to do that itself. */
-  client: ClientTransaction | undefined;
-  /** The To tags of the unwanted dialogs that have been ended with a BYE. */
-  endedTags: string[] | undefined;
+  /** `ringing` means that a provisional response other than 100 Trying has been forwarded. */
+  state: 'silent' | 'responded' | 'ringing';
+  /** Whether the peer has ended the attempt itself. Its responses are then not meant for the sender. */
+  isGivenUp: boolean;
   /** A late 100 Trying that takes effect once the spare trunk has rung or failed. */
   deferredText?: string;
 }
 
-/** The state of one forwarded request. Times are in ms on the pipeline's clock. */
-export class Transaction implements Timed {
-  readonly name: string;
-  readonly isInvite: boolean;
-  /** The name of the call that an initial INVITE begins; empty for other requests. */
-  readonly call: string;
-  readonly context: RequestContext;
-  readonly attempts: Attempt[];
-  /** The attempt whose responses are forwarded to the sender. */
-  running: Attempt;
-  /**
-   * The request as it was received. It is stored as latin1 text, because a slice of a receive buffer would keep that
-   * whole buffer alive.
-   */
-  readonly #text: string;
-  /** The room that the transaction has in the table. */
+/** The steps of the pipeline that a transaction calls. */
+export interface TransactionHost {
+  /** Routes a request as if its sender had retransmitted it. */
+  readonly route: (request: SipRequest) => void;
+  /** Sends a response along its return path. */
+  readonly respond: (response: SipMessage) => void;
+  /** Sends a response of the peer itself. */
+  readonly answer: (request: SipRequest, rejection: Rejection) => void;
+}
+
+/** The parts that all transactions of a peer share. */
+export interface TransactionTools extends TransactionHost {
+  readonly options: PipelineOptions;
+  readonly store: TransactionStore<Transaction>;
+  readonly history: InviteHistory;
+  readonly own: OwnRequests;
+  readonly peers: PeerQueries;
+  readonly ringing: RingingCalls;
+  readonly track: (request: SipRequest, destination: Destination) => void;
+}
+
+const noProgress = { status: 408, reason: 'No Progress After Trying', toTag: noProgressTag };
+
+const { t1Ms, t2Ms } = sipTimers;
+const { timeoutMs, inviteTimeoutMs } = transactionLimits;
+
+/** The state machine of one forwarded request. Times are on the pipeline's clock. */
+export class Transaction extends StoredRequest implements Stored {
   room: Reservation | undefined;
-  /** The final response as it was received, if the peer may have to repeat it. */
-  finalText = '';
-  /** The 408 that the sender gets if the last attempt exceeds `progressMs`, with our Via on top. */
-  timeoutText = '';
-  /** The final response, if the peer has created it. */
-  rejection: Rejection | undefined;
-  /** The time at which a silent UDP target was last given up, and the time of the next retransmission to it. */
-  abandonedAt = 0;
-  probeAt = Infinity;
-  /** The status of the final response; 0 until there is one. */
-  status = 0;
-  /** Whether the sender has had a provisional response, after which it stops retransmitting an INVITE. */
-  isProceeding = false;
-  isCancelled = false;
-  /** Whether another peer may end the INVITE with 487, and then relies on this one to cancel it. */
-  mayBeEndedElsewhere = false;
-  /** The To tag of a 2xx that has bypassed this peer, and that the sender has acknowledged. */
-  acknowledgedTag: string | undefined;
-  /** Whether the peer is waiting for other peers to confirm that none of them forwards the same request. */
-  isTakingOver = false;
-  /** Whether this peer has left the failover to another one, and only ends its own attempt. */
-  hasYielded = false;
-  intervalMs = 0;
-  retransmitAt = Infinity;
-  failOverAt = Infinity;
-  progressAt = Infinity;
-  endAt = Infinity;
   dueAt = Infinity;
   queueIndex = -1;
+  readonly #tools: TransactionTools;
+  #state: State = 'calling';
+  readonly #attempts: Attempt[];
+  /** The attempt whose responses are forwarded to the sender. */
+  #running: Attempt;
 
-  constructor(name: string, request: SipRequest, destination: Destination) {
-    const { message } = request;
-    this.name = name;
-    this.isInvite = message.method === 'INVITE';
-    this.call = this.isInvite && message.toTag === undefined ? callOf(message) : '';
-    // The members that belong to one copy of a request would keep its receive buffer alive.
-    const context = {
-      ...request,
-      message: undefined,
-      recognised: undefined,
-      lookedUp: undefined,
-      heldSinceMs: undefined,
-      queuedSinceMs: undefined,
-    };
-    this.context = context;
-    this.running = attemptAt(destination);
-    this.attempts = [this.running];
-    this.#text = textOf(message);
+  #isCancelled = false;
+  /** Whether another peer may end the INVITE with 487, and then relies on this one to cancel it. */
+  #mayBeEndedElsewhere = false;
+  /** The To tag of a 2xx that has bypassed this peer, and that the sender has acknowledged. */
+  #acknowledgedTag: string | undefined;
+  /** Whether this peer's claim for a silent attempt is open. It may yield to another claim meanwhile. */
+  #isClaiming = false;
+  #hasYielded = false;
+
+  #finalStatus = 0;
+  /** The final response as it was received, if the peer may have to repeat it. */
+  #finalText = '';
+  /** The final response, if the peer has created it. */
+  #rejection: Rejection | undefined;
+  /** The 408 that the sender gets if the last attempt exceeds `progressMs`, with our Via on top. */
+  #timeoutText = '';
+
+  #intervalMs = 0;
+  #retransmitAtMs = Infinity;
+  #failOverAtMs = Infinity;
+  #progressAtMs = Infinity;
+  /** The time at which a silent UDP target was last given up, and the time of the next retransmission to it. */
+  #abandonedAtMs = 0;
+  #probeAtMs = Infinity;
+  #endAtMs = Infinity;
+
+  constructor(name: string, request: SipRequest, to: Destination, tools: TransactionTools) {
+    super(name, request, tools.options);
+    this.#tools = tools;
+    this.#running = attemptAt(to);
+    this.#attempts = [this.#running];
   }
 
-  /** An estimate of the memory that the transaction occupies without its final response. */
-  get bytes(): number {
-    return this.#text.length + forwardingLimits.overheadBytes;
+  get destination(): Destination {
+    return this.#running.destination;
   }
 
-  get isAnswered(): boolean {
-    return this.acknowledgedTag !== undefined;
+  get isCancelled(): boolean {
+    return this.#isCancelled;
   }
 
-  /** Whether the sender uses a connection, and so neither retransmits requests nor loses responses. */
-  get isSenderReliable(): boolean {
-    return this.context.arrival.transport !== 'UDP';
+  /** Whether the running attempt has had no response, and the sender still waits for one. */
+  get isSilent(): boolean {
+    return this.#isOpen && this.#running.state === 'silent';
   }
 
-  /** A UDP sender retransmits by itself, but its intervals have grown during any earlier attempts. */
-  get needsRetransmissions(): boolean {
-    return (
-      !this.running.destination.isReliable && (this.isSenderReliable || this.attempts.length > 1)
-    );
+  get isRetransmitting(): boolean {
+    return Math.min(this.#retransmitAtMs, this.#failOverAtMs) < Infinity;
+  }
+
+  /** The time at which the request was sent to its last destination, or the current time if others are left to try. */
+  get lastAttemptAtMs(): number {
+    const mayFailOver = this.#failOverAtMs < Infinity && hasNextTarget(this.destination);
+    if (mayFailOver || this.#isClaiming) return this.#nowMs;
+    return Math.min(this.#endAtMs - timeoutMs, this.#nowMs);
+  }
+
+  /** Whether the INVITE has been moved, answered or rejected since a copy of it was made. */
+  hasOvertaken(copy: SipRequest): boolean {
+    const { id } = this.destination;
+    return this.#isAnswered || this.#rejection !== undefined || (id !== '' && id !== copy.attempt);
+  }
+
+  /** The ID of the running attempt. A CANCEL repeats that of its INVITE (RFC 3261 section 9.1). */
+  protected override get attemptId(): string {
+    return this.destination.id || this.context.attempt;
+  }
+
+  get #nowMs(): number {
+    return this.#tools.options.now();
+  }
+
+  get #isOpen(): boolean {
+    return this.#state !== 'completed';
+  }
+
+  get #isAnswered(): boolean {
+    return this.#acknowledgedTag !== undefined;
+  }
+
+  get #hasFailedOver(): boolean {
+    return this.#attempts.length > 1;
+  }
+
+  /** Whether the peer retransmits the request. A UDP sender does so too, but its intervals grow during earlier attempts. */
+  get #needsRetransmissions(): boolean {
+    return !this.destination.isReliable && (this.isSenderReliable || this.#hasFailedOver);
   }
 
   /**
    * Whether the peer has to do the work of a stateful proxy. Otherwise the sender and the destination retransmit and
    * acknowledge end to end, and the state exists only in case the destination rejects the request.
    */
-  get isHopByHop(): boolean {
-    const { isPinned, isReliable } = this.running.destination;
-    const hasLeftAttempt = this.attempts.length > 1 || this.running.hasTimedOut;
-    const mayCancel = hasLeftAttempt || this.mayBeEndedElsewhere;
+  get #isHopByHop(): boolean {
+    const { isPinned, isReliable } = this.destination;
+    const mayCancel = this.#hasFailedOver || this.#running.isGivenUp || this.#mayBeEndedElsewhere;
     return isPinned || isReliable !== this.isSenderReliable || mayCancel;
   }
 
-  /** Returns the stored request, or another one that is to be forwarded as if it came from the same sender. */
-  request(options: PipelineOptions, bytes?: Buffer): SipRequest {
-    const message = messageOf(bytes ?? Buffer.from(this.#text, 'latin1'));
-    return withMessage({ ...this.context, attempt: this.#attempt }, message, options);
+  /** Whether another peer has taken the call to the next instance. */
+  get #wasMovedByOtherPeer(): boolean {
+    return this.#hasYielded && this.destination.hasMoved?.() === true;
   }
 
-  /** Gives a retransmission, CANCEL or ACK the context of the transaction. Its responses return on its own flow. */
-  adopt(request: SipRequest): SipRequest {
-    const { message, recognised, arrival } = request;
-    // A callee sees the Via that names the transaction, and must not gain the caller's trunk by copying it.
-    const context = arrival.address === this.context.arrival.address ? this.context : request;
-    const adopted = { ...context, message, recognised, arrival, attempt: this.#attempt };
-    // An RFC 2543 client gives the ACK of a 2xx the branch of its INVITE, and that ACK may have an SDP of its own.
-    return message.method === 'ACK' && request.media
-      ? { ...adopted, media: request.media }
-      : adopted;
+  /** Whether the call waits at a spare trunk, from which an earlier one can still take it back. */
+  get #isAtSpare(): boolean {
+    const { destination, state } = this.#running;
+    const isWaiting = state !== 'ringing' && this.#isOpen && !this.#isCancelled;
+    return destination.isSpare === true && isWaiting;
   }
 
-  /** A CANCEL has only one attempt, which repeats the Via of its INVITE (RFC 3261 section 9.1). */
-  get #attempt(): string {
-    return this.running.destination.id || this.context.attempt;
+  /**
+   * Whether another peer may have forwarded a cancelled INVITE first, and gets its responses. A sender that cancels has
+   * had a provisional response, which this peer has not seen.
+   */
+  get #mayBeCopy(): boolean {
+    return this.destination.id !== '' && !this.isSenderReliable && this.#state === 'calling';
+  }
+
+  // Events of the routing stages
+
+  begin(): void {
+    if (this.#tools.store.add(this)) this.#startTimers();
+  }
+
+  /** Records a further transmission. A destination with a new ID begins a new attempt. */
+  forwarded(destination: Destination): void {
+    if (!this.#isOpen) return;
+    if (this.destination.id === destination.id) {
+      if (this.#hasYielded) return;
+      const isSameKind = this.destination.isReliable === destination.isReliable;
+      this.#running.destination = destination;
+      if (isSameKind || this.#running.state !== 'silent') return;
+    } else {
+      this.#probeIfSilent();
+      this.#hasYielded = false;
+      this.#running = attemptAt(destination);
+      this.#attempts.push(this.#running);
+    }
+    this.#startTimers();
+  }
+
+  /** Makes a silent attempt the running one again, without a further failover. Returns false if it has responded since. */
+  resume(destination: Destination | undefined): boolean {
+    const attempt = this.#attempts.find((it) => it.destination === destination);
+    if (attempt?.state !== 'silent') return false;
+    this.#running = attempt;
+    this.#startTimers();
+    this.#failOverAtMs = Infinity;
+    return true;
+  }
+
+  /** Ends the work on a request that could not be forwarded. Earlier attempts may still have to be cancelled. */
+  rejected(rejection: Rejection): void {
+    if (!this.#hasFailedOver) return this.delete();
+    this.#complete(rejection.status);
+    this.#rejection = rejection;
+  }
+
+  /** Rejects an INVITE that has had no response, and cancels it if its destination responds later. */
+  abandon(rejection: Rejection): void {
+    const deferred = this.#attempts.find(isDeferred);
+    // If only the spare has stayed silent, the call goes on at the trunk that has sent 100 Trying.
+    if (deferred && rejection.status === 408 && this.#isAtSpare) this.#revive(deferred);
+    else {
+      this.#isCancelled = this.#running.isGivenUp = true;
+      this.#rejection = rejection;
+      this.#tools.own.cancel(this, this.#running);
+      this.#probeIfSilent();
+      this.#complete(rejection.status);
+      this.#tools.answer(this.request(), rejection);
+    }
+    this.#receiveDeferred();
+  }
+
+  delete(): void {
+    this.#tools.store.delete(this);
+  }
+
+  // Requests of the sender
+
+  /** Handles a retransmission, a CANCEL or the ACK of a failure. Returns false if it is still to be routed. */
+  absorbs(request: SipRequest): boolean {
+    const { method } = request.message;
+    if (method === 'ACK') return this.#absorbsAck(request);
+    if (method === 'CANCEL') return this.#absorbsCancel(request);
+    if (this.#hasYielded && this.#isOpen) {
+      // The caller has had no response, so the other peer may be lost. This copy begins a transaction of its own.
+      this.delete();
+      return false;
+    }
+    if (this.#isOpen) return this.#sendIfPinned(request);
+    if (this.#rejection === undefined) this.#repeatFinal();
+    else this.#tools.answer(request, this.#rejection);
+    return true;
+  }
+
+  #absorbsAck(ack: SipRequest): boolean {
+    if (this.#isOpen) return this.#sendIfPinned(ack);
+    // An RFC 2543 client uses the INVITE's branch for the ACK of a 2xx too, and that ACK must reach the callee.
+    if (this.#finalStatus < 300) return false;
+    this.#retransmitAtMs = Infinity;
+    this.#schedule();
+    return this.#tools.own.has(this.#running) || this.#sendIfPinned(ack);
+  }
+
+  #absorbsCancel(cancel: SipRequest): boolean {
+    const running = this.#running;
+    this.#isCancelled = true;
+    if (this.#mayBeCopy || this.#wasMovedByOtherPeer) {
+      // The CANCEL is routed like any request, and may overtake the INVITE of this attempt.
+      if (!running.destination.isPinned) this.cancel();
+      return false;
+    }
+    const mayOvertake = this.#hasFailedOver && running.state === 'silent';
+    if (mayOvertake || this.#tools.own.has(running)) {
+      this.cancel();
+      this.#tools.answer(cancel, cancelAccepted);
+      return true;
+    }
+    if (running.destination.isPinned) this.#tools.track(cancel, withoutFailover(this.destination));
+    return this.#sendIfPinned(cancel);
+  }
+
+  /** Handles the ACK of a 2xx. During a partition, other peers may have forwarded all responses, so only it shows the answer. */
+  dialogAcknowledged(ack: SipMessage): void {
+    if (!this.#isOpen) return;
+    // The ACK of another fork's failure has only the Routes of its INVITE (RFC 3261 section 17.1.1.3).
+    const { stamper } = this.#tools.options;
+    if (!routesOf(ack).some(({ uri }) => hasDialogStamp(uri, ack.callId, stamper))) return;
+    const { fromTag, cseqNumber } = this.request().message;
+    if (ack.fromTag !== fromTag || ack.cseqNumber !== cseqNumber) return;
+    this.#acknowledgedTag ??= own(ack.toTag ?? '');
+    this.#tools.history.add(this.name, facts.bypassed);
+    // An attempt that seemed silent may have answered. If it was the running one, the CANCEL has no effect (RFC 3261 section 9.2).
+    const hasSilent = this.#attempts.some((it) => it !== this.#running && it.state === 'silent');
+    if (!this.#isCancelled && hasSilent) this.cancel();
+  }
+
+  #sendIfPinned(request: SipRequest): boolean {
+    const { destination } = this;
+    if (destination.isPinned) destination.send(request);
+    return destination.isPinned;
+  }
+
+  // Messages of other peers
+
+  /** Cancels an INVITE with the peer's own CANCEL. Returns false if another peer may be getting its responses. */
+  cancel(): boolean {
+    if (!this.isInvite) return false;
+    const running = this.#running;
+    this.#isCancelled = true;
+    if (this.#isOpen) this.#tools.own.cancel(this, running);
+    return running.destination.isPinned ? !this.#mayBeCopy : running.state !== 'silent';
+  }
+
+  /** Keeps a silent INVITE until its final response, because its first response may cross another peer's {@link cancel}. */
+  keepForCancel(): void {
+    this.#mayBeEndedElsewhere ||= this.isSilent;
+  }
+
+  /** Yields to another peer's claim, unless this peer is further ahead. If both claim at once, the lower name wins. */
+  retains(otherPeer: string): boolean {
+    const { state, isGivenUp } = this.#running;
+    const isAhead = state !== 'silent' || isGivenUp || this.#hasFailedOver;
+    if (isAhead || (this.#isClaiming && this.#tools.options.names.self < otherPeer)) return true;
+    this.#yield();
+    return false;
+  }
+
+  /** Stops repeating a cancelled INVITE, because its instance has responded to another peer. */
+  respondedElsewhere(): void {
+    if (this.#finalStatus === 487 && !this.destination.isPinned) this.#probeAtMs = Infinity;
+  }
+
+  /** Ends a mere copy after a response to another peer. If that peer has moved the call, the first instance may still respond here. */
+  endIfCopy(response: SipMessage): void {
+    if (!this.#hasFailedOver && (!this.#hasYielded || this.hasAttemptOf(response))) this.delete();
+  }
+
+  /** Leaves the failover to another peer. An instance responds to the peer that sent the first copy, which may be this one. */
+  #yield(): void {
+    if (this.destination.hasMoved === undefined) return this.delete();
+    this.#hasYielded = true;
+    this.#failOverAtMs = Infinity;
+    this.#schedule();
+  }
+
+  // Responses
+
+  /** Handles a response that is simply forwarded, as nearly all to incoming calls are. Returns false for any other. */
+  passesThrough(response: SipMessage): boolean {
+    const { status, cseqMethod } = response;
+    const { destination } = this;
+    if (cseqMethod === 'CANCEL' && this.isInvite)
+      return !this.#attempts.some((it) => this.#tools.own.hasCancelled(it));
+    if (this.#isHopByHop || this.#wasMovedByOtherPeer) return false;
+    if (destination.failoverStatuses.includes(status)) return false;
+    if (status === 100 && destination.progressMs < Infinity) return false;
+    destination.responded?.(response);
+    markResponded(this.#running);
+    if (this.#isOpen) this.#state = 'proceeding';
+    this.#failOverAtMs = Infinity;
+    if (status > 100) this.#settle();
+    return true;
+  }
+
+  hasAttemptOf(response: SipMessage): boolean {
+    return this.#attemptOf(response) !== undefined;
+  }
+
+  /** Whether the other peers can stop repeating a cancelled INVITE. Its instance responds to one copy, and at most 482 to the others. */
+  endsRepetition(response: SipMessage): boolean {
+    if (this.#finalStatus !== 487 || response.status === 482) return false;
+    return this.#attemptOf(response) === this.#running && this.#running.state === 'silent';
+  }
+
+  /** Handles a verified response. Returns false if it is to be forwarded. */
+  receive(response: SipMessage): boolean {
+    const attempt = this.#attemptOf(response);
+    if (attempt === undefined) return false;
+    if (response.cseqMethod !== 'CANCEL' || !this.isInvite) return this.#receive(attempt, response);
+    const isOwn = this.#tools.own.hasCancelled(attempt);
+    if (isOwn) this.#tools.own.response(this, attempt, response);
+    return isOwn;
+  }
+
+  #attemptOf({ topVia }: SipMessage): Attempt | undefined {
+    const { branch = '', parameters = '' } = topVia ?? {};
+    const dot = branch.indexOf('.');
+    const mayHaveNumber = this.#hasFailedOver || this.#hasYielded;
+    const number = mayHaveNumber ? viaParameter(parameters, attemptParameter) : undefined;
+    const ofNumber = number === undefined ? '' : `;${attemptParameter}=${number}`;
+    const id = dot < 0 ? ofNumber : branch.slice(dot);
+    return this.#attempts.find(({ destination }) => destination.id === id);
+  }
+
+  #receive(attempt: Attempt, response: SipMessage): boolean {
+    attempt.destination.responded?.(response);
+    if (this.#defersTrying(attempt, response)) return true;
+    if (this.#isRevived(attempt, response.status)) this.#revive(attempt);
+    const isWanted = attempt === this.#running && !attempt.isGivenUp && !this.#wasMovedByOtherPeer;
+    const isHandled = isWanted ? this.#ofRunning(response) : this.#ofUnwanted(attempt, response);
+    markResponded(attempt);
+    if (!this.#isAtSpare) this.#receiveDeferred();
+    return isHandled;
+  }
+
+  /** Puts a trunk's late 100 Trying aside. The trunk may still fail, so it and its spare both go on until one rings. */
+  #defersTrying(attempt: Attempt, response: SipMessage): boolean {
+    if (response.status !== 100 || attempt === this.#running || !this.#isAtSpare) return false;
+    if (attempt.deferredText === undefined && this.#tools.store.grow(this, response.bytes))
+      attempt.deferredText = textOf(response);
+    return true;
+  }
+
+  #receiveDeferred(): void {
+    const attempt = this.#attempts.find(isDeferred);
+    if (attempt !== undefined) this.#receive(attempt, fromText(attempt.deferredText!));
+  }
+
+  /**
+   * Whether a destination that was given up for its silence has responded before its successor. It was only slow, and the
+   * successor may be down, so the transaction returns to it.
+   */
+  #isRevived({ destination, state, isGivenUp }: Attempt, status: number): boolean {
+    if (!this.#isOpen || this.#isCancelled || state !== 'silent' || isGivenUp) return false;
+    if (this.#running.state !== 'silent' && !this.#isAtSpare) return false;
+    const hasSpare = destination.isSpare === true || this.destination.isSpare === true;
+    const isPromising = hasSpare ? status < 300 || isChallenge(status) : status < 500;
+    // Other peers have been told the new instance of a call, so only a pinned destination can be revived.
+    return destination.isPinned && isPromising;
+  }
+
+  #revive(attempt: Attempt): void {
+    if (this.#running.state !== 'silent') this.#tools.own.cancel(this, this.#running);
+    this.#running = attempt;
+    attempt.destination.revived?.(this.request());
+  }
+
+  /** Makes sure that an attempt which is no longer wanted neither rings nor becomes a call. */
+  #ofUnwanted(attempt: Attempt, response: SipMessage): true {
+    if (!this.isInvite) return true;
+    this.#tools.own.response(this, attempt, response);
+    if (response.status < 200) this.#tools.own.cancel(this, attempt);
+    else if (response.status < 300 && response.toTag !== this.#acknowledgedTag)
+      this.#tools.own.hangUp(this, attempt, response);
+    return true;
+  }
+
+  #ofRunning(response: SipMessage): boolean {
+    const running = this.#running;
+    const { status } = response;
+    const wasOpen = this.#isOpen;
+    const isFailedOver = wasOpen && this.#failsOverOn(response);
+    if (this.isInvite && (status >= 300 || this.#tools.own.has(running)))
+      this.#tools.own.response(this, running, response);
+    if (isFailedOver) return true;
+    // A 2xx is forwarded in any state, because only the sender can acknowledge it (RFC 3261 section 16.7 step 5).
+    if (!wasOpen) return !this.isInvite || status < 200 || status >= 300;
+    if (status >= 200) return this.#ofFinal(response);
+    this.#proceed(response);
+    return false;
+  }
+
+  #failsOverOn(response: SipMessage): boolean {
+    const { destination } = this;
+    if (this.#isCancelled || !destination.failoverStatuses.includes(response.status)) return false;
+    return destination.failOver(this.request(), 'status', response);
+  }
+
+  #proceed(response: SipMessage): void {
+    this.#watchProgress(response);
+    if (this.#isOpen) this.#state = 'proceeding';
+    this.#failOverAtMs = Infinity;
+    if (this.isInvite) {
+      this.#retransmitAtMs = Infinity;
+      this.#endAtMs = this.#nowMs + inviteTimeoutMs;
+    } else this.#intervalMs = t2Ms;
+    this.#schedule();
+  }
+
+  /** Starts the wait of `progressMs` if an attempt's first response is 100 Trying, and ends it on any higher status. */
+  #watchProgress(response: SipMessage): void {
+    const { destination } = this;
+    if (response.status !== 100) this.#running.state = 'ringing';
+    else if (this.#running.state !== 'silent') return;
+    this.#progressAtMs = Infinity;
+    const mayFailOver = this.isInvite && destination.isPinned && mayBeLeft(destination);
+    if (destination.progressMs === Infinity && !mayFailOver) return;
+    if (this.#timeoutText === '') {
+      const timeout = buildResponse(response, noProgress);
+      if (!this.#tools.store.grow(this, timeout)) return;
+      this.#timeoutText = timeout.toString('latin1');
+    }
+    if (response.status === 100) this.#progressAtMs = this.#nowMs + destination.progressMs;
+  }
+
+  /**
+   * Handles the final response. A challenge that the peer would have answered, but for a CANCEL, becomes a 487 (RFC 3261
+   * section 9.2), because the sender has no credentials and would report a failed login.
+   */
+  #ofFinal(response: SipMessage): boolean {
+    const { status } = response;
+    const isForPeer = isChallenge(status) && this.destination.failoverStatuses.includes(status);
+    const isReplaced = this.#isCancelled && isForPeer;
+    const final = isReplaced ? messageOf(buildResponse(response, { status: 487 })) : response;
+    this.#finish(final);
+    if (isReplaced) this.#tools.respond(final);
+    return isReplaced;
+  }
+
+  #finish(response: SipMessage): void {
+    const { isInvite, isSenderReliable, destination } = this;
+    const isAccepted = isInvite && response.status < 300;
+    const hasOthers = this.#hasFailedOver || hasNextTarget(destination);
+    // The destination does not repeat this response if it uses a connection, if the peer has sent the ACK, or if the peer
+    // keeps the transaction and so absorbs the retransmissions (RFC 3261 section 17.2.2).
+    const mustRepeat =
+      !isSenderReliable && !isAccepted && (isInvite || destination.isReliable || hasOthers);
+    if (mustRepeat) this.#complete(response.status, response);
+    else if (hasOthers || (isInvite && !isAccepted)) this.#complete(response.status);
+    else this.#settle();
+  }
+
+  /**
+   * Keeps the transaction for the retransmissions of its sender and the late responses of its attempts.
+   * @param repeated the final response, if the peer has to repeat it
+   */
+  #complete(status: number, repeated?: SipMessage): void {
+    const wasCalling = this.#state === 'calling';
+    this.#state = 'completed';
+    this.#finalStatus = status;
+    this.#retransmitAtMs = this.#failOverAtMs = this.#progressAtMs = Infinity;
+    this.#endAtMs = this.#nowMs + timeoutMs;
+    this.#schedule();
+    if (repeated === undefined || !this.#tools.store.grow(this, repeated.bytes)) return;
+    this.#finalText = textOf(repeated);
+    // Timer G is needed only if the sender has stopped retransmitting. A forged source address therefore gets a
+    // challenge only once (RFC 3261 section 26.3.2.4).
+    if (!this.isInvite || wasCalling) return;
+    this.#intervalMs = t1Ms;
+    this.#retransmitAtMs = this.#nowMs + t1Ms;
+    this.#schedule();
+  }
+
+  /** Deletes the transaction after its response. Another peer may still wait with a lost copy, and must not fail it over. */
+  #settle(): void {
+    if (this.isInvite && !this.isSenderReliable)
+      this.#tools.history.add(this.name, facts.settled, true);
+    this.delete();
+  }
+
+  // Timers
+
+  /** Acts on the timer that is due. */
+  timeOut(nowMs: number): void {
+    if (nowMs >= this.#progressAtMs) return this.#checkProgress(nowMs);
+    // The sender has its own timeout, so the peer sends no 408 (RFC 4320 section 4.1).
+    if (nowMs >= this.#endAtMs) return this.delete();
+    if (nowMs >= this.#probeAtMs) return this.#probeAbandoned(nowMs);
+    if (nowMs >= this.#failOverAtMs) return this.#checkSilence(nowMs);
+    // `passesThrough` stops a timer without rescheduling the transaction.
+    if (nowMs < this.#retransmitAtMs) return this.#schedule();
+    this.#intervalMs = this.#nextIntervalMs();
+    this.#retransmitAtMs = nowMs + this.#intervalMs;
+    this.#schedule();
+    if (this.#isOpen) this.#retransmit();
+    else this.#repeatFinal();
+  }
+
+  /** Starts Timers A and B, or E and F, of the running attempt (RFC 3261 section 17.1). */
+  #startTimers(): void {
+    const nowMs = this.#nowMs;
+    const { needsResend, silenceMs, progressMs } = this.destination;
+    const retransmits = needsResend !== undefined || this.#needsRetransmissions;
+    this.#intervalMs = t1Ms;
+    this.#retransmitAtMs = retransmits ? nowMs + t1Ms : Infinity;
+    this.#failOverAtMs = nowMs + silenceMs;
+    this.#endAtMs = nowMs + timeoutMs;
+    // A provisional response of an earlier attempt has stopped the sender's Timer B, so the peer must end a silent one.
+    const isTimed = this.#timeoutText !== '';
+    const waitMs = progressMs + (silenceMs < Infinity ? silenceMs : 0);
+    this.#progressAtMs = isTimed ? nowMs + Math.min(waitMs, timeoutMs - t2Ms) : Infinity;
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    const sendAtMs = Math.min(this.#retransmitAtMs, this.#probeAtMs);
+    const giveUpAtMs = Math.min(this.#failOverAtMs, this.#progressAtMs, this.#endAtMs);
+    this.#tools.store.schedule(this, Math.min(sendAtMs, giveUpAtMs));
+  }
+
+  /** Doubles the interval of Timer A, E or G, unless the request is being held back. */
+  #nextIntervalMs(): number {
+    if (this.#isOpen && this.destination.isHeld?.() === true) return t1Ms;
+    return Math.min(2 * this.#intervalMs, this.isInvite && this.#isOpen ? Infinity : t2Ms);
+  }
+
+  #retransmit(): void {
+    const { destination, state } = this.#running;
+    const isWatched = destination.needsResend !== undefined && !this.#needsRetransmissions;
+    if (isWatched && (state !== 'silent' || !destination.needsResend())) return;
+    this.#tools.options.counters.count('sip_transactions', 'request-retransmitted');
+    const request = this.request();
+    if (!this.#sendIfPinned(request) && !this.#isAnswered) this.#tools.route(request);
+  }
+
+  #repeatFinal(): void {
+    if (this.#finalText === '') return;
+    this.#tools.options.counters.count('sip_transactions', 'response-retransmitted');
+    this.#tools.respond(fromText(this.#finalText));
+  }
+
+  /** Schedules the further retransmissions for a running attempt that is being given up. */
+  #probeIfSilent(): void {
+    if (!this.isInvite || !isSilentOnUdp(this.#running)) return;
+    this.#abandonedAtMs = this.#nowMs;
+    this.#probeAtMs = this.#abandonedAtMs + t2Ms;
+  }
+
+  /**
+   * Retransmits an INVITE to the UDP targets that were given up for their silence. Such a target may be ringing
+   * although its provisional response was lost, and only a response allows a CANCEL (RFC 3261 section 9.1).
+   */
+  #probeAbandoned(nowMs: number): void {
+    const abandoned = this.#attempts.filter((it) => it !== this.#running || it.isGivenUp);
+    const silent = abandoned.filter(isSilentOnUdp);
+    const goesOn = silent.length > 0 && nowMs + t2Ms < this.#abandonedAtMs + timeoutMs;
+    this.#probeAtMs = goesOn ? nowMs + t2Ms : Infinity;
+    this.#schedule();
+    // A further copy could undo the failover from an instance, but the last instance of a cancelled call has no successor.
+    const cancelled = this.#finalStatus === 487 ? this.destination : undefined;
+    for (const { destination } of silent)
+      if (destination.isPinned || destination === cancelled) destination.send(this.request());
+  }
+
+  /** Claims the request once its silence is confirmed. The responses may be going to a peer that got an earlier copy. */
+  #checkSilence(nowMs: number): void {
+    const { options, peers, store } = this.#tools;
+    const running = this.#running;
+    const isConfirmed = running.destination.isUnresponsive?.() ?? true;
+    // A much later hang does not explain the silence. This copy was probably lost, and another peer has forwarded the next.
+    const overdueMs = nowMs - (this.#endAtMs - timeoutMs) - running.destination.silenceMs;
+    const patienceMs = forwardingLimits.hangCheckMs + (options.config.health?.silentMs ?? 0);
+    const isOver = isConfirmed || (!this.isSenderReliable && overdueMs >= patienceMs);
+    this.#failOverAtMs = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
+    this.#schedule();
+    if (!isConfirmed) return;
+    this.#isClaiming = true;
+    peers.claim(this.name, (isOurs, silentPeers) => {
+      this.#isClaiming = false;
+      const isUnchanged = store.has(this) && this.#running === running && this.isSilent;
+      if (isUnchanged) this.#leaveSilent(isOurs, silentPeers);
+    });
+  }
+
+  /** Tries the next destination, yields or keeps waiting, as the result of a claim requires. */
+  #leaveSilent(isOurs: boolean, silentPeers?: readonly string[]): void {
+    const { destination } = this;
+    if (this.#isCancelled || this.#hasYielded || this.#isAnswered) return;
+    if (!isOurs) return this.#yield();
+    // If the relaying peer has missed the query, the target may never have received the request.
+    if (destination.isPinned && destination.isUnresponsive?.(silentPeers) === false)
+      this.#checkSilence(this.#nowMs);
+    else destination.failOver(this.request(), 'silence');
+  }
+
+  /**
+   * Confirms that an attempt has exceeded `progressMs`. While this peer is paused or cut off, other peers forward the
+   * responses in its place, so the call may be ringing or over. In doubt, the call keeps waiting.
+   */
+  #checkProgress(nowMs: number): void {
+    const running = this.#running;
+    const wasPaused = nowMs - this.#progressAtMs > t1Ms;
+    this.#progressAtMs = Infinity;
+    this.#schedule();
+    if (wasPaused) return;
+    this.#tools.peers.claim(this.name, (isOurs) => {
+      const isUnchanged = this.#tools.store.has(this) && this.#running === running;
+      const isWaiting = this.#isOpen && this.#progressAtMs === Infinity;
+      if (isOurs && isUnchanged && isWaiting && running.state !== 'ringing') this.#leaveStalled();
+    });
+  }
+
+  /** Cancels an attempt that has exceeded `progressMs`, and tries the next destination. Without one, an emergency call waits on. */
+  #leaveStalled(): void {
+    const { counters } = this.#tools.options;
+    const running = this.#running;
+    if (this.#isAnswered || (this.#isCancelled && running.state !== 'silent')) return;
+    const request = this.request();
+    const hasMoved =
+      this.#wasMovedByOtherPeer ||
+      (!this.#isCancelled && running.destination.failOver(request, 'no-progress'));
+    if (!hasMoved && isEmergencyCall(request) && this.#waitsToTheEnd()) return;
+    running.isGivenUp = true;
+    this.#tools.own.cancel(this, running);
+    counters.count('sip_progress_timeouts', hasMoved ? 'failed-over' : 'rejected');
+    if (hasMoved) return;
+    // The peer acts as if it had received a 408 (RFC 3261 section 16.8).
+    const timeout = fromText(this.#timeoutText);
+    this.#probeIfSilent();
+    this.#complete(timeout.status, this.isSenderReliable ? undefined : timeout);
+    this.#tools.ringing.rejected(request.message);
+    this.#tools.respond(timeout);
+  }
+
+  /** Puts the 408 off until the transaction is about to expire. Returns false if that time has come. */
+  #waitsToTheEnd(): boolean {
+    if (this.#nowMs + t2Ms + t1Ms >= this.#endAtMs) return false;
+    this.#progressAtMs = this.#endAtMs - t2Ms;
+    this.#schedule();
+    return true;
   }
 }
 
-/** Whether another peer has taken a call to the next instance, so that this peer only has to end its own attempt. */
-export function wasMovedByOtherPeer({ hasYielded, running }: Transaction): boolean {
-  return hasYielded && running.destination.hasMoved?.() === true;
+function attemptAt(destination: Destination): Attempt {
+  return { destination, state: 'silent', isGivenUp: false };
 }
 
-export function isAtSpare({ running, status, isCancelled }: Transaction): boolean {
-  return (
-    running.destination.isSpare === true && !running.hasProgressed && status === 0 && !isCancelled
-  );
+function markResponded(attempt: Attempt): void {
+  if (attempt.state === 'silent') attempt.state = 'responded';
 }
 
-export function sendIfPinned(
-  { running: { destination } }: Transaction,
-  request: SipRequest,
-): boolean {
-  if (destination.isPinned) destination.send(request);
-  return destination.isPinned;
+function isDeferred({ deferredText, state }: Attempt): boolean {
+  return deferredText !== undefined && state === 'silent';
 }
 
-export function attemptAt(destination: Destination): Attempt {
-  return {
-    destination,
-    hasResponded: false,
-    isCancelled: false,
-    hasProgressed: false,
-    hasTimedOut: false,
-    client: undefined,
-    endedTags: undefined,
-  };
-}
-
-export function textOf({ text, bytes }: SipMessage): string {
-  return text.length === bytes.length ? text : bytes.toString('latin1');
-}
-
-/** Copies a request that is kept, because a slice of a receive buffer would keep that whole buffer alive. */
-export function detached(request: SipRequest): SipRequest {
-  return { ...request, message: messageOf(Buffer.from(request.message.bytes)) };
-}
-
-/** Parses bytes that have been parsed before, or that the peer built itself. */
-export function messageOf(bytes: Buffer): SipMessage {
-  const parsed = parseSipMessage(bytes);
-  if (!parsed.ok) throw new Error(`a stored SIP message cannot be parsed: ${parsed.fault}`);
-  return parsed.message;
+function isSilentOnUdp({ state, destination }: Attempt): boolean {
+  return state === 'silent' && !destination.isReliable;
 }

@@ -3,10 +3,10 @@ import type { RemoteInfo, Socket } from 'node:dgram';
 import {
   buildRequest,
   buildResponse,
+  messageOf,
   type RequestParts,
   type SipMessage,
 } from '../../../src/sip/index.ts';
-import { messageOf } from '../../../src/sip-proxy/transactions/transaction.ts';
 import { Waiting } from '../../support/waiting.ts';
 import { bind, Stream, type StreamOptions } from './stream.ts';
 

@@ -4,12 +4,12 @@ import {
   authParameter,
   Edits,
   HeaderId,
+  messageOf,
   parseSipMessage,
   type RequestParts,
   type SipMessage,
 } from '../../../sip/index.ts';
 import type { OutsideReceiver } from '../../request.ts';
-import { messageOf } from '../../transactions/transaction.ts';
 import type { Trunk } from '../trunks.ts';
 import { accountLimits } from './limits.ts';
 

@@ -1,10 +1,9 @@
 import { digestOf } from '../../../routing/routing-key.ts';
-import { buildRequest, isChallenge, type SipMessage } from '../../../sip/index.ts';
+import { buildRequest, isChallenge, messageOf, type SipMessage } from '../../../sip/index.ts';
 import { transactionLimits } from '../../../sip/limits.ts';
 import type { Arrival, ListenerNames } from '../../arrival.ts';
 import type { FlowId } from '../../flows/flow-id.ts';
 import type { SipTarget } from '../../sip-target.ts';
-import { messageOf } from '../../transactions/transaction.ts';
 import { GatewayRequests, type GatewayRequestTools } from '../gateway-requests.ts';
 import { carrierHost } from '../gateways.ts';
 import { contactAddress } from '../translation/advertised-contact.ts';

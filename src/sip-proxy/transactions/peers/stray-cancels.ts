@@ -1,18 +1,17 @@
-import { BoundedCache } from '../../base/bounded-cache.ts';
-import { callOf, inviteOf } from '../../calls/call-names.ts';
-import { mayServe } from '../../cluster/view/index.ts';
-import type { SipMessage } from '../../sip/index.ts';
-import { transactionLimits } from '../../sip/limits.ts';
-import { deliverTo } from '../deliver.ts';
-import type { Searcher } from '../directory/search.ts';
-import { usableVia } from '../flows/client-address.ts';
-import { slowLinkLimits } from '../limits.ts';
-import type { PipelineOptions } from '../ports.ts';
-import type { SipRequest, SipRoute } from '../request.ts';
-import { unknownCall } from '../request-pool.ts';
-import { branchOf } from '../rewrite/branch.ts';
-import type { Verdict } from '../stage.ts';
-import { isReliableTo } from './to-instance.ts';
+import { BoundedCache } from '../../../base/bounded-cache.ts';
+import { callOf, inviteOf } from '../../../calls/call-names.ts';
+import { mayServe } from '../../../cluster/view/index.ts';
+import type { SipMessage } from '../../../sip/index.ts';
+import { transactionLimits } from '../../../sip/limits.ts';
+import { deliverTo } from '../../deliver.ts';
+import type { Searcher } from '../../directory/search.ts';
+import { slowLinkLimits } from '../../limits.ts';
+import type { PipelineOptions } from '../../ports.ts';
+import type { SipRequest, SipRoute } from '../../request.ts';
+import { unknownCall } from '../../request-pool.ts';
+import { branchOf } from '../../rewrite/branch.ts';
+import type { Verdict } from '../../stage.ts';
+import { isReliableTo } from '../destination.ts';
 
 /*
  * Handles a CANCEL that cannot be sent to the instance of its INVITE. Any other instance responds 481 (RFC 3261 section
@@ -110,7 +109,7 @@ export class StrayCancels {
   }
 
   #remember({ message }: SipRequest, mayWait: boolean, copies: number): Stray {
-    const branch = branchOf(message, usableVia(message));
+    const branch = branchOf(message);
     const strays = (this.#strays ??= new BoundedCache(slowLinkLimits.lookupsRemembered));
     const waitsUntilMs = mayWait ? this.#options.now() + slowLinkLimits.heldMsMax : 0;
     const stray = { untilMs: strays.peek(branch)?.untilMs ?? waitsUntilMs, copies };

@@ -1,5 +1,4 @@
-import { Edits, type SipMessage } from '../../sip/index.ts';
-import { messageOf } from './transaction.ts';
+import { Edits, messageOf, type SipMessage } from '../../sip/index.ts';
 
 /**
  * Removes Retry-After from a 503. The receiver would apply it to its next hop, which is the whole cluster, although

@@ -1,31 +1,28 @@
-import { BoundedCache, own } from '../../base/bounded-cache.ts';
-import { SourceUsage, type SourceEntries } from '../../base/source-usage.ts';
-import { Timer } from '../../base/timer.ts';
-import { callName } from '../../calls/call-names.ts';
-import { featureLevels } from '../../cluster/features.ts';
+import { BoundedCache, own } from '../../../base/bounded-cache.ts';
+import { SourceUsage, type SourceEntries } from '../../../base/source-usage.ts';
+import { Timer } from '../../../base/timer.ts';
+import { callName } from '../../../calls/call-names.ts';
+import { featureLevels } from '../../../cluster/features.ts';
 import type {
   DirectoryEntry,
   InviteConflict,
   InviteDiverted,
-} from '../../cluster/messages/index.ts';
-import type { Envelope } from '../../routing/envelope.ts';
-import { attemptParameter, hash64, viaParameter, type SipMessage } from '../../sip/index.ts';
-import { deliverTo } from '../deliver.ts';
-import type { Directory } from '../directory/directory.ts';
-import { peerByHash, peersOf } from '../directory/entry-holders.ts';
-import type { Searcher } from '../directory/search.ts';
-import { usableVia } from '../flows/client-address.ts';
-import { slowLinkLimits } from '../limits.ts';
-import type { PipelineOptions } from '../ports.ts';
-import type { SipRequest, SipRoute } from '../request.ts';
-import { branchOf } from '../rewrite/branch.ts';
-import { isRetransmitted, readReturnPath } from '../rewrite/return-path.ts';
-import type { Verdict } from '../stage.ts';
-import { OwnRequests } from './own-requests.ts';
-import { poolFailover } from './pool-failover.ts';
-import { soleDestination, type Destination } from './destination.ts';
-import type { TransactionTable } from './table.ts';
-import { attemptAt, Transaction } from './transaction.ts';
+} from '../../../cluster/messages/index.ts';
+import type { Envelope } from '../../../routing/envelope.ts';
+import { attemptParameter, hash64, viaParameter, type SipMessage } from '../../../sip/index.ts';
+import { deliverTo } from '../../deliver.ts';
+import { peerByHash, peersOf } from '../../directory/entry-holders.ts';
+import { slowLinkLimits } from '../../limits.ts';
+import type { PipelineOptions } from '../../ports.ts';
+import type { SipRequest, SipRoute } from '../../request.ts';
+import { branchOf } from '../../rewrite/branch.ts';
+import { isRetransmitted, readReturnPath } from '../../rewrite/return-path.ts';
+import type { Verdict } from '../../stage.ts';
+import { OwnRequests, type Attempt } from '../own-requests.ts';
+import { poolFailover } from '../../failover/pool-failover.ts';
+import { soleDestination, type Destination } from '../destination.ts';
+import { StoredRequest } from '../stored-request.ts';
+import type { QueryTools } from './queries.ts';
 
 /*
  * Keeps one INVITE from ringing at two instances.
@@ -43,22 +40,23 @@ import { attemptAt, Transaction } from './transaction.ts';
 
 /** An INVITE that this peer has diverted. */
 interface Diverted {
-  readonly transaction: Transaction;
+  readonly invite: StoredRequest;
   readonly route: SipRoute;
   readonly instance: string;
   readonly untilMs: number;
   readonly source: SourceEntries;
   /** Which copy is being cancelled; undefined until a conflict is reported. */
-  loser: 'ours' | 'theirs' | undefined;
+  loser?: 'ours' | 'theirs';
+  /** This peer's copy, or the other one once that is the loser. */
+  copy: { readonly destination: Destination; state: Attempt['state'] };
+  hasFinalResponse?: true;
+  isCancelledByCaller?: true;
 }
 
 /** The parts of a peer that {@link DivertedInvites} needs. */
-export interface DivertedTools {
-  readonly table: TransactionTable;
-  readonly directory: Directory;
-  readonly searcher: Searcher;
-  /** Runs a step, and catches its exceptions. */
-  readonly guard: (step: () => void) => void;
+export interface DivertedTools extends QueryTools {
+  /** Deletes the transaction with this branch. */
+  readonly forget: (branch: string) => void;
 }
 
 /** The INVITEs that this peer has diverted, and those that other peers have announced. */
@@ -94,16 +92,17 @@ export class DivertedInvites {
    * sent, because that entry replaces the one by which another peer recognises the conflict.
    */
   delivered(request: SipRequest, route: SipRoute, instance: string): void {
-    if (this.#ours.size > 0) this.#forgetIfMoved(nameOf(request.message), instance);
+    if (this.#ours.size > 0) this.#forgetIfMoved(branchOf(request.message), instance);
     if (!this.#isUncertain(request, route, instance)) return;
     const { view, now } = this.#options;
-    const name = nameOf(request.message);
+    const name = branchOf(request.message);
     if (view().level < featureLevels.slowLinks || this.#ours.has(name)) return;
-    const transaction = new Transaction(name, request, this.#destination(route, instance));
+    const invite = new StoredRequest(name, request, this.#options);
+    const copy = { destination: this.#destination(route, instance), state: 'silent' } as const;
     const untilMs = now() + slowLinkLimits.divertedMs;
-    this.#makeRoom(transaction.bytes);
-    const source = this.#usage.add(request.arrival.address, name, transaction.bytes);
-    this.#ours.set(name, { transaction, route, instance, untilMs, source, loser: undefined });
+    this.#makeRoom(invite.bytes);
+    const source = this.#usage.add(request.arrival.address, name, invite.bytes);
+    this.#ours.set(name, { invite, route, instance, untilMs, source, copy });
     this.#branches.set(route.transaction, name);
     this.#timer.noLaterThan(untilMs);
     this.#announceAt(instance, route.transaction, request.message, untilMs);
@@ -111,7 +110,7 @@ export class DivertedInvites {
 
   /** Forgets a diverted INVITE that the transaction table moves to another instance. */
   moved({ message }: SipRequest, instance: string): void {
-    if (this.#ours.size > 0) this.#forgetIfMoved(nameOf(message), instance);
+    if (this.#ours.size > 0) this.#forgetIfMoved(branchOf(message), instance);
   }
 
   /** Handles another peer's announcement. */
@@ -169,27 +168,21 @@ export class DivertedInvites {
     const diverted = this.#ours.get(branch);
     if (diverted === undefined || diverted.loser !== undefined) return;
     if (diverted.instance === instance) return;
-    const { transaction, route } = diverted;
+    const { invite, route } = diverted;
     this.#options.counters.count('sip_slow_links', 'duplicate-cancelled');
-    if (transaction.status !== 0) {
+    if (diverted.hasFinalResponse) {
       diverted.loser = 'theirs';
-      transaction.running = attemptAt(this.#destination(route, instance));
-      transaction.running.hasResponded = true;
+      diverted.copy = { destination: this.#destination(route, instance), state: 'responded' };
     } else {
       diverted.loser = 'ours';
-      this.#tools.table.forget(branch);
-      this.#announceAt(
-        instance,
-        name,
-        transaction.request(this.#options).message,
-        diverted.untilMs,
-      );
+      this.#tools.forget(branch);
+      this.#announceAt(instance, name, invite.request().message, diverted.untilMs);
       this.#tools.directory.correct(route.transaction, {
         instance,
         keyDigest: route.located.keyDigest,
       });
     }
-    this.#own.cancel(transaction, transaction.running);
+    this.#own.cancel(invite, diverted.copy);
   }
 
   /**
@@ -200,10 +193,10 @@ export class DivertedInvites {
     const { message } = request;
     if (this.#ours.size === 0 || (message.method !== 'INVITE' && message.method !== 'CANCEL'))
       return request;
-    const diverted = this.#ours.get(nameOf(message));
+    const diverted = this.#ours.get(branchOf(message));
     if (diverted?.loser !== 'ours') return request;
     if (message.method === 'INVITE') return { kind: 'drop', reason: 'duplicate-invite' };
-    diverted.transaction.isCancelled = true;
+    diverted.isCancelledByCaller = true;
     return request;
   }
 
@@ -212,36 +205,30 @@ export class DivertedInvites {
     if (this.#ours.size === 0 && this.#own.isEmpty) return false;
     const branch = response.topVia?.branch ?? '';
     const diverted = this.#ours.get(branch);
-    if (diverted === undefined) {
-      return (
-        response.cseqMethod === 'BYE' &&
-        !this.#own.isEmpty &&
-        this.#own.byeResponse(response, branch)
-      );
-    }
+    if (diverted === undefined) return this.#own.byeResponse(response, branch);
     const { stamper, names } = this.#options;
     if (readReturnPath(response, stamper)?.ingressPeer !== names.self) return false;
     return this.#receive(diverted, response);
   }
 
-  #receive({ transaction, route, loser }: Diverted, response: SipMessage): boolean {
-    const { running } = transaction;
+  #receive(diverted: Diverted, response: SipMessage): boolean {
+    const { invite, route, loser, copy } = diverted;
     const { status } = response;
     if (response.cseqMethod === 'CANCEL') {
       if (loser === undefined) return false;
-      this.#own.response(transaction, running, response);
-      return !transaction.isCancelled;
+      this.#own.response(invite, copy, response);
+      return !diverted.isCancelledByCaller;
     }
     if (loser === 'ours') {
-      this.#own.response(transaction, running, response);
-      if (status >= 200 && status < 300) this.#own.hangUp(transaction, running, response);
+      this.#own.response(invite, copy, response);
+      if (status >= 200 && status < 300) this.#own.hangUp(invite, copy, response);
       return true;
     }
-    running.hasResponded = true;
-    if (status >= 200) transaction.status = status;
+    copy.state = 'responded';
+    if (status >= 200) diverted.hasFinalResponse = true;
     // The transaction table moves a rejected call to another instance, which is then not a second copy.
     const { statuses } = poolFailover(route.located.keyDigest, this.#options);
-    if (statuses.includes(status)) this.#forget(transaction.name);
+    if (statuses.includes(status)) this.#forget(invite.name);
     return false;
   }
 
@@ -325,8 +312,8 @@ export class DivertedInvites {
   #forget(name: string): void {
     const diverted = this.#ours.get(name);
     if (diverted === undefined) return;
-    this.#bytes -= diverted.transaction.bytes;
-    this.#usage.delete(diverted.source, name, diverted.transaction.bytes);
+    this.#bytes -= diverted.invite.bytes;
+    this.#usage.delete(diverted.source, name, diverted.invite.bytes);
     this.#branches.delete(diverted.route.transaction);
     this.#ours.delete(name);
   }
@@ -345,9 +332,4 @@ export class DivertedInvites {
     if (this.#own.dueAt <= nowMs) this.#own.wake();
     this.#timer.noLaterThan(this.#own.dueAt);
   }
-}
-
-/** Returns the branch of our Via, which an INVITE and its CANCEL share at every peer. */
-function nameOf(message: SipMessage): string {
-  return branchOf(message, usableVia(message));
 }

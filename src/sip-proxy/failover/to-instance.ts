@@ -15,21 +15,21 @@ import { isEmergencyCall } from '../emergency-call.ts';
 import { pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
-import type { DivertedInvites } from './diverted-invites.ts';
-import type { OtherPeers } from './other-peers.ts';
+import {
+  isReliableTo,
+  type Destination,
+  type FailoverCause,
+  type Transactions,
+} from '../transactions/index.ts';
 import { poolFailover } from './pool-failover.ts';
 import { RetryBudget } from './retry-budget.ts';
-import type { TransactionTable } from './table.ts';
-import type { Destination, FailoverCause } from './destination.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
 
 /** The parts of a peer that a failover between instances needs. */
 export interface InstanceTools {
   readonly options: PipelineOptions;
-  readonly table: TransactionTable;
+  readonly transactions: Transactions;
   readonly directory: Directory;
-  readonly otherPeers: OtherPeers;
-  readonly divertedInvites: Pick<DivertedInvites, 'moved'>;
   readonly retryBudgets: BoundedCache<RetryBudget>;
 }
 
@@ -37,16 +37,16 @@ const none: readonly never[] = [];
 const noFailover: FailoverPolicy = { statuses: none, responseMs: 0, progressMs: 0, attemptsMax: 1 };
 
 /** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
-export function rejectersOf(request: SipRequest, table: TransactionTable): readonly string[] {
-  return laterAttemptOf(request, table)?.rejectedBy ?? none;
+export function rejectersOf(request: SipRequest, transactions: Transactions): readonly string[] {
+  return laterAttemptOf(request, transactions)?.rejectedBy ?? none;
 }
 
 function laterAttemptOf(
   request: SipRequest,
-  table: TransactionTable,
+  transactions: Transactions,
 ): InstanceDestination | undefined {
   const isLater = request.attempt !== '' && request.message.method === 'INVITE';
-  const running = isLater ? table.destinationOf(request) : undefined;
+  const running = isLater ? transactions.destinationOf(request) : undefined;
   return running instanceof InstanceDestination ? running : undefined;
 }
 
@@ -65,16 +65,16 @@ export function trackDelivery(
   instance: string,
   tools: InstanceTools,
 ): void {
-  const { table, options } = tools;
+  const { transactions, options } = tools;
   const failover = policyOf(request, route, options);
   const isReliable = isReliableTo(instance, request, options);
   const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
   if (isSameKind && request.message.method !== 'INVITE') return;
-  const running = laterAttemptOf(request, table);
+  const running = laterAttemptOf(request, transactions);
   const rejectedBy = running?.rejectedBy ?? none;
   const isRetry = running?.isRetry ?? budgetOf(route, tools)?.continuesRetry(request.message);
   const attempt = { instance, isReliable, failover, rejectedBy, isRetry: isRetry === true };
-  table.track(request, new InstanceDestination(attempt, route, tools));
+  transactions.track(request, new InstanceDestination(attempt, route, tools));
 }
 
 /**
@@ -85,13 +85,13 @@ export function trackSpillOver(
   request: SipRequest,
   { located, transaction }: SipRoute,
   instance: string,
-  { options, otherPeers }: InstanceTools,
+  { options, transactions }: InstanceTools,
 ): void {
   const { windows, counters, view } = options;
   counters.count('sip_failovers', 'window-full');
   if (request.queuedSinceMs === undefined) windows?.turnedAway(located);
   const announce = (): void =>
-    otherPeers.moved(request.message, transaction, { instance, keyDigest: located.keyDigest });
+    transactions.moved(request.message, transaction, { instance, keyDigest: located.keyDigest });
   if (peersOf(view()).length > transactionLimits.broadcastPeersMax) announce();
   else windows?.onChallenge(request.message, announce);
 }
@@ -104,14 +104,14 @@ export function trackAvoidance(
   { message }: SipRequest,
   { located, transaction }: SipRoute,
   instance: string,
-  { options, otherPeers }: InstanceTools,
+  { options, transactions }: InstanceTools,
 ): void {
   const { reason, keyDigest, disputedUntilMs } = located;
   if (reason !== 'fallback' || disputedUntilMs < Infinity) return;
   const view = options.view();
   if (view.unavailable.get(ownerOf(keyDigest, view) ?? '')?.extent !== 'suspicion') return;
   options.windows?.onChallenge(message, () =>
-    otherPeers.moved(message, transaction, { instance, keyDigest }),
+    transactions.moved(message, transaction, { instance, keyDigest }),
   );
 }
 
@@ -139,13 +139,6 @@ function mayFailOver(
   // The directory does not say why the instance was chosen, but the digest shows that no rule gave the routing key.
   const fallback = keys().fallbackDigest(fallbackKey(message, config.sip.fallbackKey, level));
   return keyDigest === digestWithTag(fallback, tagOfDigest(keyDigest));
-}
-
-/** No message is lost on the way to an embedded module, so the peer leaves retransmission to the sender. */
-export function isReliableTo(name: string, request: SipRequest, options: PipelineOptions): boolean {
-  const instance = options.view().instances.get(name);
-  const isServer = instance !== undefined && instance.applications.length > 0;
-  return (isServer ? instance.sipTransport : request.arrival.transport) !== 'UDP';
 }
 
 interface InstanceAttempt {
@@ -220,7 +213,7 @@ class InstanceDestination implements Destination {
   }
 
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
-    const { options, table, directory, otherPeers, divertedInvites } = this.#tools;
+    const { options, transactions, directory } = this.#tools;
     const rejectedBy = [...this.rejectedBy, this.#instance];
     // The 487 of a call that the peer cancels does not show that the instance accepts calls.
     if (cause === 'no-progress') this.#isSettled = true;
@@ -236,14 +229,14 @@ class InstanceDestination implements Destination {
       const attempt = { instance, isReliable, failover: this.#failover, rejectedBy, isRetry };
       const next = new InstanceDestination(attempt, route, this.#tools);
       // An embedded module may respond during the delivery, so the attempt must be known before.
-      table.track(request, next);
-      divertedInvites.moved(request, instance);
+      transactions.track(request, next);
+      transactions.diverted.moved(request, instance);
       directory.remember(request, route, instance);
       const assignment = { instance, keyDigest: route.located.keyDigest };
       if (!next.#deliver(request, route)) continue;
       options.counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
       options.callCounts.assigned(instance);
-      otherPeers.moved(request.message, route.transaction, assignment);
+      transactions.moved(request.message, route.transaction, assignment);
       return true;
     }
     return false;
