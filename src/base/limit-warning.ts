@@ -1,7 +1,7 @@
-import { httpTimeouts } from '../http/limits.ts';
+import { warningLimits } from './limits.ts';
 import type { Log } from './log.ts';
 
-/** Logs that a limit is reached, at most once in `httpTimeouts.limitWarningMs` for each message. */
+/** Logs that a limit is reached, at most once in `warningLimits.limitWarningMs` for each message. */
 export class LimitWarning {
   readonly #log: Log<'warn'>;
   readonly #nowMs: () => number;
@@ -15,7 +15,7 @@ export class LimitWarning {
 
   warn(details: object, message: string): void {
     const nowMs = this.#nowMs();
-    if (nowMs - (this.#warnedAtMs.get(message) ?? -Infinity) < httpTimeouts.limitWarningMs) return;
+    if (nowMs - (this.#warnedAtMs.get(message) ?? -Infinity) < warningLimits.limitWarningMs) return;
     this.#warnedAtMs.set(message, nowMs);
     this.#log.warn(details, message);
   }

@@ -1,4 +1,4 @@
-import { httpLimits } from '../http/limits.ts';
+import { warningLimits } from './limits.ts';
 import type { Log } from './log.ts';
 
 interface Kind {
@@ -8,7 +8,7 @@ interface Kind {
 }
 
 /**
- * A rate-limited logger. Each warning or error message is written at most `httpLimits.logLinesPerSecond` times per
+ * A rate-limited logger. Each warning or error message is written at most `warningLimits.logLinesPerSecond` times per
  * second, and the next line that is written reports the number of suppressed ones.
  */
 export class LimitedLog implements Log<'info' | 'warn' | 'error'> {
@@ -47,7 +47,7 @@ export class LimitedLog implements Log<'info' | 'warn' | 'error'> {
       kind.second = second;
       kind.lines = 0;
     }
-    if (kind.lines >= httpLimits.logLinesPerSecond) {
+    if (kind.lines >= warningLimits.logLinesPerSecond) {
       kind.leftOut++;
       return undefined;
     }

@@ -42,3 +42,19 @@ export const sourceLimits = {
    */
   sourcesRemembered: 65_536,
 } as const;
+
+export const transactionTimeouts = {
+  /** The maximum duration of a SIP transaction other than a ringing INVITE: 64 times T1. */
+  timeoutMs: 32_000,
+  /** The maximum time that an INVITE may ring. It exceeds Timer C (RFC 3261 section 16.6). */
+  inviteTimeoutMs: 200_000,
+} as const;
+
+export const warningLimits = {
+  /** The warnings and errors of one kind that are logged per second. The rest are only counted. */
+  logLinesPerSecond: 5,
+  /** The shortest interval between two warnings that the same limit is reached. */
+  limitWarningMs: 60_000,
+  /** A mistyped word longer than this gets no "did you mean" suggestion. */
+  suggestionLengthMax: 64,
+} as const;

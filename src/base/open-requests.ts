@@ -1,6 +1,5 @@
 import { fnv1aText } from './fnv1a.ts';
-import { openRequestLimits } from './limits.ts';
-import { transactionLimits } from '../sip/limits.ts';
+import { openRequestLimits, transactionTimeouts } from './limits.ts';
 import type { ResponseStats } from './response-stats.ts';
 
 /**
@@ -41,7 +40,7 @@ export class OpenRequests {
       this.#answers[known] = answers;
       return true;
     }
-    if (known >= 0 && nowMs - this.#sinceMs[known]! < transactionLimits.timeoutMs) return true;
+    if (known >= 0 && nowMs - this.#sinceMs[known]! < transactionTimeouts.timeoutMs) return true;
     const slot = known >= 0 ? known : this.#freeSlot(name, nowMs);
     if (slot < 0) return false;
     this.#names[slot] = name;

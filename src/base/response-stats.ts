@@ -1,4 +1,4 @@
-import { transactionLimits } from '../sip/limits.ts';
+import { transactionTimeouts } from './limits.ts';
 import { Histogram } from './histogram.ts';
 
 /** The methods that metrics count by name. Clients can send any method, so the rest are counted as `other`. */
@@ -28,7 +28,7 @@ export class ResponseStats {
   constructor(protocol: CountedProtocol, method: string, times: Histogram) {
     this.times = times;
     this.timeoutAfterMs =
-      method === 'INVITE' ? transactionLimits.inviteTimeoutMs : transactionLimits.timeoutMs;
+      method === 'INVITE' ? transactionTimeouts.inviteTimeoutMs : transactionTimeouts.timeoutMs;
     // An HTTP status above 599 counts as 5xx (RFC 9110 section 15).
     this.#highest = protocol === 'http' ? 5 : 6;
   }

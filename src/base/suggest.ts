@@ -1,8 +1,8 @@
-import { configLimits } from '../config/limits.ts';
+import { warningLimits } from './limits.ts';
 
 /** Returns the known word that is closest to a mistyped one, or undefined if none is close. */
 export function suggest(word: string, known: Iterable<string>): string | undefined {
-  if (word.length > configLimits.suggestionLengthMax) return undefined;
+  if (word.length > warningLimits.suggestionLengthMax) return undefined;
   const near = Math.max(1, Math.floor(word.length / 3));
   let best: string | undefined;
   let bestDistance = near + 1;

@@ -30,8 +30,6 @@ export const configLimits = {
   yamlDepthMax: 32,
   /** An error message about a YAML file is truncated to this length. */
   messageCharactersMax: 600,
-  /** A mistyped word longer than this gets no "did you mean" suggestion. */
-  suggestionLengthMax: 64,
   /** The maximum number of errors that are reported for one file. */
   problemsMax: 100,
   /** The maximum size of a file that holds a secret. */

@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js';
 import { editDistance } from '../base/suggest.ts';
-import { configLimits } from '../config/limits.ts';
+import { warningLimits } from '../base/limits.ts';
 import { fromJava } from './java-expression.ts';
 import { meant } from './rule-error.ts';
 import type { Protocol, Variable } from './variable.ts';
@@ -34,7 +34,7 @@ export function returnMistake(item: TestedItem, { source, text }: Variable): str
 /** Names that differ in a digit or in a short word, as `X-CID` and `X-DID` do, are often different on purpose. */
 function isMistyped(one: string, other: string): boolean {
   if (one === other) return true;
-  if (Math.max(one.length, other.length) > configLimits.suggestionLengthMax) return false;
+  if (Math.max(one.length, other.length) > warningLimits.suggestionLengthMax) return false;
   const longWords = (name: string): string => name.match(/[a-z]{4,}/gu)?.join() ?? '';
   return longWords(one) !== longWords(other) && editDistance(one, other) === 1;
 }

@@ -52,8 +52,6 @@ export const httpLimits = {
   freeRetriesPerSecond: 10,
   /** The retry budget is a share of the requests in a window of this many seconds. */
   retryWindowSeconds: 10,
-  /** The warnings and errors of one kind that are logged per second. The rest are only counted. */
-  logLinesPerSecond: 5,
   /** The maximum number of cookies with the same name that are examined. */
   stampCookiesMax: 4,
   /** The length of the longest stamp cookie that is examined. */
@@ -145,8 +143,6 @@ export const httpTimeouts = {
   tunnelIdleMs: 3_600_000,
   /** The total time for a request and its response. 0 means no limit. */
   requestMs: 0,
-  /** The shortest interval between two warnings that the same limit is reached. */
-  limitWarningMs: 60_000,
   /** The timeout for connecting to an upstream server, including the TLS handshake. */
   upstreamConnectMs: 2_000,
   /** The time that a request may wait for a free upstream connection. After it, the client gets 504. */

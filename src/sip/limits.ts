@@ -1,3 +1,5 @@
+import { transactionTimeouts } from '../base/limits.ts';
+
 /** The SIP base timers T1, T2 and T4 (RFC 3261 section 17.1.1.1). */
 export const sipTimers = {
   t1Ms: 500,
@@ -169,10 +171,7 @@ export const clientTransactionLimits = {
  * share of the transaction directory.
  */
 export const transactionLimits = {
-  /** The maximum duration of a transaction other than a ringing INVITE: 64 times T1. */
-  timeoutMs: 32_000,
-  /** The maximum time that an INVITE may ring. It exceeds Timer C (RFC 3261 section 16.6). */
-  inviteTimeoutMs: 200_000,
+  ...transactionTimeouts,
   /**
    * The number of transactions whose instance a peer remembers, set separately for INVITEs and for other methods. Each
    * table has two generations of this size.

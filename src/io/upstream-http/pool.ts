@@ -524,7 +524,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     );
   }
 
-  /** Counts that a request has met a limit, and logs a warning at most once in `httpTimeouts.limitWarningMs`. */
+  /** Counts that a request has met a limit, and logs a warning at most once in `warningLimits.limitWarningMs`. */
   protected limitReached(reason: keyof typeof limitMessages, limit: number): void {
     this.count(reason);
     const { instance, config } = this.options;

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { healthDefaults } from '../../config/defaults.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { upstreamConfig } from '../http/http-rig.ts';
-import { httpTimeouts } from '../../../src/http/limits.ts';
+import { warningLimits } from '../../../src/base/limits.ts';
 import { healthLimits } from '../../../src/availability/limits.ts';
 import { Ejection, type EjectionCause } from '../../../src/availability/ejection.ts';
 import { HttpHealth, type HttpHealthRules } from '../../../src/availability/http-health.ts';
@@ -181,7 +181,7 @@ describe('The active check of an HTTP server', () => {
     it(`lets ${status} pass, but warns and names ${key}`, () => {
       const pool = new Pool(active);
       pool.reaction = status;
-      pool.pass(2 * httpTimeouts.limitWarningMs);
+      pool.pass(2 * warningLimits.limitWarningMs);
       assert.deepEqual([pool.changes, pool.warnings.length], [[], 2]);
       assert.match(
         pool.probe.warning!,
