@@ -58,9 +58,12 @@ module.exports = {
     // Type-only imports count too: a reader has to follow them just the same.
     forbid('no-circular', {}, { circular: true }),
     forbid('no-unresolved', {}, { couldNotResolve: true }),
-    ...cores.map((core) =>
-      only(`${core}-stands-alone`, folders(core), [folders(core, 'base'), ...constants]),
-    ),
+    only('base-stands-alone', folders('base'), [folders('base')]),
+    ...cores
+      .filter((core) => core !== 'base')
+      .map((core) =>
+        only(`${core}-stands-alone`, folders(core), [folders(core, 'base'), ...constants]),
+      ),
     only('cluster-uses-only-cores', folders('cluster'), [folders(cores, 'cluster'), ...constants]),
     only('features-use-only-pure-code', folders(features), [
       folders(cores, 'cluster', features),
@@ -92,6 +95,16 @@ module.exports = {
       { pathNot: folders('sip-proxy/transactions') },
       { path: folders('sip-proxy/transactions'), pathNot: '/index\\.ts$' },
     ),
+    forbid(
+      'presence-has-one-entry',
+      { pathNot: folders('cluster/presence') },
+      { path: folders('cluster/presence'), pathNot: '/index\\.ts$' },
+    ),
+    only('presence-sends-no-messages', folders('cluster/presence'), [
+      folders('base', 'cluster/presence', 'cluster/view', 'cluster/tables'),
+      '^src/cluster/features\\.ts$',
+      ...constants,
+    ]),
     only('config-stands-alone', folders('config'), [folders('config', 'base'), '/limits\\.ts$']),
     forbid(
       'admin-uses-interfaces-from-peer',

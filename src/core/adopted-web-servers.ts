@@ -4,7 +4,7 @@ import { defaultProbePath, type HealthConfig } from '../config/sections/health.t
 import type { AnnouncedMember, WebServer } from '../cluster/view/index.ts';
 import { HeaderBlock, type ResponseReceiver } from '../http/index.ts';
 import { emptyEnvelope } from '../routing/envelope.ts';
-import { detourLimits } from './limits.ts';
+import { presenceLimits } from '../cluster/limits.ts';
 import type { HttpServers } from './world.ts';
 
 export interface AdoptedWebServersParts {
@@ -76,7 +76,7 @@ export class AdoptedWebServers {
       isSettled = true;
       // A failed peer may never return. One failed probe then ends the adoption, before the address can pass to another server.
       if (result === 'reached' && !probe.isHandedOver)
-        clock.schedule(clock.now() + detourLimits.webProbeMs, () => this.#probe(instance, probe));
+        clock.schedule(clock.now() + presenceLimits.webProbeMs, () => this.#probe(instance, probe));
       if (probe.result === result) return;
       probe.result = result;
       this.#parts.onProbed(instance, result === 'reached');

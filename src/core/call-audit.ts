@@ -2,7 +2,6 @@ import type { Affinity } from '../affinity/affinity.ts';
 import { Timer } from '../base/timer.ts';
 import type { CallLimits } from '../calls/call-limits.ts';
 import { applyQuery, callsRequest, type CallQuery, type FoundCalls } from '../calls/call-query.ts';
-import type { CallTracker } from '../calls/call-tracker.ts';
 import { DialogProbes } from '../calls/dialog-probes.ts';
 import {
   InstanceAudit,
@@ -13,29 +12,17 @@ import { probeLimits } from '../calls/limits.ts';
 import type { TrunkCalls } from '../calls/trunk-calls.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { MessageDispatcher } from '../cluster/messages/index.ts';
-import type { SharedTables } from '../cluster/tables/index.ts';
-import type { ClusterView } from '../cluster/view/index.ts';
 import { poolHealth, type Config } from '../config/index.ts';
 import { hash64 } from '../sip/index.ts';
-import type { LifeCycle } from './life-cycle.ts';
-import type { RemoteServers } from './remote-servers.ts';
-import type { World } from './world.ts';
+import type { TrackingNode } from './call-tracking.ts';
 
 /** The parts of a peer that {@link CallAudit} uses. Some of them are built after it. */
-interface Node {
+interface Node extends TrackingNode {
   readonly config: Config;
-  readonly instance: string;
-  readonly world: World;
-  readonly view: () => ClusterView;
   readonly dispatcher: MessageDispatcher;
-  readonly tables: SharedTables;
-  readonly tracker: CallTracker;
   readonly trunkCalls: TrunkCalls;
   readonly calls: CallLimits;
   readonly affinity: Affinity;
-  readonly servers: RemoteServers;
-  readonly life: LifeCycle;
-  readonly isAnyPeerAway: boolean;
 }
 
 /*
@@ -142,7 +129,7 @@ export class CallAudit {
     const nowMs = world.clock.now();
     if (nowMs - this.#steppedAtMs > probeLimits.stalledMs) this.#doubtAll();
     if (view().level < featureLevels.callLeases) this.#withoutLeasesAtMs = nowMs;
-    if (this.#node.isAnyPeerAway) this.#awayAtMs = nowMs;
+    if (this.#node.presence.isAnyPeerAway) this.#awayAtMs = nowMs;
     this.#steppedAtMs = nowMs;
     this.#timer.set(nowMs + probeLimits.roundPauseMs);
     this.probes.expire();

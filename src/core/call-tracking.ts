@@ -5,6 +5,7 @@ import type { CallTracker } from '../calls/call-tracker.ts';
 import type { Direction } from '../calls/dialogs.ts';
 import { callCountLimits } from '../calls/limits.ts';
 import type { ClosedPort } from '../calls/server-history.ts';
+import type { Presence } from '../cluster/presence/index.ts';
 import { hostOf, type SharedTables } from '../cluster/tables/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { LevelSwitch } from '../legacy/level-switch.ts';
@@ -16,7 +17,7 @@ import type { RemoteServers } from './remote-servers.ts';
 import type { World } from './world.ts';
 
 /** The parts of a peer that {@link CallTracking} uses. Some of them are built after it. */
-interface Node {
+export interface TrackingNode {
   readonly instance: string;
   readonly world: World;
   readonly view: () => ClusterView;
@@ -25,19 +26,19 @@ interface Node {
   readonly legacy: LevelSwitch;
   readonly servers: RemoteServers;
   readonly life: LifeCycle;
-  readonly isAnyPeerAway: boolean;
+  readonly presence: Presence;
 }
 
 /** Passes the messages of all instances, and the changes of their health, to the call tracker. */
 export class CallTracking {
-  readonly #node: Node;
+  readonly #node: TrackingNode;
   readonly #timer: Timer;
   /** The instances that were down in the previous view. */
   readonly #down = new Set<string>();
   /** The instances whose SIP port is closed, if this peer has recorded that. */
   readonly #closed = new Set<string>();
 
-  constructor(node: Node) {
+  constructor(node: TrackingNode) {
     const { clock } = node.world;
     this.#node = node;
     this.#timer = new Timer(clock, () => this.#tick());
@@ -96,9 +97,9 @@ export class CallTracking {
   }
 
   #recordClosed(instance: string, closedPort: ClosedPort): void {
-    const { instance: own, world, tables, tracker, view } = this.#node;
+    const { instance: own, presence, tables, tracker, view } = this.#node;
     // An error that has waited while this process was paused says nothing about the calls that began meanwhile.
-    if (world.sip.stalls.isResuming()) return;
+    if (presence.own.isResuming()) return;
     const host = hostOf(view().self);
     // A peer that has never reached the server may be behind a firewall for good, so it only confirms a report.
     const isEvidence =
@@ -107,7 +108,7 @@ export class CallTracking {
     this.#closed.add(instance);
     // A peer that a firewall has cut off from the server and from the other peers is not alone.
     const isAlone =
-      !this.#node.isAnyPeerAway &&
+      !presence.isAnyPeerAway &&
       tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
     if (instance === own || (isAlone && closedPort === 'was-open'))
       tracker.history.portClosed(instance);

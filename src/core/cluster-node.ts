@@ -13,27 +13,28 @@ import {
   MessageDispatcher,
   type Messenger,
 } from '../cluster/messages/index.ts';
-import { hostOf, SharedTables, type TablePeer } from '../cluster/tables/index.ts';
+import { Presence } from '../cluster/presence/index.ts';
+import { SharedTables, type TablePeer } from '../cluster/tables/index.ts';
 import {
   instanceNameOf,
   hostsWithoutKeepalived,
   livingPeers,
+  traitsOf,
   type ClusterView,
   type LivingPeer,
 } from '../cluster/view/index.ts';
-import { instanceOf, type Config } from '../config/index.ts';
+import { instanceOf, poolHealth, poolSettings, type Config } from '../config/index.ts';
 import { remoteSipSettings } from '../config/sections/remote-settings.ts';
 import { logReportsRequest, SipLogs } from '../diagnostics/logs/sip-logs.ts';
 import { LevelSwitch } from '../legacy/level-switch.ts';
 import { replicationRequest } from '../replication/index.ts';
 import { SessionRouter } from '../replication/session-router.ts';
+import { Detours } from '../routing/detours.ts';
 import { Stamper } from '../routing/stamp.ts';
 import { CallAudit } from './call-audit.ts';
-import { AbsentPeers } from './absent-peers.ts';
 import { hostProbeOf } from './host-probe.ts';
 import { AdoptedWebServers } from './adopted-web-servers.ts';
 import { CallTracking } from './call-tracking.ts';
-import { Detours } from './detours.ts';
 import { DirectUpstreams } from './direct-upstreams.ts';
 import { handoverObstacle } from './handover.ts';
 import { Floating } from './floating.ts';
@@ -44,7 +45,6 @@ import { RemoteServers } from './remote-servers.ts';
 import { ServerRampUp } from './server-ramp-up.ts';
 import { SharedState } from './shared-state.ts';
 import type { World } from './world.ts';
-import { poolHealth, poolSettings } from '../config/index.ts';
 import { countsCalls } from '../sip-proxy/trunks/limits/settings.ts';
 
 /**
@@ -62,7 +62,7 @@ export class ClusterNode {
   readonly detours: Detours;
   readonly dispatcher: MessageDispatcher;
   readonly state: SharedState;
-  readonly absent: AbsentPeers;
+  readonly presence: Presence;
   readonly upstreams: DirectUpstreams;
   readonly servers: RemoteServers;
   readonly membership: Membership;
@@ -91,12 +91,9 @@ export class ClusterNode {
   readonly floating: Floating | undefined;
   /** The other living peers by name. */
   #peers: ReadonlyMap<string, LivingPeer> = new Map();
-  #hasLostAllPeers = false;
   #isStopped = false;
   readonly #rampUp: ServerRampUp;
   readonly #adoptedWeb: AdoptedWebServers;
-  /** The peers whose link has shown their exit. The links forget that when gossip declares a peer dead. */
-  readonly #exited = new Set<string>();
 
   readonly view = (): ClusterView => this.membership.view;
 
@@ -113,16 +110,7 @@ export class ClusterNode {
     const links = (): World['links'] => world.links;
     const messenger = createMessenger(links, () => view().level);
     const common = { config, instance, clock, counters, log, view, links, messenger };
-    this.detours = new Detours({
-      // A real peer builds its links after the core.
-      get links() {
-        return world.links;
-      },
-      counters,
-      messenger,
-      view,
-      now: clock.now,
-    });
+    this.detours = new Detours({ ...common, now: clock.now });
     const hasJoined = (): boolean => this.life.hasJoined;
     const healthChanged = (name: string): void => this.healthChanged(name);
     // With a single attempt no request fails over, so the connections must stay too.
@@ -159,10 +147,6 @@ export class ClusterNode {
     });
     const refreshSoon = (): void =>
       void clock.schedule(clock.now(), () => this.#isStopped || this.membership.refresh());
-    const linkState = {
-      isLinked: (peer: string) => world.links.isUp(peer),
-      hasEnded: (peer: string) => world.links.hasEnded(peer),
-    };
     this.#adoptedWeb = new AdoptedWebServers({
       clock,
       http: () => world.httpServers,
@@ -172,29 +156,22 @@ export class ClusterNode {
         if (!isReached) this.#reportUnreachable(name);
       },
     });
-    this.absent = new AbsentPeers({
-      ...linkState,
-      instance,
-      clock,
-      probeHost: hostProbeOf(world),
-      isLongAbsent: (peer) => this.tables.isLongAbsent(peer),
-      onChange: refreshSoon,
-    });
+    const presence = (this.presence = new Presence(this, hostProbeOf(world), refreshSoon));
     this.upstreams = new DirectUpstreams({
-      ...linkState,
+      instance,
+      isLinked: (peer) => world.links.isUp(peer),
+      hasEnded: (peer) => world.links.hasEnded(peer),
       // The next server can go on with stored session values, so these sessions need not wait.
       absent:
         config.application.kind === 'upstream' && config.application.proxyKeep === true
           ? undefined
-          : this.absent,
+          : presence.absent,
       web: this.#adoptedWeb,
       self: config.name,
-      instance,
       sip: () => world.sipServers,
       now: world.clock.now,
       onCutOff: refreshSoon,
-      isDisabled: (name) => this.state.instance(name)?.status === 'disabled',
-      isDrained: (name) => this.state.instance(name)?.status === 'draining',
+      overrideOf: (name) => this.state.instance(name)?.status,
       healthOf: (name) => this.availability.localHealth(name),
       nodesOf: (name) => remoteSipSettings(config, name, false).extraServerNodes,
       extentOf: (name) => this.availability.localExtent(name),
@@ -205,7 +182,6 @@ export class ClusterNode {
       ...common,
       state: this.state,
       members: () => this.membership.members(),
-      healthOf: (name) => this.membership.healthOf(name),
       hasJoined,
       onChange: (servers) => {
         world.httpServers.setServers(servers);
@@ -232,15 +208,17 @@ export class ClusterNode {
       stamper: this.stamper,
       messenger,
       state: this.state,
-      absent: this.absent,
+      absent: presence.absent,
       upstreams: this.upstreams,
       tables: () => this.tables,
-      health: () => this.availability.localHealth(instance),
-      extent: () => this.availability.localExtent(instance),
-      isHttpDown: () => isHttpDown(instance),
-      isOverloaded: () => this.overload.readiness.isAnnounced,
-      isHandingOver: () => this.life.isHandingOver,
-      floating: () => ({
+      condition: () => ({
+        ...traitsOf({
+          health: this.availability.localHealth(instance),
+          extent: this.availability.localExtent(instance),
+          isHttpDown: isHttpDown(instance),
+        }),
+        ...(this.life.isHandingOver && { isHandingOver: true }),
+        ...(this.overload.readiness.isAnnounced && { isOverloaded: true }),
         floatingSince: this.floating?.heldSince,
         // keepalived checks only the first worker process.
         hasKeepalived: config.name === instance ? this.floating?.hasKeepalived : undefined,
@@ -265,8 +243,8 @@ export class ClusterNode {
         isSelfContained: !hasSipServer && config.instance === undefined,
       },
       isActive: (peer) => this.#isActive(peer),
-      awayPeers: () => this.membership.awayPeers(),
-      isResuming: () => world.sip.stalls.isResuming(),
+      awayPeers: () => presence.awayPeers(),
+      isResuming: presence.own.isResuming,
       onCopied: () => this.membership.checkJoin(),
     }));
     const isInCluster = (): boolean => hasJoined() && this.membership.minority === undefined;
@@ -398,20 +376,9 @@ export class ClusterNode {
     return life.hasJoined && life.status !== 'ready' && !membership.isCovered && this.isReplaceable;
   }
 
-  /** Whether a peer is out of reach that may still be serving. That stays true for a lone host after gossip has forgotten the others. */
-  get isAnyPeerAway(): boolean {
-    return this.#hasLostAllPeers || this.membership.awayPeers().length > 0;
-  }
-
-  /** Whether the process of a peer is known to have exited or left, so that it is not just out of reach. */
-  hasEnded(peer: string): boolean {
-    if (this.#exited.has(peer) || this.world.links.hasEnded(peer)) return true;
-    return this.membership.members().some(({ name, state }) => name === peer && state === 'left');
-  }
-
   /** Must be called when a link to a peer has come up. */
   peerUp(peer: string): void {
-    this.#exited.delete(peer);
+    this.presence.peerUp(peer);
     if (this.upstreams.takeKept(peer))
       this.messenger.notify(peer, { kind: 'server-adopted', instance: peer });
     this.membership.peerUp();
@@ -468,14 +435,6 @@ export class ClusterNode {
     return !isJoining && this.view().unavailable.get(peer)?.cause !== 'suspected';
   }
 
-  #rememberExits(): void {
-    for (const name of this.#peers.keys())
-      if (this.world.links.hasEnded(name)) this.#exited.add(name);
-    for (const exited of this.#exited)
-      if (!this.membership.members().some(({ name }) => name === exited))
-        this.#exited.delete(exited);
-  }
-
   #peersChanged(living: readonly LivingPeer[]): void {
     this.overload.peersChanged(living);
     this.sipLogs?.peersChanged(living);
@@ -485,11 +444,7 @@ export class ClusterNode {
     this.tables.setLevel(level);
     const before = this.#peers;
     this.#peers = new Map(others.map((peer) => [peer.name, peer]));
-    this.#rememberExits();
-    const isOtherHost = (name: string): boolean => hostOf(name) !== hostOf(this.config.name);
-    this.#hasLostAllPeers =
-      !others.some(({ name }) => isOtherHost(name)) &&
-      (this.#hasLostAllPeers || this.membership.awayPeers().some(isOtherHost));
+    this.presence.peersChanged([...this.#peers.keys()]);
     this.legacy.setPeers([...this.#peers.keys()]);
     const hasRestarted = ({ name, announced }: LivingPeer): boolean =>
       before.get(name)?.announced.epoch !== announced.epoch;

@@ -16,7 +16,7 @@ import { callTableFlow } from '../sip-proxy/flows/flow-id.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { HttpProxy } from './http-proxy.ts';
 import { Monitor, checkRecorders } from './monitor.ts';
-import { subscribeSip } from './sip-messages.ts';
+import { subscribePipeline } from './sip-messages.ts';
 import { SipProxy } from './sip-proxy.ts';
 import type { World } from './world.ts';
 
@@ -48,11 +48,15 @@ export class Core extends ClusterNode {
     const { clock, counters } = world;
     const recorders = checkRecorders(this);
     const sip = (this.sip = new SipProxy(this, recorders));
-    const http = (this.http = new HttpProxy(this, sip.detours));
+    const http = (this.http = new HttpProxy(this));
     this.trace = traceResultOf(sip.traceBuffer, http.options.traceBuffer, clock.unixMs);
     this.monitor = new Monitor(this, sip.features, () => this.bans());
     const { dispatcher } = this;
-    subscribeSip(dispatcher, sip);
+    subscribePipeline(dispatcher, () => sip.pipeline);
+    dispatcher.on('window-gate', (gate) => sip.windows?.receive(gate));
+    dispatcher.on('window-report', (report) => sip.windows?.receive(report));
+    dispatcher.answer('find-detour', (query) => answerOf(this.detours.offer(query)));
+    dispatcher.on('detour', (offer) => this.detours.learn(offer));
     dispatcher.answer('find-sent-by', (query) =>
       world.sipServers?.hasPassed(query) === true ? answerOf('yes') : undefined,
     );
@@ -67,7 +71,7 @@ export class Core extends ClusterNode {
       sipResponse: (message) => sip.pipeline?.receiveResponse(message),
       toApplication: (message) => sip.receiveForApplication(message),
       toFlow: (message, named, target) => {
-        const flow = sip.detours.passToFlow(named, target, message);
+        const flow = this.detours.passToFlow(named, target, message);
         if (flow === undefined) return;
         if (flow === callTableFlow) sip.observeCopy(message);
         else if (isOldInvite(message, target?.trunk)) counters.count('sip_drops', 'stood-still');

@@ -15,10 +15,10 @@ import {
   type Announcement,
 } from '../cluster/view/index.ts';
 import { featureLevels } from '../cluster/features.ts';
-import { isServing, type AbsentPeers } from './absent-peers.ts';
+import { presenceLimits } from '../cluster/limits.ts';
+import { isServing, type AbsentPeers } from '../cluster/presence/index.ts';
 import { isAmbiguous, type AdoptedWebServers } from './adopted-web-servers.ts';
 import { withHandoversReady } from './handover.ts';
-import { detourLimits } from './limits.ts';
 import { tcpSentBy, udpSentByCandidates } from './shared-sent-by.ts';
 
 export interface DirectUpstreamsOptions {
@@ -42,10 +42,8 @@ export interface DirectUpstreamsOptions {
   readonly isLinked: (peer: string) => boolean;
   /** Whether the link shows that a peer's process has ended, which gossip may not know yet. */
   readonly hasEnded: (peer: string) => boolean;
-  /** Whether a runtime override has disabled an instance. */
-  readonly isDisabled: (instance: string) => boolean;
-  /** Whether a runtime override drains an instance. */
-  readonly isDrained?: (instance: string) => boolean;
+  /** Returns the status that a runtime override gives an instance. */
+  readonly overrideOf: (instance: string) => 'enabled' | 'draining' | 'disabled' | undefined;
   /** Returns the health of a remote server, combined from all availability sources. */
   readonly healthOf: (instance: string) => Health;
   /** Returns the `extraServerNodes` of a remote server. */
@@ -68,7 +66,7 @@ export interface DirectUpstreamsOptions {
  * server takes the place of that.
  *
  * A server that only its own host can reach, or that has yet to respond, stays in the view while its peer is awaited
- * (`absent-peers.ts`). It gets no new sessions, and the requests of its sessions wait.
+ * (`cluster/presence/`). It gets no new sessions, and the requests of its sessions wait.
  */
 export class DirectUpstreams {
   readonly #options: DirectUpstreamsOptions;
@@ -187,15 +185,15 @@ export class DirectUpstreams {
     const waitedMs = now() - awaited.sinceMs;
     if (this.#confined.some(({ name }) => name === instance))
       return waitedMs < healthLimits.pauseMsMax;
-    if (!awaited.isCutOff && waitedMs >= detourLimits.adoptAfterMs) {
+    if (!awaited.isCutOff && waitedMs >= presenceLimits.adoptAfterMs) {
       awaited.isCutOff = true;
       onCutOff();
     }
-    return waitedMs < detourLimits.expectedMs;
+    return waitedMs < presenceLimits.expectedMs;
   }
 
   #update(members: readonly AnnouncedMember[]): void {
-    const { self, instance, isDisabled, isLinked, hasEnded } = this.#options;
+    const { self, instance, overrideOf, isLinked, hasEnded } = this.#options;
     const here = members.find(({ name }) => name === self)?.address;
     const workers = Map.groupBy(members.filter(isLivingWorker), instanceNameOf);
     const servers = members.filter(
@@ -203,7 +201,7 @@ export class DirectUpstreams {
         member.name !== self &&
         member.name !== instance &&
         isAdoptable(member, here, members) &&
-        !isDisabled(member.name),
+        overrideOf(member.name) !== 'disabled',
     );
     const living = servers.filter((member) => !hasGone(member) || workers.has(member.name));
     living.push(...this.#confined.filter((it) => it.state === 'alive' && !hasEnded(it.name)));
@@ -244,7 +242,7 @@ export class DirectUpstreams {
   }
 
   #followSidecars(members: readonly AnnouncedMember[]): void {
-    const { self, instance, isDisabled } = this.#options;
+    const { self, instance, overrideOf } = this.#options;
     const here = members.find(({ name }) => name === self)?.address;
     const before = new Set(this.#sidecars.map(({ name }) => name));
     const hasSessions = ({ name, announced }: AnnouncedMember): boolean =>
@@ -252,7 +250,8 @@ export class DirectUpstreams {
         ? before.has(name)
         : announced?.status !== 'disabled' && announced?.health !== 'gone';
     this.#sidecars = (hasLevel(members, featureLevels.absentPeers) ? members : [])
-      .filter(({ name, state }) => name !== instance && state !== 'left' && !isDisabled(name))
+      .filter(({ name, state }) => name !== instance && state !== 'left')
+      .filter(({ name }) => overrideOf(name) !== 'disabled')
       .filter(
         (it) =>
           instanceNameOf(it) === it.name && mainAddressOf(it) !== undefined && hasSessions(it),
@@ -390,7 +389,7 @@ export class DirectUpstreams {
   /** The server of a peer that was drained before it left may resume its calls, but gets no new ones. */
   #statusOfAdopted(name: string, { status }: Announcement): 'ready' | 'draining' {
     if (!this.#wereReady.has(name)) return status === 'ready' ? 'ready' : 'draining';
-    if (this.#options.isDrained?.(name) === true) return 'draining';
+    if (this.#options.overrideOf(name) === 'draining') return 'draining';
     this.#kept.add(name);
     return 'ready';
   }

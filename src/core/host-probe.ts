@@ -1,11 +1,6 @@
+import type { ProbeHost } from '../cluster/presence/index.ts';
 import { parseHostPort } from '../config/address.ts';
 import type { World } from './world.ts';
-
-/** Reports whether the host of a `host:port` runs, or undefined if that cannot be found out, and whether the port is open. */
-export type ProbeHost = (
-  hostPort: string,
-  done: (isUp: boolean | undefined, isOpen?: boolean) => void,
-) => void;
 
 /** What the result of a connection attempt says about its host. Other errors, such as an unknown name, say nothing. */
 const isUpAfter: ReadonlyMap<string | undefined, boolean> = new Map([

@@ -2,12 +2,7 @@ import { sharesTables } from '../affinity/key-overrides.ts';
 import { defaultPool } from '../base/pool.ts';
 import { featureLevels } from '../cluster/features.ts';
 import { answerOf } from '../cluster/messages/index.ts';
-import {
-  announcedMember,
-  HttpWorkerChooser,
-  isLiving,
-  type InstanceView,
-} from '../cluster/view/index.ts';
+import { HttpWorkerChooser, processesOf, type InstanceView } from '../cluster/view/index.ts';
 import { poolSettings } from '../config/index.ts';
 import { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
 import { HttpTraceBuffer } from '../diagnostics/trace/index.ts';
@@ -23,7 +18,7 @@ import { pathRedactor } from '../http-proxy/issuers/id-rules.ts';
 import type { IssuedIds } from '../http-proxy/issuers/issued-ids.ts';
 import { IssuerSearch } from '../http-proxy/issuers/issuer-search.ts';
 import { SharedIssuers } from '../http-proxy/issuers/shared-issuers.ts';
-import { LinkWaits, type Reach } from '../http-proxy/link-waits.ts';
+import { LinkWaits } from '../http-proxy/link-waits.ts';
 import { HttpPipeline, type HttpPipelineParts } from '../http-proxy/pipeline.ts';
 import { PolledRooms } from '../http-proxy/polled-rooms.ts';
 import { RetryBudget } from '../http-proxy/retry.ts';
@@ -35,7 +30,6 @@ import { StoredValuePages } from '../replication/stored-value-pages.ts';
 import { tagOfPool } from '../ring/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { ClusterNode } from './cluster-node.ts';
-import type { Detours } from './detours.ts';
 
 /** Connects the HTTP pipeline to the rest of the peer, and sends each routed request to a pool, over a link or on a detour. */
 export class HttpProxy {
@@ -53,28 +47,21 @@ export class HttpProxy {
    */
   readonly #stored: StoredValuePages | undefined;
   readonly #workers = new HttpWorkerChooser();
-  readonly #detours: Detours;
 
-  constructor(node: ClusterNode, detours: Detours) {
+  constructor(node: ClusterNode) {
     const { config, world, view, messenger, dispatcher, stamper, sessions } = node;
     const { counters, clock, newTraceIds } = world;
     const { http, trace, stamps } = config;
     const write = world.records?.access;
     this.#node = node;
-    this.#detours = detours;
     const linkWaits = new LinkWaits({
       clock,
       counters,
       view,
-      reachOf: (instance) => this.#reachOf(instance),
-      // After its own pause, this peer may find a link closed before it knows of that peer's absence.
-      isAwaited: (instance) =>
-        view().instances.has(instance) &&
-        (node.upstreams.awaitsHttp(instance) || node.tables.isCatchingUp()),
+      presence: node.presence,
       heldAt: ({ keyDigest }) => node.affinity.keyOverrides.heldAt(keyDigest, view()),
-      doubtLinks: (instance) => this.#doubtLinks(instance),
     });
-    detours.onSearched = () => linkWaits.checkNow();
+    node.detours.onSearched = () => linkWaits.checkNow();
     this.options = {
       linkWaits,
       polledRooms: new PolledRooms({ connections: node.affinity.connections, clock, counters }),
@@ -218,7 +205,7 @@ export class HttpProxy {
   }
 
   readonly #serve: ServeHttp = (instance, request, envelope, response, isBound, movable) => {
-    const { world, membership, affinity } = this.#node;
+    const { world, membership, affinity, presence } = this.#node;
     const { view } = membership;
     if (instance === view.instance) return this.serveLocally(request, envelope, response);
     const paths = world.counters.requests.paths.http;
@@ -230,7 +217,10 @@ export class HttpProxy {
       paths.toServer++;
       return pool.serve(request, envelope, counted, movable);
     }
-    if (target.isServer === true && (isBound !== true || this.#peersOf(instance).length === 0))
+    if (
+      target.isServer === true &&
+      (isBound !== true || presence.webProcessesOf(instance).length === 0)
+    )
       return undefined;
     const head = view.level < featureLevels.connectionLogins ? withOwnConnection(request) : request;
     const receiver =
@@ -259,8 +249,8 @@ export class HttpProxy {
     response: ResponseReceiver,
   ): RequestReceiver | undefined {
     const { links, counters } = this.#node.world;
-    for (const peer of this.#peersOf(envelope.instance)) {
-      const via = links.isUp(peer) ? undefined : this.#detours.viaForHttp(peer);
+    for (const peer of this.#node.presence.webProcessesOf(envelope.instance)) {
+      const via = links.isUp(peer) ? undefined : this.#node.detours.viaForHttp(peer);
       if (via === undefined) continue;
       const receiver = links.openHttp(via, request, { ...envelope, hop: 2 }, response);
       if (receiver === undefined) continue;
@@ -270,58 +260,12 @@ export class HttpProxy {
     return undefined;
   }
 
-  #reachOf(instance: string): Reach {
-    const { links } = this.#node.world;
-    const detours = this.#detours;
-    const peers = this.#peersOf(instance);
-    if (peers.some((peer) => links.isUp(peer) || detours.viaForHttp(peer) !== undefined))
-      return 'open';
-    const { upstreams, view } = this.#node;
-    const target = view().instances.get(instance);
-    // A request that was lost with the link goes to the adopted server next.
-    if (target?.isServer && upstreams.servesHttp(instance)) return 'open';
-    return peers.every((peer) => detours.hasEnded(peer)) ? 'absent' : 'cut-off';
-  }
-
-  #doubtLinks(instance: string): boolean {
-    const unlinked = this.#peersOf(instance).filter((peer) => !this.#node.world.links.isUp(peer));
-    for (const peer of unlinked) this.#detours.doubt(peer);
-    return (
-      unlinked.length > 0 ||
-      (!this.#node.world.links.isUp(instance) && this.#node.upstreams.awaitsHttp(instance))
-    );
-  }
-
-  /** Returns the other live peers that serve an instance's sessions, if requests may wait for them or take a detour. */
-  #peersOf(instance: string): readonly string[] {
-    const { level, instances, instance: own } = this.#node.view();
-    const target = instances.get(instance);
-    if (level < featureLevels.httpDetours || instance === own || target === undefined) return [];
-    if (target.isServer === true) return this.#hasLiveSidecar(instance) ? [instance] : [];
-    const workers = isServing(target.status) ? (target.workers ?? [target]) : [];
-    return workers.map(({ peer = instance }) => peer);
-  }
-
-  /** This peer adopts the SIP server of a peer that it cannot link to, but only that peer reaches the HTTP server. */
-  #hasLiveSidecar(server: string): boolean {
-    const { httpServers, gossip } = this.#node.world;
-    if (httpServers.poolOf(server) !== undefined) return false;
-    const member = gossip?.members().find(({ name }) => name === server);
-    const peer = member && announcedMember(member);
-    return peer !== undefined && isLiving(peer) && isServing(peer.announced?.status);
-  }
-
   readonly #clientGone: ClientGone = (instance, client) => {
     const { world, view } = this.#node;
     const pool = world.httpServers.poolOf(instance);
     if (pool !== undefined || instance === view().instance) return pool?.clientGone(client);
-    const { workers = [{ peer: instance }] } = view().instances.get(instance) ?? {};
-    for (const { peer = instance } of workers) world.links.clientGone(peer, client);
+    for (const peer of processesOf(view(), instance)) world.links.clientGone(peer, client);
   };
-}
-
-function isServing(status: InstanceView['status'] | undefined): boolean {
-  return status === 'ready' || status === 'draining';
 }
 
 /**

@@ -34,31 +34,6 @@ export const peerLimits = {
   wrongClockMemoryMs: 3_600_000,
 } as const;
 
-/** The timing of the ways around a link that is down while its peer is alive. */
-export const detourLimits = {
-  /** The age at which a detour in use is confirmed by a new query. */
-  refreshMs: 1_000,
-  /** The time for which requests take a detour that has not been confirmed. */
-  requestsMs: 2_000,
-  /** The time for which responses take a detour: 64 times the SIP timer T1. */
-  responsesMs: 32_000,
-  /** After a query has found no detour, requests do not wait for further queries for this long. */
-  absentMs: 20_000,
-  /** The time for which requests wait without a detour before this peer tries the SIP server directly. */
-  adoptAfterMs: 2_000,
-  /** The time after which these requests fail over, because the SIP server does not respond either. */
-  expectedMs: 8_000,
-  /** The time for which sessions wait for the host of an absent peer to show that it runs. */
-  hostResponseMs: 300,
-  /** The interval between two probes of a paused peer's link port, once a request has waited for its flows. */
-  portProbeMs: 1_000,
-  /** The number of responses that a peer keeps until its links are back, and the time for which it does after its own pause. */
-  resumedResponsesMax: 4_096,
-  resumedResponsesMs: 8_000,
-  /** The interval at which the adopted web server of a failed peer is probed. */
-  webProbeMs: 2_000,
-} as const;
-
 export const floatingLimits = {
   /** The interval at which a peer with `sip.floating` reads the addresses of its host. */
   pollIntervalMs: 100,

@@ -1,4 +1,3 @@
-import type { Extent, Health } from '../base/health.ts';
 import { Timer } from '../base/timer.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { Messenger } from '../cluster/messages/index.ts';
@@ -37,7 +36,7 @@ import { machineSettingsOf } from '../config/sections/pools.ts';
 import { joinsRunningCluster, Minority, RampUp } from '../ring/index.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { Stamper } from '../routing/stamp.ts';
-import type { AbsentPeers } from './absent-peers.ts';
+import type { AbsentPeers } from '../cluster/presence/index.ts';
 import type { DirectUpstreams } from './direct-upstreams.ts';
 import { webServerOf } from './handover.ts';
 import { peerLimits } from './limits.ts';
@@ -72,19 +71,8 @@ export interface MembershipOptions {
   readonly absent: Pick<AbsentPeers, 'follow'>;
   readonly upstreams: Pick<DirectUpstreams, 'withInstances'>;
   readonly tables: () => Pick<SharedTables, 'isCopying' | 'isOutdated'>;
-  /** Returns the health of the local instance. */
-  readonly health: () => Health;
-  readonly extent: () => Extent | undefined;
-  readonly isHttpDown: () => true | undefined;
-  /** Whether this process announces that it is overloaded. */
-  readonly isOverloaded: () => boolean;
-  /** Whether this peer is stopping and leaves its servers to the other peers. */
-  readonly isHandingOver?: () => boolean;
-  /** Returns since when this host has the floating addresses, and whether it could take them; see `floating.ts`. */
-  readonly floating?: () => {
-    readonly floatingSince: number | undefined;
-    readonly hasKeepalived: boolean | undefined;
-  };
+  /** Returns what this peer announces about its instance's health, its load, a handover and the floating addresses. */
+  readonly condition: () => Partial<Announcement>;
   /** Called when the view may have changed. */
   readonly onView: () => void;
   /** Receives the live peers, including this one, whenever they may have changed. */
@@ -94,6 +82,8 @@ export interface MembershipOptions {
 export class Membership {
   readonly differences: Differences;
   readonly clocks: ClockOffsets;
+  /** The names of the other live peers. */
+  peers: readonly string[] = [];
   readonly #options: MembershipOptions;
   readonly #now: () => number;
   readonly #keeper: ViewKeeper;
@@ -107,8 +97,6 @@ export class Membership {
   #wasAdopted = false;
   /** Checks the condition that {@link joined} is waiting for. */
   #checkJoin: (() => void) | undefined;
-  /** The names of the other live peers. */
-  #peers: readonly string[] = [];
   /** The gossip tags that did not fit into this peer's last announcement, kept so that only a change is logged. */
   #omittedTags = '';
   /** The earliest time at which the next health change of a remote server is applied to a large view. */
@@ -205,18 +193,6 @@ export class Membership {
     return failed.map(({ name }) => name);
   }
 
-  /** Returns the peers that have failed or have no link. */
-  awayPeers(): string[] {
-    const unlinked = this.#peers.filter((name) => !this.#options.world.links.isUp(name));
-    return [...this.failedPeers(), ...unlinked];
-  }
-
-  /** Returns the health of an instance in the view, or undefined if the view has no such instance. */
-  healthOf(instance: string): Health | undefined {
-    const seen = this.view.instances.get(instance);
-    return seen && (seen.health ?? 'up');
-  }
-
   /** Whether a peer signs stamps with a key that this peer does not have. */
   signsWithUnknownKey(name: string): boolean {
     return this.differences.list.some(({ kind, peer }) => kind === 'stamp-key' && peer === name);
@@ -245,7 +221,7 @@ export class Membership {
     if (allowAlone && seeds.length === 0 && !findsOthers(discovery)) return;
     const hasMet = (): boolean => {
       const announced = new Map(this.members().map((member) => [member.name, member.announced]));
-      return this.#peers.some((name) =>
+      return this.peers.some((name) =>
         leadsToCluster(config, name, announced.get(name)?.status !== 'joining'),
       );
     };
@@ -359,7 +335,7 @@ export class Membership {
     const peers = living
       .filter(({ name }) => name !== config.name)
       .map(({ name, announced: { epoch, link } }) => ({ name, epoch, address: link }));
-    this.#peers = peers.map(({ name }) => name);
+    this.peers = peers.map(({ name }) => name);
     world.links.setPeers(peers);
     onView();
     onPeers(living);
@@ -398,10 +374,6 @@ export class Membership {
     return hasSipPools || hasHttpPools || contextRoots.some(({ pool }) => pool !== undefined);
   }
 
-  get #handover(): Pick<Announcement, 'isHandingOver'> {
-    return this.#options.isHandingOver?.() === true ? { isHandingOver: true } : {};
-  }
-
   #poolFacts(): Pick<Announcement, 'selectsPools' | 'fallbacksDigest'> {
     const fallbacksDigest = fallbacksDigestOf(poolFallbacksOf(this.#options.config));
     return {
@@ -411,15 +383,14 @@ export class Membership {
   }
 
   #allTags(): Record<string, string> {
-    const { config, world, state, stamper, health } = this.#options;
+    const { config, world, state, stamper, condition } = this.#options;
     const { application, http, pool, priority, group, heir } = config;
     const sip = application.kind === 'upstream' ? application.sip : undefined;
     const share = this.#rampUp.share(this.#now());
     return announcementTags({
-      ...traitsOf({ jvmRoute: http.jvmRoute, health: health(), pool, priority, group, heir }),
-      ...traitsOf({ extent: this.#options.extent(), isHttpDown: this.#options.isHttpDown() }),
+      ...traitsOf({ jvmRoute: http.jvmRoute, pool, priority, group, heir }),
+      ...condition(),
       ...this.#poolFacts(),
-      ...this.#handover,
       ...world.advertised(),
       sipTransport: world.sipServers?.transport ?? 'UDP',
       applications: sip === undefined ? [] : applicationAddresses(sip),
@@ -427,7 +398,6 @@ export class Membership {
       stateDigest: state.announced,
       rulesDigest: world.rules.digest,
       stampKey: stamper.signerDigest,
-      ...this.#options.floating?.(),
       level: ownLevel,
       epoch: world.epoch,
       // No request may be routed to a peer that has no application.
@@ -435,7 +405,6 @@ export class Membership {
       ...(config.instance === undefined ? {} : { isFurtherWorker: true }),
       weight: state.flags?.weight ?? config.weight,
       ...(share === 1 ? {} : { share }),
-      ...(this.#options.isOverloaded() ? { isOverloaded: true } : {}),
     });
   }
 
@@ -481,14 +450,14 @@ export class Membership {
    */
   #isRejected(): boolean {
     const { gossip, links } = this.#options.world;
-    if (this.#peers.length === 0) return gossip?.unknownSources.isTurnedAway(this.#now()) === true;
-    return this.#peers.every((name) => links.findings(name).failure !== undefined);
+    if (this.peers.length === 0) return gossip?.unknownSources.isTurnedAway(this.#now()) === true;
+    return this.peers.every((name) => links.findings(name).failure !== undefined);
   }
 
   /** Whether there is a link to every other peer that accepts new sessions. */
   #isLinked(): boolean {
     const { links } = this.#options.world;
-    return this.#peers.every((name) => !acceptsNewSessions(this.view, name) || links.isUp(name));
+    return this.peers.every((name) => !acceptsNewSessions(this.view, name) || links.isUp(name));
   }
 
   #checkMinority(): void {

@@ -1,6 +1,5 @@
-import { isLiving, livingPeers } from '../cluster/view/index.ts';
 import { EndedLegs } from '../recovery/legs/ended-legs.ts';
-import { RingingLegs, type Fate } from '../recovery/legs/ringing-legs.ts';
+import { RingingLegs } from '../recovery/legs/ringing-legs.ts';
 import type { SipEvents } from '../sip-proxy/events.ts';
 import { moduleFlow } from '../sip-proxy/module-flow.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
@@ -14,14 +13,12 @@ export class ModuleLegs implements SipFeature, LegOutlet {
   readonly observers: readonly Partial<SipEvents>[];
   readonly ended: EndedLegs;
   onEnded: LegOutlet['onEnded'];
-  readonly #node: ClusterNode;
   readonly #ringing: RingingLegs;
   #pipeline: Pipeline | undefined;
 
   constructor(node: ClusterNode) {
     const { config, tables, world } = node;
     const shared = { self: config.name, tables, clock: world.clock, counters: world.counters };
-    this.#node = node;
     this.ended = new EndedLegs({
       ...shared,
       pipeline: () => this.#pipeline,
@@ -31,9 +28,7 @@ export class ModuleLegs implements SipFeature, LegOutlet {
       ...shared,
       epoch: world.epoch,
       ended: this.ended,
-      // The members and the tables may be out of date after a pause.
-      fateOf: (peer, epoch) =>
-        tables.isCatchingUp() || node.life.isEnding ? 'alive' : this.#fateOf(peer, epoch),
+      presence: node.presence,
     });
     const sentBy = (instance: string, message: SipMessage): void => {
       if (instance === node.instance) this.#ringing.sent(message);
@@ -60,24 +55,5 @@ export class ModuleLegs implements SipFeature, LegOutlet {
   answerResumed(invite: Buffer): void {
     const parsed = parseSipMessage(invite);
     if (parsed.ok) this.ended.answered(parsed.message);
-  }
-
-  #fateOf(peer: string, epoch: number): Fate {
-    const node = this.#node;
-    const member = node.membership.members().find(({ name }) => name === peer);
-    if ((member?.announced?.epoch ?? 0) > epoch) return 'exited';
-    // A firewall may refuse a link just as the host of an exited process does, so gossip must agree.
-    if (member !== undefined && isLiving(member))
-      return member.state === 'suspect' && node.hasEnded(peer) ? 'exiting' : 'alive';
-    if (node.hasEnded(peer)) return 'exited';
-    return this.#isInMinority() ? 'alive' : 'silent';
-  }
-
-  /** A peer that is cut off takes all the others for dead. */
-  #isInMinority(): boolean {
-    const { membership } = this.#node;
-    const away = membership.awayPeers();
-    const reached = livingPeers(membership.members()).filter(({ name }) => !away.includes(name));
-    return reached.length < away.filter((name) => !this.#node.hasEnded(name)).length;
   }
 }

@@ -219,12 +219,12 @@ export class Recovery implements SipFeature {
   }
 
   #step(): void {
-    const { world, tables, life } = this.#node;
+    const { world, tables, presence } = this.#node;
     const nowMs = world.clock.now();
     this.#timer.set(nowMs + recoveryLimits.checkMs);
     this.running?.saving.openOffers.expire();
     // The tables may be out of date after a pause.
-    if (world.sip.stalls.isResuming() || life.isEnding) return;
+    if (presence.own.isResuming() || presence.own.isEnding()) return;
     for (const instance of new Set([...tables.keptInstances(), ...this.#watches.keys()])) {
       const hasCalls = this.#parts.calls.has(instance) || this.#parts.unanswered.has(instance);
       const watch = hasCalls ? this.#watchOf(instance) : undefined;
@@ -250,7 +250,7 @@ export class Recovery implements SipFeature {
 
   #createWatchParts(standIn: StandIn): InstanceWatchParts {
     const node = this.#node;
-    const { config, world, tracker, audit, stamper, membership, view } = node;
+    const { config, world, tracker, audit, stamper, presence, view } = node;
     const { callsBurst, callsPerSecond } = recoveryLimits;
     const log = new LimitedLog(world.log, world.clock.now);
     const loggedAtMs = new Map<Loss, number>();
@@ -266,8 +266,7 @@ export class Recovery implements SipFeature {
       }),
       pace: new TokenBucket(callsBurst, callsPerSecond, world.clock.now()),
       links: () => world.links,
-      awayPeers: () => membership.awayPeers(),
-      hasEnded: (peer) => node.hasEnded(peer),
+      presence,
       results: this.#results,
       probesCalls: (instance) =>
         poolHealth(config, view().instances.get(instance)?.pool).probeCalls,

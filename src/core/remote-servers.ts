@@ -20,7 +20,7 @@ import type { Config } from '../config/index.ts';
 import { Timer } from '../base/timer.ts';
 import { HeartbeatSessions } from '../availability/heartbeat-sessions.ts';
 import { heartbeat } from '../availability/heartbeat.ts';
-import { isLiving, type AnnouncedMember } from '../cluster/view/index.ts';
+import { isLiving, type AnnouncedMember, type ClusterView } from '../cluster/view/index.ts';
 import type { SharedState } from './shared-state.ts';
 import type { Log } from '../base/log.ts';
 
@@ -36,8 +36,7 @@ export interface RemoteServersOptions {
   >;
   /** Returns all members that gossip knows, including dead ones. */
   readonly members: () => readonly AnnouncedMember[];
-  /** Returns the health of an instance in the view, or undefined if the view has no such instance. */
-  readonly healthOf: (instance: string) => Health | undefined;
+  readonly view: () => ClusterView;
   /** Whether this peer has joined its cluster. */
   readonly hasJoined: () => boolean;
   /** Receives the new value of {@link RemoteServers.servers} whenever it changes. */
@@ -243,7 +242,8 @@ export class RemoteServers {
   }
 
   healthOf(name: string): Health | undefined {
-    return this.#options.healthOf(name);
+    const seen = this.#options.view().instances.get(name);
+    return seen && (seen.health ?? 'up');
   }
 
   /** Removes a registration. Returns undefined if no server of that name is registered. */
@@ -276,14 +276,14 @@ export class RemoteServers {
 
   /** Moves misplaced registrations, renews the stale ones of healthy servers, and removes the expired ones. */
   #renew(): void {
-    const { state, log, healthOf } = this.#options;
+    const { state, log } = this.#options;
     if (this.#mayMoveEntries) {
       const misplaced = this.#misplaced;
       this.#misplaced = [];
       for (const each of misplaced) void state.setServer(each.server.name, each);
     }
     const { stale, expired } = this.#renewals.take(this.#options.clock.now());
-    for (const name of stale.filter((one) => healthOf(one) === 'up')) {
+    for (const name of stale.filter((one) => this.healthOf(one) === 'up')) {
       const server = state.server(name)?.server;
       if (server !== undefined) void this.register(server);
     }

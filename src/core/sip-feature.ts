@@ -1,6 +1,6 @@
 import type { Recorder } from '../status/check.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
-import type { PipelineOptions, StageServices } from '../sip-proxy/ports.ts';
+import type { StageServices } from '../sip-proxy/ports.ts';
 
 /**
  * A SIP feature with state of its own, such as trunks. `SipProxy.features` lists them, and the core calls these members
@@ -9,8 +9,6 @@ import type { PipelineOptions, StageServices } from '../sip-proxy/ports.ts';
 export interface SipFeature extends Recorder {
   /** What the feature gives to its own stages. */
   readonly services?: StageServices;
-  /** What the feature gives to the whole pipeline. */
-  readonly options?: Partial<PipelineOptions>;
   /** The number of unfinished commands that a shutdown waits for. */
   readonly pending?: number;
 

@@ -1,17 +1,7 @@
 import { answerOf, type MessageDispatcher } from '../cluster/messages/index.ts';
 import type { Pipeline } from '../sip-proxy/pipeline.ts';
-import type { SipProxy } from './sip-proxy.ts';
 
-/** Subscribes the parts of the SIP proxy to their messages from other peers. */
-export function subscribeSip(dispatcher: MessageDispatcher, sip: SipProxy): void {
-  subscribePipeline(dispatcher, () => sip.pipeline);
-  dispatcher.answer('find-detour', (query) => answerOf(sip.detours.offer(query)));
-  dispatcher.on('detour', (offer) => sip.detours.learn(offer));
-  dispatcher.on('window-gate', (gate) => sip.windows?.receive(gate));
-  dispatcher.on('window-report', (report) => sip.windows?.receive(report));
-}
-
-/** @param pipeline returns undefined until the SIP listeners are bound */
+/** Subscribes the pipeline, which is undefined until the SIP listeners are bound, to its messages from other peers. */
 export function subscribePipeline(
   dispatcher: MessageDispatcher,
   pipeline: () => Pipeline | undefined,

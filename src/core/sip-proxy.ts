@@ -5,8 +5,8 @@ import { formatHostPort } from '../base/network.ts';
 import { dialogLimits } from '../calls/limits.ts';
 import type { Direction } from '../calls/dialogs.ts';
 import { featureLevels } from '../cluster/features.ts';
-import { livingPeers, type ClusterView } from '../cluster/view/index.ts';
-import { applicationSources } from '../config/index.ts';
+import { livingPeers, processesOf, type ClusterView } from '../cluster/view/index.ts';
+import { applicationSources, poolHealth } from '../config/index.ts';
 import { SipTraceBuffer } from '../diagnostics/trace/index.ts';
 import { StoredValueMessages } from '../replication/stored-value-messages.ts';
 import { returnedEnvelope, type Envelope } from '../routing/envelope.ts';
@@ -29,6 +29,7 @@ import { InstanceWindows } from '../overload/sip-windows.ts';
 import { readReturnPath, readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import { moduleArrival, moduleFlow } from '../sip-proxy/module-flow.ts';
 import { Pipeline } from '../sip-proxy/pipeline.ts';
+import { ResponseRelay } from '../sip-proxy/response-relay.ts';
 import { MovedFlows } from '../sip-proxy/flows/moved-flows.ts';
 import { SharedFlows } from '../sip-proxy/flows/shared-flows.ts';
 import type {
@@ -44,15 +45,11 @@ import { throughRegistrant } from '../sip-proxy/trunks/account/registered-path.t
 import type { ApplicationOutlet } from './application.ts';
 import { acceptedLogins } from './accepted-logins.ts';
 import { Bans } from './bans.ts';
-import { hostOf } from '../cluster/tables/index.ts';
-import { poolHealth } from '../config/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
-import type { Detours } from './detours.ts';
 import { throughHolder } from './floating.ts';
 import { MediaService } from './media.ts';
 import { ModuleLegs } from './module-legs.ts';
 import { Recovery } from './recovery.ts';
-import { ResumedResponses } from './resumed-responses.ts';
 import type { SipFeature } from './sip-feature.ts';
 import { TrunkService } from './trunk-service.ts';
 import type { World } from './world.ts';
@@ -75,10 +72,9 @@ export class SipProxy implements ApplicationOutlet {
   readonly legs: ModuleLegs;
   readonly features: readonly SipFeature[];
   readonly services: StageServices;
-  readonly detours: Detours;
   readonly #node: ClusterNode;
   readonly #world: World;
-  readonly #resumed: ResumedResponses;
+  readonly #responses: ResponseRelay;
   /**
    * Handles the `proxy-keep` headers of SIP messages; undefined unless the upstream application stores session values
    * in its peer.
@@ -112,8 +108,7 @@ export class SipProxy implements ApplicationOutlet {
       this.legs,
       ...recorders,
     ];
-    this.#resumed = new ResumedResponses(clock, counters);
-    this.detours = node.detours;
+    this.#responses = new ResponseRelay(node);
     this.#admission = this.#createAdmission();
     const values = sessions?.values;
     const count = (reason: string): void => world.counters.count('sessions', reason);
@@ -136,7 +131,7 @@ export class SipProxy implements ApplicationOutlet {
    */
   start(listeners: readonly ListenerNames[], aliases: readonly string[]): void {
     const node = this.#node;
-    const { config, world, membership, affinity, calls, dialogs, life } = node;
+    const { config, world, membership, affinity, calls, dialogs, presence } = node;
     const { counters, clock, sip: sockets } = world;
     const { name, sip } = config;
     const allListeners = [...listeners, ...(world.sipServers?.listeners ?? [])];
@@ -198,26 +193,20 @@ export class SipProxy implements ApplicationOutlet {
       },
       shedding,
       events: this.#events(),
+      trunks: this.trunks.table,
+      accounts: this.trunks.accounts,
+      presence,
       peer: {
+        ...presence.own,
         isOfApplication: (arrival) =>
           isApplicationFlow(arrival.flow) || sockets.isApplication(arrival),
         isUnready: () => node.isUnready,
         acceptsCalls: (instance) =>
           world.sipServers?.healthOf(instance) === 'up' && !calls.isFull(instance),
-        mayLackPeers: () =>
-          node.isAnyPeerAway ||
-          node.tables.isCopying ||
-          membership.members().length < config.gossip.seeds.length ||
-          (config.gossip.seeds.length > 0 && this.pipeline?.directory.isAlone === true),
-        hasAwayPeers: () => membership.awayPeers().length > 0,
-        isEnding: () => life.isEnding,
-        isResuming: () => sockets.stalls.isResuming(),
-        isCatchingUp: () => node.tables.isCatchingUp(),
         signsWithOtherKey: (peer) => membership.signsWithUnknownKey(peer),
       },
       ports: node.floating === undefined ? ports : throughHolder(ports, node.floating, listeners),
     };
-    for (const feature of this.features) Object.assign(options, feature.options);
     this.pipeline = new Pipeline(options, this.services);
     for (const feature of this.features) feature.start?.(this.pipeline);
     this.pipeline.reload();
@@ -269,9 +258,9 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Must be called when a link to a peer has come up. */
   peerUp(peer: string): void {
-    this.detours.peerUp();
+    this.#node.detours.peerUp();
     this.pipeline?.transactions.peerUp(peer);
-    for (const message of this.#resumed.of(peer)) this.#world.links.sendSipResponse(peer, message);
+    this.#responses.peerUp(peer);
   }
 
   /** Receives a response from a SIP server. `instance` is as for {@link serverRequest}. */
@@ -289,9 +278,9 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Receives a request that another peer has routed, for the local instance or on a detour to another one. */
   receiveRelayed(message: Buffer, envelope: Envelope): void {
-    if (!this.detours.isInTransit(envelope))
+    if (!this.#node.detours.isInTransit(envelope))
       return this.pipeline?.receiveRelayed(message, envelope);
-    if (this.detours.passOn(message, envelope)) return;
+    if (this.#node.detours.passOn(message, envelope)) return;
     const parsed = parseSipMessage(message);
     if (parsed.ok && !isRetransmitted(parsed.message))
       this.pipeline?.undelivered(message, envelope.instance);
@@ -389,7 +378,7 @@ export class SipProxy implements ApplicationOutlet {
       otherRingSeen: () => membership.otherRingSeen(),
       requestReturnedBy: (instance) => {
         // A request that a third peer could not pass on says nothing about that peer's own instance.
-        if (!this.detours.forgetThrough(instance)) membership.requestReturnedBy(instance);
+        if (!this.#node.detours.forgetThrough(instance)) membership.requestReturnedBy(instance);
       },
       rejected: ({ arrival: { address, port, listener } }, rejection) => {
         if (rejection !== unknownSource) return;
@@ -417,13 +406,9 @@ export class SipProxy implements ApplicationOutlet {
   }
 
   #ports(): PipelinePorts {
-    const { view, instance: own, messenger, upstreams, tracking } = this.#node;
+    const { view, instance: own, messenger, detours, tracking } = this.#node;
     const { links, sip: sockets, sipServers, rules, log } = this.#world;
     const [{ recovery }, self] = [this, this.#node.config.name];
-    const peersOf = (instance: string): readonly string[] =>
-      view()
-        .instances.get(instance)
-        ?.workers?.map(({ peer = instance }) => peer) ?? [instance];
     return {
       ...messenger,
       deliver: (message, envelope, request, peer) => {
@@ -435,21 +420,8 @@ export class SipProxy implements ApplicationOutlet {
       },
       returnRequest: (peer, message) =>
         links.sendSipRequest(peer, message, returnedEnvelope(own, peer)),
-      isSilent: (instance) =>
-        instance !== view().instance &&
-        peersOf(instance).every((peer) => links.isSilent(peer) || this.detours.isSearching(peer)),
-      linkTo: (instance) => {
-        const { instance: local, instances } = view();
-        if (instance === local || instances.get(instance)?.isServer === true) return 'up';
-        const linked = peersOf(instance).filter((peer) => links.isUp(peer));
-        if (linked.length === 0) return 'down';
-        return linked.some((peer) => links.isCongested(peer)) ? 'congested' : 'up';
-      },
-      isExpected: (instance) => upstreams.isExpected(instance),
-      relayResponse: (peer, message) => this.#relayResponse(peer, message),
-      keepResponse: (peer, message) => {
-        if (this.#flowsAt(peer) === 'awaited') this.#resumed.dropped(peer, message);
-      },
+      relayResponse: (peer, message) => this.#responses.relay(peer, message),
+      keepResponse: (peer, message) => this.#responses.keep(peer, message),
       deliverResponse: (instance, shown, received, isFailedOver = false) => {
         const changed = recovery.running?.edge.responseToServer(shown);
         const [message, response] = [changed?.bytes ?? shown, changed ?? received];
@@ -457,7 +429,8 @@ export class SipProxy implements ApplicationOutlet {
           return this.#respondLocally(message, response, !isFailedOver);
         if (!isFailedOver) tracking.observe(instance, response, 'to');
         if (view().instances.get(instance)?.isServer !== true) {
-          return peersOf(instance).some((peer) => links.sendToApplication(peer, message));
+          const peers = processesOf(view(), instance);
+          return peers.some((peer) => links.sendToApplication(peer, message));
         }
         return sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true;
       },
@@ -469,9 +442,7 @@ export class SipProxy implements ApplicationOutlet {
         else sockets.answer(flow, final);
       },
       sendOnFlow: (flow, target, message) => sockets.sendOnFlow(flow, target, message),
-      relayToFlow: (...frame) => links.sendToFlow(...frame) || this.detours.sendToFlow(...frame),
-      wayTo: (peer) => this.detours.wayTo(peer),
-      flowsAt: (peer) => this.#flowsAt(peer),
+      relayToFlow: (...frame) => links.sendToFlow(...frame) || detours.sendToFlow(...frame),
       resolve: (destination, seed, found) => sockets.resolve(destination, seed, found),
       send: (target, message, failed) => sockets.send(target, message, failed),
       numberKnown: (number) => rules.numberKnown(number),
@@ -481,17 +452,6 @@ export class SipProxy implements ApplicationOutlet {
           'internal error while processing a SIP message; the message was dropped',
         ),
     };
-  }
-
-  #relayResponse(peer: string, message: Buffer): boolean {
-    const { detours } = this;
-    // A response normally returns on the connection that this peer has accepted, whose failure shows seconds later.
-    const isSent =
-      (detours.isInUse(peer) && detours.sendResponse(peer, message)) ||
-      this.#world.links.sendSipResponse(peer, message) ||
-      detours.sendResponse(peer, message);
-    if (!this.#node.tables.isCatchingUp() || this.#node.hasEnded(peer)) return isSent;
-    return this.#resumed.afterOwnPause(peer, message, isSent);
   }
 
   /** Implements {@link PipelinePorts.deliver}. */
@@ -521,24 +481,12 @@ export class SipProxy implements ApplicationOutlet {
     const { links, counters } = this.#world;
     const isSent =
       links.sendSipRequest(peer, message, envelope) ||
-      (isBound(request, envelope) && this.detours.sendRequest(peer, message, envelope));
+      (isBound(request, envelope) && this.#node.detours.sendRequest(peer, message, envelope));
     if (!isSent) return false;
     counters.requests.paths.sip.toPeer++;
     if (this.#node.view().level >= featureLevels.relayedKeys)
       this.pipeline?.searcher.relayedKeys.add(request, envelope);
     return true;
-  }
-
-  #flowsAt(peer: string): 'awaited' | 'cut-off' | 'gone' {
-    const { absent, life, tables } = this.#node;
-    if (peer === this.#node.config.name || this.#node.hasEnded(peer)) return 'gone';
-    // The other peers have closed their links if this one has paused, and have none yet if it has just started.
-    if (tables.isCatchingUp() || !life.hasJoined || absent.isPaused(hostOf(peer))) return 'awaited';
-    if (!this.detours.mayBeAlive(peer)) return 'gone';
-    const { links } = this.#world;
-    // The link may have returned while a new connection to the client was being tried.
-    const isBack = links.isUp(peer) && !links.isCongested(peer);
-    return isBack || links.isSilent(peer) || this.detours.isSearching(peer) ? 'awaited' : 'cut-off';
   }
 
   #deliverLocally(message: Buffer, envelope: Envelope, request: SipMessage): boolean {

@@ -66,8 +66,8 @@ export class Accounts implements TrunkAccounts {
   }
 
   isKnown(trunk: string): boolean {
-    const { tables } = this.#node;
-    if (tables.isCatchingUp()) return false;
+    const { tables, presence } = this.#node;
+    if (presence.own.isCatchingUp()) return false;
     return this.bindings.of(trunk, clusterOwner) !== undefined || tables.isCaughtUp(globalShard);
   }
 
@@ -76,7 +76,7 @@ export class Accounts implements TrunkAccounts {
     // After a failure, the next attempt may be minutes away.
     if (failures !== 0) return false;
     const hasSuccessor = peer !== (this.bindings.of(trunk, clusterOwner)?.peer ?? peer);
-    return hasSuccessor || hasRegistrantFailed || this.#node.tables.isCatchingUp();
+    return hasSuccessor || hasRegistrantFailed || this.#node.presence.own.isCatchingUp();
   }
 
   statusOf(trunk: Trunk): AccountStatus {

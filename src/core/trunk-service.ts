@@ -32,7 +32,6 @@ export class TrunkService implements SipFeature {
   readonly accounts: Accounts;
   readonly monitor: TrunkMonitor;
   readonly services: StageServices;
-  readonly options: Pick<PipelineOptions, 'trunks' | 'accounts'>;
   readonly observers: readonly Partial<SipEvents>[];
   readonly #node: ClusterNode;
   /** The gateway probes; undefined unless they are running. */
@@ -63,7 +62,6 @@ export class TrunkService implements SipFeature {
     const { sources, accounts } = this;
     this.monitor = new TrunkMonitor(this.table, log, { admission, sources, accounts });
     this.#samples = [{ atMs: clock.now(), trunks: [] }];
-    this.options = { trunks: this.table, accounts };
     this.observers = [this.monitor, node.trunkCalls];
     this.services = {
       trunkAdmission: admission,

@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import { Timer } from '../base/timer.ts';
+import type { Presence } from '../cluster/presence/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { ResetCode } from '../http/index.ts';
 import { linkWaitLimits } from './limits.ts';
@@ -16,12 +17,6 @@ import type { HttpRoute } from './route.ts';
  * as a sidecar peer that has paused or crashed is awaited.
  */
 
-/**
- * Whether this peer can send to an instance over a link or a detour (`open`), or cannot although the instance's peer
- * lives (`cut-off`). `absent` means that no live peer serves the instance, so that waiting is useless.
- */
-export type Reach = 'open' | 'cut-off' | 'absent';
-
 /** What happens to a request that has not reached its instance. */
 export type Verdict = 'stay' | 'fail-over' | 'reject';
 
@@ -29,14 +24,9 @@ export interface LinkWaitsParts {
   readonly clock: Clock;
   readonly counters: Counters;
   readonly view: () => ClusterView;
-  /** Also starts the search for a detour, if one is needed. */
-  readonly reachOf: (instance: string) => Reach;
-  /** Whether the instance's peer may return to a server that is still running. */
-  readonly isAwaited?: (instance: string) => boolean;
+  readonly presence: Pick<Presence, 'ofWebServer' | 'waitsForHttp' | 'doubtLinks'>;
   /** Returns the instance at which a route's routing key is known to be in use. */
-  readonly heldAt?: (route: HttpRoute) => string | undefined;
-  /** Returns whether a link to the instance's live peer is down, and if so has its detour confirmed before the next use. */
-  readonly doubtLinks: (instance: string) => boolean;
+  readonly heldAt: (route: HttpRoute) => string | undefined;
 }
 
 /** A request with affinity whose attempt has failed. */
@@ -68,9 +58,9 @@ export class LinkWaits {
 
   /** Decides about a request that could not be sent. If it stays, it waits until its `resume` is called. */
   unsent(request: WaitingRequest, instance: string): Verdict {
-    const { clock, counters, reachOf } = this.#parts;
+    const { clock, counters, presence } = this.#parts;
     const isKept = this.#isKept(request.route, instance);
-    if (!isKept && reachOf(instance) === 'absent') return 'fail-over';
+    if (!isKept && presence.ofWebServer(instance) === 'gone') return 'fail-over';
     const nowMs = clock.now();
     const outage = this.#outages.get(instance) ?? { sinceMs: nowMs, requests: new Set() };
     this.#outages.set(instance, outage);
@@ -92,10 +82,10 @@ export class LinkWaits {
    * server or a link has failed. A session therefore fails over only if gossip reports that its server is unhealthy.
    */
   reset(request: WaitingRequest, instance: string, code: ResetCode): Verdict {
-    const { doubtLinks, reachOf, view } = this.#parts;
-    if (!doubtLinks(instance)) {
+    const { presence, view } = this.#parts;
+    if (!presence.doubtLinks(instance)) {
       // A peer that has declared this one dead breaks its requests just before it closes the link.
-      const mayBeClosing = code === 'broken' && reachOf(instance) === 'open';
+      const mayBeClosing = code === 'broken' && presence.ofWebServer(instance) === 'up';
       return mayBeClosing && request.resends++ === 0 ? 'stay' : 'fail-over';
     }
     if (request.resends++ < linkWaitLimits.resendsMax) return 'stay';
@@ -105,13 +95,13 @@ export class LinkWaits {
 
   /** Whether the loss of a link explains a reset, so that sending the request again adds no load to a failing server. */
   blamesLink({ isBound }: HttpRoute, instance: string): boolean {
-    return isBound && this.#parts.doubtLinks(instance);
+    return isBound && this.#parts.presence.doubtLinks(instance);
   }
 
   /** Returns what would happen to a request with affinity that could not be sent now. */
   foresee(route: HttpRoute, instance: string): Verdict {
     if (this.#isKept(route, instance)) return 'stay';
-    if (this.#parts.reachOf(instance) === 'absent') return 'fail-over';
+    if (this.#parts.presence.ofWebServer(instance) === 'gone') return 'fail-over';
     const { sinceMs = Infinity } = this.#outages.get(instance) ?? {};
     return this.#isOver(sinceMs) ? lastVerdict(route, instance) : 'stay';
   }
@@ -131,9 +121,9 @@ export class LinkWaits {
   }
 
   #isKept(route: HttpRoute, instance: string): boolean {
-    const { isAwaited, heldAt } = this.#parts;
-    if (isAwaited?.(instance) !== true) return false;
-    return route.home?.instance === instance || heldAt?.(route) === instance;
+    const { presence, heldAt } = this.#parts;
+    if (!presence.waitsForHttp(instance)) return false;
+    return route.home?.instance === instance || heldAt(route) === instance;
   }
 
   #isOver(sinceMs: number): boolean {
@@ -141,17 +131,17 @@ export class LinkWaits {
   }
 
   #check(): void {
-    const { clock, reachOf } = this.#parts;
+    const { clock, presence } = this.#parts;
     const due: WaitingRequest[][] = [];
     for (const [instance, { sinceMs, requests }] of this.#outages) {
-      const reach = reachOf(instance);
-      if (reach === 'cut-off' && !this.#isOver(sinceMs)) continue;
+      const state = presence.ofWebServer(instance);
+      if (state === 'cut-off' && !this.#isOver(sinceMs)) continue;
       const released = [...requests].filter(
-        ({ route }) => reach === 'open' || !this.#isKept(route, instance),
+        ({ route }) => state === 'up' || !this.#isKept(route, instance),
       );
       for (const request of released) this.cancel(request, instance);
       due.push(released);
-      if (reach !== 'cut-off' && requests.size === 0) this.#outages.delete(instance);
+      if (state !== 'cut-off' && requests.size === 0) this.#outages.delete(instance);
     }
     const { checkIntervalMs, idleCheckIntervalMs } = linkWaitLimits;
     const intervalMs = this.#waiting > 0 ? checkIntervalMs : idleCheckIntervalMs;

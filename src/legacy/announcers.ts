@@ -11,7 +11,7 @@ import { callName, dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
 import { callCountLimits } from '../calls/limits.ts';
 import type { HoldAnnouncement, Messenger, Notification } from '../cluster/messages/index.ts';
-import type { ClusterView } from '../cluster/view/index.ts';
+import { processesOf, type ClusterView } from '../cluster/view/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import type { SipMessage } from '../sip/index.ts';
 import { CallCountExchange } from './call-count-exchange.ts';
@@ -160,12 +160,8 @@ export class Announcers implements OlderPeers {
   missedBye(instance: string, bye: SipMessage): void {
     const seen = this.#parts.view().instances.get(instance);
     if (seen?.isServer === true) return this.countExchange.sentTo(instance, bye);
-    const processes = seen === undefined ? [] : (seen.workers ?? [seen]);
-    this.#dialogEnded(
-      processes.map(({ peer = instance }) => peer),
-      instance,
-      bye,
-    );
+    const processes = seen === undefined ? [] : processesOf(this.#parts.view(), instance);
+    this.#dialogEnded(processes, instance, bye);
   }
 
   viewChanged(): void {

@@ -9,12 +9,11 @@ import { fnv1aText } from '../base/fnv1a.ts';
 import type { WindowSize } from '../base/counters.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { WindowGate, WindowReport } from '../cluster/messages/index.ts';
-import type { ClusterView } from '../cluster/view/index.ts';
+import { peersOf, type ClusterView } from '../cluster/view/index.ts';
 import type { Located } from '../routing/locate.ts';
 import { digestOf } from '../routing/routing-key.ts';
 import { isCalleeFailure, isChallenge, type Rejection, type SipMessage } from '../sip/index.ts';
 import { transactionLimits } from '../sip/limits.ts';
-import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import type { SipRequest } from '../sip-proxy/request.ts';
 
 /*

@@ -1,6 +1,7 @@
 import type { RequestLinks } from '../cluster/messages/index.ts';
+import type { Presence } from '../cluster/presence/index.ts';
 import { hostOf, tableLimits } from '../cluster/tables/index.ts';
-import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
+import { peersOf } from '../cluster/view/index.ts';
 import { recoveryLimits } from './limits.ts';
 import type { RecoveryParts } from './parts.ts';
 import type { Loss } from './repairs.ts';
@@ -16,10 +17,7 @@ export interface PollParts extends RecoveryParts {
   readonly witness: Witness;
   readonly senses: Senses;
   readonly links: () => RequestLinks & { isUp(peer: string): boolean };
-  /** Returns the peers that have failed or have no link. */
-  readonly awayPeers: () => readonly string[];
-  /** Whether the process of a peer is known to have exited, so that it is not just out of reach. */
-  readonly hasEnded: (peer: string) => boolean;
+  readonly presence: Pick<Presence, 'awayPeers' | 'hasEnded'>;
   readonly wake: () => void;
 }
 
@@ -79,11 +77,11 @@ export class Poll {
 
   /** The loss that a closed port of the server shows. A firewall looks the same, so other hosts need a majority or the exit of its peer. */
   get closure(): Loss | undefined {
-    const { senses, hasEnded } = this.#parts;
+    const { senses, presence } = this.#parts;
     if (this.#votes(({ server }) => server === 'own-closed') > 0) return 'crashed';
     if (this.isAlive || !this.#isAgreed(({ server }) => server === 'closed')) return undefined;
     if (!senses.isSidecar(this.#instance)) return 'crashed';
-    return hasEnded(this.#instance) ? 'closed' : undefined;
+    return presence.hasEnded(this.#instance) ? 'closed' : undefined;
   }
 
   /** Whether the server's host is silent for a majority. If no server at all is within reach, the peers may be the ones that are cut off. */
@@ -119,12 +117,13 @@ export class Poll {
   }
 
   get #runningHosts(): string[] {
-    return [...new Set(this.#peers.filter((peer) => !this.#parts.hasEnded(peer)).map(hostOf))];
+    const { presence } = this.#parts;
+    return [...new Set(this.#peers.filter((peer) => !presence.hasEnded(peer)).map(hostOf))];
   }
 
   get #peers(): string[] {
-    const { view, awayPeers } = this.#parts;
-    return [view().self, ...peersOf(view()), ...awayPeers()];
+    const { view, presence } = this.#parts;
+    return [view().self, ...peersOf(view()), ...presence.awayPeers()];
   }
 
   #votes(says: (testimony: Testimony) => boolean): number {

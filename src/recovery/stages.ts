@@ -1,7 +1,7 @@
 import { tagOfDigest } from '../ring/index.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { waitForInstance } from '../sip-proxy/deliver.ts';
-import { peersOf } from '../sip-proxy/directory/entry-holders.ts';
+import { peersOf } from '../cluster/view/index.ts';
 import { isApplicationFlow } from '../sip-proxy/flows/flow-id.ts';
 import { moduleFlow } from '../sip-proxy/module-flow.ts';
 import type { PipelineOptions, RecoveryStages } from '../sip-proxy/ports.ts';

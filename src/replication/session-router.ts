@@ -11,6 +11,7 @@ import {
 } from '../http/index.ts';
 import type { KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Dialogs } from '../calls/dialogs.ts';
+import type { Detours, RelayLinks } from '../routing/detours.ts';
 import { lastingKey, type Envelope } from '../routing/envelope.ts';
 import { DeferredRequest } from './deferred-request.ts';
 import { ForwardedRequests } from './forwarded-requests.ts';
@@ -50,23 +51,9 @@ export interface SessionRouterOptions {
   readonly counters: Counters;
   readonly cluster: { readonly view: ClusterView; members(): readonly AnnouncedMember[] };
   readonly keyOverrides: KeyOverrides;
-  readonly links: () => {
-    isUp(peer: string): boolean;
-    sendSipRequest(peer: string, message: Buffer, envelope: Envelope): boolean;
-    openHttp(
-      peer: string,
-      request: RequestHead,
-      envelope: Envelope,
-      response: ResponseReceiver,
-    ): RequestReceiver | undefined;
-  };
+  readonly links: () => Pick<RelayLinks, 'isUp' | 'sendSipRequest' | 'openHttp'>;
   /** The ways through a third peer, which keep a session at its primary while one link is down. */
-  readonly detours: {
-    viaForHttp(peer: string): string | undefined;
-    isSearching(peer: string): boolean;
-    mayBeAlive(peer: string): boolean;
-    sendRequest(peer: string, message: Buffer, envelope: Envelope): boolean;
-  };
+  readonly detours: Pick<Detours, 'viaForHttp' | 'isSearching' | 'mayBeAlive' | 'sendRequest'>;
   readonly messenger: Pick<Messenger, 'query'>;
   /** The calls of the local application. */
   readonly dialogs: Pick<Dialogs, 'has' | 'isRinging'>;

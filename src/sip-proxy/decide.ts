@@ -277,8 +277,8 @@ export class Decider {
     if (!followsAnother(message) && !isCallLost) return false;
     if (this.#searcher.unanswered.peersOf(transaction).some((peer) => peer !== instance))
       return true;
-    const { view, ports } = this.#options;
-    return [...view().instances.keys()].some((name) => ports.isSilent(name));
+    const { view, presence } = this.#options;
+    return [...view().instances.keys()].some((name) => presence.ofInstance(name) === 'silent');
   }
 
   /**
@@ -339,7 +339,7 @@ export class Decider {
     const view = this.#options.view();
     if (!beginsWithKey(chosen) || !sharesTables(view)) return undefined;
     if (disputedUntilMs < Infinity)
-      return this.#options.ports.linkTo(instance) === 'up' ? undefined : instance;
+      return this.#options.presence.ofLink(instance) === 'up' ? undefined : instance;
     const home = this.#locator.homeFor(request, keyDigest) ?? ownerOf(keyDigest, view);
     return view.unavailable.get(home ?? '')?.extent === undefined ? undefined : home;
   }
@@ -363,10 +363,10 @@ export class Decider {
     // Even if no instance has the call, the call may have just ended. The transaction directory then still knows where
     // its last requests went.
     if (isFreeChoice(reason) || lookedUp?.isCallUnknown === true) return false;
-    const { view, now, ports } = this.#options;
+    const { view, now, presence } = this.#options;
     // The request would fail over to a successor, and another peer may already have sent a retransmission of it
     // elsewhere.
-    if (ports.isSilent(instance) || ports.linkTo(instance) !== 'up') return false;
+    if (presence.ofInstance(instance) !== 'up') return false;
     if (this.#directory.isAlone) return true;
     const { convergingUntilMs, hasMixedRules } = view();
     return hasMixedRules !== true && Math.max(convergingUntilMs, disputedUntilMs) <= now();
@@ -384,7 +384,7 @@ export class Decider {
   ): SipDecision {
     const { instance, keyDigest = noDigest } = proposal ?? {};
     const proposed = instance === undefined ? undefined : { instance, keyDigest };
-    const isLinked = (): boolean => this.#options.ports.linkTo(instance ?? '') === 'up';
+    const isLinked = (): boolean => this.#options.presence.ofLink(instance ?? '') === 'up';
     const wasLinked = proposal !== undefined && beginsWithKey(proposal) && isLinked();
     this.#directory.query(request, { transaction, proposed, holders }, (known) => {
       // If the link has failed meanwhile, the request must not fail over before its routing key has been looked up.

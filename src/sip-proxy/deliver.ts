@@ -61,16 +61,15 @@ export function deliver(
 function isWorthWaiting(
   { message }: SipRequest,
   { located }: SipRoute,
-  { ports, view }: PipelineOptions,
+  { presence, view }: PipelineOptions,
 ): boolean {
   const { instance = '', isNew } = located;
   if (isNew) return false;
-  if (ports.isSilent(instance) || ports.linkTo(instance) === 'congested') return true;
   // A server may treat a copy of an INVITE that arrives through another peer as a loop (RFC 3261 section 8.2.2.2). Only
   // a call with a routing key therefore waits for an adoption, because it would split its conference otherwise.
   const isKeyed = sharesTables(view()) && ruleKeyOf(located, message) !== '';
-  const mayWait = message.toTag !== undefined || message.method === 'CANCEL' || isKeyed;
-  return mayWait && ports.isExpected(instance);
+  const hasSession = message.toTag !== undefined || message.method === 'CANCEL' || isKeyed;
+  return presence.waitsForSip(instance, hasSession ? 'session' : 'transaction');
 }
 
 /**

@@ -1,5 +1,4 @@
 import { BoundedCache } from '../base/bounded-cache.ts';
-import { pauseLimits } from '../base/limits.ts';
 import { AdmissionQueue } from '../overload/admission-queue.ts';
 import type { Rejection, SipMessage } from '../sip/index.ts';
 import { Decider } from './decide.ts';
@@ -47,8 +46,6 @@ export class InstanceRouter {
   readonly #recent = new RecentRequests();
   /** The responses that an embedded module has sent during the delivery of an INVITE; undefined at other times. */
   #earlyResponses: SipResponse[] | undefined;
-  /** The time until which a link that is down may be so only because this peer was paused. */
-  #relinkingUntilMs = -Infinity;
 
   constructor(tools: Omit<RouterTools, 'retryBudgets'>) {
     const { options, waiting, directory, searcher } = tools;
@@ -71,7 +68,7 @@ export class InstanceRouter {
       return this.#tools.options.counters.count('sip_drops', 'stale');
     if (this.#queue.absorbs(request)) return;
     if (this.#held.isBehind(request)) return this.#held.hold(request);
-    if (this.#awaitsLinks()) return this.#reject(request, waitForInstance);
+    if (this.#tools.options.peer.isRelinking()) return this.#reject(request, waitForInstance);
     const decision = this.#decider.decide(request);
     if (decision.kind === 'handled') return;
     if (request.leaveIfUnknown !== undefined && !hasKnownInvite(decision))
@@ -124,14 +121,6 @@ export class InstanceRouter {
     const returnCount = (original?.arrival.returnCount ?? 0) + 1;
     if (original === undefined || returnCount > pipelineLimits.returnsMax) return undefined;
     return { bytes: original.bytes, arrival: { ...original.arrival, returnCount } };
-  }
-
-  /** The other peers close their links to a paused peer. Until those are back, its requests would fail over. */
-  #awaitsLinks(): boolean {
-    const { now, peer, ports, view } = this.#tools.options;
-    if (peer.isResuming()) this.#relinkingUntilMs = now() + pauseLimits.resumingMsMax;
-    if (now() >= this.#relinkingUntilMs) return false;
-    return [...view().instances.keys()].some((instance) => ports.linkTo(instance) === 'down');
   }
 
   #cancel(request: SipRequest, decision: SipRoute): void {

@@ -148,11 +148,11 @@ export class Locator {
 
   /** Whether an INVITE has waited for an instance without reaching it, while its routing key has become active elsewhere. */
   #hasLostKey({ instance, keyDigest }: Assignment, invite: SipMessage): boolean {
-    const { keyOverrides, tracked, ports, view, now } = this.#options;
+    const { keyOverrides, tracked, presence, view, now } = this.#options;
     if (view().level < featureLevels.relayedKeys || disputedUntil(view(), instance) <= now())
       return false;
     // A peer whose link is still open may resume soon enough to deliver the first copy.
-    if (ports.linkTo(instance) !== 'down' && !acceptsNewSessions(view(), instance)) return false;
+    if (presence.ofLink(instance) !== 'down' && !acceptsNewSessions(view(), instance)) return false;
     return (
       keyOverrides.heldAt(keyDigest, view()) !== undefined &&
       !keyOverrides.holds.of(keyDigest).some((hold) => hold.instance === instance) &&

@@ -13,7 +13,6 @@ import { acknowledgesOwnAnswer, sendOwnResponse } from './local-response.ts';
 import { moduleArrival } from './module-flow.ts';
 import { TargetHistory } from './outgoing/target-history.ts';
 import { noEngine } from './own-response.ts';
-import { isResuming } from './pause.ts';
 import type { PipelineOptions, StageServices } from './ports.ts';
 import { noRoutes } from './recognise.ts';
 import { RelayedRequests } from './relayed-requests.ts';
@@ -167,7 +166,8 @@ export class Pipeline {
     this.#guard(() => {
       const { shedding, events } = this.options;
       const isFromOutside = instance === undefined && arrival.transport === 'UDP';
-      if (isFromOutside && isResuming(this.options)) return this.#drop('stood-still');
+      if (isFromOutside && this.options.peer.isResumingInCluster())
+        return this.#drop('stood-still');
       const parsed = parseSipMessage(bytes);
       if (!parsed.ok) return this.#drop(parsed.fault);
       const message = arrivingMessage(parsed.message, arrival, this.options);
@@ -201,7 +201,7 @@ export class Pipeline {
       const parsed = parseSipMessage(bytes);
       if (!parsed.ok || parsed.message.isRequest) return this.#drop('not-a-response');
       const { message } = parsed;
-      const isOld = instance === undefined && isResuming(this.options);
+      const isOld = instance === undefined && this.options.peer.isResumingInCluster();
       if (isOld && message.topVia?.transport === 'UDP') return this.#drop('stood-still');
       if (instance !== undefined) this.options.events.sentBy(instance, message);
       this.#stages.responses.run({ message, arrival: undefined, sender: instance });

@@ -4,6 +4,7 @@ import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
 import type { PipelineConfig } from './settings.ts';
 import type { SipMessage, TransactionMemory } from '../sip/index.ts';
+import type { OwnPresence, Presence } from '../cluster/presence/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { Arrival, SipNames } from './arrival.ts';
 import type { BanScreen } from './bans/ban-list.ts';
@@ -61,12 +62,6 @@ export interface PipelinePorts extends Messenger {
    * Returns an undelivered request to its ingress peer for rerouting. Returns false if there is no link to that peer.
    */
   returnRequest(peer: string, message: Buffer): boolean;
-  /** Whether an unreachable instance may only be stalled, and so may come back. */
-  isSilent(instance: string): boolean;
-  /** Returns the state of the link to an instance's peer. An instance that needs no link counts as `up`. */
-  linkTo(instance: string): 'up' | 'congested' | 'down';
-  /** Whether an instance has lost its peer, and this peer is about to deliver to its server directly. */
-  isExpected(instance: string): boolean;
   /** Relays a response to the peer that holds its flow. Returns false if there is no link to that peer. */
   relayResponse(peer: string, message: Buffer): boolean;
   /** Relays a response that only its ingress peer can handle, if that peer returns from a pause. */
@@ -95,10 +90,6 @@ export interface PipelinePorts extends Messenger {
    * @param target the destination for a UDP flow; a connection needs none
    */
   sendOnFlow(flow: FlowId, target: SipTarget | undefined, message: Buffer): boolean;
-  /** Returns another peer itself if its link is up, or else the third peer of a detour to it, if any. */
-  wayTo(peer: string): string | undefined;
-  /** Returns whether the flows of a peer that is out of reach may soon be reached again, have long been cut off, or are gone. */
-  flowsAt(peer: string): 'awaited' | 'cut-off' | 'gone';
   /** Sends a request on a flow of another peer. Returns false if there is no way to that peer. */
   relayToFlow(peer: string, flow: FlowId, target: SipTarget | undefined, message: Buffer): boolean;
   /**
@@ -135,6 +126,7 @@ export interface PipelineOptions {
   readonly ports: PipelinePorts;
   readonly events: SipEvents;
   readonly peer: PeerState;
+  readonly presence: Pick<Presence, 'ofInstance' | 'ofLink' | 'ofFlows' | 'wayTo' | 'waitsForSip'>;
 
   /** The instance of each transaction that this peer has routed or holds a directory entry for. */
   readonly memory: TransactionMemory;
@@ -226,7 +218,7 @@ export interface TrunkAccounts {
 }
 
 /** The facts about its own peer that the pipeline reads. */
-export interface PeerState {
+export interface PeerState extends OwnPresence {
   /** Whether a request on an internal listener comes from a known application. */
   readonly isOfApplication: (arrival: Arrival) => boolean;
   /** Whether the peer responds 503 to OPTIONS probes, to get less traffic. */
@@ -236,19 +228,6 @@ export interface PeerState {
    * the instance's HTTP server, whose failure must not make carriers avoid the cluster.
    */
   readonly acceptsCalls: (instance: string) => boolean;
-  /** Whether a peer is out of reach, or this one knows fewer than its seeds suggest, as after a start during a partition. */
-  readonly mayLackPeers: () => boolean;
-  /** Whether a peer that gossip has not forgotten yet has failed or has no link. */
-  readonly hasAwayPeers: () => boolean;
-  /** Whether the peer is shutting down and has closed its links. */
-  readonly isEnding: () => boolean;
-  /**
-   * Whether the messages now being read were queued while this process was paused, and the pause was long enough for
-   * sessions to fail over.
-   */
-  readonly isResuming: () => boolean;
-  /** Whether this peer has yet to compare its tables with those of its neighbours after such a pause. */
-  readonly isCatchingUp: () => boolean;
   /**
    * Whether the given live peer signs with a stamp key that this peer lacks. This peer then cannot verify the Vias of
    * that peer.

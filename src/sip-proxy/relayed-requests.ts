@@ -7,7 +7,6 @@ import type { Arrival } from './arrival.ts';
 import { isForOwnInstance, noInstance } from './deliver.ts';
 import { answerRequest } from './local-response.ts';
 import { flowGone, sendOnNewConnection } from './outgoing/to-flow.ts';
-import { isResuming } from './pause.ts';
 import type { PipelineOptions } from './ports.ts';
 import { isRetransmitted, readReturnPath } from './rewrite/return-path.ts';
 import type { SipTarget } from './sip-target.ts';
@@ -94,7 +93,7 @@ export class RelayedRequests {
    * The call may have ended meanwhile, so that nobody would cancel this copy.
    */
   isOldInvite(bytes: Buffer): boolean {
-    const parsed = isResuming(this.#options) ? this.#parse(bytes) : undefined;
+    const parsed = this.#options.peer.isResumingInCluster() ? this.#parse(bytes) : undefined;
     if (parsed?.ok !== true) return false;
     const { method, toTag, topVia, secondVia } = parsed.message;
     const isRepeated = topVia?.transport === 'UDP' || secondVia?.transport === 'UDP';
@@ -120,7 +119,7 @@ export class RelayedRequests {
 
   /** Returns the reason to drop a relayed request that has waited too long and will be retransmitted. */
   #tooOld(message: SipMessage): string | undefined {
-    if (isResuming(this.#options))
+    if (this.#options.peer.isResumingInCluster())
       return isRetransmitted(message) || this.#isRepeatedInvite(message)
         ? 'stood-still'
         : undefined;

@@ -5,7 +5,7 @@ import { Timer } from '../base/timer.ts';
 import type { SipMessage } from '../sip/index.ts';
 import type { Arrival } from './arrival.ts';
 import { waitLimits } from './limits.ts';
-import { isResuming, type PauseOptions } from './pause.ts';
+import type { OwnPresence } from '../cluster/presence/index.ts';
 import { branchOf } from './rewrite/branch.ts';
 
 /*
@@ -62,7 +62,8 @@ interface Line {
   leaving: Entry | undefined;
 }
 
-interface WaitingOptions extends PauseOptions, Pick<Clock, 'now' | 'schedule'> {
+interface WaitingOptions extends Pick<Clock, 'now' | 'schedule'> {
+  readonly peer: OwnPresence;
   readonly counters: Counters;
 }
 
@@ -288,5 +289,5 @@ function identityOf(message: SipMessage, method = message.method): string {
 /** Whether a request has waited during a pause, in which other peers may have served its retransmissions. */
 function isStale({ waiter, isAfterPause }: Entry, options: WaitingOptions): boolean {
   const isRepeated = waiter.message.isRequest && waiter.arrival?.transport === 'UDP';
-  return isRepeated && !isAfterPause && isResuming(options);
+  return isRepeated && !isAfterPause && options.peer.isResumingInCluster();
 }

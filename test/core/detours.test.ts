@@ -22,7 +22,7 @@ it('sends a request on a detour although the links were built after the core, as
   Object.assign(world, { links });
   core.membership.refresh();
 
-  const { detours } = core.sip;
+  const { detours } = core;
   detours.learn({ kind: 'detour', peer: 'p2', via: hash64('p3') });
   const envelope: Envelope = {
     ...{ keyDigest: 'k', instance: 'p2', reason: 'stamp', ringVersion: '', ingressPeer: 'p1' },

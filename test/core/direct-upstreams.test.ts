@@ -53,7 +53,7 @@ class Given {
       }) as Partial<SipServers> as SipServers,
     isLinked: () => this.isLinked,
     hasEnded: () => this.hasEnded,
-    isDisabled: () => false,
+    overrideOf: () => undefined,
     healthOf: () => 'up',
   });
 

@@ -109,16 +109,14 @@ async function start(
   const side: Membership = new Membership({
     messenger: { notify: () => undefined, query: () => undefined },
     tables: () => ({ isCopying: false, isOutdated: false }),
-    extent: () => undefined,
-    isHttpDown: () => undefined,
-    isOverloaded: () => false,
     config,
     world,
     stamper: stamperOf(),
     state: shared,
     absent: { follow: () => undefined },
     upstreams: { withInstances: (members) => members },
-    health: () => places.health ?? 'up',
+    condition: () =>
+      places.health === undefined || places.health === 'up' ? {} : { health: places.health },
     onView: () => undefined,
     onPeers: (living) => shared.membersChanged(living),
   });

@@ -6,6 +6,7 @@ import { ClusterState } from '../../src/cluster/state/index.ts';
 import { StateMap } from '../../src/cluster/state/state-map.ts';
 import { serverLimits } from '../../src/cluster/state/limits.ts';
 import { parseConfig } from '../../src/config/index.ts';
+import type { ClusterView } from '../../src/cluster/view/index.ts';
 import { RemoteServers } from '../../src/core/remote-servers.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import type { AnnouncedMember, Announcement } from '../../src/cluster/view/index.ts';
@@ -50,7 +51,8 @@ class Given {
         },
       },
       members: () => this.members,
-      healthOf: (name) => (this.up.has(name) ? 'up' : 'gone'),
+      view: () =>
+        ({ instances: new Map([...this.up].map((name) => [name, {}])) }) as unknown as ClusterView,
       hasJoined: () => true,
       onChange: () => this.lists.push(this.side.servers.map(({ name }) => name)),
     });

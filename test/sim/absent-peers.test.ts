@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { healthLimits } from '../../src/availability/limits.ts';
-import { detourLimits } from '../../src/core/limits.ts';
+import { presenceLimits } from '../../src/cluster/limits.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { rulesOf } from '../dcr/request.ts';
 import { RegistrarSite } from './registrar-site.ts';
@@ -109,7 +109,7 @@ describe('a web session fails over', () => {
     site.run(300_000);
     assert.equal(site.fetch('p1', '/page', cookie).instance, 'p2');
     site.stop('p2');
-    site.run(2 * detourLimits.webProbeMs);
+    site.run(2 * presenceLimits.webProbeMs);
     site.start('p2');
     site.run(10_000);
     assert.match(site.fetch('p1', '/page', cookie).instance ?? '', /^p[13]$/u);

@@ -1,3 +1,5 @@
+import type { PresenceFacts } from '../../src/cluster/presence/facts.ts';
+import { Presence } from '../../src/cluster/presence/index.ts';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { BoundedCache } from '../../src/base/bounded-cache.ts';
 import { CallCounts } from '../../src/calls/call-counts.ts';
@@ -193,22 +195,6 @@ export class RecordedPorts implements PipelinePorts {
     return this.silent.has(instance);
   }
 
-  linkTo(): 'up' {
-    return 'up';
-  }
-
-  wayTo(peer: string): string | undefined {
-    return this.unreachable.has(peer) ? undefined : peer;
-  }
-
-  flowsAt(peer: string): 'awaited' | 'gone' {
-    return this.silent.has(peer) ? 'awaited' : 'gone';
-  }
-
-  isExpected(instance: string): boolean {
-    return this.expected.has(instance);
-  }
-
   keepResponse(): void {
     // No peer is paused in these tests.
   }
@@ -332,12 +318,14 @@ export type PipelineOverrides = Partial<
 /** Returns pipeline options for a healthy peer without rules, calls or leases. */
 export function pipelineOptions(
   self: string,
-  ports: PipelinePorts,
+  ports: RecordedPorts,
   view: () => ClusterView,
   overrides: PipelineOverrides = {},
 ): PipelineOptions {
   const keys = new KeyDeriver(undefined);
-  const { counters = new Counters(), now = () => 0 } = overrides;
+  const { counters = new Counters(), now = () => 0, isResuming = () => false } = overrides;
+  const facts = { view, world: { sip: { stalls: { isResuming } } } } as PresenceFacts;
+  const { own } = new Presence(facts, ignore, ignore);
   const observers = [requestMetrics(counters.requests, now), overrides.events];
   return {
     names: sipNamesOf(self),
@@ -354,6 +342,14 @@ export function pipelineOptions(
     now,
     schedule: () => ignore,
     ports,
+    presence: {
+      ofInstance: (instance) => (ports.isSilent(instance) ? 'silent' : 'up'),
+      ofLink: () => 'up',
+      ofFlows: (peer) => (ports.silent.has(peer) ? 'awaited' : 'gone'),
+      wayTo: (peer) => (ports.unreachable.has(peer) ? undefined : peer),
+      waitsForSip: (instance, stake) =>
+        ports.isSilent(instance) || (stake === 'session' && ports.expected.has(instance)),
+    },
     ...overrides,
     events: combineEvents(observers, (error) => ports.defect(error)),
     tracked: {
@@ -371,7 +367,9 @@ export function pipelineOptions(
       mayLackPeers: () => false,
       hasAwayPeers: () => false,
       isEnding: () => false,
-      isResuming: () => false,
+      isResuming,
+      isResumingInCluster: own.isResumingInCluster,
+      isRelinking: () => false,
       isCatchingUp: () => false,
       signsWithOtherKey: () => false,
       ...overrides,

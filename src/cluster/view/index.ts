@@ -12,6 +12,7 @@ export {
   type WebServer,
 } from './announcement.ts';
 export { isOptionalHttpServer, isOptionalPool } from './optional-pools.ts';
+export { isAlone, peerByHash, peersOf, processesOf } from './peers.ts';
 export { viewOfPool } from './pool-view.ts';
 export { workersOf, HttpWorkerChooser } from './workers.ts';
 export { ViewKeeper } from './view-keeper.ts';

@@ -35,7 +35,7 @@ import {
 import { DryAnchoring } from './explained-media.ts';
 import type { Explanation, Source } from './explanation.ts';
 import { locationOfKey, ringOf } from './key-location.ts';
-import { RecordingPorts, type Surroundings } from './recording-ports.ts';
+import { dryPresence, RecordingPorts, type Surroundings } from './recording-ports.ts';
 import type { SavedRequest } from './saved-request.ts';
 import { syntheticArrival } from './synthetic-arrival.ts';
 import { seenFlow, seenStamp } from './seen-session.ts';
@@ -167,6 +167,8 @@ async function run(
     schedule: () => () => undefined,
     media,
     ports,
+    presence: dryPresence(surroundings),
+    peer: { ...options.peer, isRelinking: () => false },
     counters,
     keys: () => keys,
     windows: options.windows && readOnlyWindows(options.windows, (name) => (overloaded = name)),

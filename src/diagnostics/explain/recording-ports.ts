@@ -3,7 +3,7 @@ import type { Engines } from '../../media/engines.ts';
 import { hostPortOf } from '../../sip-proxy/outgoing/next-hop.ts';
 import type { Assignment } from '../../sip/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
-import type { PipelinePorts } from '../../sip-proxy/ports.ts';
+import type { PipelineOptions, PipelinePorts } from '../../sip-proxy/ports.ts';
 import type { SipDestination, SipTarget } from '../../sip-proxy/sip-target.ts';
 import type { Outcome } from './explanation.ts';
 import type { Query } from '../../cluster/messages/index.ts';
@@ -19,6 +19,17 @@ export interface Surroundings {
   readonly numberKnown: (number: string) => Promise<void>;
   /** Omitted without `media`. */
   readonly engines?: Pick<Engines, 'ranked'>;
+}
+
+/** Returns the states of other peers for a dry run, which must start no probe, search or timeout. */
+export function dryPresence({ isSilent }: Surroundings): PipelineOptions['presence'] {
+  return {
+    ofInstance: (instance) => (isSilent(instance) ? 'silent' : 'up'),
+    ofLink: () => 'up',
+    ofFlows: () => 'awaited',
+    wayTo: (peer) => peer,
+    waitsForSip: isSilent,
+  };
 }
 
 /** Pipeline ports that send nothing and record where the request would have gone. */
@@ -61,21 +72,6 @@ export class RecordingPorts implements PipelinePorts {
     }
     this.outcome = { kind: 'instance', instance, by: reason, passedOver: this.#passedOver };
     return true;
-  }
-
-  isSilent(instance: string): boolean {
-    return this.#surroundings.isSilent(instance);
-  }
-
-  linkTo(): 'up' {
-    return 'up';
-  }
-
-  readonly wayTo = (peer: string): string => peer;
-  readonly flowsAt = (): 'awaited' => 'awaited';
-
-  isExpected(): boolean {
-    return false;
   }
 
   answer(_flow: string, _target: unknown, response: { status: number; text: string }): void {

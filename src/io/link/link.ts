@@ -4,6 +4,7 @@ import type { Envelope } from '../../routing/envelope.ts';
 import type { SipTarget } from '../../sip-proxy/sip-target.ts';
 import type { Assignment } from '../../sip/index.ts';
 import type { PeerAsk } from '../../cluster/messages/index.ts';
+import type { RelayLinks } from '../../routing/detours.ts';
 
 /**
  * The connections from this peer to all other peers, which are addressed by member name.
@@ -19,40 +20,13 @@ import type { PeerAsk } from '../../cluster/messages/index.ts';
  * Links do not retransmit. When a link breaks, its queued SIP messages are lost, its HTTP exchanges are reset, and it
  * reconnects with backoff.
  */
-export interface Links {
+export interface Links extends RelayLinks {
   /** Starts the link server. Rejects if the address cannot be bound. */
   start(): Promise<void>;
   /** Replaces the list of live members, excluding this peer. Links to members that are no longer listed are closed. */
   setPeers(peers: readonly LinkPeer[]): void;
-  /** Returns whether the link to the peer accepts new requests now. */
-  isUp(peer: string): boolean;
-  /**
-   * Returns whether the link to the peer went down recently and no connection attempt has been refused since. Such a
-   * peer may only be stalled and can still recover.
-   */
-  isSilent(peer: string): boolean;
-  /** Returns whether the link to the peer is up, but so full that it drops notifications, and may drop a SIP request. */
-  isCongested(peer: string): boolean;
-  /**
-   * Returns whether the remote peer's process has exited: its link was up, and its host is still reachable but has
-   * refused a later connection attempt. Gossip may not have detected the exit yet.
-   */
-  hasEnded(peer: string): boolean;
   /** Returns the last connection failure of a peer. */
   findings(peer: string): LinkFindings;
-  /**
-   * Relays a fully rewritten SIP request to the instance's peer. Returns false if it was not sent: try the next
-   * instance.
-   */
-  sendSipRequest(peer: string, message: Buffer, envelope: Envelope): boolean;
-  /** Relays a SIP response to the peer that has the client's flow. Returns false if it was not sent. */
-  sendSipResponse(peer: string, message: Buffer): boolean;
-  /**
-   * Relays a final SIP response to another peer, which passes it to its application. Returns false if it was not sent.
-   */
-  sendToApplication(peer: string, message: Buffer): boolean;
-  /** Relays a SIP request to the peer that has the client's flow. Returns false if it was not sent. */
-  sendToFlow(peer: string, flow: string, target: SipTarget | undefined, message: Buffer): boolean;
   /**
    * Sends a one-way `Note` frame, such as a directory entry. If there is no link, the frame is dropped and counted.
    * @param isShared true if every peer would make the same routing decision without this frame, so that the frame can
@@ -71,13 +45,6 @@ export interface Links {
     questions: readonly PeerAsk[],
     answered: (assignment: Assignment | undefined, unanswered?: readonly string[]) => void,
   ): void;
-  /** Relays an HTTP request to the instance's peer. Returns undefined if it was not sent: try the next instance. */
-  openHttp(
-    peer: string,
-    request: RequestHead,
-    envelope: Envelope,
-    response: ResponseReceiver,
-  ): RequestReceiver | undefined;
   /**
    * Reports to a peer that an HTTP client's connection that used NTLM or Negotiate has closed; see
    * {@link Envelope.client}. If there is no link, the report is lost, and that peer's state for the client expires by

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
+import type { Presence } from '../../cluster/presence/index.ts';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { Timer } from '../../base/timer.ts';
 import { featureLevels } from '../../cluster/features.ts';
@@ -22,9 +23,6 @@ import { incomingKey, outgoingKey, type EndedLegs } from './ended-legs.ts';
 /** `epoch` is the start time of the process, and `ending` is in Latin-1. */
 type RingingLeg = readonly [peer: string, epoch: number, ending: string];
 
-/** `exited` is certain. A `silent` process has been declared dead, but may only be paused. */
-export type Fate = 'alive' | 'exiting' | 'exited' | 'silent';
-
 export interface RingingLegsParts {
   readonly self: string;
   readonly epoch: number;
@@ -33,7 +31,7 @@ export interface RingingLegsParts {
   readonly counters: Counters;
   readonly ended: EndedLegs;
   /** Returns `exiting` for a process that has exited, but whose sessions no other instance has taken over yet. */
-  readonly fateOf: (peer: string, epoch: number) => Fate;
+  readonly presence: Pick<Presence, 'ofProcess'>;
 }
 
 /** Another process with ringing legs. */
@@ -123,11 +121,12 @@ export class RingingLegs {
   }
 
   #check(watch: Watch): void {
-    const { tables, clock, fateOf } = this.#parts;
-    const [fate, nowMs] = [fateOf(watch.peer, watch.epoch), clock.now()];
+    const { tables, clock, presence } = this.#parts;
+    const [fate, nowMs] = [presence.ofProcess(watch.peer, watch.epoch), clock.now()];
     watch.deadAtMs = fate === 'alive' || fate === 'exiting' ? undefined : (watch.deadAtMs ?? nowMs);
     const deadMs = nowMs - (watch.deadAtMs ?? nowMs);
-    if (fate === 'alive' || (fate === 'silent' && deadMs < recoveryLimits.legSilenceMs)) return;
+    if (fate === 'alive' || (fate === 'declared-dead' && deadMs < recoveryLimits.legSilenceMs))
+      return;
     if (tables.owns(hashedShardOf(watch.peer)))
       this.#end(watch, deadMs >= recoveryLimits.legRejectionMs);
   }

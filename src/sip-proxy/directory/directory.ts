@@ -16,13 +16,13 @@ import { callName, callOf, inviteOf } from '../../calls/call-names.ts';
 import { forwardingLimits } from '../limits.ts';
 import { isKeyDigest } from '../../ring/index.ts';
 import { fallbackKey } from '../../routing/routing-key.ts';
-import { holdersOf, entryHolders, isAlone, isGossipSpreading, peersOf } from './entry-holders.ts';
+import { holdersOf, entryHolders, isGossipSpreading } from './entry-holders.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRoute, SipRequest } from '../request.ts';
 import { isRejectionEntry, mayHaveCopies, rejectionIn, rejectionName } from './rejections.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import type { Searcher } from './search.ts';
-import type { ClusterView } from '../../cluster/view/index.ts';
+import { isAlone, peersOf, type ClusterView } from '../../cluster/view/index.ts';
 
 /*
  * The transaction directory records which instance has which SIP transaction.

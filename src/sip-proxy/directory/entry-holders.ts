@@ -1,7 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import { hash64 } from '../../sip/index.ts';
-import type { ClusterView, PastRing } from '../../cluster/view/index.ts';
+import { peersOf, type ClusterView, type PastRing } from '../../cluster/view/index.ts';
 
 /**
  * Returns the peers to which a directory entry is sent. Normally these are the first ring successors of the digest.
@@ -58,23 +57,8 @@ function successorsOn(
   return (peers ?? ring).successors(digest, transactionLimits.entryHolders);
 }
 
-/** Returns all live peers. Remote servers are not included, because they store no directory entries. */
-export function peersOf({ instances, peers }: ClusterView): readonly string[] {
-  return peers === undefined ? [...instances.keys()] : peers.members.map(({ name }) => name);
-}
-
-/** Returns the live peer whose name has a given `hash64`. Messages use the hash where a name would not fit. */
-export function peerByHash(view: ClusterView, hash: string): string | undefined {
-  return peersOf(view).find((name) => hash64(name) === hash);
-}
-
 /** Returns whether a change of the ring or the rules is so recent that some peers may not have received it. */
 export function isGossipSpreading({ convergingUntilMs }: ClusterView, nowMs: number): boolean {
   const { timeoutMs, gossipSpreadMs } = transactionLimits;
   return convergingUntilMs > nowMs && nowMs - (convergingUntilMs - timeoutMs) < gossipSpreadMs;
-}
-
-/** Whether this is the only peer, so that there are no other entries to query. */
-export function isAlone({ peers, instances }: ClusterView): boolean {
-  return (peers?.members.length ?? instances.size) < 2;
 }

@@ -5,7 +5,7 @@ import { mediaLimits } from '../../media/limits.ts';
 import type { Releases } from '../../media/releases.ts';
 import { isConfirmed, isOrphan, type Session, type SessionState } from '../../media/session.ts';
 import { hash64, isChallenge, type SipMessage } from '../../sip/index.ts';
-import { peersOf } from '../directory/entry-holders.ts';
+import { peersOf } from '../../cluster/view/index.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { Anchor } from './anchor.ts';
 

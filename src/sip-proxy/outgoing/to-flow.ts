@@ -113,14 +113,14 @@ function flowDestination(
 function watchWay(
   { arrival, message }: SipRequest,
   { peer, transport }: FlowToken,
-  { ports, names }: PipelineOptions,
+  { presence, names }: PipelineOptions,
 ): (() => boolean) | undefined {
   if (peer === names.self || [arrival.transport, transport].includes('UDP')) return undefined;
   if (!['INVITE', 'CANCEL', 'BYE', 'UPDATE'].includes(message.method)) return undefined;
-  let way = ports.wayTo(peer);
+  let way = presence.wayTo(peer);
   return () => {
     const former = way;
-    way = ports.wayTo(peer);
+    way = presence.wayTo(peer);
     return way !== undefined && way !== former;
   };
 }
@@ -137,13 +137,13 @@ function watchWay(
 function waitOrReject(
   request: SipRequest,
   { peer }: FlowToken,
-  { ports, names, counters }: PipelineOptions,
+  { presence, names, counters }: PipelineOptions,
   { transactions, reject }: Outgoing,
   hasRedialled: boolean,
 ): void {
   const { message, arrival } = request;
   if (message.method !== 'CANCEL' || peer === names.self || hasRedialled) {
-    const flows = ports.flowsAt(peer);
+    const flows = presence.ofFlows(peer);
     if (flows === 'gone') return reject(request, flowGone);
     const isHopeless = message.toTag === undefined || (hasRedialled && arrival.transport !== 'UDP');
     if (flows === 'cut-off' && isHopeless) return reject(request, flowCutOff);

@@ -11,7 +11,7 @@ import type {
 import type { Envelope } from '../../../routing/envelope.ts';
 import { attemptParameter, hash64, viaParameter, type SipMessage } from '../../../sip/index.ts';
 import { deliverTo } from '../../deliver.ts';
-import { peerByHash, peersOf } from '../../directory/entry-holders.ts';
+import { peerByHash, peersOf } from '../../../cluster/view/index.ts';
 import { slowLinkLimits } from '../../limits.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { SipRequest, SipRoute } from '../../request.ts';
@@ -276,9 +276,9 @@ export class DivertedInvites {
 
   /** Sends an announcement. A full link would drop it, so the peers behind such a link get it once there is room. */
   #announce(message: InviteDiverted, peers: readonly string[], untilMs: number): void {
-    const { ports, now } = this.#options;
+    const { ports, presence, now } = this.#options;
     if (this.#announced?.peek(message.transaction)?.includes(message) !== true) return;
-    const blocked = peers.filter((peer) => ports.linkTo(peer) !== 'up');
+    const blocked = peers.filter((peer) => presence.ofLink(peer) !== 'up');
     for (const peer of peers) if (!blocked.includes(peer)) ports.notify(peer, message);
     if (blocked.length === 0 || now() >= untilMs || !this.#branches.has(message.transaction))
       return;

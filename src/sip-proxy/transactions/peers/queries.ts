@@ -4,7 +4,7 @@ import { featureLevels } from '../../../cluster/features.ts';
 import type { ForwardingQuery } from '../../../cluster/messages/index.ts';
 import type { Assignment, SipMessage } from '../../../sip/index.ts';
 import type { Directory } from '../../directory/directory.ts';
-import { peersOf } from '../../directory/entry-holders.ts';
+import { peersOf } from '../../../cluster/view/index.ts';
 import type { Searcher } from '../../directory/search.ts';
 import { forwardingLimits } from '../../limits.ts';
 import type { PipelineOptions } from '../../ports.ts';

@@ -94,7 +94,7 @@ export class StrayCancels {
     const isIncomplete = isInDoubt && this.#options.peer.mayLackPeers();
     if (isIncomplete && (request.arrival.transport === 'UDP' || !isReliable)) return true;
     if (known === undefined) return false;
-    return known.instance !== instance || this.#options.ports.linkTo(instance) === 'down';
+    return known.instance !== instance || this.#options.presence.ofLink(instance) === 'down';
   }
 
   /**

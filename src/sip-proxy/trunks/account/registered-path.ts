@@ -70,12 +70,12 @@ export function registerAccepted(
   request: Pick<SipRequest, 'message' | 'sender'>,
   response: SipMessage,
   target: SipTarget,
-  { accounts, names, ports }: PipelineOptions,
+  { accounts, names, presence }: PipelineOptions,
 ): void {
   const lifetimeMs = grantedMs(request.message, response);
   const { trunk, sendingPeer = names.self } = target;
   if (lifetimeMs === undefined || trunk === undefined || request.sender === undefined) return;
-  const peer = ports.wayTo(sendingPeer) === undefined ? names.self : sendingPeer;
+  const peer = presence.wayTo(sendingPeer) === undefined ? names.self : sendingPeer;
   const binding = { peer, target, contact: '', lifetimeMs };
   accounts?.bindings.set(trunk, request.sender, binding, response);
 }

@@ -68,15 +68,14 @@ export class SendingPeer {
 
   /** A peer that has lost only its links keeps the registration. */
   #mayHaveFailed(peer: string): boolean {
-    const { names, ports } = this.#options;
-    return (
-      peer !== names.self && ports.wayTo(peer) === undefined && ports.flowsAt(peer) !== 'cut-off'
-    );
+    const { names, presence } = this.#options;
+    if (peer === names.self) return false;
+    return presence.wayTo(peer) === undefined && presence.ofFlows(peer) !== 'cut-off';
   }
 
   /** Names the sending peer and the link to it. The result is empty for this peer, and undefined if the request waits. */
   #findPath(): string | undefined {
-    const { accounts, names, ports, now } = this.#options;
+    const { accounts, names, presence, now } = this.#options;
     const { trunk = '' } = this.#target;
     if (this.#followsRegistration && accounts !== undefined) {
       const { peer = this.#target.sendingPeer ?? names.self } =
@@ -86,7 +85,7 @@ export class SendingPeer {
       this.#target = { ...this.#target, sendingPeer: peer };
     }
     const { sendingPeer = names.self } = this.#target;
-    const link = ports.wayTo(sendingPeer);
+    const link = presence.wayTo(sendingPeer);
     return link === undefined ? '' : `${sendingPeer} ${link}`;
   }
 }

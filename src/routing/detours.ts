@@ -1,17 +1,41 @@
 import type { Counters } from '../base/counters.ts';
 import { featureLevels } from '../cluster/features.ts';
+import { presenceLimits } from '../cluster/limits.ts';
 import type { DetourOffer, DetourQuery, Messenger } from '../cluster/messages/index.ts';
+import type { LinkFacts } from '../cluster/presence/index.ts';
 import { hostOf } from '../cluster/tables/index.ts';
-import { workersOf, type ClusterView } from '../cluster/view/index.ts';
-import type { Envelope } from '../routing/envelope.ts';
+import { peerByHash, peersOf, workersOf, type ClusterView } from '../cluster/view/index.ts';
+import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/index.ts';
 import { hash64 } from '../sip/index.ts';
-import { peerByHash, peersOf } from '../sip-proxy/directory/entry-holders.ts';
 import type { SipTarget } from '../sip-proxy/sip-target.ts';
-import { detourLimits } from './limits.ts';
-import type { World } from './world.ts';
+import type { Envelope } from './envelope.ts';
+
+/** The methods of the links that carry requests and responses; see `io/link/link.ts`. */
+export interface RelayLinks extends LinkFacts {
+  /**
+   * Relays a fully rewritten SIP request to the instance's peer. Returns false if it was not sent: try the next
+   * instance.
+   */
+  sendSipRequest(peer: string, message: Buffer, envelope: Envelope): boolean;
+  /** Relays a SIP response to the peer that has the client's flow. Returns false if it was not sent. */
+  sendSipResponse(peer: string, message: Buffer): boolean;
+  /**
+   * Relays a final SIP response to another peer, which passes it to its application. Returns false if it was not sent.
+   */
+  sendToApplication(peer: string, message: Buffer): boolean;
+  /** Relays a SIP request to the peer that has the client's flow. Returns false if it was not sent. */
+  sendToFlow(peer: string, flow: string, target: SipTarget | undefined, message: Buffer): boolean;
+  /** Relays an HTTP request to the instance's peer. Returns undefined if it was not sent: try the next instance. */
+  openHttp(
+    peer: string,
+    request: RequestHead,
+    envelope: Envelope,
+    response: ResponseReceiver,
+  ): RequestReceiver | undefined;
+}
 
 export interface DetoursOptions {
-  readonly links: World['links'];
+  readonly links: () => RelayLinks;
   readonly messenger: Messenger;
   readonly counters: Counters;
   readonly view: () => ClusterView;
@@ -53,31 +77,33 @@ export class Detours {
   /** Sends a request through a third peer. Returns false if there is a direct link, or no detour is known yet. */
   sendRequest(peer: string, message: Buffer, envelope: Envelope): boolean {
     const { links, view, counters } = this.#options;
-    if (links.isUp(peer) || links.hasEnded(peer)) return false;
+    if (links().isUp(peer) || links().hasEnded(peer)) return false;
     if (view().level < featureLevels.slowLinks) return false;
     this.#refreshed(peer);
-    const via = this.#via(peer, detourLimits.requestsMs);
+    const via = this.#via(peer, presenceLimits.requestsMs);
     if (via === undefined) return false;
-    const isSent = links.sendSipRequest(via, message, { ...envelope, hop: 2 });
+    const isSent = links().sendSipRequest(via, message, { ...envelope, hop: 2 });
     if (isSent) counters.count('sip_slow_links', 'detour');
     return isSent;
   }
 
-  /** Whether requests to or from a peer take a detour at present. */
-  isInUse(peer: string): boolean {
-    return (
-      this.#via(peer, detourLimits.requestsMs) !== undefined && !this.#options.links.isUp(peer)
-    );
+  /** Sends a response over the link or a detour. Returns false if there is neither. */
+  sendResponse(peer: string, message: Buffer): boolean {
+    const links = this.#options.links();
+    // A response normally returns on the connection that this peer has accepted, whose failure shows seconds later.
+    const isInUse = this.#via(peer, presenceLimits.requestsMs) !== undefined && !links.isUp(peer);
+    if (isInUse && this.#respondOnDetour(peer, message)) return true;
+    return links.sendSipResponse(peer, message) || this.#respondOnDetour(peer, message);
   }
 
   /** Sends a response through a third peer, preferably the one that has passed its request on. Returns false if there is none. */
-  sendResponse(peer: string, message: Buffer): boolean {
+  #respondOnDetour(peer: string, message: Buffer): boolean {
     if (this.#hasOffered(peer)) {
       this.#refreshed(peer);
       return false;
     }
-    const via = this.#via(peer, detourLimits.responsesMs) ?? this.wayTo(peer) ?? peer;
-    return via !== peer && this.#options.links.sendSipResponse(via, message);
+    const via = this.#via(peer, presenceLimits.responsesMs) ?? this.wayTo(peer) ?? peer;
+    return via !== peer && this.#options.links().sendSipResponse(via, message);
   }
 
   /** Sends a request for another peer's flow through a third peer. Returns false if there is none. */
@@ -85,7 +111,7 @@ export class Detours {
     const { links, counters } = this.#options;
     const via = this.wayTo(peer) ?? peer;
     const isSent =
-      via !== peer && links.sendToFlow(via, `${flow}@${hash64(peer)}`, target, message);
+      via !== peer && links().sendToFlow(via, `${flow}@${hash64(peer)}`, target, message);
     if (isSent) counters.count('sip_slow_links', 'detour');
     return isSent;
   }
@@ -100,7 +126,7 @@ export class Detours {
     const { links, view } = this.#options;
     const [flow = '', hash] = named.split('@');
     if (hash === undefined) return flow;
-    const isSent = links.sendToFlow(peerByHash(view(), hash) ?? '', flow, target, message);
+    const isSent = links().sendToFlow(peerByHash(view(), hash) ?? '', flow, target, message);
     return isSent || target === undefined ? undefined : flow;
   }
 
@@ -110,27 +136,27 @@ export class Detours {
    */
   wayTo(peer: string): string | undefined {
     const { links, view } = this.#options;
-    if (links.isUp(peer)) return peer;
+    if (links().isUp(peer)) return peer;
     if (view().level < featureLevels.flowDetours || !this.mayBeAlive(peer)) return undefined;
     const confirmed = this.viaForHttp(peer);
     if (confirmed !== undefined || !this.#mayFind(peer)) return confirmed;
     const ends = [peer, view().self].map(hostOf);
     const thirds = peersOf(view()).filter((name) => !ends.includes(hostOf(name)));
-    return [this.#entryOf(peer).via ?? peer, ...thirds].find((name) => links.isUp(name));
+    return [this.#entryOf(peer).via ?? peer, ...thirds].find((name) => links().isUp(name));
   }
 
   /** Whether neither gossip nor a closed port has shown that another peer is dead. */
   mayBeAlive(peer: string): boolean {
     const { links, view } = this.#options;
-    return peer !== view().self && !links.hasEnded(peer) && peersOf(view()).includes(peer);
+    return peer !== view().self && !links().hasEnded(peer) && peersOf(view()).includes(peer);
   }
 
   /** Returns the third peer for an HTTP request to a peer without a link, or undefined if none is known yet. */
   viaForHttp(peer: string): string | undefined {
     const { links, now } = this.#options;
     const { via, learnedAtMs, isDoubted } = this.#refreshed(peer);
-    const isCurrent = !isDoubted && now() - learnedAtMs < detourLimits.requestsMs;
-    return via !== undefined && isCurrent && links.isUp(via) ? via : undefined;
+    const isCurrent = !isDoubted && now() - learnedAtMs < presenceLimits.requestsMs;
+    return via !== undefined && isCurrent && links().isUp(via) ? via : undefined;
   }
 
   /** Must be called when a link has come up, because the queries that found no detour say nothing about the network now. */
@@ -151,7 +177,7 @@ export class Detours {
    */
   forgetThrough(instance: string): boolean {
     const isInUse = ({ learnedAtMs, isQuerying }: Detour): boolean =>
-      isQuerying || this.#options.now() - learnedAtMs < detourLimits.requestsMs;
+      isQuerying || this.#options.now() - learnedAtMs < presenceLimits.requestsMs;
     const broken = [...this.#byPeer.values()].filter(
       (detour) => hostOf(detour.via ?? '') === instance && isInUse(detour),
     );
@@ -164,20 +190,20 @@ export class Detours {
    * link's finding counts only if no third peer reaches that peer.
    */
   hasEnded(peer: string): boolean {
-    if (!this.#options.links.hasEnded(peer)) return false;
+    if (!this.#options.links().hasEnded(peer)) return false;
     return this.viaForHttp(peer) === undefined && !this.#mayFind(peer);
   }
 
   /** Whether a running query may find a detour, so that SIP requests should wait for its result. */
   isSearching(peer: string): boolean {
-    return this.#mayFind(peer) && !this.#options.links.hasEnded(peer);
+    return this.#mayFind(peer) && !this.#options.links().hasEnded(peer);
   }
 
   #mayFind(peer: string): boolean {
     const detour = this.#byPeer.get(peer);
     if (detour?.isQuerying !== true) return false;
     const ageMs = this.#options.now() - detour.learnedAtMs;
-    return detour.via !== undefined || ageMs >= detourLimits.absentMs;
+    return detour.via !== undefined || ageMs >= presenceLimits.absentMs;
   }
 
   /** Whether a relayed request is on a detour through this peer. A returned request has no routing key digest. */
@@ -191,7 +217,7 @@ export class Detours {
     const instance = view().instances.get(envelope.instance);
     if (instance === undefined) return false;
     return workersOf(instance, envelope.keyDigest).some(({ name, peer = name }) =>
-      links.sendSipRequest(peer, message, envelope),
+      links().sendSipRequest(peer, message, envelope),
     );
   }
 
@@ -199,7 +225,7 @@ export class Detours {
   offer({ from: hash, to }: DetourQuery): string | undefined {
     const { links, messenger, view, now } = this.#options;
     const from = peerByHash(view(), hash);
-    if (from === undefined || !links.isUp(from) || !links.isUp(to)) return undefined;
+    if (from === undefined || !links().isUp(from) || !links().isUp(to)) return undefined;
     this.#forgetDeparted();
     this.#offeredAtMs.set(from, now()).set(to, now());
     messenger.notify(to, { kind: 'detour', peer: from, via: hash64(view().self) });
@@ -223,13 +249,13 @@ export class Detours {
   #hasOffered(peer: string): boolean {
     const offeredAtMs = this.#offeredAtMs.get(peer) ?? -Infinity;
     const isLatest = offeredAtMs >= (this.#byPeer.get(peer)?.learnedAtMs ?? -Infinity);
-    return isLatest && this.#options.now() - offeredAtMs < detourLimits.responsesMs;
+    return isLatest && this.#options.now() - offeredAtMs < presenceLimits.responsesMs;
   }
 
   /** Returns the entry of a peer, and starts a query if the entry is due for one. */
   #refreshed(peer: string): Detour {
     const detour = this.#entryOf(peer);
-    const isOld = this.#options.now() - detour.learnedAtMs >= detourLimits.refreshMs;
+    const isOld = this.#options.now() - detour.learnedAtMs >= presenceLimits.refreshMs;
     if (isOld || detour.isDoubted) this.#search(peer, detour);
     return detour;
   }
@@ -237,7 +263,7 @@ export class Detours {
   #search(to: string, detour: Detour): void {
     const { links, messenger, view, now } = this.#options;
     if (detour.isQuerying) return;
-    const others = peersOf(view()).filter((peer) => peer !== to && links.isUp(peer));
+    const others = peersOf(view()).filter((peer) => peer !== to && links().isUp(peer));
     if (others.length === 0) return;
     detour.isQuerying = true;
     messenger.query(others, { kind: 'find-detour', from: hash64(view().self), to }, (found) => {

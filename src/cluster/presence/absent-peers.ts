@@ -1,20 +1,13 @@
-import { healthLimits } from '../availability/limits.ts';
-import type { Clock } from '../base/clock.ts';
-import { instanceNameOf, isLiving, type AnnouncedMember } from '../cluster/view/index.ts';
-import type { ProbeHost } from './host-probe.ts';
-import { detourLimits } from './limits.ts';
+import { healthLimits } from '../../availability/limits.ts';
+import { presenceLimits } from '../limits.ts';
+import { instanceNameOf, isLiving, type AnnouncedMember } from '../view/index.ts';
+import type { PresenceFacts } from './facts.ts';
 
-export interface AbsentPeersParts {
-  /** The name of the local instance. */
-  readonly instance: string;
-  readonly clock: Clock;
-  readonly probeHost: ProbeHost;
-  readonly isLinked: (peer: string) => boolean;
-  readonly hasEnded: (peer: string) => boolean;
-  readonly isLongAbsent: (peer: string) => boolean;
-  /** Asks for a new cluster view. */
-  readonly onChange: () => void;
-}
+/** Reports whether the host of a `host:port` runs, or undefined if that cannot be found out, and whether the port is open. */
+export type ProbeHost = (
+  hostPort: string,
+  done: (isUp: boolean | undefined, isOpen?: boolean) => void,
+) => void;
 
 interface Absence {
   /** The peer's gossip state when its host was last probed. */
@@ -34,17 +27,21 @@ interface Absence {
  * pause so are its clients' connections. They therefore wait for one SIP transaction, unless the whole host is silent.
  */
 export class AbsentPeers {
-  readonly #parts: AbsentPeersParts;
+  readonly #facts: PresenceFacts;
+  readonly #probeHost: ProbeHost;
+  readonly #onChange: () => void;
   /** The instances that have been serving. Those that are present have no absence. */
   readonly #known = new Map<string, Absence | undefined>();
 
-  constructor(parts: AbsentPeersParts) {
-    this.#parts = parts;
+  constructor(facts: PresenceFacts, probeHost: ProbeHost, onChange: () => void) {
+    this.#facts = facts;
+    this.#probeHost = probeHost;
+    this.#onChange = onChange;
   }
 
   isAwaited(instance: string): boolean {
     const absence = this.#known.get(instance);
-    if (absence?.isOld && this.#parts.isLongAbsent(instance)) return false;
+    if (absence?.isOld && this.#facts.tables.isLongAbsent(instance)) return false;
     return absence !== undefined && !absence.isOver && absence.isHostUp !== false;
   }
 
@@ -58,14 +55,14 @@ export class AbsentPeers {
   }
 
   follow(members: readonly AnnouncedMember[]): void {
-    const { instance, hasEnded } = this.#parts;
+    const { instance, world } = this.#facts;
     const peers = members.filter(
       (it) => it.name === instanceNameOf(it) && it.name !== instance && it.state !== 'left',
     );
     const names = new Set(peers.map(({ name }) => name));
     for (const name of this.#known.keys()) if (!names.has(name)) this.#known.delete(name);
     const serving = members.filter(
-      (it) => isServing(it) && it.state === 'alive' && !hasEnded(it.name),
+      (it) => isServing(it) && it.state === 'alive' && !world.links.hasEnded(it.name),
     );
     const processes = Map.groupBy(serving, instanceNameOf);
     for (const member of peers) this.#update(member, processes.get(member.name) ?? []);
@@ -76,7 +73,7 @@ export class AbsentPeers {
     const { name, announced } = member;
     const isNew = announced?.status !== 'joining' && !this.#known.has(name);
     if (isNew && !isLiving(member)) this.#begin(name).isOld = true;
-    else if (isNew || serving.some((it) => this.#parts.isLinked(it.name)))
+    else if (isNew || serving.some((it) => this.#facts.world.links.isUp(it.name)))
       this.#known.set(name, undefined);
     if (serving.length === 0 && this.#known.has(name)) this.#probe(member);
   }
@@ -87,20 +84,20 @@ export class AbsentPeers {
     if (absence.state === state) return;
     absence.state = state;
     absence.link = announced?.link ?? '';
-    this.#parts.probeHost(absence.link, (isUp = false, isOpen = false) => {
+    this.#probeHost(absence.link, (isUp = false, isOpen = false) => {
       absence.isPortClosed = isUp && !isOpen;
       absence.isHostUp = isUp;
-      this.#parts.onChange();
+      this.#onChange();
     });
   }
 
   /** A watchdog may kill a paused peer at any time. */
   #watchPort(instance: string, absence: Absence): void {
-    const { clock, probeHost } = this.#parts;
+    const { clock } = this.#facts.world;
     absence.isWatched = true;
-    probeHost(absence.link, (isUp = false, isOpen = false) => {
+    this.#probeHost(absence.link, (isUp = false, isOpen = false) => {
       absence.isPortClosed = isUp && !isOpen;
-      clock.schedule(clock.now() + detourLimits.portProbeMs, () => {
+      clock.schedule(clock.now() + presenceLimits.portProbeMs, () => {
         if (this.#known.get(instance) === absence && this.isPaused(instance))
           this.#watchPort(instance, absence);
       });
@@ -108,15 +105,15 @@ export class AbsentPeers {
   }
 
   #begin(instance: string): Absence {
-    const { clock } = this.#parts;
+    const { clock } = this.#facts.world;
     const absence: Absence = { link: '' };
     this.#known.set(instance, absence);
     const after = (delayMs: number, change: () => void): void =>
       void clock.schedule(clock.now() + delayMs, () => {
         change();
-        if (this.#known.get(instance) === absence) this.#parts.onChange();
+        if (this.#known.get(instance) === absence) this.#onChange();
       });
-    after(detourLimits.hostResponseMs, () => (absence.isHostUp ??= false));
+    after(presenceLimits.hostResponseMs, () => (absence.isHostUp ??= false));
     after(healthLimits.pauseMsMax, () => (absence.isOver = true));
     return absence;
   }

@@ -1,0 +1,214 @@
+/*
+ * Combines the evidence of gossip, links, probes and stalls into the state of each peer. A paused peer and a dead one look
+ * alike at first, so new requests go elsewhere at once, while dialogs wait: any other server would reject them.
+ *
+ * | Other peer  | Evidence                    | Lasts            | New request    | Dialog, to its server | Dialog, to its client | Repair           |
+ * | ----------- | --------------------------- | ---------------- | -------------- | --------------------- | --------------------- | ---------------- |
+ * | up          | The link is open            | 3 s into a pause | is sent        | is sent               | is sent               | counts its vote  |
+ * | congested   | The link's queue is filling | until it drains  | may fail over  | waits if it is full   | waits if it is full   | counts its vote  |
+ * | silent      | The link broke, and no      | 8 s, or until    | fails over     | takes a detour, or    | takes a detour, or    | needs a majority |
+ * |             | reconnect was refused       | declared dead    |                | waits                 | waits                 | without it       |
+ * | cut-off     | Still no link, but gossip   | without limit    | fails over; to | takes a detour, or    | takes a detour, or    | the same         |
+ * |             | reports the peer alive      |                  | its client 480 | waits for 8 s (1)     | waits                 |                  |
+ * | awaited     | Suspect, dead or exited;    | 32 s from the    | fails over     | goes directly (2), or | waits; 430 once the   | the same, unless |
+ * |             | its host responds in 0.3 s  | first suspicion  |                | waits                 | link port is closed   | exited or left   |
+ * | gone        | Left, or dead or exited and | until it rejoins | fails over; to | goes directly (2), or | gets 430              | the same         |
+ * |             | not awaited                 |                  | its client 430 | fails over            |                       |                  |
+ *
+ * | This peer   | Evidence                    | Lasts            | New request    | Dialog                                        | Repair           |
+ * | ----------- | --------------------------- | ---------------- | -------------- | --------------------------------------------- | ---------------- |
+ * | resuming    | It stalled for 2.5 s, and   | up to 2 s        | as a dialog    | is dropped if its sender repeats it (UDP) and | waits            |
+ * |             | has not emptied its sockets |                  |                | the cluster has other peers                   |                  |
+ * | relinking   | A link is down after that   | up to 2 s more   | waits          | waits                                         | needs a majority |
+ * | catching up | It compares its tables      | up to 3 s from   | waits if it    | is sent, or waits for a client's peer; its    | waits            |
+ * |             | after the stall             | the stall's end  | matches a rule | response is kept for 8 s for the next link    |                  |
+ * | ending      | It has closed its links     | until it exits   | as a dialog    | is dropped over UDP, so another peer gets it  | stops            |
+ *
+ * (1) After 2 s of these, this peer tries the server directly. A server on 127.0.0.1 is waited for 32 s.
+ * (2) Once a peer has exited or is declared dead (2.5 s or more), the others adopt its sidecar server if that responds to them,
+ *     also for new requests. One on 127.0.0.1 cannot. Sessions of a module, or with `proxyKeep`, move to their replica instead.
+ *
+ * A paused peer is up (what is sent stays unread), silent, awaited and then gone, until it resumes. "Its client" can be reached
+ * only on its connection to that peer. A detour leads through a third peer that has a link. A request that "waits" is dropped
+ * over UDP, and each retransmission is routed afresh. From a connection to a server, it is routed every 250 ms and gets 503 after
+ * 31 s. A new request waits too if its routing key is in use at the peer, or if it is for a silent or awaited peer's client.
+ */
+import { featureLevels } from '../features.ts';
+import { hostOf } from '../tables/index.ts';
+import { isLiving, livingPeers, processesOf, type InstanceStatus } from '../view/index.ts';
+import { AbsentPeers, type ProbeHost } from './absent-peers.ts';
+import type { LinkState, PresenceFacts } from './facts.ts';
+import { ownPresenceOf, type OwnPresence } from './own-presence.ts';
+
+export { isServing } from './absent-peers.ts';
+export type { LinkFacts } from './facts.ts';
+export type { AbsentPeers, OwnPresence, ProbeHost };
+
+/** The states of the other peers. Each kind of traffic has its own method, because some of the detectors start probes. */
+export class Presence {
+  readonly own: OwnPresence;
+  readonly absent: AbsentPeers;
+  readonly #facts: PresenceFacts;
+  /** The peers whose link has shown their exit. The links forget that when gossip declares a peer dead. */
+  readonly #exited = new Set<string>();
+  #hasLostAllPeers = false;
+
+  /** @param onChange asks for a new cluster view */
+  constructor(facts: PresenceFacts, probeHost: ProbeHost, onChange: () => void) {
+    this.#facts = facts;
+    this.own = ownPresenceOf(facts, this);
+    this.absent = new AbsentPeers(facts, probeHost, onChange);
+  }
+
+  /** Returns the state of an instance's peer for a SIP request. The peer is also silent during the search for a detour. */
+  ofInstance(instance: string): LinkState | 'silent' {
+    const view = this.#facts.view();
+    if (instance === view.instance) return 'up';
+    return processesOf(view, instance).every(this.#isSilent) ? 'silent' : this.ofLink(instance);
+  }
+
+  /** Returns the state of only the link to an instance's peer. A local, remote, adopted or awaited server needs none, and is `up`. */
+  ofLink(instance: string): LinkState {
+    const { world, view } = this.#facts;
+    if (instance === view().instance || view().instances.get(instance)?.isServer) return 'up';
+    let state: LinkState = 'down';
+    for (const peer of processesOf(view(), instance)) {
+      if (!world.links.isUp(peer)) continue;
+      if (world.links.isCongested(peer)) return 'congested';
+      state = 'up';
+    }
+    return state;
+  }
+
+  /** Returns the state of a peer to whose client a message could not be sent. `awaited` includes the states that end sooner. */
+  ofFlows(peer: string): 'awaited' | 'cut-off' | 'gone' {
+    const { config, world, detours, life, tables } = this.#facts;
+    if (peer === config.name || this.hasEnded(peer)) return 'gone';
+    // The other peers have closed their links if this one has paused, and have none yet if it has just started.
+    if (tables.isCatchingUp() || !life.hasJoined) return 'awaited';
+    if (this.absent.isPaused(hostOf(peer))) return 'awaited';
+    if (!detours.mayBeAlive(peer)) return 'gone';
+    // The link may have returned while a new connection to the client was being tried.
+    const isBack = world.links.isUp(peer) && !world.links.isCongested(peer);
+    return isBack || this.#isSilent(peer) ? 'awaited' : 'cut-off';
+  }
+
+  /** Returns the state of an instance's peer for an HTTP request, and searches for a detour if needed. With one, it is `up`. */
+  ofWebServer(instance: string): 'up' | 'cut-off' | 'gone' {
+    const { world, detours, upstreams, view } = this.#facts;
+    const peers = this.webProcessesOf(instance);
+    if (peers.some((peer) => world.links.isUp(peer) || detours.viaForHttp(peer) !== undefined))
+      return 'up';
+    // A request that was lost with the link goes to the adopted server next.
+    if (view().instances.get(instance)?.isServer && upstreams.servesHttp(instance)) return 'up';
+    return peers.every((peer) => detours.hasEnded(peer)) ? 'gone' : 'cut-off';
+  }
+
+  /** Returns whether the process that started at `epoch` runs, for a repair. One that is only declared dead may be paused. */
+  ofProcess(peer: string, epoch: number): 'alive' | 'exiting' | 'exited' | 'declared-dead' {
+    const { membership, tables, life } = this.#facts;
+    // The members and the tables may be out of date after a pause.
+    if (tables.isCatchingUp() || life.isEnding) return 'alive';
+    const { state, announced } = membership.members().find(({ name }) => name === peer) ?? {};
+    if ((announced?.epoch ?? 0) > epoch) return 'exited';
+    if (state === 'alive') return 'alive';
+    // A firewall may refuse a link just as the host of an exited process does, so gossip must agree.
+    if (state === 'suspect') return this.hasEnded(peer) ? 'exiting' : 'alive';
+    if (this.hasEnded(peer)) return 'exited';
+    return this.#isInMinority() ? 'alive' : 'declared-dead';
+  }
+
+  /** Returns another peer itself if its link is up, or else the third peer of a detour, for which it searches if needed. */
+  wayTo(peer: string): string | undefined {
+    return this.#facts.detours.wayTo(peer);
+  }
+
+  /** Whether a SIP request that could not be sent waits for its instance. Only a session waits for a cut-off or awaited peer. */
+  waitsForSip(instance: string, stake: 'transaction' | 'session'): boolean {
+    const state = this.ofInstance(instance);
+    if (state === 'silent' || state === 'congested') return true;
+    return stake === 'session' && this.#facts.upstreams.isExpected(instance);
+  }
+
+  /** Whether a web session waits for an awaited peer. After its own pause, this peer may not know of an absence yet. */
+  waitsForHttp(instance: string): boolean {
+    const { upstreams, tables, view } = this.#facts;
+    if (!view().instances.has(instance)) return false;
+    return upstreams.awaitsHttp(instance) || tables.isCatchingUp();
+  }
+
+  /** Returns whether a link to an instance's live or awaited peer is down, and has its detour confirmed before the next use. */
+  doubtLinks(instance: string): boolean {
+    const { world, detours, upstreams } = this.#facts;
+    const unlinked = this.webProcessesOf(instance).filter((peer) => !world.links.isUp(peer));
+    for (const peer of unlinked) detours.doubt(peer);
+    return unlinked.length > 0 || (!world.links.isUp(instance) && upstreams.awaitsHttp(instance));
+  }
+
+  /** Whether the process of a peer is known to have exited or left, so that it is not just out of reach. */
+  hasEnded(peer: string): boolean {
+    const { world, membership } = this.#facts;
+    if (this.#exited.has(peer) || world.links.hasEnded(peer)) return true;
+    return membership.members().some(({ name, state }) => name === peer && state === 'left');
+  }
+
+  /** Returns the peers that gossip has declared dead, or that have no link. */
+  awayPeers(): string[] {
+    const { world, membership } = this.#facts;
+    const unlinked = membership.peers.filter((name) => !world.links.isUp(name));
+    return [...membership.failedPeers(), ...unlinked];
+  }
+
+  /** Whether a peer is out of reach that may still be serving. That stays true for a lone host after gossip has forgotten the others. */
+  get isAnyPeerAway(): boolean {
+    return this.#hasLostAllPeers || this.awayPeers().length > 0;
+  }
+
+  /** Returns the other live processes that serve an instance's web sessions, if requests may wait for them or take a detour. */
+  webProcessesOf(instance: string): readonly string[] {
+    const { level, instances, instance: own } = this.#facts.view();
+    const target = instances.get(instance);
+    if (level < featureLevels.httpDetours || instance === own || target === undefined) return [];
+    if (target.isServer === true) return this.#hasLiveSidecar(instance) ? [instance] : [];
+    return hasSessions(target.status) ? processesOf(this.#facts.view(), instance) : [];
+  }
+
+  /** Must be called when a link to a peer has come up. */
+  peerUp(peer: string): void {
+    this.#exited.delete(peer);
+  }
+
+  /** Must be called with the other live peers whenever they may have changed. */
+  peersChanged(others: readonly string[]): void {
+    const { config, world, membership } = this.#facts;
+    for (const name of others) if (world.links.hasEnded(name)) this.#exited.add(name);
+    for (const exited of this.#exited)
+      if (!membership.members().some(({ name }) => name === exited)) this.#exited.delete(exited);
+    const isOtherHost = (name: string): boolean => hostOf(name) !== hostOf(config.name);
+    this.#hasLostAllPeers =
+      !others.some(isOtherHost) && (this.#hasLostAllPeers || this.awayPeers().some(isOtherHost));
+  }
+
+  readonly #isSilent = (peer: string): boolean =>
+    this.#facts.world.links.isSilent(peer) || this.#facts.detours.isSearching(peer);
+
+  /** Whether only a live peer reaches an instance's web server, although this peer has adopted its SIP server. */
+  #hasLiveSidecar(server: string): boolean {
+    const { world, membership } = this.#facts;
+    if (world.httpServers.poolOf(server) !== undefined) return false;
+    const peer = membership.members().find(({ name }) => name === server);
+    return peer !== undefined && isLiving(peer) && hasSessions(peer.announced?.status);
+  }
+
+  /** Whether most of the running peers are away. A peer that is cut off takes all the others for dead. */
+  #isInMinority(): boolean {
+    const away = this.awayPeers();
+    const living = livingPeers(this.#facts.membership.members());
+    const reached = living.filter(({ name }) => !away.includes(name));
+    return reached.length < away.filter((name) => !this.hasEnded(name)).length;
+  }
+}
+
+function hasSessions(status: InstanceStatus | undefined): boolean {
+  return status === 'ready' || status === 'draining';
+}
