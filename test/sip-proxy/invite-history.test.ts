@@ -25,11 +25,13 @@ describe('The history of INVITEs', () => {
       }
     });
 
-  it('forgets ordinary calls at its limit, and keeps the facts of a fault', () => {
+  it('forgets the oldest responses at its limit, and keeps the rarer facts', () => {
     const history = new InviteHistory();
-    history.add('rare', facts.bypassed);
+    history.add('a', facts.bypassed);
+    history.add('b', facts.settled);
     for (let call = 0; call <= 2 * forwardingLimits.callsRemembered; call++)
-      history.add(`${call}`, facts.settled);
-    assert.deepEqual([history.barsFailover('0'), history.barsFailover('rare')], [false, true]);
+      history.add(`${call}`, facts.responded);
+    assert.equal(history.barsOwnResponse('0'), false);
+    assert.deepEqual([history.barsFailover('a'), history.barsFailover('b')], [true, true]);
   });
 });

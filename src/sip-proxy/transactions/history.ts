@@ -17,10 +17,13 @@ export const facts = {
 
 type Fact = (typeof facts)[keyof typeof facts];
 
-/** Remembers the facts about recent INVITEs by the branch of our Via, also after their transactions have ended. */
+/**
+ * Remembers the facts about recent INVITEs by the branch of our Via, also after their transactions have ended. Facts are
+ * grouped by their rate, so that neither rejected requests nor ordinary calls evict the rare ones of a fault.
+ */
 export class InviteHistory {
   readonly #ordinary = new BoundedCache<number>(forwardingLimits.callsRemembered);
-  /** The facts that only a fault causes. They have a cache of their own, so that ordinary calls cannot evict them. */
+  readonly #settled = new BoundedCache<number>(forwardingLimits.callsRemembered);
   readonly #rare = new BoundedCache<number>(forwardingLimits.callsRemembered);
 
   /** @param isComputed whether this peer has computed the branch, which then needs no copy */
@@ -50,6 +53,7 @@ export class InviteHistory {
   }
 
   #cacheOf(fact: Fact): BoundedCache<number> {
+    if (fact === facts.settled) return this.#settled;
     return fact < facts.bypassed ? this.#ordinary : this.#rare;
   }
 }

@@ -36,17 +36,21 @@ export { cancelWait } from './silent-calls.ts';
  * may need one of these. Without the state, stateless routing still carries the call. This file matches each event to its
  * transaction, `transaction.ts` has the states and transitions, and `history.ts` has what outlives them.
  *
- * A CANCEL may enter at any peer, and may cross a failover. The callee's 487 or 2xx reaches the caller in each case:
+ * A CANCEL may enter at any peer, and may cross a failover, which the ingress peer announces with the query `call-moved`.
+ * The caller normally gets the final response of the last destination: its 487, or a rejection or 2xx that was faster.
  *
- * | The CANCEL enters                               | What happens                                                           |
- * |-------------------------------------------------|------------------------------------------------------------------------|
- * | at the ingress peer, before the failover        | It is forwarded. No further attempt begins, so a rejection is final.   |
- * | there, while the next destination is silent     | The peer responds 200, and cancels at the first provisional response.  |
- * | at a peer that has not heard of the failover    | It goes to the old instance. That peer reports it in its reply to      |
- * |                                                 | `call-moved`, and the ingress peer then cancels the new attempt.       |
- * | at a peer that has heard of it, or for a target | That peer sends `cancel-forwarded`, and the ingress peer cancels. The  |
- * | outside the cluster                             | caller gets 200 if it confirms; otherwise the CANCEL is forwarded too. |
- * | after the ingress peer has died                 | It goes to the instance in the directory, or to all that may ring.     |
+ * | The CANCEL enters                    | What happens                                                                            |
+ * |--------------------------------------|-----------------------------------------------------------------------------------------|
+ * | at the ingress peer                  | No further attempt begins. The CANCEL is forwarded to the running attempt.              |
+ * | there, while the attempt after a     | It could overtake that INVITE, so the peer cancels at the attempt's first 1xx. The peer |
+ * | failover is still silent             | responds 200, or routes the CANCEL too if a UDP caller has had no 1xx through it.       |
+ * | elsewhere, before `call-moved`       | It goes to the old instance. The reply to `call-moved` reports it, and the ingress      |
+ * |                                      | peer cancels the new attempt.                                                           |
+ * | elsewhere, after `call-moved`        | The query `cancel-forwarded` makes the ingress peer cancel. The new instance gets       |
+ * |                                      | this CANCEL too, in case that peer dies.                                                |
+ * | elsewhere, for a call to the outside | The same query is sent. Unless a peer confirms it, all targets get the CANCEL.          |
+ * | after only a peer's own 100 Trying   | That peer sends 487 itself, cancels a late 1xx, and hangs up a late 2xx.                |
+ * | after the ingress peer has died      | It goes to the instance that the directory names, or to all that may be ringing.        |
  */
 
 export type TransactionsHost = TransactionHost & QueryTools & Pick<SilentCallTools, 'retransmit'>;

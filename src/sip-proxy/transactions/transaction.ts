@@ -26,30 +26,29 @@ import type { Stored, TransactionStore } from './store.ts';
 import { fromText, StoredRequest, textOf } from './stored-request.ts';
 
 /**
- * The states of a forwarded request, as its sender sees it (RFC 3261 sections 16.7 to 16.10). Responses in this table are
- * those of the running attempt. An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers.
+ * The states of a forwarded request, as its sender sees it (RFC 3261 sections 16.7 to 16.10). The responses and timeouts
+ * in this table are those of the running attempt.
  *
- * | event                 | calling                | proceeding                   | completed                   |
- * |-----------------------|------------------------|------------------------------|-----------------------------|
- * | request again         | forward                | forward                      | repeat the final response   |
- * | 1xx                   | forward → proceeding   | forward                      | absorb                      |
- * | failover status       | next attempt           | next attempt                 | ACK, absorb                 |
- * | other final response  | forward → completed    | forward → completed          | forward an INVITE's 2xx     |
- * | `silenceMs`           | claim, next attempt    | claim, next attempt          | probe the silent attempts   |
- * | `progressMs`          |                        | claim, CANCEL, next or 408   |                             |
- * | own rejection         | → completed            | → completed                  |                             |
- * | CANCEL                | no further attempt     | no further attempt           | forward, or respond 200     |
- * | another peer's claim  | yield, unless ahead    | retain                       | retain                      |
- * | ACK                   | forward                | forward                      | stop repeating the response |
- * | deadline              | delete after 32 s      | delete after Timer C         | delete after 32 s           |
+ * | event                       | calling              | proceeding                 | completed                    |
+ * |-----------------------------|----------------------|----------------------------|------------------------------|
+ * | request again               | forward              | forward                    | repeat a stored response     |
+ * | 1xx                         | forward → proceeding | forward                    | absorb                       |
+ * | failover status             | ACK, next attempt    | ACK, next attempt          | ACK, absorb                  |
+ * | other final response        | forward → completed  | forward → completed        | forward only an INVITE's 2xx |
+ * | silent for `silenceMs`      | claim, next attempt  | claim, next attempt        |                              |
+ * | only 100 for `progressMs`   |                      | claim, CANCEL, next or 408 |                              |
+ * | the peer's own rejection    | → completed          | → completed                |                              |
+ * | CANCEL                      | no further attempt   | no further attempt         | forward, or respond 200      |
+ * | another peer's claim        | yield, unless ahead  | retain                     | retain                       |
+ * | ACK                         | forward              | forward                    | stop repeating the response  |
+ * | 32 s, or Timer C if ringing | delete               | delete                     | delete                       |
  *
- * To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
- * this peer yields: it begins no further attempt, and only ends its own.
- *
- * A CANCEL is forwarded to the running attempt. If that follows a failover and is still silent, the CANCEL could overtake
- * its INVITE. The peer then responds 200 itself, and cancels the attempt at its first provisional response.
- *
- * A transaction that has nothing left to do is deleted early, as an ordinary call's is at its 180.
+ * - After a CANCEL, or without a next destination, a failover status counts as any other final response.
+ * - An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers. However, a target outside the
+ *   cluster that was only slow becomes the running attempt again if it responds before its successor.
+ * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
+ *   this peer yields: it begins no further attempt, and only ends its own.
+ * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180.
  */
 type State = 'calling' | 'proceeding' | 'completed';
 
