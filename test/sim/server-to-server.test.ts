@@ -9,7 +9,9 @@ it("a server's BYE to another server outlives the peer of its call, with a float
   });
   // The simulated sockets have addresses of their own, which the validation of `sip.floating` would reject.
   for (const { core } of site.cluster.running)
-    Object.assign(core.config.sip, { floating: { internal: '10.0.1.100:5070' } });
+    Object.assign(core.config, {
+      sip: { ...core.config.sip, floating: { internal: '10.0.1.100:5070' } },
+    });
   const [caller, callee] = site.servers.values();
   callee!.behaviour = () => ({ ringMs: 0 });
   const call = caller!.call(`sip:100@${callee!.address}`);
