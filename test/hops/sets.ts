@@ -1,0 +1,58 @@
+/* Lists the simulations whose hops `digest.ts` records. */
+
+export interface Sample {
+  /** The path below `test/`, without `.test.ts`. */
+  readonly file: string;
+  /** Plays about one in so many cases, selected by a hash of their names. */
+  readonly oneIn?: number;
+  /** Limits the cluster protocol level. A case may then fail, but its hops must still be the same. */
+  readonly level?: number;
+}
+
+function simulations(...names: string[]): Sample[] {
+  return names.map((name) => ({ file: `sim/${name}` }));
+}
+
+export const quickSet: readonly Sample[] = [
+  ...simulations('silent-calls', 'stray-cancels', 'cancels-through-peers', 'gateway-order'),
+  ...simulations('returning-peer', 'absent-peers', 'shutdown', 'cut-link', 'flow-detours'),
+  ...simulations('crossed-queries', 'trunk-routes', 'trunk-account-faults', 'drain-after-pause'),
+  { file: 'sim/slow-links', oneIn: 4 },
+  { file: 'chaos/single-faults', oneIn: 32 },
+  { file: 'sim/cancels-through-peers', oneIn: 4, level: 5 },
+];
+
+export const wholeSet: readonly Sample[] = [
+  ...quickSet,
+  ...simulations('moved-flows', 'registered-flows', 'paused-module'),
+  ...simulations('restarted-module', 'ringing-keys', 'ended-calls'),
+  ...simulations('remote-server-dialogs', 'server-to-server', 'pools-older-peer'),
+  ...simulations('overload/crossed-rejections', 'slow-links'),
+  { file: 'sim/trunk-accounts', oneIn: 3 },
+  { file: 'sim/trunk-registration', oneIn: 3 },
+  { file: 'sim/trunk-limits', oneIn: 4 },
+  { file: 'sim/trunk-topology', oneIn: 4 },
+  { file: 'sim/instances', oneIn: 3 },
+  { file: 'sim/restart', oneIn: 3 },
+  { file: 'sim/suspicion', oneIn: 3 },
+  { file: 'sim/http-detours', oneIn: 2 },
+  { file: 'sim/web-handover', oneIn: 3 },
+  { file: 'sim/failover', oneIn: 2 },
+  { file: 'recovery/absent-peers', oneIn: 2 },
+  { file: 'recovery/no-harm', oneIn: 6 },
+  ...[1, 3, 4, 5, 6, 7].flatMap((level) =>
+    [
+      'silent-calls',
+      'stray-cancels',
+      'cancels-through-peers',
+      'absent-peers',
+      'flow-detours',
+      'cut-link',
+      'shutdown',
+    ].map((name) => ({ file: `sim/${name}`, oneIn: 4, level })),
+  ),
+  { file: 'scenarios/scenarios', oneIn: 2 },
+  ...[4, 6].map((level) => ({ file: 'scenarios/scenarios', oneIn: 24, level })),
+  { file: 'chaos/single-faults', oneIn: 3 },
+  { file: 'chaos/chaos', oneIn: 2 },
+];

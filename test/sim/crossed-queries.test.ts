@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { Site } from './site/site.ts';
+
+/* A peer queries the others before it fails a call over. In these tests, the call changes before or during that query. */
+
+const hosts = ['203.0.113.1', '203.0.113.2'];
+const uri = 'sip:100@acme.trunk.invalid';
+
+/** Starts two peers with a link that takes 100 ms in each direction. */
+function scene(failover: object) {
+  const site = new Site({
+    ...{ seed: 1, peers: 2, remoteServers: 1, serverTransport: 'UDP' },
+    ...{ publicSpread: 'floating', serverSpread: 'floating', sendsFromOwnAddress: true },
+    config: { trunks: [{ name: 'acme', sources: hosts, gateways: hosts, failover }] },
+  });
+  const gateways = site.carrier('acme.example', 'UDP', ['gw1', 'gw2'], hosts);
+  const { links } = site.cluster.peer('p1').environment;
+  links.congest('p1', 'p2', 100, false);
+  links.congest('p2', 'p1', 100, false);
+  const run = (durationMs: number): void => site.cluster.clock.run(durationMs);
+  return { site, gateways, run, server: site.servers.get('s1')! };
+}
+
+describe('a call whose gateway exceeds progressMs', () => {
+  for (const [when, delayMs, counts] of [
+    ['stays if its 180 arrives during', 1_100, [1, 0]],
+    ['fails over if its 180 arrives after', 1_300, [1, 1]],
+  ] as const)
+    it(`${when} the query`, () => {
+      const { gateways, run, server } = scene({ progressMs: 1_000 });
+      gateways[0]!.behaviour = () => ({ delayMs });
+      server.call(uri);
+      run(5_000);
+      assert.deepEqual(
+        gateways.map(({ received }) => received.length),
+        counts,
+      );
+    });
+});
+
+describe('two peers with copies of an INVITE that query each other at once', () => {
+  for (const first of ['p1', 'p2'])
+    it(`leave the failover to the lower name if ${first} had the first copy`, () => {
+      const { site, gateways, run, server } = scene({ responseMs: 2_000 });
+      gateways[0]!.behaviour = () => ({ isSilent: true });
+      gateways[1]!.behaviour = () => ({ ringMs: 10 });
+      if (first === 'p2') site.moveAddresses();
+      const call = server.call(uri);
+      run(100);
+      site.moveAddresses();
+      run(1_850);
+      // The copies are 500 ms apart, so this pause makes the two timers fire together.
+      site.pause(first, 550);
+      run(1_000);
+      const invites = site.cluster.trace.hops.filter(
+        ({ to, message }) => to.startsWith('gw2') && message?.method === 'INVITE',
+      );
+      assert.deepEqual([call.status, invites.map(({ from }) => from)], [200, ['p1']]);
+    });
+});
+
+it('A peer with a copy does not fail over a call that rings through another peer when its server hangs', () => {
+  const site = new Site({
+    ...{ seed: 1, peers: 2, remoteServers: 2, serverTransport: 'UDP' },
+    ...{ publicSpread: 'floating', serverSpread: 'fixed' },
+  });
+  const { clock } = site.cluster;
+  const servers = [...site.servers.values()];
+  for (const server of servers) server.behaviour = () => ({ omitsTrying: true, delayMs: 700 });
+  const phone = site.client('phone', 'UDP');
+  const { callId } = phone.call('sip:100@example.com');
+  const called = () =>
+    servers.filter(({ received }) => received.some((it) => it.callId === callId));
+  clock.run(100);
+  site.moveAddresses();
+  clock.run(700);
+  called()[0]!.standStill();
+  // Further calls reveal the hang.
+  for (let count = 0; count < 12; count++) phone.call('sip:100@example.com');
+  clock.run(15_000);
+  assert.equal(called().length, 1);
+});
