@@ -1,7 +1,7 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { pipelineLimits } from './limits.ts';
 import { assignmentKey, hasCredentials, type Assignment, type Rejection } from '../sip/index.ts';
-import { acceptsNewSessions, mayServe, type ClusterView } from '../cluster/view/index.ts';
+import { acceptsNewSessions, isAlone, mayServe, type ClusterView } from '../cluster/view/index.ts';
 import { addressedInstance, namedCall } from './addressed.ts';
 import { answerOptions } from './local-response.ts';
 import { callName, inviteOf } from '../calls/call-names.ts';
@@ -238,7 +238,7 @@ export class Decider {
     const { message, lookedUp, queuedSinceMs } = request;
     const mayWait = this.#queue.accepts(request, located);
     const hasQueried = lookedUp?.queried !== undefined || lookedUp?.isCallUnknown === true;
-    if (mayWait && !hasQueried && mayHaveCopies(request) && !this.#directory.isAlone) {
+    if (mayWait && !hasQueried && mayHaveCopies(request) && !isAlone(this.#options.view())) {
       return this.#ask(request, transaction, undefined);
     }
     if (queuedSinceMs === undefined) this.#options.windows?.turnedAway(located);
@@ -256,7 +256,7 @@ export class Decider {
     answer: Rejection,
     untilMs = Infinity,
   ): SipDecision {
-    if (!mayHaveCopies(request) || this.#directory.isAlone) return { kind: 'answer', answer };
+    if (!mayHaveCopies(request) || isAlone(this.#options.view())) return { kind: 'answer', answer };
     this.#directory.proposeRejection(request, transaction, answer, (known, isCertain) => {
       const queried = { known, proposal: undefined };
       if (known !== undefined) return this.#resume(request, { transaction, queried });
@@ -359,7 +359,7 @@ export class Decider {
     const { reason, disputedUntilMs, instance = '' } = located;
     if (followsAnother(message)) return true;
     // While the request was waiting, another peer may have rejected or delivered a retransmission of it.
-    if (queuedSinceMs !== undefined && !this.#directory.isAlone) return false;
+    if (queuedSinceMs !== undefined && !isAlone(this.#options.view())) return false;
     // Even if no instance has the call, the call may have just ended. The transaction directory then still knows where
     // its last requests went.
     if (isFreeChoice(reason) || lookedUp?.isCallUnknown === true) return false;
@@ -367,7 +367,7 @@ export class Decider {
     // The request would fail over to a successor, and another peer may already have sent a retransmission of it
     // elsewhere.
     if (presence.ofInstance(instance) !== 'up') return false;
-    if (this.#directory.isAlone) return true;
+    if (isAlone(view())) return true;
     const { convergingUntilMs, hasMixedRules } = view();
     return hasMixedRules !== true && Math.max(convergingUntilMs, disputedUntilMs) <= now();
   }

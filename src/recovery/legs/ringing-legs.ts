@@ -30,7 +30,6 @@ export interface RingingLegsParts {
   readonly clock: Clock;
   readonly counters: Counters;
   readonly ended: EndedLegs;
-  /** Returns `exiting` for a process that has exited, but whose sessions no other instance has taken over yet. */
   readonly presence: Pick<Presence, 'ofProcess'>;
 }
 

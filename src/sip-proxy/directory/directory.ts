@@ -71,10 +71,6 @@ export class Directory {
     this.#searcher = searcher;
   }
 
-  get isAlone(): boolean {
-    return isAlone(this.#options.view());
-  }
-
   /** Returns the local entry of a transaction. */
   recall(transaction: string): Assignment | undefined {
     const entry = this.#options.memory.get(transaction, this.#options.now());
@@ -193,7 +189,7 @@ export class Directory {
 
   /** Without a choice of instances, other peers need only the entry of an INVITE, so that they do not reject a copy. */
   #needsEntry(request: SipRequest, view: ClusterView): boolean {
-    return !isOnlyChoice(view) || (!this.isAlone && mayHaveCopies(request));
+    return !isOnlyChoice(view) || (!isAlone(view) && mayHaveCopies(request));
   }
 
   /**

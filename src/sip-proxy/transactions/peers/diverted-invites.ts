@@ -1,7 +1,7 @@
 import { BoundedCache, own } from '../../../base/bounded-cache.ts';
 import { SourceUsage, type SourceEntries } from '../../../base/source-usage.ts';
 import { Timer } from '../../../base/timer.ts';
-import { callName } from '../../../calls/call-names.ts';
+import { callOf } from '../../../calls/call-names.ts';
 import { featureLevels } from '../../../cluster/features.ts';
 import type {
   DirectoryEntry,
@@ -92,7 +92,7 @@ export class DivertedInvites {
    * sent, because that entry replaces the one by which another peer recognises the conflict.
    */
   delivered(request: SipRequest, route: SipRoute, instance: string): void {
-    if (this.#ours.size > 0) this.#forgetIfMoved(branchOf(request.message), instance);
+    this.moved(request, instance);
     if (!this.#isUncertain(request, route, instance)) return;
     const { view, now } = this.#options;
     const name = branchOf(request.message);
@@ -105,12 +105,13 @@ export class DivertedInvites {
     this.#ours.set(name, { invite, route, instance, untilMs, source, copy });
     this.#branches.set(route.transaction, name);
     this.#timer.noLaterThan(untilMs);
-    this.#announceAt(instance, route.transaction, request.message, untilMs);
+    this.#announceAt(instance, route.transaction, callOf(request.message), untilMs);
   }
 
   /** Forgets a diverted INVITE that the transaction table moves to another instance. */
   moved({ message }: SipRequest, instance: string): void {
-    if (this.#ours.size > 0) this.#forgetIfMoved(branchOf(message), instance);
+    const diverted = this.#ours.size > 0 ? this.#ours.get(branchOf(message)) : undefined;
+    if (diverted && diverted.instance !== instance) this.#forget(diverted.invite.name);
   }
 
   /** Handles another peer's announcement. */
@@ -176,7 +177,7 @@ export class DivertedInvites {
     } else {
       diverted.loser = 'ours';
       this.#tools.forget(branch);
-      this.#announceAt(instance, name, invite.request().message, diverted.untilMs);
+      this.#announceAt(instance, name, callOf(invite.request().message), diverted.untilMs);
       this.#tools.directory.correct(route.transaction, {
         instance,
         keyDigest: route.located.keyDigest,
@@ -256,22 +257,13 @@ export class DivertedInvites {
     });
   }
 
-  #announceAt(instance: string, transaction: string, invite: SipMessage, untilMs: number): void {
+  #announceAt(instance: string, transaction: string, call: string, untilMs: number): void {
     const view = this.#options.view();
-    const call = callName(invite.callId);
-    const message = {
-      kind: 'invite-diverted',
-      transaction,
-      call,
-      instance,
-      peer: hash64(view.self),
-    } as const;
+    const peer = hash64(view.self);
+    const message = { kind: 'invite-diverted', transaction, call, instance, peer } as const;
+    const others = peersOf(view).filter((name) => name !== view.self);
     this.#store(message);
-    this.#announce(
-      message,
-      peersOf(view).filter((peer) => peer !== view.self),
-      untilMs,
-    );
+    this.#announce(message, others, untilMs);
   }
 
   /** Sends an announcement. A full link would drop it, so the peers behind such a link get it once there is room. */
@@ -292,10 +284,6 @@ export class DivertedInvites {
       .peek(message.transaction)
       ?.filter(({ peer }) => peer !== message.peer);
     this.#announced.set(own(message.transaction), [...(others ?? []), message]);
-  }
-
-  #forgetIfMoved(name: string, instance: string): void {
-    if (this.#ours.get(name)?.instance !== instance) this.#forget(name);
   }
 
   #makeRoom(bytes: number): void {
