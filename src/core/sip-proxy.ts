@@ -5,7 +5,7 @@ import { formatHostPort } from '../base/network.ts';
 import { dialogLimits } from '../calls/limits.ts';
 import type { Direction } from '../calls/dialogs.ts';
 import { featureLevels } from '../cluster/features.ts';
-import { livingPeers, processesOf, type ClusterView } from '../cluster/view/index.ts';
+import { isAlone, livingPeers, processesOf, type ClusterView } from '../cluster/view/index.ts';
 import { applicationSources, poolHealth } from '../config/index.ts';
 import { SipTraceBuffer } from '../diagnostics/trace/index.ts';
 import { StoredValueMessages } from '../replication/stored-value-messages.ts';
@@ -156,7 +156,7 @@ export class SipProxy implements ApplicationOutlet {
       retryAfterSeconds: sip.overload.retryAfterSeconds,
       load: sockets.load,
       emergencyNumbers: () => this.pipeline?.emergencyNumbers,
-      isAlone: () => this.pipeline?.directory.isAlone !== false,
+      isAlone: () => isAlone(node.view()),
       isMajorityOverloaded: () => node.overload.readiness.isMajorityOverloaded,
       now: clock.now,
     });

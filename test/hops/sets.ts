@@ -51,8 +51,8 @@ export const wholeSet: readonly Sample[] = [
       'shutdown',
     ].map((name) => ({ file: `sim/${name}`, oneIn: 4, level })),
   ),
-  { file: 'scenarios/scenarios', oneIn: 2 },
+  { file: 'scenarios/scenarios' },
   ...[4, 6].map((level) => ({ file: 'scenarios/scenarios', oneIn: 24, level })),
   { file: 'chaos/single-faults', oneIn: 3 },
-  { file: 'chaos/chaos', oneIn: 2 },
+  { file: 'chaos/chaos' },
 ];
