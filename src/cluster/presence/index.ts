@@ -28,7 +28,7 @@
  * (1) Only a sidecar server is waited for. After 2 s, this peer tries it directly. One on 127.0.0.1 is waited for 32 s.
  * (2) Once a peer has exited or is declared dead, the others adopt its sidecar server if that responds to them,
  *     also for new requests. One on 127.0.0.1 cannot. Sessions of a module, or with `proxyKeep`, move to their replica instead.
- * (3) Without a detour or room in the link, a new request gets 480, and so does any request of a server on a connection.
+ * (3) Without a detour or room in the link, a new request gets 480, and so does a dialog between a server and a client on TCP or TLS.
  *
  * A paused peer is up, silent, awaited and then gone, until it resumes. What its link has accepted stays unread, and nobody
  * repeats a request that uses no UDP. "Its client" has a connection to that peer, and accepts no new one. A detour leads

@@ -41,14 +41,14 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  * | CANCEL                      | no further attempt   | no further attempt         | forward, or respond 200      |
  * | another peer's claim        | yield, unless ahead  | retain                     | retain                       |
  * | ACK                         | forward              | forward                    | stop repeating the response  |
- * | 32 s, or Timer C if ringing | delete               | delete                     | delete                       |
+ * | 32 s, or Timer C after 1xx  | delete               | delete                     | delete                       |
  *
  * - After a CANCEL, or without a next destination, a failover status counts as any other final response.
  * - An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers. However, a target outside the
  *   cluster that was only slow becomes the running attempt again if it responds before its successor.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
  *   this peer yields: it begins no further attempt, and only ends its own.
- * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180.
+ * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180 or after 32 s.
  */
 type State = 'calling' | 'proceeding' | 'completed';
 
