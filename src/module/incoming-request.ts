@@ -46,6 +46,9 @@ export interface IncomingRequestParts {
   readonly authenticator: DigestAuthenticator;
 }
 
+/** An open request waits for its handler, rings until its handler answers it, or waits for the callee of `connect`. */
+export type RequestStage = 'handling' | 'ringing' | 'connecting';
+
 /** The handler has run, and a proxy would repeat the request after 503 (RFC 3261 section 21.5.4). */
 export const sessionMoved: ResponseParts = {
   status: 500,
@@ -141,9 +144,9 @@ export class IncomingRequest implements EmbeddedSipRequest {
     return this.#state === 'open' && this.method !== 'ACK';
   }
 
-  /** Whether the request waits for a person to answer, and not for its handler. */
-  get isRinging(): boolean {
-    return this.fence.hasRung;
+  get stage(): RequestStage {
+    if (this.#connecting > 0) return 'connecting';
+    return this.fence.hasRung ? 'ringing' : 'handling';
   }
 
   /** The end of a call whose 2xx was not sent. A CANCEL has arrived during its replication, or its write was lost. */

@@ -35,11 +35,12 @@ export class RequestFence {
 
   /**
    * Applies a write of the request, unless its session has left. A ringing call takes the session back, as its answer
-   * would, because it would otherwise have to fail.
+   * would, because it would otherwise have to fail. So does a handler from which such a call has taken the session.
    */
   write(key: KeyDigest, apply: () => void): void {
     const store = this.#store;
-    if (this.hasRung && this.session !== undefined) store.takeBack(this.session);
+    const mayTakeBack = this.hasRung || store.wasOvertaken(key);
+    if (mayTakeBack && this.session !== undefined) store.takeBack(this.session);
     if (store.hasLeft(key)) {
       this.hasLostOwnWrite = true;
       return store.discarded(key);

@@ -49,6 +49,11 @@ export class Entries {
     return this.#changes.get(name)?.[2] ?? undefined;
   }
 
+  /** Returns the logical time of an entry's last change, or 0 if none is known. */
+  clockOf(name: string): number {
+    return this.#changes.get(name)?.[1] ?? 0;
+  }
+
   /** Returns the names of the entries, without tombstones. */
   names(): readonly string[] {
     return [...this.#changes.values()].flatMap(([name, , text]) => (text === null ? [] : [name]));

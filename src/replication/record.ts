@@ -1,6 +1,7 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { sessionLimits } from './limits.ts';
-import { Entries } from './entries.ts';
+import type { BlindWrites } from './blind-writes.ts';
+import { Entries, type EntryChange } from './entries.ts';
 import type { Primary, ReplicationItem } from './messages.ts';
 import type { Capacity } from './capacity.ts';
 import type { HeldSession } from './store.ts';
@@ -23,9 +24,9 @@ export function newReplica(epoch = 0): Replica {
 
 /**
  * The instances that must acknowledge: those that should have a replica now (`awaited`), or all that may have one and are
- * `linked` or `live`.
+ * `linked` or `live`. `direct` is like `live`, but accepts a stand-in for an instance that only a third peer reaches.
  */
-export type Repliers = 'awaited' | 'linked' | 'live';
+export type Repliers = 'awaited' | 'linked' | 'direct' | 'live';
 
 /** A caller that waits for acknowledgements from replicas. */
 export interface Wait {
@@ -63,10 +64,12 @@ export class SessionRecord {
   held: HeldSession | undefined;
   /** On the primary, the time at which it was last confirmed to be the session's primary. */
   sureMs: number;
-  /** On the primary, whether another instance may have changes from before this one took the role. */
-  mayBeBehind = false;
+  /** On the primary, set while another instance may have changes from before this one took the role. */
+  blindWrites: BlindWrites | undefined;
   /** On the primary, the logical time after which the changes are its own. */
   ownSince = 0;
+  /** On a former primary, whether another instance took the session without a failure and without an offer. */
+  wasOvertaken = false;
   /** The number that `Departures` has given to this instance's latest write. */
   lastWrite = 0;
   /** Whether the session has ended, so that only the tombstones of its entries remain. */
@@ -107,6 +110,12 @@ export class SessionRecord {
     this.homes = [...this.homes, ...more].slice(-sessionLimits.homesMax);
     this.placement = undefined;
     return true;
+  }
+
+  /** Returns whether a successor's entries leave those writes of this primary in place that it has not acknowledged. */
+  survives(successor: string, theirs: readonly EntryChange[]): boolean {
+    const seenClock = Math.max(this.ownSince, this.copies.get(successor)?.acked ?? 0);
+    return !this.entries.wouldUndo(theirs, seenClock);
   }
 
   /** Adds instances that may have a replica of the session, although it is unknown how current their copies are. */

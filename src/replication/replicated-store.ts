@@ -12,7 +12,9 @@ import {
   type PrimaryUpdate,
 } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
+import { BlindWrites } from './blind-writes.ts';
 import { Departures } from './departures.ts';
+import type { EntryChange } from './entries.ts';
 import { RoleCheck } from './role-check.ts';
 import { newReplica, PrimarySession, SessionRecord } from './record.ts';
 import { Capacity } from './capacity.ts';
@@ -51,6 +53,8 @@ export class ReplicatedStore implements SessionStore {
   readonly #replicator: Replicator;
   readonly roles: RoleCheck;
   readonly #departures = new Departures();
+  /** The keys whose handlers ran when the last link came up. Their sessions may have begun beyond that link. */
+  #admittedApart = new Set<KeyDigest>();
   #owner: SessionOwner | undefined;
   #activity: SessionActivity | undefined;
   #handover: SessionHandover | undefined;
@@ -160,6 +164,10 @@ export class ReplicatedStore implements SessionStore {
     return this.#departures.hasDiscardedSince(key, mark);
   }
 
+  wasOvertaken(key: KeyDigest): boolean {
+    return this.#records.get(key)?.wasOvertaken === true;
+  }
+
   takeBack(former: HeldSession): void {
     const record = this.#records.get(former.key);
     if (record === undefined || !(former instanceof PrimarySession && former.isOf(record))) return;
@@ -170,7 +178,8 @@ export class ReplicatedStore implements SessionStore {
   /** Keeps an offered session, with a term above the one that its replica may already have taken. */
   #withdrawOffer(record: SessionRecord): void {
     record.offeredUntilMs = 0;
-    record.mayBeBehind = true;
+    record.blindWrites ??= new BlindWrites();
+    record.ownSince = record.entries.clock;
     record.resetReplicas();
     this.#winConflict(record, { ...record.holder, term: record.holder.term + 1 });
     this.#handover?.returned(record);
@@ -291,6 +300,7 @@ export class ReplicatedStore implements SessionStore {
   /** Probes an instance whose link has come up, if replication was skipping it as unresponsive or full. */
   linkUp(instance: string): void {
     this.#replicator.probe(instance);
+    this.#admittedApart = new Set(this.#activity?.handlers());
   }
 
   /** Applies the updates from another primary and returns one reply for each. */
@@ -372,7 +382,8 @@ export class ReplicatedStore implements SessionStore {
     if (!this.#hasRoom(0)) return undefined;
     const { self, epoch } = this.#ports;
     // The routing keys of a draining instance already lead elsewhere.
-    const mayBeBehind = this.#handover?.isDraining === true || this.leftAtMs(key) !== undefined;
+    const isAway = this.#handover?.isDraining === true || this.leftAtMs(key) !== undefined;
+    const mayBeBehind = this.#admittedApart.delete(key) || isAway;
     // If another instance has begun the session too, the one that was in doubt gives way.
     const term = (former?.holder.term ?? 0) + (mayBeBehind || this.roles.isResuming ? 0 : 1);
     const holder = { instance: self, epoch, term };
@@ -432,6 +443,7 @@ export class ReplicatedStore implements SessionStore {
     record.resetReplicas();
     record.placement = undefined;
     record.offeredUntilMs = 0;
+    record.wasOvertaken = false;
     record.orphanedMs = undefined;
     this.#tombstones.delete(record);
     this.#held.count(record);
@@ -461,6 +473,7 @@ export class ReplicatedStore implements SessionStore {
         throw new RangeError(error);
       }
     }
+    record.blindWrites?.add(name, entries);
     if (!entries.set(name, text, this.roles.stampOf(record))) return;
     this.#held.count(record);
     this.#replicator.changed(record);
@@ -493,18 +506,24 @@ export class ReplicatedStore implements SessionStore {
     this.#count('forgotten');
   }
 
-  /** Demotes this instance to a replica of another primary. */
-  #lose(record: SessionRecord, holder: Primary): void {
-    const { held } = record;
+  /**
+   * Demotes this instance to a replica of another primary. If this instance was present throughout, the other's entries
+   * are current, and show whether a write is lost. After an absence, any write may be.
+   */
+  #lose(record: SessionRecord, holder: Primary, theirs?: readonly EntryChange[]): void {
+    const { held, entries } = record;
+    const isHandedOver = this.#ports.now() < record.offeredUntilMs;
+    record.wasOvertaken = !isHandedOver && this.roles.wasPresent(record);
+    const isKept = record.wasOvertaken && theirs && record.survives(holder.instance, theirs);
+    entries.merge(theirs ?? []);
     record.held = undefined;
     record.conflict = undefined;
     record.holder = holder;
     record.successors = [];
     record.copies = new Map();
     this.#copied.count(record);
-    const isHandedOver = this.#ports.now() < record.offeredUntilMs;
     this.#departures.left(record.key, this.#ports.now());
-    if (!isHandedOver) this.#departures.discarded(record.key, record.lastWrite);
+    if (!isHandedOver && !isKept) this.#departures.discarded(record.key, record.lastWrite);
     this.#replicator.lost(record);
     this.#count(isHandedOver ? 'handed-over' : 'lost');
     if (held !== undefined) this.#owner?.lost(held);
@@ -513,9 +532,7 @@ export class ReplicatedStore implements SessionStore {
 
   /** Merges the state of another instance into a session for which this instance is primary. */
   #merge(record: SessionRecord, { homes = [], copies = [], entries = [] }: PrimaryUpdate): void {
-    if (record.entries.wouldUndo(entries, record.ownSince))
-      this.#departures.discarded(record.key, record.lastWrite);
-    const isChanged = record.entries.merge(entries);
+    const isChanged = this.#mergeEntries(record, entries);
     const isMoved = record.addHomes(homes);
     record.addReplicas(copies);
     record.copies.delete(this.#ports.self);
@@ -527,6 +544,13 @@ export class ReplicatedStore implements SessionStore {
     if (!isChanged || record.held === undefined) return;
     this.#count('merged');
     this.#owner?.merged(record.held);
+  }
+
+  #mergeEntries(record: SessionRecord, changes: readonly EntryChange[]): boolean {
+    const { key, entries, blindWrites, ownSince, lastWrite } = record;
+    const theirs = blindWrites?.giveWay(changes, entries) ?? changes;
+    if (entries.wouldUndo(theirs, ownSince)) this.#departures.discarded(key, lastWrite);
+    return entries.merge(theirs);
   }
 
   /** Handles a reply that names another primary of a session for which this instance is primary too. */
@@ -620,9 +644,9 @@ export class ReplicatedStore implements SessionStore {
     const more = item.since === 0 ? entries.beyond(item.entries) : [];
     const copies = [...known.copies.keys()];
     const formerPrimaries = isSame || known.isOver ? [] : [known.holder.instance];
-    entries.merge(item.entries);
     entries.advance(item.clock);
-    if (known.held !== undefined) this.#lose(known, holder);
+    if (known.held === undefined) entries.merge(item.entries);
+    else this.#lose(known, holder, item.entries);
     this.#tombstones.delete(known);
     known.isOver = false;
     known.holder = holder;

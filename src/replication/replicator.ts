@@ -191,14 +191,27 @@ export class Replicator {
 
   #endWaits(record: SessionRecord, awaited: readonly string[]): void {
     if (record.waits.length === 0) return;
-    const live = [...record.copies.keys()].filter((name) => this.#ports.seen(name) !== undefined);
-    const linked = live.filter((name) => this.#ports.seen(name)?.isLinked === true);
-    const names = { awaited, linked, live };
     const over = record.waits.filter(({ clock, repliers }) =>
-      hasAll(record, names[repliers], clock),
+      hasAll(record, this.#namesOf(repliers, record, awaited), clock),
     );
     record.waits = record.waits.filter((wait) => !over.includes(wait));
     for (const { end } of over) end();
+  }
+
+  #namesOf(
+    repliers: Repliers,
+    { copies }: SessionRecord,
+    awaited: readonly string[],
+  ): readonly string[] {
+    if (repliers === 'awaited') return awaited;
+    const isLinked = (name: string): boolean => this.#ports.seen(name)?.isLinked === true;
+    const live = [...copies.keys()].filter((name) => this.#ports.seen(name) !== undefined);
+    if (repliers === 'linked') return live.filter(isLinked);
+    if (repliers === 'live' || awaited.length === 0) return live;
+    return [
+      ...awaited,
+      ...live.filter((name) => isLinked(name) || this.#ports.detourTo(name) !== 'open'),
+    ];
   }
 
   #placesOf(record: SessionRecord): Placement {

@@ -1,3 +1,4 @@
+import { BlindWrites } from './blind-writes.ts';
 import { IsolationDetector } from './isolation-detector.ts';
 import { sessionLimits } from './limits.ts';
 import type { SessionPorts } from './ports.ts';
@@ -9,7 +10,8 @@ import type { Replicator } from './replicator.ts';
  *
  * | Doubt | Cause | Who must reply |
  * | --- | --- | --- |
- * | `replaced` | The process has stalled, or a replica has named another primary. | Every live replica |
+ * | `resuming` | The process has just stalled, and its links may be about to return. | Every live replica |
+ * | `replaced` | It has stalled earlier, or a replica has named another primary. | The same, or a stand-in for one whose link is broken |
  * | `behind` | The session was promoted without an offer, so another replica may have later changes. | Every linked replica |
  * | `cut-off` | The link to a replica is down. A rival would replicate to the same stand-in. | The replicas or their stand-ins |
  *
@@ -17,9 +19,14 @@ import type { Replicator } from './replicator.ts';
  * up, so that a write which rests on old entries cannot undo one that another primary has acknowledged.
  */
 
-type Doubt = 'replaced' | 'behind' | 'cut-off';
+type Doubt = 'resuming' | 'replaced' | 'behind' | 'cut-off';
 
-const repliers = { replaced: 'live', behind: 'linked', 'cut-off': 'awaited' } as const;
+const repliers = {
+  resuming: 'live',
+  replaced: 'direct',
+  behind: 'linked',
+  'cut-off': 'awaited',
+} as const;
 
 export class RoleCheck {
   readonly #ports: SessionPorts;
@@ -47,7 +54,7 @@ export class RoleCheck {
   /** Must be called when this instance becomes a session's primary, before its clock advances. */
   began(record: SessionRecord, mayBeBehind: boolean): void {
     record.sureMs = this.isResuming ? this.#isolation.stall.startMs : this.#ports.now();
-    record.mayBeBehind = mayBeBehind;
+    record.blindWrites = mayBeBehind ? new BlindWrites() : undefined;
   }
 
   /** Whether the session's entries may lack a change that another primary has acknowledged. */
@@ -60,42 +67,60 @@ export class RoleCheck {
     return this.#doubtOf(record, sinceMs) === undefined;
   }
 
+  /** Whether this instance has neither stalled nor lacked a link since its role was last confirmed. */
+  wasPresent({ sureMs }: SessionRecord): boolean {
+    return sureMs >= Math.max(this.#isolation.stall.endMs, this.#isolation.cutOffMs);
+  }
+
   /** Returns the Unix time in ms up to which a change may advance the session's clock. */
   stampOf(record: SessionRecord): number {
     const { originMs } = this.#ports;
     const nowMs = this.#ports.now();
     if (nowMs < record.offeredUntilMs) return 0;
     if (!this.mayBeStale(record)) return originMs + nowMs;
-    return record.mayBeBehind ? 0 : originMs + record.sureMs;
+    return record.blindWrites === undefined ? originMs + record.sureMs : 0;
   }
 
   /** Calls back once the role is confirmed or lost. Availability takes precedence, so a timeout confirms it too. */
-  confirm(record: SessionRecord, done: () => void, sinceMs = Infinity): void {
+  confirm(record: SessionRecord, done: () => void): void {
+    this.#confirm(record, done, Infinity, 0);
+  }
+
+  /** @param spentMs the part of `sessionLimits.sureMs` that has already passed */
+  #confirm(record: SessionRecord, done: () => void, sinceMs: number, spentMs: number): void {
     const doubt = this.#doubtOf(record, sinceMs);
     if (doubt === undefined) return done();
     const { held } = record;
     const askedMs = this.#ports.now();
-    const limitMs = doubt === 'replaced' ? sessionLimits.sureMs : sessionLimits.mergeMs;
+    const limitMs = doubt === 'replaced' ? sessionLimits.sureMs - spentMs : sessionLimits.mergeMs;
     // Advancing the clock forces a new acknowledgement from every replica.
     record.entries.tick(this.stampOf(record));
     this.#replicator.wait(record, repliers[doubt], limitMs, (isInTime) => {
       if (record.held !== held) return done();
+      if (!isInTime && doubt === 'resuming')
+        return this.#confirm(
+          record,
+          done,
+          sinceMs,
+          Math.min(spentMs + limitMs, sessionLimits.resumeMs),
+        );
       if (!isInTime) this.#ports.counters.count('sessions', 'unsure');
       if (record.conflict === undefined || doubt === 'replaced') {
         record.sureMs = Math.max(record.sureMs, askedMs);
-        record.mayBeBehind = false;
+        record.blindWrites = undefined;
       }
       // A stall or a rival may have appeared during the wait.
-      this.confirm(record, done, askedMs);
+      this.#confirm(record, done, askedMs, 0);
     });
   }
 
   #doubtOf(record: SessionRecord, sinceMs: number): Doubt | undefined {
     if (!this.#isStarted) return undefined;
-    const { sureMs, conflict, conflictMs, mayBeBehind, copies } = record;
+    const { sureMs, conflict, conflictMs, blindWrites, copies } = record;
     const isContested = conflict !== undefined && sureMs < conflictMs;
-    if (isContested || sureMs < this.#isolation.stall.endMs) return 'replaced';
-    if (mayBeBehind) return 'behind';
+    if (isContested) return 'replaced';
+    if (sureMs < this.#isolation.stall.endMs) return this.isResuming ? 'resuming' : 'replaced';
+    if (blindWrites !== undefined) return 'behind';
     const isCutOff = copies.size > 0 && sureMs < sinceMs && sureMs < this.#isolation.cutOffMs;
     return isCutOff ? 'cut-off' : undefined;
   }

@@ -35,7 +35,7 @@ export interface SessionActivity {
   work(): Iterable<readonly [key: KeyDigest, work: object]>;
   /** Lists the keys of the sessions whose requests a handler is working on. A call that rings is not among them. */
   handlers(): Iterable<KeyDigest>;
-  /** Lists the keys of the sessions whose incoming calls ring. */
+  /** Lists the keys of the sessions whose handlers let a call ring. A call in `connect` is not among them, because it can wait for its session. */
   ringing(): Iterable<KeyDigest>;
   /** Lists the keys of the sessions in which an answered call is being bridged to a new one, which a move would cancel. */
   bridging(): Iterable<KeyDigest>;
@@ -74,6 +74,8 @@ export interface SessionStore {
   mark(): number;
   /** Returns whether a write to a session may have been lost here since a {@link mark}. */
   hasDiscardedSince(key: KeyDigest, mark: number): boolean;
+  /** Returns whether another instance has taken a session from this healthy one, without waiting for its handlers. */
+  wasOvertaken(key: KeyDigest): boolean;
   /** Takes a moved or offered session back at once, if a former handle on it still shows the entries of this instance's replica. */
   takeBack(former: HeldSession): void;
   /** Asks for a session back, and calls `done` when it has come or the wait has timed out. */

@@ -124,6 +124,8 @@ describe('one fault loses no write and no call of an embedded module', () => {
     20104, // Without the gate, a BYE fails after a restart.
     30187, // A late ACK belongs to a transaction whose instance has restarted.
     30214, // The 2xx to a re-INVITE reaches a side of a partition that has no copy of the call.
+    40174, // A handler from the time of a partition begins a session that the other side has.
+    40198, // A call takes its session back while a handler runs at the other instance.
   ];
   for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), ...rareSeeds]) {
     const history = singleFaultHistory(seed);

@@ -144,6 +144,21 @@ it('a session that is away from its place on the ring stays there while one link
   assert.deepEqual(await post('id=d', first), { status: 200, instance: second, list: 'abcd' });
 });
 
+it('a stand-in confirms a primary that has stalled earlier and lacks the link to its replica', async () => {
+  const { cluster, time, post, first } = await site();
+  const replica = [...cluster.peers.values()].find(
+    ({ core }) => core.sessions.store.status.copies > 0,
+  );
+  cluster.standStill(first, 1_800, 3_000);
+  await time.run(10_000);
+  cluster.cut(first, replica.name);
+  await time.run(5_000);
+  const lists = [];
+  void post('id=b', first).then(({ list }) => lists.push(list));
+  await time.run(sessionLimits.mergeMs + 500);
+  assert.deepEqual(lists, ['ab']);
+});
+
 describe('A module with calls', () => {
   const rules = `<user-centric-rules>
     <sip-rules><header name="To" return="request.to.uri.user"><exist/></header></sip-rules>
@@ -260,6 +275,41 @@ describe('A module with calls', () => {
     assert.deepEqual(new Set(calls.slice(150).map(({ status }) => status)), new Set([200]));
   });
 
+  it('fails no call or request at two instances unless they write the same name', async (t) => {
+    lowerLimits(t, sessionLimits, { handoverPatienceMs: 1_000, ringingPatienceMs: 3_000 });
+    const ids = [...Array(200).keys()];
+    let kept: number[] = [];
+    const module: CreateApplication = () => ({
+      async sip(request) {
+        const { method, session } = request;
+        const id = Number(request.header('Subject'));
+        if (method === 'INVITE') request.respond({ status: 180 });
+        await sleep((id * 677) % (method === 'INVITE' ? 2_000 : 200));
+        session.set(`${id}`, true);
+        kept = ids.filter((it) => session.get(`${it}`));
+        if (method === 'INVITE') request.accept();
+        else request.respond({ status: 200 });
+      },
+      resumed: () => undefined,
+    });
+    const cluster = await simulate(module, { rules, timing: 'erratic' });
+    const ann = cluster.phone('sip:ann@192.0.2.1');
+    const send = (id: number) => {
+      const headers = [['Subject', `${id}`]];
+      return id % 2
+        ? ann.send({ method: 'MESSAGE', uri: room, headers })
+        : ann.call(room, { headers });
+    };
+    const sent = [send(0)];
+    await cluster.run(500);
+    cluster.drain(cluster.holderOf(sent[0]));
+    while (sent.push(send(sent.length)) < ids.length) await cluster.run(40);
+    await cluster.run(5_000);
+    await send(1);
+    for (const each of sent) assert.equal((await each).status, 200);
+    assert.deepEqual(kept, ids);
+  });
+
   it('calls both parties for which it has used one object', async () => {
     const other = 'sip:cy@192.0.2.3';
     const module: CreateApplication = (context) => ({
@@ -333,7 +383,6 @@ describe('A module with calls', () => {
 
   it('fails no request when a call is answered at the former primary', async () => {
     const { cluster, ann, bob, ringing, hasMoved } = await busyRoom(false);
-    await cluster.run(sessionLimits.ringingPatienceMs);
     assert.ok(hasMoved());
     const message = ann.send({ method: 'MESSAGE', uri: room });
     await cluster.run(100);
