@@ -166,6 +166,9 @@ function wasInStoppedProcess(
   return (
     peers.includes(operation.ingress!) ||
     records
+      .entriesOf(operation, 'handles')
+      .some(({ instance, atMs }) => peers.includes(instance) && atMs <= fromMs) ||
+    records
       .hopsOf(operation)
       .some(
         (hop) =>
