@@ -13,7 +13,7 @@ import type { DialogRequests } from './dialogs/dialog-requests.ts';
 import type { DigestAuthenticator } from './authentication/digest-authenticator.ts';
 import type { EmbeddedCalls } from './embedded-calls.ts';
 import { UnknownDialogError, UnknownDialogs } from './dialogs/unknown-dialogs.ts';
-import { IncomingRequest, type RequestStage } from './incoming-request.ts';
+import { IncomingRequest } from './incoming-request.ts';
 import { applicationLimits } from './limits.ts';
 import type { ModuleErrorLog } from './module-error-log.ts';
 import type { ApplicationContext, EmbeddedApplication } from './interface.ts';
@@ -88,9 +88,10 @@ export class EmbeddedSip {
     for (const request of this.#unanswered.values()) yield [request.key, request];
   }
 
-  /** Lists the session keys of those requests that are at a stage. */
-  *keys(wanted: RequestStage): Generator<KeyDigest> {
-    for (const { key, stage } of this.#unanswered.values()) if (stage === wanted) yield key;
+  /** Lists the session keys of those requests that ring, or of the others. */
+  *keys(areRinging: boolean): Generator<KeyDigest> {
+    for (const { key, isRinging } of this.#unanswered.values())
+      if (isRinging === areRinging) yield key;
   }
 
   /** Ends an INVITE that another peer has rejected while it took this process for dead. */

@@ -46,9 +46,6 @@ export interface IncomingRequestParts {
   readonly authenticator: DigestAuthenticator;
 }
 
-/** An open request waits for its handler, rings until its handler answers it, or waits for the callee of `connect`. */
-export type RequestStage = 'handling' | 'ringing' | 'connecting';
-
 /** The handler has run, and a proxy would repeat the request after 503 (RFC 3261 section 21.5.4). */
 export const sessionMoved: ResponseParts = {
   status: 500,
@@ -75,6 +72,8 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** The number of outgoing calls from `connect` that are still ringing. */
   #connecting = 0;
   #isHandled = false;
+  /** Whether the module has called `accept`, whose 2xx may still wait for the replica. */
+  #isAccepted = false;
   /** The failure response of the last outgoing call that `connect` placed for this request. */
   #rejection: ResponseParts | undefined;
 
@@ -144,9 +143,9 @@ export class IncomingRequest implements EmbeddedSipRequest {
     return this.#state === 'open' && this.method !== 'ACK';
   }
 
-  get stage(): RequestStage {
-    if (this.#connecting > 0) return 'connecting';
-    return this.fence.hasRung ? 'ringing' : 'handling';
+  /** Whether the request waits for a person to answer, and not for its handler. */
+  get isRinging(): boolean {
+    return this.fence.hasRung;
   }
 
   /** The end of a call whose 2xx was not sent. A CANCEL has arrived during its replication, or its write was lost. */
@@ -187,7 +186,9 @@ export class IncomingRequest implements EmbeddedSipRequest {
   }
 
   accept(answer: Content = {}): Dialog {
-    return this.#parts.actions.accept(this, answer);
+    const dialog = this.#parts.actions.accept(this, answer);
+    this.#isAccepted = true;
+    return dialog;
   }
 
   async connect(call: BridgedCall): Promise<CallAnswer> {
@@ -289,7 +290,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
    */
   #settle(): void {
     if (!this.#isHandled || this.#connecting > 0 || this.#rejection === undefined) return;
-    this.answer(this.#rejection);
+    if (!this.#isAccepted) this.answer(this.#rejection);
   }
 }
 

@@ -104,7 +104,7 @@ export const sessionLimits = {
   handoverDelayMs: 1_000,
   /** The time for which a drain waits for a session to be idle, before it holds the session's requests back. */
   handoverPatienceMs: 10_000,
-  /** The time for which a drain waits for a session to have no ringing call that a move could harm. */
+  /** The time for which a drain waits for a session to have no caller who waits for an answer. */
   ringingPatienceMs: 60_000,
   /** The time for which a session's requests wait for its replica to take over. The handover is then tried again. */
   handoverMs: 1_000,

@@ -112,7 +112,7 @@ export class SessionRecord {
     return true;
   }
 
-  /** Returns whether a successor's entries leave those writes of this primary in place that it has not acknowledged. */
+  /** Returns whether a successor's entries leave this primary's writes in place, except those that the successor had received. */
   survives(successor: string, theirs: readonly EntryChange[]): boolean {
     const seenClock = Math.max(this.ownSince, this.copies.get(successor)?.acked ?? 0);
     return !this.entries.wouldUndo(theirs, seenClock);

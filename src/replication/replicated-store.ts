@@ -53,7 +53,7 @@ export class ReplicatedStore implements SessionStore {
   readonly #replicator: Replicator;
   readonly roles: RoleCheck;
   readonly #departures = new Departures();
-  /** The keys whose handlers ran when the last link came up. Their sessions may have begun beyond that link. */
+  /** The keys whose handlers ran when the last link came up. Another instance may have begun their sessions while it was down. */
   #admittedApart = new Set<KeyDigest>();
   #owner: SessionOwner | undefined;
   #activity: SessionActivity | undefined;
@@ -507,8 +507,8 @@ export class ReplicatedStore implements SessionStore {
   }
 
   /**
-   * Demotes this instance to a replica of another primary. If this instance was present throughout, the other's entries
-   * are current, and show whether a write is lost. After an absence, any write may be.
+   * Demotes this instance to a replica of another primary. The other's entries show whether a write is lost. After a
+   * stall or a lost link they may be out of date, so any write may be.
    */
   #lose(record: SessionRecord, holder: Primary, theirs?: readonly EntryChange[]): void {
     const { held, entries } = record;

@@ -82,35 +82,24 @@ export class RoleCheck {
   }
 
   /** Calls back once the role is confirmed or lost. Availability takes precedence, so a timeout confirms it too. */
-  confirm(record: SessionRecord, done: () => void): void {
-    this.#confirm(record, done, Infinity, 0);
-  }
-
-  /** @param spentMs the part of `sessionLimits.sureMs` that has already passed */
-  #confirm(record: SessionRecord, done: () => void, sinceMs: number, spentMs: number): void {
+  confirm(record: SessionRecord, done: () => void, sinceMs = Infinity): void {
     const doubt = this.#doubtOf(record, sinceMs);
     if (doubt === undefined) return done();
     const { held } = record;
     const askedMs = this.#ports.now();
-    const limitMs = doubt === 'replaced' ? sessionLimits.sureMs - spentMs : sessionLimits.mergeMs;
+    const limitMs = limitMsOf(doubt, record);
     // Advancing the clock forces a new acknowledgement from every replica.
     record.entries.tick(this.stampOf(record));
     this.#replicator.wait(record, repliers[doubt], limitMs, (isInTime) => {
       if (record.held !== held) return done();
-      if (!isInTime && doubt === 'resuming')
-        return this.#confirm(
-          record,
-          done,
-          sinceMs,
-          Math.min(spentMs + limitMs, sessionLimits.resumeMs),
-        );
+      if (!isInTime && doubt === 'resuming') return this.confirm(record, done, sinceMs);
       if (!isInTime) this.#ports.counters.count('sessions', 'unsure');
       if (record.conflict === undefined || doubt === 'replaced') {
         record.sureMs = Math.max(record.sureMs, askedMs);
         record.blindWrites = undefined;
       }
       // A stall or a rival may have appeared during the wait.
-      this.#confirm(record, done, askedMs, 0);
+      this.confirm(record, done, askedMs);
     });
   }
 
@@ -124,4 +113,11 @@ export class RoleCheck {
     const isCutOff = copies.size > 0 && sureMs < sinceMs && sureMs < this.#isolation.cutOffMs;
     return isCutOff ? 'cut-off' : undefined;
   }
+}
+
+/** A rival that is out of reach is awaited for `sureMs`, and only then do its replicas hand its entries over. */
+function limitMsOf(doubt: Doubt, { conflict }: SessionRecord): number {
+  const { sureMs, retryMs, mergeMs } = sessionLimits;
+  if (doubt !== 'replaced') return mergeMs;
+  return conflict === undefined ? sureMs : sureMs + retryMs + mergeMs;
 }

@@ -17,9 +17,8 @@ import type { SessionActivity } from './store.ts';
  * other sessions move just before the instance is disabled.
  *
  * A drain first moves the sessions that are idle, which delays no request. A session that is never idle, such as a busy
- * queue, moves once the work from the start of the drain has ended, and ringing calls stay behind. If the callee of a
- * `request.connect` answers, the former primary recalls the session, which comes back in the same three steps. A handler
- * that answers a call itself cannot wait for that and takes the session at once, so the drain prefers a moment without one.
+ * queue, moves once the work from the start of the drain has ended, preferably while no call rings. Ringing calls stay
+ * behind. If one is answered, the former primary recalls the session, which comes back in the same three steps.
  */
 
 /** `ending` means that the instance is about to be disabled, so that all its sessions must move. */
@@ -36,7 +35,7 @@ interface Drain {
   readonly beganMs: number;
   /** The work that was in progress when the first sessions were offered. */
   earlyWork?: WeakSet<object>;
-  /** Whether a session stays for as long as it has a ringing call that a move could harm. */
+  /** Whether a session stays for as long as one of its callers waits for an answer. */
   sparesRinging?: boolean;
 }
 
@@ -136,7 +135,7 @@ export class SessionHandover {
 
   /** Closes a session that has come back for a call that was left behind, so that no further call begins to ring here. */
   returned(record: SessionRecord): void {
-    if (this.#drain?.sparesRinging === undefined) return;
+    if (this.#drain?.sparesRinging !== false) return;
     this.#close(record, undefined);
     this.#poll();
   }

@@ -263,7 +263,8 @@ export class SessionRouter {
     };
     if (!this.#mayBeElsewhere(envelope, request) || this.#hasTransaction(message)) return serve();
     // The other peers may still take this one for the primary after its restart, so the last hop makes a replica take over.
-    const gone = request.toTag === undefined ? this.#options.cluster.view.self : undefined;
+    const mayBeNamed = request.toTag === undefined || this.#time.now() < this.#restoredAtMs;
+    const gone = mayBeNamed ? this.#options.cluster.view.self : undefined;
     const onward = gone === undefined ? envelope : ({ ...envelope, hop: 2 } as const);
     const unknown = (): void => {
       if (this.#mayBeOutOfReach(request, keyDigest)) this.#drop('session-out-of-reach');

@@ -35,7 +35,7 @@ export interface SessionActivity {
   work(): Iterable<readonly [key: KeyDigest, work: object]>;
   /** Lists the keys of the sessions whose requests a handler is working on. A call that rings is not among them. */
   handlers(): Iterable<KeyDigest>;
-  /** Lists the keys of the sessions whose handlers let a call ring. A call in `connect` is not among them, because it can wait for its session. */
+  /** Lists the keys of the sessions whose incoming calls ring. */
   ringing(): Iterable<KeyDigest>;
   /** Lists the keys of the sessions in which an answered call is being bridged to a new one, which a move would cancel. */
   bridging(): Iterable<KeyDigest>;

@@ -126,6 +126,8 @@ describe('one fault loses no write and no call of an embedded module', () => {
     30214, // The 2xx to a re-INVITE reaches a side of a partition that has no copy of the call.
     40174, // A handler from the time of a partition begins a session that the other side has.
     40198, // A call takes its session back while a handler runs at the other instance.
+    50236, // A CANCEL fails over while its call rings at a paused peer.
+    50296, // A BYE reaches a peer whose restart the replicas have not noticed.
   ];
   for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), ...rareSeeds]) {
     const history = singleFaultHistory(seed);

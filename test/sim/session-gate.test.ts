@@ -310,6 +310,20 @@ describe('A module with calls', () => {
     assert.deepEqual(kept, ids);
   });
 
+  it('answers a call itself after the callee has not answered', async () => {
+    const module: CreateApplication = () => ({
+      async sip(request) {
+        await request.connect({ uri, ringMs: 1_000 });
+        request.accept();
+      },
+    });
+    const cluster = await simulate(module);
+    cluster.phone(uri).whenCalled = 'ring';
+    const call = cluster.phone('sip:ann@192.0.2.1').call(room);
+    await cluster.run(2_000);
+    assert.equal(call.status, 200);
+  });
+
   it('calls both parties for which it has used one object', async () => {
     const other = 'sip:cy@192.0.2.3';
     const module: CreateApplication = (context) => ({
@@ -383,6 +397,7 @@ describe('A module with calls', () => {
 
   it('fails no request when a call is answered at the former primary', async () => {
     const { cluster, ann, bob, ringing, hasMoved } = await busyRoom(false);
+    await cluster.run(sessionLimits.ringingPatienceMs);
     assert.ok(hasMoved());
     const message = ann.send({ method: 'MESSAGE', uri: room });
     await cluster.run(100);

@@ -75,6 +75,7 @@ export class RingingLegs {
   sent(message: SipMessage): void {
     const { method, cseqMethod, status, isRequest } = message;
     if (method === 'ACK') return this.responded(message);
+    if (cseqMethod === 'CANCEL' && status === 481) return this.#cancelMissed(message);
     if (cseqMethod !== 'INVITE') return;
     const { self, epoch, counters } = this.#parts;
     if (status >= 200) return this.#delete(() => incomingKey(message));
@@ -91,6 +92,18 @@ export class RingingLegs {
   /** Sees the final response to an INVITE of the local module, or its ACK. */
   responded(message: SipMessage): void {
     this.#delete(() => outgoingKey(message));
+  }
+
+  /** Ends a leg whose CANCEL has failed over to this module, because its process would ring on after a pause. */
+  #cancelMissed(response: SipMessage): void {
+    const key = incomingKey(response);
+    for (const { peer, epoch } of this.#watches.values()) {
+      const ending = this.#table.get(hashedShardOf(peer), `${peer} ${key}`)?.[2];
+      if (ending === undefined || this.#parts.presence.ofProcess(peer, epoch) !== 'declared-dead')
+        continue;
+      this.#parts.ended.end(peer, key, ending);
+      this.#table.deleteKnown(hashedShardOf(peer), `${peer} ${key}`);
+    }
   }
 
   #delete(keyOf: () => string): void {
