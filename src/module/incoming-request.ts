@@ -262,6 +262,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
    */
   abandon(): void {
     this.#state = 'abandoned';
+    this.fence.session = undefined;
     this.closed?.();
   }
 
