@@ -79,6 +79,7 @@ export class SessionRouter {
   readonly forwarded: ForwardedRequests = new ForwardedRequests();
   readonly #options: SessionRouterOptions;
   readonly #time: SessionTime;
+  readonly #startedMs: number;
   readonly #gate: SessionGate;
   readonly #placement: ReplicaPlacement;
   /** The process to which each recent initial request was forwarded. Its transaction stays there if the session moves. */
@@ -105,6 +106,7 @@ export class SessionRouter {
     const { epoch, counters, cluster, clock: time } = options;
     const { self } = cluster.view;
     this.#options = options;
+    this.#startedMs = time.now();
     const after: SessionTime['after'] = (delayMs, callback) =>
       time.after(delayMs, () => {
         if (!this.#isStopped) callback();
@@ -498,7 +500,10 @@ export class SessionRouter {
       const to = known?.instance;
       if (to === undefined || to === self) return unknown();
       if (pass(to)) return;
-      if (gone === undefined) this.#ask(key, pass, unknown, to);
+      // A process that has just started may not have its link to the primary yet.
+      if (this.#time.now() - this.#startedMs < sessionLimits.resumeMs)
+        this.#time.after(sessionLimits.keptMs, () => this.#ask(key, pass, unknown, gone));
+      else if (gone === undefined) this.#ask(key, pass, unknown, to);
       else unknown();
     });
   }

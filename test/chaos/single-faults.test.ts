@@ -128,6 +128,7 @@ describe('one fault loses no write and no call of an embedded module', () => {
     40198, // A call takes its session back while a handler runs at the other instance.
     50236, // A CANCEL fails over while its call rings at a paused peer.
     50296, // A BYE reaches a peer whose restart the replicas have not noticed.
+    60235, // A peer that has just started finds a primary to which it has no link yet.
   ];
   for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), ...rareSeeds]) {
     const history = singleFaultHistory(seed);
