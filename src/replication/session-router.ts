@@ -9,7 +9,7 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../http/index.ts';
-import type { KeyOverrides } from '../affinity/key-overrides.ts';
+import { ownerOf, type KeyOverrides } from '../affinity/key-overrides.ts';
 import type { Dialogs } from '../calls/dialogs.ts';
 import type { Detours, RelayLinks } from '../routing/detours.ts';
 import { lastingKey, type Envelope } from '../routing/envelope.ts';
@@ -376,11 +376,20 @@ export class SessionRouter {
     const isSameRing = [view, viewOfPool(view, pool)].some(
       (it) => it?.ring.version === ringVersion,
     );
-    const isMoving = !isSameRing || nowMs < convergingUntilMs;
+    const isMoving = !isSameRing || nowMs < convergingUntilMs || this.#isOwnerAway(key);
     if (!wasAway && !isMoving && this.#status === 'ready') return false;
     return (
       store.findPrimary({ digest: key }) === undefined &&
       [...instances.values()].some(({ name, status }) => name !== view.self && status !== 'joining')
+    );
+  }
+
+  /** Whether a request may have failed over. If the failover target was busy too, it has missed the session's replica. */
+  #isOwnerAway(key: KeyDigest): boolean {
+    const { cluster, links } = this.#options;
+    const owner = ownerOf(key, cluster.view) ?? cluster.view.self;
+    return (
+      owner !== cluster.view.self && (cluster.view.unavailable.has(owner) || !links().isUp(owner))
     );
   }
 
@@ -491,8 +500,10 @@ export class SessionRouter {
     const { cluster, messenger, counters } = this.#options;
     const { self, ring, instances } = cluster.view;
     const near = ring.successors(key, linkLimits.queriesPerAskMax + 1);
+    // A suspect owner would make each new session wait for the timeout, and its replica knows its sessions.
+    const suspect = cluster.view.unavailable.get(near[0] ?? '')?.cause === 'suspected' && near[0];
     const asked = [...new Set([...near, ...instances.keys()])].filter(
-      (peer) => peer !== self && !this.#unable.includes(peer),
+      (peer) => peer !== self && peer !== suspect && !this.#unable.includes(peer),
     );
     const query = { kind: 'find-primary', digest: key, unreachable: gone } as const;
     counters.count('sessions', 'looked-for');
@@ -503,7 +514,7 @@ export class SessionRouter {
       // A process that has just started may not have its link to the primary yet.
       if (this.#time.now() - this.#startedMs < sessionLimits.resumeMs)
         this.#time.after(sessionLimits.keptMs, () => this.#ask(key, pass, unknown, gone));
-      else if (gone === undefined) this.#ask(key, pass, unknown, to);
+      else if (gone === undefined || gone === self) this.#ask(key, pass, unknown, to);
       else unknown();
     });
   }

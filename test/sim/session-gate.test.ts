@@ -159,6 +159,18 @@ it('a stand-in confirms a primary that has stalled earlier and lacks the link to
   assert.deepEqual(lists, ['ab']);
 });
 
+it('a peer without a replica does not begin the session of a lost primary anew', async () => {
+  const { cluster, time, post, first } = await site();
+  await time.run(60_000);
+  const [third, replica] = [...cluster.peers.values()]
+    .filter(({ name }) => name !== first)
+    .toSorted((a, b) => a.core.sessions.store.status.copies - b.core.sessions.store.status.copies);
+  cluster.kill(first, 'process', 5_000);
+  cluster.suspect(replica.name, 3_000, [third.name]);
+  await time.run(500);
+  assert.equal((await post('id=b', third.name)).list, 'ab');
+});
+
 describe('A module with calls', () => {
   const rules = `<user-centric-rules>
     <sip-rules><header name="To" return="request.to.uri.user"><exist/></header></sip-rules>
