@@ -98,6 +98,15 @@ export class SharedKeys {
     return isRecent || this.instanceKeys.registrationOf(instance, digest) ? 'idle' : 'unused';
   }
 
+  /** Like {@link stateAt}, but without the calls that have not been answered. */
+  settledStateAt(instance: string, digest: KeyDigest): KeyState | undefined {
+    const { keys, tables, clock } = this.#parts;
+    const { answered = 0, untilMs = 0 } = keys.get(instance)?.get(digest, clock.now()) ?? {};
+    if (answered > 0 || this.instanceKeys.connectionsOf(instance, digest)) return 'active';
+    if (clock.now() < untilMs || this.instanceKeys.registrationOf(instance, digest)) return 'idle';
+    return tables.isCaughtUp(instance) ? 'unused' : undefined;
+  }
+
   /** Schedules a review of all routing keys, because the ring, the pins or the state of an instance have changed. */
   rescan(): void {
     this.#scan = undefined;

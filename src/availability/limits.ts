@@ -5,8 +5,15 @@ export const healthLimits = {
   tickMs: 250,
   /** The least time in ms for which a silent SIP server only gets no new sessions. If its host is silent too, its sessions then fail over. */
   silentGoneMs: 8_000,
-  /** The time in ms for which sessions wait for a silent SIP server or sidecar peer whose host runs (RFC 3261 timers B and F). */
+  /** The default and the maximum of `health.pauseMs` (RFC 3261 timers B and F). */
   pauseMsMax: 32_000,
+  /** A wait ends after this time in ms at the latest, so that the last retransmission, at 31.5 s, reaches another instance. */
+  waitMsMax: 30_500,
+  /**
+   * The time in ms for which all requests wait for an instance whose silence has been noticed. Noticing it takes up to
+   * 3 s, so the retransmission at 7.5 s can go elsewhere.
+   */
+  shortSilenceMs: 4_000,
   /** The time in ms for which a probe must be unanswered before a SIP server counts as silent: T1 of RFC 3261. */
   confirmationMs: 500,
   /**
@@ -49,3 +56,8 @@ export const healthLimits = {
   /** The largest number of entries in `health.statuses` or `health.expectedStatuses`. */
   statusesMax: 32,
 } as const;
+
+/** Returns the time for which sessions wait for a silent SIP server or an absent sidecar peer. */
+export function longWaitMs({ pauseMs }: { readonly pauseMs: number }): number {
+  return Math.min(pauseMs, healthLimits.waitMsMax);
+}

@@ -1,5 +1,5 @@
 import type { Health, Unavailability } from '../base/health.ts';
-import { healthLimits } from './limits.ts';
+import { healthLimits, longWaitMs } from './limits.ts';
 
 /** The settings of {@link ServerHealth}, from the `health` section of the configuration. */
 export interface HealthRules {
@@ -11,6 +11,8 @@ export interface HealthRules {
    */
   readonly silentRequests: number;
   readonly silentMs: number;
+  /** The silence after which the server is gone, even if its host responds. */
+  readonly pauseMs: number;
   /** The final statuses with which the server signals that it wants no new calls. */
   readonly statuses: readonly number[];
   /** Whether the server is also probed while it is up. */
@@ -239,9 +241,14 @@ export class ServerHealth {
       this.#avoidedSinceMs = this.#nowMs;
       this.isHostUp = false;
       this.#become('avoided', 'silent');
-    } else if (this.#nowMs - this.#avoidedSinceMs >= healthLimits.silentGoneMs) {
-      if (!this.isHostUp || silentMs >= healthLimits.pauseMsMax) this.#become('gone', 'silent');
-    }
+    } else if (this.#hasWaitedEnough(silentMs)) this.#become('gone', 'silent');
+  }
+
+  /** A high `silentMs` or `probeMs` delays the suspicion, which must not use up the default wait. */
+  #hasWaitedEnough(silentMs: number): boolean {
+    const isLong = this.#nowMs - this.#avoidedSinceMs >= healthLimits.silentGoneMs;
+    if (silentMs < longWaitMs(this.#rules)) return isLong && !this.isHostUp;
+    return isLong || this.#rules.pauseMs < healthLimits.pauseMsMax;
   }
 
   #become(health: Health, cause: HealthCause | undefined): void {

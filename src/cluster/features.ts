@@ -207,4 +207,6 @@ export const featureLevels = {
   hiddenTopology: 7,
   /** The ringing legs of a dead module are ended. An older peer lacks their tables. */
   ringingLegs: 8,
+  /** A call takes an unused routing key to the next instance. An older peer would not send the next caller after it. */
+  keyMoves: 8,
 } as const;

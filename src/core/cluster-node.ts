@@ -1,3 +1,4 @@
+import { longWaitMs } from '../availability/limits.ts';
 import { Affinity } from '../affinity/affinity.ts';
 import { KeySelector } from '../affinity/key-selector.ts';
 import { Availability } from '../availability/availability.ts';
@@ -167,6 +168,7 @@ export class ClusterNode {
           ? undefined
           : presence.absent,
       web: this.#adoptedWeb,
+      longWaitMsOf: (pool) => this.longWaitMsOf(pool),
       self: config.name,
       sip: () => world.sipServers,
       now: world.clock.now,
@@ -224,6 +226,7 @@ export class ClusterNode {
         hasKeepalived: config.name === instance ? this.floating?.hasKeepalived : undefined,
       }),
       onView: () => {
+        presence.silences.viewChanged();
         this.floating?.membersChanged();
         this.keySelector.review();
         this.legacy.viewChanged();
@@ -433,6 +436,11 @@ export class ClusterNode {
     if (peer === this.config.name) return this.life.hasJoined;
     const isJoining = this.#peers.get(peer)?.announced.status === 'joining';
     return !isJoining && this.view().unavailable.get(peer)?.cause !== 'suspected';
+  }
+
+  /** Returns the time for which sessions wait for the absent sidecar peer of a pool. */
+  longWaitMsOf(pool: string | undefined): number {
+    return longWaitMs(poolHealth(this.config, pool));
   }
 
   #peersChanged(living: readonly LivingPeer[]): void {

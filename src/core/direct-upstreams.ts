@@ -1,4 +1,3 @@
-import { healthLimits } from '../availability/limits.ts';
 import type { Extent, Health } from '../base/health.ts';
 import { formatHostPort } from '../base/network.ts';
 import { viaTransports, type Server } from '../base/server.ts';
@@ -34,6 +33,7 @@ export interface DirectUpstreamsOptions {
     | undefined;
   readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached' | 'hasFailed'>;
   readonly absent?: Pick<AbsentPeers, 'isAwaited'> | undefined;
+  readonly longWaitMsOf: (pool: string | undefined) => number;
   /** Returns monotonic time in ms. */
   readonly now: () => number;
   /** Asks for a new cluster view, because a server whose peer has no link is to be adopted. */
@@ -183,13 +183,19 @@ export class DirectUpstreams {
     const awaited = this.#awaited.get(instance) ?? { sinceMs: now(), isCutOff: false };
     this.#awaited.set(instance, awaited);
     const waitedMs = now() - awaited.sinceMs;
-    if (this.#confined.some(({ name }) => name === instance))
-      return waitedMs < healthLimits.pauseMsMax;
+    const confined = this.#confined.find(({ name }) => name === instance);
+    if (confined) return waitedMs < this.#options.longWaitMsOf(confined.announced?.pool);
     if (!awaited.isCutOff && waitedMs >= presenceLimits.adoptAfterMs) {
       awaited.isCutOff = true;
       onCutOff();
     }
     return waitedMs < presenceLimits.expectedMs;
+  }
+
+  /** Returns the time since which requests have waited for the link to a live peer, unless its server is being adopted. */
+  unreachedSinceMs(instance: string): number | undefined {
+    const awaited = this.#awaited.get(instance);
+    return awaited?.isCutOff === false ? awaited.sinceMs : undefined;
   }
 
   #update(members: readonly AnnouncedMember[]): void {

@@ -34,6 +34,9 @@ export function subscribePipeline(
       pipeline()?.searcher.relayedKeys.has(instance, digest) === true ? instance : undefined,
     ),
   );
+  dispatcher.answer('move-key', (query) =>
+    answerOf(pipeline()?.keyMoves.objects(query) === true ? query.instance : undefined),
+  );
   // The `Answer` frame has no boolean, so any assignment means yes.
   for (const kind of [
     'cancel-forwarded',

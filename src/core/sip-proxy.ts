@@ -189,6 +189,7 @@ export class SipProxy implements ApplicationOutlet {
           ),
         holderOf: (digest) => affinity.holderOf(digest),
         keyStateAt: (instance, digest) => affinity.shared.stateAt(instance, digest),
+        settledKeyStateAt: (instance, digest) => affinity.shared.settledStateAt(instance, digest),
         keepersOf: (instance) => node.tables.keepersOf(instance),
       },
       shedding,

@@ -14,7 +14,7 @@ import type { HttpRoute } from './route.ts';
  * The request waits until the link is back, a detour is found, or the peer is known to be dead. If none of these happens
  * in time, the request of a session gets 503, so that the client keeps its cookies for a peer that has a link. Any other
  * request then fails over, as it would in a network partition. A session or a routing key in use also waits for as long
- * as a sidecar peer that has paused or crashed is awaited.
+ * as a sidecar peer that has paused or crashed is awaited. If too many requests wait, the next one fails over.
  */
 
 /** What happens to a request that has not reached its instance. */
@@ -68,7 +68,7 @@ export class LinkWaits {
     const isLate = !isKept && this.#isOver(Math.min(outage.sinceMs, request.sinceMs ?? nowMs));
     if (isLate || this.#waiting >= linkWaitLimits.requestsMax) {
       counters.count('http_slow_links', isLate ? 'timeout' : 'full');
-      return lastVerdict(request.route, instance);
+      return isLate ? lastVerdict(request.route, instance) : 'fail-over';
     }
     if (request.sinceMs === undefined) counters.count('http_slow_links', 'waited');
     request.sinceMs ??= nowMs;

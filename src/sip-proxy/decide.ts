@@ -10,8 +10,11 @@ import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory, Holders } from './directory/directory.ts';
 import { dialsEmergency } from './emergency-call.ts';
+import type { KeyState } from '../cluster/messages/index.ts';
+import type { KeyMoves } from './failover/key-moves.ts';
+import { silenceFor, soleDigest, spareFor } from './failover/stakes.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
-import { digestOf, type PendingKey } from '../routing/routing-key.ts';
+import type { PendingKey } from '../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../routing/selection.ts';
 import { locatedBy, locateNew, locateStamped, type Located } from '../routing/locate.ts';
 import { isGossipSpreading } from './directory/entry-holders.ts';
@@ -22,7 +25,7 @@ import type { PipelineOptions } from './ports.ts';
 import type { LookupResults, SipRequest, SipRoute } from './request.ts';
 import { peerWait, type Searcher } from './directory/search.ts';
 import { handled, type Verdict } from './stage.ts';
-import { digestWithTag, tagOfDigest } from '../ring/index.ts';
+import { tagOfDigest } from '../ring/index.ts';
 import { digestAt } from '../routing/instance-pool.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { mayFollowCall, poolRejection } from './request-pool.ts';
@@ -57,6 +60,9 @@ export interface DeciderTools {
   readonly directory: Directory;
   readonly searcher: Searcher;
   readonly queue: AdmissionQueue;
+  readonly keyMoves: KeyMoves;
+  /** Returns the verdict for a request that waits for its instance. */
+  readonly wait: (request: SipRequest, located: Located) => Verdict;
   /** Routes a request again after it has waited. */
   readonly route: (request: SipRequest) => void;
 }
@@ -77,22 +83,24 @@ export class Decider {
   readonly #searcher: Searcher;
   readonly #queue: AdmissionQueue;
   readonly #route: DeciderTools['route'];
+  readonly #wait: DeciderTools['wait'];
   readonly #locator: Locator;
   readonly #awaitingNumbers: WaitQueue;
   readonly #awaitingPeers: WaitQueue;
 
   constructor(
     options: PipelineOptions,
-    { waiting, directory, searcher, queue, route }: DeciderTools,
+    { waiting, directory, searcher, queue, keyMoves, wait, route }: DeciderTools,
   ) {
     this.#options = options;
     this.#queue = queue;
     this.#awaitingPeers = waiting.queueOf(peerWait);
     this.#route = route;
+    this.#wait = wait;
     this.#awaitingNumbers = waiting.queueOf(enumWait);
     this.#directory = directory;
     this.#searcher = searcher;
-    this.#locator = new Locator(options, directory);
+    this.#locator = new Locator(options, directory, keyMoves);
   }
 
   decide(request: SipRequest): SipDecision {
@@ -185,31 +193,31 @@ export class Decider {
     if (beginsWithKey(chosen) && this.#options.peer.isCatchingUp()) return waitForInstance;
     if (this.#mayBeInUse(request, chosen)) return this.#findKey(request, transaction, chosen);
     const doubted = this.#doubtedHome(request, chosen);
-    const isInUse =
-      this.#locator.offeredAt(request, chosen.keyDigest) !== undefined || request.lookedUp?.isInUse;
-    if (doubted !== undefined && isInUse === undefined)
+    if (doubted === undefined) return this.#admit(chosen, request, transaction);
+    const isOffered = this.#locator.offeredAt(request, chosen.keyDigest) !== undefined;
+    const use = isOffered ? 'active' : request.lookedUp?.keyUse;
+    if (use === undefined)
       return this.#findUse(request, transaction, {
         instance: doubted,
         keyDigest: chosen.keyDigest,
       });
-    if (doubted === undefined || !isInUse) return this.#admit(chosen, request, transaction);
-    return this.#join(joining(chosen, doubted, view()), request, transaction);
+    if (use === 'unused') return this.#admit(chosen, request, transaction);
+    return this.#join(joining(chosen, doubted, view()), request, transaction, use);
   }
 
-  /**
-   * Routes a new session whose routing key is in use at a doubted instance. An emergency call needs any server now. It goes
-   * there by its Call-ID, so that the other calls of its routing key do not follow it.
-   */
-  #join(home: Located, request: SipRequest, transaction: string): SipDecision {
-    const view = this.#options.view();
-    if (!home.isNew && dialsEmergency(request)) {
-      const digest = digestWithTag(digestOf(request.message.callId), tagOfDigest(home.keyDigest));
-      const other = locateNew({ kind: 'key', digest, reason: 'fallback' }, view);
-      const isSpare = (it: string): boolean => it !== home.instance && acceptsNewSessions(view, it);
-      if (selectInstances(consistentHash, view, digest, 2).some(isSpare))
-        return this.#admit({ ...other, disputedUntilMs: Infinity }, request, transaction);
-    }
-    if (wouldBeStranded(request, home.instance ?? '', view)) return waitForInstance;
+  /** Routes a new session whose routing key is in use at a doubted instance; see `failover/stakes.ts`. */
+  #join(home: Located, request: SipRequest, transaction: string, use: KeyState): SipDecision {
+    const { presence, view } = this.#options;
+    const { instance = '' } = home;
+    const escape = home.isNew ? undefined : escapeOf(request, home, view());
+    if (escape !== undefined) return this.#admit(escape, request, transaction);
+    const silence = silenceFor(request, home, use, this.#options);
+    const spare = silence === 'long' ? spareFor(home, this.#options) : undefined;
+    if (spare !== undefined) return this.#admit({ ...spare, isNew: true }, request, transaction);
+    // A directory entry would bind a request that cannot be delivered to the long wait.
+    if (silence === 'short' && presence.waitsForSip(instance, 'session'))
+      return this.#wait(request, home);
+    if (wouldBeStranded(request, instance, view())) return this.#wait(request, home);
     return this.#admit(home, request, transaction);
   }
 
@@ -345,8 +353,8 @@ export class Decider {
   }
 
   #findUse(request: SipRequest, transaction: string, home: Assignment): SipDecision {
-    this.#searcher.findUse(request, transaction, home, (isInUse) =>
-      this.#resume(request, { transaction, isInUse }),
+    this.#searcher.findUse(request, transaction, home, (keyUse) =>
+      this.#resume(request, { transaction, keyUse }),
     );
     return handled;
   }
@@ -390,7 +398,7 @@ export class Decider {
       // If the link has failed meanwhile, the request must not fail over before its routing key has been looked up.
       const isOutdated = known === undefined && wasLinked && !isLinked();
       const queried = isOutdated ? undefined : { known, proposal };
-      this.#resume(request, { transaction, queried, isInUse: undefined });
+      this.#resume(request, { transaction, queried, keyUse: undefined });
     });
     return handled;
   }
@@ -512,6 +520,18 @@ function beginsWithKey({ reason, isNew: begins }: Located): boolean {
 function joining(chosen: Located, instance: string, view: ClusterView): Located {
   const isNew = view.unavailable.get(instance)?.extent === 'http';
   return { ...chosen, instance, reason: 'claim', isNew, disputedUntilMs: Infinity };
+}
+
+/** An emergency call needs any server now. Returns undefined for another request, or if no other server is available. */
+function escapeOf(request: SipRequest, home: Located, view: ClusterView): Located | undefined {
+  if (!dialsEmergency(request)) return undefined;
+  const digest = soleDigest(request.message, home.keyDigest);
+  const isSpare = (it: string): boolean => it !== home.instance && acceptsNewSessions(view, it);
+  if (!selectInstances(consistentHash, view, digest, 2).some(isSpare)) return undefined;
+  return {
+    ...locateNew({ kind: 'key', digest, reason: 'fallback' }, view),
+    disputedUntilMs: Infinity,
+  };
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { Rejection } from '../sip/index.ts';
+import { followsAnother } from './classify.ts';
 import { slowLinkLimits } from './limits.ts';
 import type { PipelineOptions } from './ports.ts';
 import { detached, type SipRequest } from './request.ts';
@@ -47,7 +48,7 @@ export class HeldRequests {
     return this.#queue.size > 0 && this.#queue.has(lineOf(request));
   }
 
-  /** Holds a request, or rejects it if it has waited too long or there is no room for its source. */
+  /** Holds a request, or rejects it if it has waited too long. */
   hold(request: SipRequest): void {
     const { now, counters } = this.#options;
     const { heldSinceMs = now() } = request;
@@ -60,8 +61,16 @@ export class HeldRequests {
     const hasRoom = queue.has(line)
       ? queue.follow(line, copy, route)
       : queue.hold(line, copy, route) !== undefined;
-    if (!hasRoom) this.#host.reject(request, notReached);
+    if (!hasRoom) this.#overflow(request);
     else if (isNew && queue.size > sizeBefore) counters.count('sip_slow_links', 'held');
+  }
+
+  /** An initial request fails over. In a dialog, another server's 481 would end a call that a 503 leaves intact. */
+  #overflow(request: SipRequest): void {
+    const { message, cannotWait } = request;
+    if (cannotWait || message.toTag !== undefined || followsAnother(message))
+      this.#host.reject(request, notReached);
+    else this.#host.route({ ...request, cannotWait: true });
   }
 }
 

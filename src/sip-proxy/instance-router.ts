@@ -1,9 +1,11 @@
 import { BoundedCache } from '../base/bounded-cache.ts';
 import { AdmissionQueue } from '../overload/admission-queue.ts';
+import type { Located } from '../routing/locate.ts';
 import type { Rejection, SipMessage } from '../sip/index.ts';
 import { Decider } from './decide.ts';
 import { deliver, waitForInstance } from './deliver.ts';
 import type { Searcher } from './directory/search.ts';
+import { spareFor, standsAlone } from './failover/stakes.ts';
 import { HeldRequests } from './held-requests.ts';
 import { pipelineLimits, retryLimits } from './limits.ts';
 import { cancelAccepted } from './own-response.ts';
@@ -16,8 +18,8 @@ import {
   trackAvoidance,
   trackDelivery,
   trackSpillOver,
-  type InstanceTools,
 } from './failover/to-instance.ts';
+import type { InstanceTools } from './failover/instance-destination.ts';
 import type { Waiting } from './waiting.ts';
 
 /** The parts of a peer that {@link InstanceRouter} needs. */
@@ -48,14 +50,26 @@ export class InstanceRouter {
   #earlyResponses: SipResponse[] | undefined;
 
   constructor(tools: Omit<RouterTools, 'retryBudgets'>) {
-    const { options, waiting, directory, searcher } = tools;
+    const { options, waiting, directory, searcher, keyMoves, transactions } = tools;
     this.#tools = { ...tools, retryBudgets: new BoundedCache(retryLimits.remembered) };
     const route = (request: SipRequest): void => this.route(request);
     const reject = (request: SipRequest, answer: Rejection): void =>
       tools.reject(request, { kind: 'answer', answer });
     this.#held = new HeldRequests(options, { waiting, route, reject });
     const queue = (this.#queue = new AdmissionQueue(options, { waiting, route, reject }));
-    this.#decider = new Decider(options, { waiting, directory, searcher, queue, route });
+    const wait = ({ message }: SipRequest, located: Located): Verdict => {
+      transactions.routed(message, located, true);
+      return waitForInstance;
+    };
+    this.#decider = new Decider(options, {
+      waiting,
+      directory,
+      searcher,
+      queue,
+      keyMoves,
+      wait,
+      route,
+    });
   }
 
   stop(): void {
@@ -73,7 +87,24 @@ export class InstanceRouter {
     if (decision.kind === 'handled') return;
     if (request.leaveIfUnknown !== undefined && !hasKnownInvite(decision))
       return request.leaveIfUnknown();
-    this.#carryOut(request, decision);
+    this.#carryOut(
+      request,
+      decision.kind === 'route' ? this.#withoutWait(request, decision) : decision,
+    );
+  }
+
+  /** Takes a request that has nothing to lose away from a silent instance, even if an earlier copy has gone there. */
+  #withoutWait({ message, cannotWait }: SipRequest, route: SipRoute): SipRoute {
+    const { options } = this.#tools;
+    const { located } = route;
+    const isOverdue =
+      standsAlone(message) && options.presence.silenceOf(located.instance ?? '') === 'long';
+    const mayLeave =
+      (isOverdue || (cannotWait === true && !located.isNew)) && located.reason !== 'addressed';
+    const spare = mayLeave ? spareFor(located, options) : undefined;
+    if (spare === undefined) return route;
+    options.counters.count('sip_failovers', 'silent');
+    return { ...route, located: spare };
   }
 
   /** Whether an INVITE has been moved or answered while this copy was waiting. The copy would begin another call. */
@@ -106,10 +137,18 @@ export class InstanceRouter {
     for (const response of early) this.#tools.resumeResponse(response);
   }
 
-  /** Delays a response that an embedded module sends during a delivery, until the INVITE's transaction is recorded. */
+  /**
+   * Delays a response that an embedded module sends during a delivery, until the INVITE's transaction is recorded. Also
+   * delays a rejection until it is known whether its call may fail over.
+   */
   delays(response: SipResponse): boolean {
     this.#earlyResponses?.push(response);
-    return this.#earlyResponses !== undefined;
+    if (this.#earlyResponses !== undefined) return true;
+    const { transactions, resumeResponse } = this.#tools;
+    return (
+      response.message.status >= 300 &&
+      transactions.delaysRejection(response.message, () => resumeResponse(response))
+    );
   }
 
   /**
@@ -139,6 +178,7 @@ export class InstanceRouter {
     const { message, arrival } = request;
     const acceptedBy = deliver(request, decision, options, rejectersOf(request, transactions));
     this.#reportMissedBye(request, acceptedBy);
+    transactions.routed(message, decision.located, acceptedBy === waitForInstance);
     // Only the instance of its INVITE can serve a CANCEL, so it waits for that instance, and does not move the INVITE.
     const isBound = message.method === 'CANCEL' && decision.known !== undefined;
     if (typeof acceptedBy !== 'string')

@@ -7,6 +7,7 @@ import { callName, inviteOf } from '../calls/call-names.ts';
 import { isServing } from '../affinity/holds.ts';
 import { locateLeased, type Home } from '../affinity/key-overrides.ts';
 import type { Directory } from './directory/directory.ts';
+import type { KeyMoves } from './failover/key-moves.ts';
 import { fallbackKey, type Key, type PendingKey } from '../routing/routing-key.ts';
 import { LeastCalls, RoundRobin } from '../routing/selection.ts';
 import {
@@ -32,12 +33,14 @@ import { OfferedKeys } from './directory/offered-keys.ts';
 export class Locator {
   readonly offered = new OfferedKeys();
   readonly #options: PipelineOptions;
+  readonly #keyMoves: KeyMoves;
   readonly #directory: Directory;
   /** The round-robin position of each pool, by the pool's tag. */
   readonly #roundRobins = new Map<string, RoundRobin>();
   readonly #leastCalls: LeastCalls;
 
-  constructor(options: PipelineOptions, directory: Directory) {
+  constructor(options: PipelineOptions, directory: Directory, keyMoves: KeyMoves) {
+    this.#keyMoves = keyMoves;
     this.#options = options;
     this.#directory = directory;
     this.#leastCalls = new LeastCalls(
@@ -124,7 +127,12 @@ export class Locator {
 
   homeFor(request: SipRequest, digest: KeyDigest): string | undefined {
     const { message, lookedUp } = request;
-    return this.offeredAt(request, digest) ?? this.#homeOf(digest, message) ?? lookedUp?.holder;
+    return (
+      this.offeredAt(request, digest) ??
+      this.#keyMoves.homeOf(digest) ??
+      this.#homeOf(digest, message) ??
+      lookedUp?.holder
+    );
   }
 
   offeredAt({ message, isStandIn }: SipRequest, digest: KeyDigest): string | undefined {

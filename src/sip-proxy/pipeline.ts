@@ -7,6 +7,7 @@ import { Directory } from './directory/directory.ts';
 import { mayHaveCopies } from './directory/rejections.ts';
 import { RelayedKeys } from './directory/relayed-keys.ts';
 import { Searcher } from './directory/search.ts';
+import { KeyMoves } from './failover/key-moves.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
 import { acknowledgesOwnAnswer, sendOwnResponse } from './local-response.ts';
@@ -64,6 +65,7 @@ export class Pipeline {
   readonly waiting: Waiting;
   readonly directory: Directory;
   readonly searcher: Searcher;
+  readonly keyMoves: KeyMoves;
   readonly transactions: Transactions;
   readonly #services: StageServices;
   readonly #parts: StageParts;
@@ -90,7 +92,8 @@ export class Pipeline {
       searcher,
       guard,
     }));
-    const tools = { options, transactions, directory, searcher, waiting, reject };
+    const keyMoves = (this.keyMoves = new KeyMoves(options, searcher));
+    const tools = { options, keyMoves, transactions, directory, searcher, waiting, reject };
     this.#parts = {
       directory,
       transactions,

@@ -126,7 +126,10 @@ export interface PipelineOptions {
   readonly ports: PipelinePorts;
   readonly events: SipEvents;
   readonly peer: PeerState;
-  readonly presence: Pick<Presence, 'ofInstance' | 'ofLink' | 'ofFlows' | 'wayTo' | 'waitsForSip'>;
+  readonly presence: Pick<
+    Presence,
+    'ofInstance' | 'ofLink' | 'ofFlows' | 'wayTo' | 'waitsForSip' | 'silenceOf'
+  >;
 
   /** The instance of each transaction that this peer has routed or holds a directory entry for. */
   readonly memory: TransactionMemory;
@@ -192,6 +195,8 @@ export interface TrackedCalls {
   readonly holderOf: (digest: KeyDigest) => string | undefined;
   /** Returns how a routing key is used at an instance, or undefined if only `keepersOf` that instance can know. */
   readonly keyStateAt: (instance: string, digest: KeyDigest) => KeyState | undefined;
+  /** The same, but without the calls that have not been answered. */
+  readonly settledKeyStateAt: (instance: string, digest: KeyDigest) => KeyState | undefined;
   readonly keepersOf: (instance: string) => readonly string[];
 }
 

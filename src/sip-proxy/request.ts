@@ -1,3 +1,4 @@
+import type { KeyState } from '../cluster/messages/index.ts';
 import type { NumberPlan } from '../base/number-formats.ts';
 import {
   messageOf,
@@ -91,6 +92,8 @@ export interface SipRequest extends RequestContext {
   readonly lookedUp?: LookupResults | undefined;
   /** The time at which the request was first held for an unreachable instance; undefined if it never was. */
   readonly heldSinceMs?: number | undefined;
+  /** Set if there was no room to hold the request. */
+  readonly cannotWait?: true;
   /** The time at which the request first entered the admission queue; undefined if it never did. */
   readonly queuedSinceMs?: number | undefined;
   /** Keeps the call's place on its trunk. `waiting.ts` calls it at intervals, wherever the request waits. */
@@ -161,8 +164,8 @@ export interface LookupResults {
   readonly isKeyQueried?: boolean;
   /** The instance that has the routing key in use; undefined if there is none. */
   readonly holder?: string | undefined;
-  /** Whether the routing key is in use at its silent instance; undefined until that has been looked up. */
-  readonly isInUse?: boolean | undefined;
+  /** How the routing key is used at its silent instance; undefined until that has been looked up. */
+  readonly keyUse?: KeyState | undefined;
   /** Set once the directory has been asked to confirm a rejection. `stale` means that it has not done so in time. */
   readonly rejection?: Rejection | 'stale';
 }

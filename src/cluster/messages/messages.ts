@@ -315,6 +315,15 @@ export interface RelayedKeyQuery extends Omit<KeyUseQuery, 'kind'> {
   readonly kind: 'find-relayed';
 }
 
+/** Queries whether the receiver objects to taking a routing key away from an instance. */
+export interface KeyMoveQuery extends Omit<KeyUseQuery, 'kind'> {
+  readonly kind: 'move-key';
+  /** The next instance. It is empty in a query that changes nothing, and equals `instance` in one that withdraws a move. */
+  readonly to: string;
+  /** Whether the routing key names the caller, so that a registration or a recent use does not count. */
+  readonly isCallers: boolean;
+}
+
 /** Queries which instance is the primary of a replicated session. */
 export interface PrimaryQuery {
   readonly kind: 'find-primary';
@@ -396,6 +405,7 @@ export type Query =
   | RoutingKeyQuery
   | KeyUseQuery
   | RelayedKeyQuery
+  | KeyMoveQuery
   | PrimaryQuery
   | IssuerQuery
   | DetourQuery

@@ -60,6 +60,22 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
       return { kind: 'find-relayed', digest, instance: assignment.instance };
     },
   },
+  'move-key': {
+    prefix: 'g',
+    level: featureLevels.keyMoves,
+    encode: ({ digest, instance, to, isCallers }) =>
+      fields(`${Number(isCallers)}${to}`, instance, digest),
+    decode(text, { instance, keyDigest: digest } = { instance: '', keyDigest: noDigest }) {
+      if (!/^[01]/.test(text) || !isKeyDigest(digest)) return undefined;
+      return {
+        kind: 'move-key',
+        digest,
+        instance,
+        to: text.slice(1),
+        isCallers: text.startsWith('1'),
+      };
+    },
+  },
   // The sender omits the peers that cannot replicate, so that the others keep their sessions in a mixed cluster.
   'find-primary': {
     prefix: 'h',

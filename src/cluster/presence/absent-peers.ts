@@ -1,4 +1,3 @@
-import { healthLimits } from '../../availability/limits.ts';
 import { presenceLimits } from '../limits.ts';
 import { instanceNameOf, isLiving, type AnnouncedMember } from '../view/index.ts';
 import type { PresenceFacts } from './facts.ts';
@@ -24,7 +23,7 @@ interface Absence {
 
 /**
  * Decides for how long requests wait for a peer that has paused or crashed. Its sidecar server may be alive, and after a
- * pause so are its clients' connections. They therefore wait for one SIP transaction, unless the whole host is silent.
+ * pause so are its clients' connections. They therefore wait for `health.pauseMs`, unless the whole host is silent.
  */
 export class AbsentPeers {
   readonly #facts: PresenceFacts;
@@ -72,7 +71,7 @@ export class AbsentPeers {
   #update(member: AnnouncedMember, serving: readonly AnnouncedMember[]): void {
     const { name, announced } = member;
     const isNew = announced?.status !== 'joining' && !this.#known.has(name);
-    if (isNew && !isLiving(member)) this.#begin(name).isOld = true;
+    if (isNew && !isLiving(member)) this.#begin(name, announced?.pool).isOld = true;
     else if (isNew || serving.some((it) => this.#facts.world.links.isUp(it.name)))
       this.#known.set(name, undefined);
     if (serving.length === 0 && this.#known.has(name)) this.#probe(member);
@@ -80,7 +79,7 @@ export class AbsentPeers {
 
   /** Each step towards the peer's death repeats the probe, because a host that shuts down ends its processes first. */
   #probe({ name, state, announced }: AnnouncedMember): void {
-    const absence = this.#known.get(name) ?? this.#begin(name);
+    const absence = this.#known.get(name) ?? this.#begin(name, announced?.pool);
     if (absence.state === state) return;
     absence.state = state;
     absence.link = announced?.link ?? '';
@@ -104,7 +103,7 @@ export class AbsentPeers {
     });
   }
 
-  #begin(instance: string): Absence {
+  #begin(instance: string, pool: string | undefined): Absence {
     const { clock } = this.#facts.world;
     const absence: Absence = { link: '' };
     this.#known.set(instance, absence);
@@ -114,7 +113,7 @@ export class AbsentPeers {
         if (this.#known.get(instance) === absence) this.#onChange();
       });
     after(presenceLimits.hostResponseMs, () => (absence.isHostUp ??= false));
-    after(healthLimits.pauseMsMax, () => (absence.isOver = true));
+    after(this.#facts.longWaitMsOf(pool), () => (absence.isOver = true));
     return absence;
   }
 }

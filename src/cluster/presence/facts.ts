@@ -32,6 +32,7 @@ export interface PresenceFacts {
     readonly sip: { stalls: { isResuming(): boolean } };
     readonly httpServers: { poolOf(instance: string): unknown };
   };
+  readonly longWaitMsOf: (pool: string | undefined) => number;
   readonly view: () => ClusterView;
   readonly life: { hasJoined: boolean; isEnding: boolean };
   readonly tables: Pick<SharedTables, 'isCatchingUp' | 'isCopying' | 'isLongAbsent'>;
@@ -50,6 +51,7 @@ export interface PresenceFacts {
   };
   readonly upstreams: {
     isExpected(instance: string): boolean;
+    unreachedSinceMs(instance: string): number | undefined;
     awaitsHttp(instance: string): boolean;
     servesHttp(instance: string): boolean;
   };

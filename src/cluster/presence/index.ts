@@ -11,7 +11,7 @@
  * |             | port is not seen closed     | declared dead    |                | waits                 | waits                 | without it       |
  * | cut-off     | Still no link, but gossip   | without limit    | fails over; to | takes a detour, or    | takes a detour, or    | the same         |
  * |             | reports the peer alive      |                  | its client (3) | fails over in 8 s (1) | waits (3)             |                  |
- * | awaited     | Suspect, dead or exited;    | 32 s from the    | fails over     | goes directly (2), or | waits; 430 once the   | the same, or all |
+ * | awaited     | Suspect, dead or exited;    | `pauseMs` from   | fails over     | goes directly (2), or | waits; 430 once the   | the same, or all |
  * |             | its host responds in 0.3 s  | first suspicion  |                | waits                 | link port is closed   | running hosts    |
  * | gone        | Left, or dead or exited and | until it rejoins | fails over; to | goes directly (2), or | gets 430              | the same         |
  * |             | not awaited                 |                  | its client 430 | fails over            |                       |                  |
@@ -25,7 +25,7 @@
  * |             | after the stall             | the stall's end  | matches a rule | response is kept for 8 s for the next link    |                  |
  * | ending      | It has closed its links     | until it exits   | as a dialog    | is dropped over UDP, so another peer gets it  | stops            |
  *
- * (1) Only a sidecar server is waited for. After 2 s, this peer tries it directly. One on 127.0.0.1 is waited for 32 s.
+ * (1) Only a sidecar server is waited for. After 2 s, this peer tries it directly. One on 127.0.0.1 is waited for `pauseMs`.
  * (2) Once a peer has exited or is declared dead, the others adopt its sidecar server if that responds to them,
  *     also for new requests. One on 127.0.0.1 cannot. Sessions of a module, or with `proxyKeep`, move to their replica instead.
  * (3) Without a detour or room in the link, a new request gets 480, and so does a dialog between a server and a client on TCP or TLS.
@@ -34,7 +34,7 @@
  * repeats a request that uses no UDP. "Its client" has a connection to that peer, and accepts no new one. A detour leads
  * through a third peer. A request that "waits" is dropped over UDP, and each retransmission is routed again. From a
  * connection to a server, it is routed every 250 ms and gets 503 after 31 s. A new request waits too if its routing key is in
- * use at the peer, or if it is for a silent or awaited peer's client.
+ * use at the peer (`sip-proxy/failover/stakes.ts`), or if it is for a silent or awaited peer's client.
  */
 import { featureLevels } from '../features.ts';
 import { hostOf } from '../tables/index.ts';
@@ -42,15 +42,17 @@ import { isLiving, livingPeers, processesOf, type InstanceStatus } from '../view
 import { AbsentPeers, type ProbeHost } from './absent-peers.ts';
 import type { LinkState, PresenceFacts } from './facts.ts';
 import { ownPresenceOf, type OwnPresence } from './own-presence.ts';
+import { Silences, type Silence } from './silences.ts';
 
 export { isServing } from './absent-peers.ts';
 export type { LinkFacts } from './facts.ts';
-export type { AbsentPeers, OwnPresence, ProbeHost };
+export type { AbsentPeers, OwnPresence, ProbeHost, Silence };
 
 /** The states of the other peers. Each kind of traffic has its own method, because some of the detectors start probes. */
 export class Presence {
   readonly own: OwnPresence;
   readonly absent: AbsentPeers;
+  readonly silences: Silences;
   readonly #facts: PresenceFacts;
   /** The peers whose link has shown their exit. The links forget that when gossip declares a peer dead. */
   readonly #exited = new Set<string>();
@@ -60,6 +62,7 @@ export class Presence {
   constructor(facts: PresenceFacts, probeHost: ProbeHost, onChange: () => void) {
     this.#facts = facts;
     this.own = ownPresenceOf(facts, this);
+    this.silences = new Silences(facts);
     this.absent = new AbsentPeers(facts, probeHost, onChange);
   }
 
@@ -119,6 +122,10 @@ export class Presence {
     if (state === 'suspect') return this.hasEnded(peer) ? 'exiting' : 'alive';
     if (this.hasEnded(peer)) return 'exited';
     return this.#isInMinority() ? 'alive' : 'declared-dead';
+  }
+
+  silenceOf(instance: string): Silence {
+    return this.silences.of(instance);
   }
 
   /** Returns another peer itself if its link is up, or else the third peer of a detour, for which it searches if needed. */

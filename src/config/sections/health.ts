@@ -48,6 +48,11 @@ export const health = z.strictObject({
   silentMs: milliseconds(250, 3_600_000)
     .default(healthLimits.silentMs)
     .describe('Time that must have passed since the first of the `silentRequests`.'),
+  pauseMs: milliseconds(1_000, healthLimits.pauseMsMax)
+    .default(healthLimits.pauseMsMax)
+    .describe(
+      'Longest time for which dialogs, routing keys in use and web sessions wait for a silent SIP server or an absent sidecar peer whose host runs. They survive a shorter pause, and fail over after a longer one. Use the same value on all peers.',
+    ),
   statuses: z
     .array(z.int().min(300).max(699))
     .max(healthLimits.statusesMax)

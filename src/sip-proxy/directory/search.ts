@@ -8,7 +8,12 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { Waiting, WaitKind, WaitQueue } from '../waiting.ts';
 import { UnansweredQueries } from './unanswered-queries.ts';
-import { keyStateAnswer, keyStateOf, type Query } from '../../cluster/messages/index.ts';
+import {
+  keyStateAnswer,
+  keyStateOf,
+  type KeyState,
+  type Query,
+} from '../../cluster/messages/index.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { hostOf } from '../../cluster/tables/index.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
@@ -144,7 +149,7 @@ export class Searcher {
   }
 
   /**
-   * Finds out whether a routing key is in use at an instance. If no keeper of the instance responds, it may be.
+   * Finds out how a routing key is used at an instance. If no keeper of the instance responds, it counts as active.
    *
    * @param found Called exactly once, and synchronously if no query is sent.
    */
@@ -152,14 +157,14 @@ export class Searcher {
     request: SipRequest,
     transaction: string,
     { instance, keyDigest: digest }: Assignment,
-    found: (isInUse: boolean) => void,
+    found: (use: KeyState) => void,
   ): void {
     const { tracked, view, ports } = this.#options;
-    if (this.relayedKeys.has(instance, digest)) return found(true);
+    if (this.relayedKeys.has(instance, digest)) return found('active');
     const state = tracked.keyStateAt(instance, digest);
-    if (state === 'active' || state === 'idle') return found(true);
+    if (state === 'active' || state === 'idle') return found(state);
     const settle = this.hold(request, transaction, (answer) =>
-      found(keyStateOf(answer) !== 'unused'),
+      found(keyStateOf(answer) ?? 'active'),
     );
     if (settle === undefined) return;
     const isOther = (peer: string): boolean => peer !== view().self;

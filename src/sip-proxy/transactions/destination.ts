@@ -29,6 +29,19 @@ export interface Destination {
    */
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean;
   /**
+   * Tries to end {@link isBound}. Returns true if that waits for other peers, and then calls `done` later.
+   * @param cause the status of a rejection, or the timeout that has passed
+   */
+  prepareFailover?(
+    request: () => SipRequest,
+    cause: number | FailoverCause,
+    done: () => void,
+  ): boolean;
+  /** Whether another call has taken the routing key elsewhere, so that this one must follow it. */
+  hasLostKey?(): boolean;
+  /** Whether its routing key keeps the request from failing over at the moment. */
+  readonly isBound?: boolean;
+  /**
    * Whether the silence is confirmed, for a destination that may be silent although it is healthy.
    * @param silentPeers the peers that have just missed a query
    */
@@ -50,7 +63,7 @@ export interface Destination {
   revived?(request: SipRequest): void;
 }
 
-export type FailoverCause = 'silence' | 'no-progress' | 'status' | 'transport';
+export type FailoverCause = 'silence' | 'no-progress' | 'status' | 'transport' | 'key-moved';
 
 /** Describes a destination that has no alternative. */
 export function soleDestination(isReliable: boolean, send: Destination['send']): Destination {
@@ -72,6 +85,12 @@ export function withoutFailover(destination: Destination): Destination {
 /** Whether a failover policy may make the peer give up a destination. */
 export function mayBeLeft({ failoverStatuses, progressMs, silenceMs }: Destination): boolean {
   return failoverStatuses.length > 0 || progressMs < Infinity || silenceMs < Infinity;
+}
+
+/** Whether a response may cause a failover, or starts the time to one. */
+export function mayLeaveOn(destination: Destination, status: number): boolean {
+  if (status === 100 && destination.progressMs < Infinity) return true;
+  return destination.failoverStatuses.includes(status) || destination.hasLostKey?.() === true;
 }
 
 /** Whether a destination is a target outside the cluster that is given up for the next one if it stays silent. */

@@ -1,5 +1,6 @@
 import { Timer } from '../../base/timer.ts';
 import type { ForwardingQuery } from '../../cluster/messages/index.ts';
+import type { Located } from '../../routing/locate.ts';
 import type { Assignment, Rejection, SipMessage, Via } from '../../sip/index.ts';
 import { transactionOf, waitForInstance } from '../deliver.ts';
 import { sendOwnResponse } from '../local-response.ts';
@@ -149,6 +150,11 @@ export class Transactions {
     return this.#ringing.has(invite);
   }
 
+  /** See {@link RingingCalls.watch}. */
+  watchRinging(response: SipMessage): () => boolean {
+    return this.#ringing.watch(response);
+  }
+
   /** Whether a request without a transaction is a CANCEL, or the ACK that follows {@link cancelledWithoutState}. */
   isForLostInvite(message: SipMessage): boolean {
     if (message.method !== 'ACK') return message.method === 'CANCEL';
@@ -186,6 +192,11 @@ export class Transactions {
   /** Records an INVITE that is about to be forwarded. Returns a verdict if a shutdown forbids that. */
   admit(request: SipRequest): Verdict | undefined {
     return this.#ringing.admit(request);
+  }
+
+  /** Records the instance of a request. @param isHeld whether the request could not be sent, and waits for that instance */
+  routed(request: SipMessage, located: Located, isHeld: boolean): void {
+    if (request.method === 'INVITE') this.#silentCalls.routed(branchOf(request), located, isHeld);
   }
 
   /** Records that a request has been forwarded, if it needs state. */
@@ -242,15 +253,19 @@ export class Transactions {
 
   // Responses
 
+  /** Returns true if a rejection must wait for {@link Destination.prepareFailover}, and then calls `resume` later. */
+  delaysRejection(response: SipMessage, resume: () => void): boolean {
+    const transaction = this.#store.ofResponse(response);
+    if (transaction?.destination.isBound !== true || !this.#isForUs(response)) return false;
+    return transaction.delaysRejection(response, resume);
+  }
+
   /** Passes a response to its transaction. Returns false if it is to be forwarded. */
   response(response: SipMessage): boolean {
     const transaction = this.#store.ofResponse(response);
     if (transaction === undefined)
       return !this.#own.isEmpty && this.#own.byeResponse(response, branchOfResponse(response));
-    if (transaction.passesThrough(response)) return false;
-    // The branch can be computed from the request, so only the signed return path proves who the response is from.
-    const { stamper, names } = this.#options;
-    if (readReturnPath(response, stamper)?.ingressPeer !== names.self) return false;
+    if (transaction.passesThrough(response) || !this.#isForUs(response)) return false;
     if (transaction.endsRepetition(response)) this.#peers.announceResponse(transaction.name);
     return transaction.receive(response);
   }
@@ -341,6 +356,12 @@ export class Transactions {
   /** Must be called when a link to a peer has come up. */
   peerUp(peer: string): void {
     for (const branch of this.#silentCalls.proceeding()) this.#peers.announceTrying(peer, branch);
+  }
+
+  /** The branch can be computed from the request, so only the signed return path proves who a response is from. */
+  #isForUs(response: SipMessage): boolean {
+    const { stamper, names } = this.#options;
+    return readReturnPath(response, stamper)?.ingressPeer === names.self;
   }
 
   #wake(): void {

@@ -51,6 +51,12 @@ export class RingingCalls {
     return this.#now() < (this.#untilMs.get(transactionName(topVia, callId, 'INVITE')) ?? 0);
   }
 
+  /** Returns a function that tells whether the INVITE of a received response still lacks its final one. */
+  watch({ secondVia, callId }: SipMessage): () => boolean {
+    const name = secondVia && transactionName(secondVia, callId, 'INVITE');
+    return () => name !== undefined && this.#now() < (this.#untilMs.get(name) ?? 0);
+  }
+
   /** Records an INVITE that is about to be forwarded. Returns a verdict if it must not be forwarded. */
   admit({ message, arrival }: SipRequest): Verdict | undefined {
     if (!this.#record(message) || !this.#rejectsNew || message.toTag !== undefined)

@@ -2,9 +2,13 @@ import { SourceQuota, type Reservation } from '../../base/source-quota.ts';
 import { Timer } from '../../base/timer.ts';
 import { TransientMap } from '../../base/transient-map.ts';
 import { featureLevels } from '../../cluster/features.ts';
+import type { Silence } from '../../cluster/presence/index.ts';
+import type { Located } from '../../routing/locate.ts';
 import type { Rejection, SipMessage } from '../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../sip/transaction-timers.ts';
+import { noInstance } from '../deliver.ts';
+import { isPoolSilent } from '../failover/stakes.ts';
 import { forwardingLimits } from '../limits.ts';
 import { sendTrying } from '../local-response.ts';
 import { moduleFlow } from '../module-flow.ts';
@@ -24,6 +28,9 @@ import type { PeerQueries } from './peers/queries.ts';
  * Until a real response arrives, this peer therefore retransmits the INVITE into the later stages, and ends it with 487
  * or 408. That response may pass another peer, which has had a copy of the INVITE, so each step begins with a query.
  * If a peer misses the first query, only the caller's next retransmission proves that it has had no response.
+ *
+ * 100 Trying is a promise. While no server of the call's pool responds, none is sent, so that a carrier can try its
+ * next site. If it has been sent already, the call gets 500 after `forwardingLimits.promiseMs`.
  */
 
 export interface SilentCallTools {
@@ -43,6 +50,12 @@ interface SilentCall extends Timed {
   readonly room: Reservation;
   request: SipRequest;
   hasSentTrying: boolean;
+  /** The time of the next query. Before it, the call only checks its instance and its pool. */
+  stepAtMs: number;
+  /** Undefined until the call is routed to an instance. */
+  located: Located | undefined;
+  /** The state of that instance, if the call could not be sent to it. */
+  heldIn: Silence | undefined;
 }
 
 /** A CANCEL waits for the peers that may have sent 100 Trying. */
@@ -92,6 +105,13 @@ export class SilentCalls {
     else if (call.request !== request && this.#history.hasOnlyTrying(call.name))
       this.#sendTrying(call, request);
     return request;
+  }
+
+  routed(name: string, located: Located, isHeld: boolean): void {
+    const call = this.#calls.get(name);
+    if (call === undefined) return;
+    call.located = located;
+    call.heldIn = isHeld ? this.#silenceOf(call) : undefined;
   }
 
   /**
@@ -161,13 +181,25 @@ export class SilentCalls {
     if (room === undefined) return counters.count('sip_transactions', 'table-full');
     // A copy that follows a query is the caller's second retransmission.
     const sinceMs = now() - (isTrying ? retransmissionsMs[1]! : 0);
-    const call = { name, sinceMs, room, request, hasSentTrying: false, dueAt: 0, queueIndex: -1 };
+    const call = {
+      name,
+      sinceMs,
+      room,
+      request,
+      hasSentTrying: false,
+      stepAtMs: 0,
+      located: undefined,
+      heldIn: undefined,
+      dueAt: 0,
+      queueIndex: -1,
+    };
     this.#calls.set(name, call);
     this.#schedule(call, sinceMs + forwardingLimits.tryingMs);
     if (isTrying) this.#sendTrying(call, request);
   }
 
   #sendTrying(call: SilentCall, copy: SipRequest): void {
+    if (!call.hasSentTrying && this.#isHopeless(call)) return this.#schedule(call, call.stepAtMs);
     if (!call.hasSentTrying) call.request = detached(call.request);
     call.hasSentTrying = true;
     this.#scheduleStep(call);
@@ -211,12 +243,33 @@ export class SilentCalls {
       const call = due;
       // After a pause, the responses may be in the sockets, and the other peers have closed their links.
       if (peer.isResuming() || peer.isCatchingUp()) {
-        this.#schedule(call, now() + forwardingLimits.silenceCheckMs);
+        this.#schedule(call, call.stepAtMs);
         if (call.request.arrival.transport === 'UDP') this.dropped(call.request.message);
       } else if (!call.hasSentTrying && this.#ageOf(call) >= timeoutMs) this.#delete(call);
-      else this.#query(call.name, (...reply) => this.#step(call, ...reply));
+      else if (this.#needsStep(call))
+        this.#query(call.name, (...reply) => this.#step(call, ...reply));
+      else this.#schedule(call, call.stepAtMs);
     }
     this.#timer.noLaterThan(this.#timers.nextDueAt);
+  }
+
+  #needsStep(call: SilentCall): boolean {
+    const isDue = this.#options.now() >= call.stepAtMs;
+    if (!call.hasSentTrying) return isDue && !this.#isHopeless(call);
+    if (isDue || (call.heldIn !== undefined && call.heldIn !== this.#silenceOf(call))) return true;
+    return this.#isPromiseBroken(call) && !this.#options.peer.hasAwayPeers();
+  }
+
+  #silenceOf({ located }: SilentCall): Silence {
+    return this.#options.presence.silenceOf(located?.instance ?? '');
+  }
+
+  #isHopeless({ located }: SilentCall): boolean {
+    return located !== undefined && isPoolSilent(located, this.#options);
+  }
+
+  #isPromiseBroken(call: SilentCall): boolean {
+    return this.#ageOf(call) >= forwardingLimits.promiseMs && this.#isHopeless(call);
   }
 
   #query(name: string, done: (hasResponded: boolean, isCertain: boolean) => void): void {
@@ -236,8 +289,16 @@ export class SilentCalls {
     // The call may be ringing through a peer that is out of reach, so it then gets the time of Timer C.
     if (ageMs >= (isCertain ? timeoutMs : inviteTimeoutMs))
       return this.#tools.abandon(call.request, timedOut);
+    if ((isCertain || !isUdp) && this.#isPromiseBroken(call))
+      return this.#tools.abandon(call.request, noInstance);
+    this.#retransmit(call);
+  }
+
+  #retransmit(call: SilentCall): void {
+    const mayRepeat = call.heldIn !== undefined || this.#ageOf(call) < timeoutMs;
+    call.heldIn = undefined;
     this.#scheduleStep(call);
-    if (!isUdp || ageMs >= timeoutMs) return;
+    if (call.request.arrival.transport !== 'UDP' || !mayRepeat) return;
     this.#options.counters.count('sip_transactions', 'request-retransmitted');
     this.#tools.retransmit(call.request);
   }
@@ -251,7 +312,12 @@ export class SilentCalls {
     this.#schedule(call, call.sinceMs + stepMs);
   }
 
-  #schedule(call: SilentCall, atMs: number): void {
+  #schedule(call: SilentCall, stepAtMs: number): void {
+    const nowMs = this.#options.now();
+    const checkAtMs = nowMs + forwardingLimits.silenceCheckMs;
+    const isWatched = call.hasSentTrying && call.located !== undefined;
+    const atMs = stepAtMs <= nowMs || (isWatched && checkAtMs < stepAtMs) ? checkAtMs : stepAtMs;
+    call.stepAtMs = stepAtMs;
     this.#timers.schedule(call, atMs);
     this.#timer.noLaterThan(atMs);
   }

@@ -17,7 +17,14 @@ import { cancelAccepted, noProgressTag } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
 import { hasDialogStamp } from '../recognise.ts';
 import type { SipRequest } from '../request.ts';
-import { hasNextTarget, mayBeLeft, withoutFailover, type Destination } from './destination.ts';
+import {
+  hasNextTarget,
+  mayBeLeft,
+  mayLeaveOn,
+  withoutFailover,
+  type Destination,
+  type FailoverCause,
+} from './destination.ts';
 import { facts, type InviteHistory } from './history.ts';
 import type { OwnRequests } from './own-requests.ts';
 import type { PeerQueries } from './peers/queries.ts';
@@ -396,15 +403,34 @@ export class Transaction extends StoredRequest implements Stored {
     const { destination } = this;
     if (cseqMethod === 'CANCEL' && this.isInvite)
       return !this.#attempts.some((it) => this.#tools.own.hasCancelled(it));
-    if (this.#isHopByHop || this.#wasMovedByOtherPeer) return false;
-    if (destination.failoverStatuses.includes(status)) return false;
-    if (status === 100 && destination.progressMs < Infinity) return false;
+    if (this.#isHopByHop || this.#wasMovedByOtherPeer || mayLeaveOn(destination, status))
+      return false;
     destination.responded?.(response);
     markResponded(this.#running);
     if (this.#isOpen) this.#state = 'proceeding';
     this.#failOverAtMs = Infinity;
     if (status > 100) this.#settle();
     return true;
+  }
+
+  /** See {@link Destination.prepareFailover}. */
+  delaysRejection(response: SipMessage, resume: () => void): boolean {
+    const isRunning =
+      response.cseqMethod === 'INVITE' && this.#attemptOf(response) === this.#running;
+    return isRunning && this.#preparesFailover(response.status, resume);
+  }
+
+  #preparesFailover(cause: number | FailoverCause, done: () => void = () => undefined): boolean {
+    if (!this.#isOpen || this.#isCancelled) return false;
+    return this.destination.prepareFailover?.(() => this.request(), cause, done) === true;
+  }
+
+  /** Moves a call whose instance is about to accept it after the other calls of its routing key have left. */
+  #followKey({ status }: SipMessage): void {
+    const { destination, state } = this.#running;
+    if (status >= 300 || state === 'ringing' || !this.#isOpen || this.#isCancelled) return;
+    if (destination.hasLostKey?.() === true && !this.#wasMovedByOtherPeer)
+      destination.failOver(this.request(), 'key-moved');
   }
 
   hasAttemptOf(response: SipMessage): boolean {
@@ -438,6 +464,7 @@ export class Transaction extends StoredRequest implements Stored {
   }
 
   #receive(attempt: Attempt, response: SipMessage): boolean {
+    if (attempt === this.#running) this.#followKey(response);
     attempt.destination.responded?.(response);
     if (this.#defersTrying(attempt, response)) return true;
     if (this.#isRevived(attempt, response.status)) this.#revive(attempt);
@@ -679,16 +706,24 @@ export class Transaction extends StoredRequest implements Stored {
 
   /** Claims the request once its silence is confirmed. The responses may be going to a peer that got an earlier copy. */
   #checkSilence(nowMs: number): void {
-    const { options, peers, store } = this.#tools;
+    const { options } = this.#tools;
     const running = this.#running;
     const isConfirmed = running.destination.isUnresponsive?.() ?? true;
     // A much later hang does not explain the silence. This copy was probably lost, and another peer has forwarded the next.
     const overdueMs = nowMs - (this.#endAtMs - timeoutMs) - running.destination.silenceMs;
     const patienceMs = forwardingLimits.hangCheckMs + (options.config.health?.silentMs ?? 0);
-    const isOver = isConfirmed || (!this.isSenderReliable && overdueMs >= patienceMs);
+    if (isConfirmed) this.#preparesFailover('silence');
+    const isOver = isConfirmed
+      ? running.destination.isBound !== true
+      : !this.isSenderReliable && overdueMs >= patienceMs;
     this.#failOverAtMs = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
     this.#schedule();
-    if (!isConfirmed) return;
+    if (isConfirmed && isOver) this.#claimSilent();
+  }
+
+  #claimSilent(): void {
+    const { peers, store } = this.#tools;
+    const running = this.#running;
     this.#isClaiming = true;
     peers.claim(this.name, (isOurs, silentPeers) => {
       this.#isClaiming = false;
@@ -703,8 +738,10 @@ export class Transaction extends StoredRequest implements Stored {
     if (this.#isCancelled || this.#hasYielded || this.#isAnswered) return;
     if (!isOurs) return this.#yield();
     // If the relaying peer has missed the query, the target may never have received the request.
-    if (destination.isPinned && destination.isUnresponsive?.(silentPeers) === false)
-      this.#checkSilence(this.#nowMs);
+    const isUnconfirmed =
+      destination.isPinned && destination.isUnresponsive?.(silentPeers) === false;
+    // A retransmission during the claim has replaced the destination, which may be bound again.
+    if (isUnconfirmed || destination.isBound === true) this.#checkSilence(this.#nowMs);
     else destination.failOver(this.request(), 'silence');
   }
 
@@ -718,11 +755,13 @@ export class Transaction extends StoredRequest implements Stored {
     this.#progressAtMs = Infinity;
     this.#schedule();
     if (wasPaused) return;
-    this.#tools.peers.claim(this.name, (isOurs) => {
+    const leave = (): void => {
       const isUnchanged = this.#tools.store.has(this) && this.#running === running;
       const isWaiting = this.#isOpen && this.#progressAtMs === Infinity;
-      if (isOurs && isUnchanged && isWaiting && running.state !== 'ringing') this.#leaveStalled();
-    });
+      if (!isUnchanged || !isWaiting || running.state === 'ringing') return;
+      if (!this.#preparesFailover('no-progress', leave)) this.#leaveStalled();
+    };
+    this.#tools.peers.claim(this.name, (isOurs) => isOurs && leave());
   }
 
   /** Cancels an attempt that has exceeded `progressMs`, and tries the next destination. Without one, an emergency call waits on. */

@@ -1,0 +1,254 @@
+import type { BoundedCache } from '../../base/bounded-cache.ts';
+import type { FailoverPolicy } from '../../base/failover-policy.ts';
+import { acceptsNewSessions } from '../../cluster/view/index.ts';
+import { consistentHash, selectInstances } from '../../routing/selection.ts';
+import { attemptParameter, isChallenge, type SipMessage } from '../../sip/index.ts';
+import { deliverTo } from '../deliver.ts';
+import type { Directory } from '../directory/directory.ts';
+import { isEmergencyCall } from '../emergency-call.ts';
+import { pipelineLimits } from '../limits.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { SipRequest, SipRoute } from '../request.ts';
+import {
+  isReliableTo,
+  type Destination,
+  type FailoverCause,
+  type Transactions,
+} from '../transactions/index.ts';
+import { KeyBond } from './key-bond.ts';
+import type { KeyMoves } from './key-moves.ts';
+import { RetryBudget } from './retry-budget.ts';
+import { soleDigest } from './stakes.ts';
+import { tagOfDigest } from '../../ring/index.ts';
+
+/** The parts of a peer that a failover between instances needs. */
+export interface InstanceTools {
+  readonly options: PipelineOptions;
+  readonly transactions: Transactions;
+  readonly directory: Directory;
+  readonly keyMoves: KeyMoves;
+  readonly retryBudgets: BoundedCache<RetryBudget>;
+}
+
+const none: readonly never[] = [];
+
+/** Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. */
+export function budgetOf({ located }: SipRoute, tools: InstanceTools): RetryBudget | undefined {
+  if (!tools.options.config.sip.failover.budget) return undefined;
+  const tag = tagOfDigest(located.keyDigest);
+  if (tools.retryBudgets.get(tag) === undefined) tools.retryBudgets.set(tag, new RetryBudget());
+  return tools.retryBudgets.peek(tag);
+}
+
+export function isSipServer(instance: string, { view }: PipelineOptions): boolean {
+  return (view().instances.get(instance)?.applications.length ?? 0) > 0;
+}
+
+export interface InstanceAttempt {
+  readonly instance: string;
+  readonly isReliable: boolean;
+  readonly isServer: boolean;
+  readonly failover: FailoverPolicy;
+  /** Whether the call fails over only if nothing else uses its routing key. */
+  readonly hasKey: boolean;
+  /** The instances that have rejected or ignored the call in earlier attempts. */
+  readonly rejectedBy: readonly string[];
+  /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
+  readonly isRetry: boolean;
+}
+
+/**
+ * An instance as the destination of a request. All attempts have the same branch, so that a peer without the state can
+ * still cancel the call at whichever instance the directory names. A Via parameter tells their responses apart.
+ */
+export class InstanceDestination implements Destination {
+  readonly id: string;
+  readonly isReliable: boolean;
+  readonly isPinned = false;
+  readonly silenceMs: number;
+  readonly progressMs: number;
+  readonly rejectedBy: readonly string[];
+  readonly isRetry: boolean;
+  readonly #instance: string;
+  readonly #failover: FailoverPolicy;
+  readonly #route: SipRoute;
+  readonly #tools: InstanceTools;
+  readonly #isServer: boolean;
+  readonly #bond: KeyBond | undefined;
+  #isSettled = false;
+
+  constructor(attempt: InstanceAttempt, route: SipRoute, tools: InstanceTools) {
+    const { instance, isReliable, failover, rejectedBy } = attempt;
+    this.id = rejectedBy.length === 0 ? '' : `;${attemptParameter}=${rejectedBy.length}`;
+    this.isReliable = isReliable;
+    this.silenceMs = failover.responseMs || Infinity;
+    this.progressMs = failover.progressMs || Infinity;
+    this.#bond = attempt.hasKey ? new KeyBond(route.located.keyDigest, instance, tools) : undefined;
+    this.#isServer = attempt.isServer;
+    this.#failover = failover;
+    this.rejectedBy = rejectedBy;
+    this.isRetry = attempt.isRetry;
+    this.#instance = instance;
+    this.#route = route;
+    this.#tools = tools;
+  }
+
+  get isBound(): boolean {
+    return this.#bond !== undefined && this.#bond.release === undefined;
+  }
+
+  get failoverStatuses(): readonly number[] {
+    return this.isBound ? none : this.#failover.statuses;
+  }
+
+  send(request: SipRequest): void {
+    // Without a transaction name the instance's peer stores no directory entry, which could undo a failover.
+    this.#deliver(request, { ...this.#route, transaction: '' });
+  }
+
+  responded(response: SipMessage): void {
+    const { status } = response;
+    if (status === 100) return;
+    const { keyMoves, transactions } = this.#tools;
+    if (status < 300 && this.#bond !== undefined)
+      keyMoves.rang(
+        this.#route.located.keyDigest,
+        this.#instance,
+        transactions.watchRinging(response),
+      );
+    if (!this.#isSettled && this.#failover.statuses.length > 0) this.#settle(response);
+  }
+
+  #settle(response: SipMessage): void {
+    this.#isSettled = true;
+    const budget = budgetOf(this.#route, this.#tools);
+    if (!this.#failover.statuses.includes(response.status) && !isChallenge(response.status))
+      budget?.accepted(this.#instance, response, this.isRetry, this.#tools.options.now());
+    else if (this.isRetry) budget?.failed(response);
+  }
+
+  /** Some healthy servers send no 100 Trying, so only the health check can tell that a server hangs. */
+  isUnresponsive(): boolean {
+    const view = this.#tools.options.view();
+    const { cause, extent, health } = view.unavailable.get(this.#instance) ?? {};
+    const isReported = cause === 'reported' && (extent === 'suspicion' || health === 'gone');
+    const hasVanished = this.#isServer && !view.instances.has(this.#instance);
+    return (isReported || hasVanished) && this.#candidates('silence').length > 0;
+  }
+
+  hasLostKey(): boolean {
+    return this.#bond?.hasLostKey === true;
+  }
+
+  prepareFailover(
+    request: () => SipRequest,
+    cause: number | FailoverCause,
+    done: () => void,
+  ): boolean {
+    const isRejected = typeof cause === 'number';
+    if (isRejected && !this.#failover.statuses.includes(cause)) return false;
+    const next = (): string | undefined => {
+      if (this.#isLastAttempt) return undefined;
+      if (!isRejected) return this.#candidates(cause)[0];
+      const isExhausted = budgetOf(this.#route, this.#tools)?.isExhausted(
+        this.#tools.options.now(),
+      );
+      return isExhausted === true ? undefined : this.#candidates('status')[0];
+    };
+    return this.#bond?.loosen(request, next, done) === true;
+  }
+
+  get #isLastAttempt(): boolean {
+    return this.rejectedBy.length + 1 >= (this.#failover.attemptsMax ?? Infinity);
+  }
+
+  hasMoved(): boolean {
+    const known = this.#tools.directory.recall(this.#route.transaction);
+    return known !== undefined && known.instance !== this.#instance;
+  }
+
+  failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
+    const { windows, counters } = this.#tools.options;
+    // The 487 of a call that the peer cancels does not show that the instance accepts calls.
+    if (cause === 'no-progress') this.#isSettled = true;
+    if (cause !== 'key-moved' && (this.#isLastAttempt || this.isBound)) return false;
+    const candidates = this.#candidates(cause).filter(
+      (name) => windows?.hasRoom(name, request) !== false,
+    );
+    const isRetry = rejection !== undefined;
+    if (isRetry && candidates.length > 0 && !this.#mayRetry(request, rejection)) return false;
+    if (!candidates.some((instance) => this.#moveTo(instance, request, isRetry))) return false;
+    counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
+    return true;
+  }
+
+  get #keepsKey(): boolean {
+    return this.#bond !== undefined && this.#bond.release !== 'alone';
+  }
+
+  #moveTo(instance: string, request: SipRequest, isRetry: boolean): boolean {
+    const { options, transactions, directory } = this.#tools;
+    let located = { ...this.#route.located, instance };
+    if (this.#bond?.release === 'alone')
+      located = {
+        ...located,
+        reason: 'fallback',
+        keyDigest: soleDigest(request.message, located.keyDigest),
+      };
+    const route = { ...this.#route, located };
+    const attempt = {
+      instance,
+      isReliable: isReliableTo(instance, request, options),
+      isServer: isSipServer(instance, options),
+      failover: this.#failover,
+      hasKey: this.#keepsKey,
+      rejectedBy: [...this.rejectedBy, this.#instance],
+      isRetry,
+    };
+    const next = new InstanceDestination(attempt, route, this.#tools);
+    // An embedded module may respond during the delivery, so the attempt must be known before.
+    transactions.track(request, next);
+    transactions.diverted.moved(request, instance);
+    directory.remember(request, route, instance);
+    if (!next.#deliver(request, route)) return false;
+    options.callCounts.assigned(instance);
+    transactions.moved(request.message, route.transaction, {
+      instance,
+      keyDigest: located.keyDigest,
+    });
+    return true;
+  }
+
+  #mayRetry(request: SipRequest, rejection: SipMessage): boolean {
+    const budget = budgetOf(this.#route, this.#tools);
+    if (budget === undefined || isEmergencyCall(request)) return true;
+    const nowMs = this.#tools.options.now();
+    const isCallee = budget.blamesCallee(rejection, [...this.rejectedBy, this.#instance], nowMs);
+    if (!isCallee && !budget.isExhausted(nowMs)) return true;
+    this.#tools.options.counters.count('sip_retries_withheld', isCallee ? 'callee' : 'budget');
+    return false;
+  }
+
+  /** Another peer with a copy of the INVITE may have moved the call already, so the directory's instance comes first. */
+  #candidates(cause: FailoverCause): readonly string[] {
+    const { options, directory } = this.#tools;
+    const { located, transaction } = this.#route;
+    const rejectedBy = [...this.rejectedBy, this.#instance];
+    const count = rejectedBy.length + pipelineLimits.candidatesMax;
+    const ranked = selectInstances(consistentHash, options.view(), located.keyDigest, count);
+    const known = directory.recall(transaction)?.instance ?? this.#instance;
+    const homes = this.#keepsKey ? this.#bond!.otherHomes() : none;
+    const untried = [...new Set([known, ...homes, ...ranked])]
+      .filter((name) => !rejectedBy.includes(name))
+      .slice(0, this.#keepsKey ? 1 : undefined);
+    if (cause !== 'silence') return untried;
+    // A server with a long queue seems to hang too, so a second copy of the call goes only to one that responds in time.
+    const isTimely = (name: string): boolean =>
+      (options.windows?.sizeOf(name) ?? Infinity) === Infinity;
+    return untried.filter((name) => acceptsNewSessions(options.view(), name) && isTimely(name));
+  }
+
+  #deliver(request: SipRequest, route: SipRoute): boolean {
+    return deliverTo(this.#instance, { ...request, attempt: this.id }, route, this.#tools.options);
+  }
+}

@@ -1,0 +1,78 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import type { Silence } from '../../cluster/presence/index.ts';
+import { acceptsNewSessions } from '../../cluster/view/index.ts';
+import { locateKnown } from '../../routing/locate.ts';
+import { dialsEmergency } from '../emergency-call.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { SipRequest } from '../request.ts';
+import type { KeyMoves } from './key-moves.ts';
+import { isCallersKey } from './stakes.ts';
+
+interface BondTools {
+  readonly options: PipelineOptions;
+  readonly keyMoves: KeyMoves;
+}
+
+/** Keeps one attempt of a call at the instance of its routing key, until it is known that the call may leave. */
+export class KeyBond {
+  /** An emergency call leaves `alone`. Any other call leaves `with-key`, so it can go to only one instance. */
+  release: 'alone' | 'with-key' | undefined;
+  readonly #digest: KeyDigest;
+  readonly #instance: string;
+  readonly #tools: BondTools;
+  /** The state of the instance at the last try. A further try can succeed only in another state. */
+  #triedIn: Silence | undefined;
+  /** The callers that wait for the other peers. */
+  #waiting: (() => void)[] | undefined;
+
+  constructor(digest: KeyDigest, instance: string, tools: BondTools) {
+    this.#digest = digest;
+    this.#instance = instance;
+    this.#tools = tools;
+  }
+
+  /** Whether another call has taken the routing key to an instance that accepts this one too. */
+  get hasLostKey(): boolean {
+    const home = this.#tools.keyMoves.homeOf(this.#digest) ?? this.#instance;
+    return home !== this.#instance && acceptsNewSessions(this.#tools.options.view(), home);
+  }
+
+  /** Returns the other instances at which the call would meet the further calls of its routing key, the likeliest first. */
+  otherHomes(): readonly string[] {
+    const { options, keyMoves } = this.#tools;
+    const [keyDigest, instance, view] = [this.#digest, this.#instance, options.view()];
+    const used = options.keyOverrides.find(keyDigest, view, (it) => it.instance !== instance);
+    const heir = locateKnown({ instance, keyDigest }, view);
+    return [keyMoves.homeOf(keyDigest), used?.instance, heir.instance].filter(
+      (it) => it !== undefined,
+    );
+  }
+
+  /**
+   * Tries to set {@link release}. Returns true if that waits for other peers, and then calls `done` later.
+   * @param next returns the instance that would get the call
+   */
+  loosen(request: () => SipRequest, next: () => string | undefined, done: () => void): boolean {
+    const silence = this.#tools.options.presence.silenceOf(this.#instance);
+    if (this.#waiting === undefined && this.release === undefined && silence !== this.#triedIn) {
+      this.#triedIn = silence;
+      this.#try(request(), next(), silence);
+    }
+    this.#waiting?.push(done);
+    return this.#waiting !== undefined;
+  }
+
+  #try(request: SipRequest, to: string | undefined, silence: Silence): void {
+    if (silence === 'down') this.release = 'with-key';
+    else if (dialsEmergency(request)) this.release = 'alone';
+    if (this.release !== undefined || to === undefined) return;
+    const { options, keyMoves } = this.#tools;
+    const isCallers = silence === 'long' && isCallersKey(request.message, this.#digest, options);
+    const waiting: (() => void)[] = (this.#waiting = []);
+    keyMoves.move({ digest: this.#digest, instance: this.#instance, isCallers }, to, (isMoved) => {
+      if (isMoved) this.release = 'with-key';
+      this.#waiting = undefined;
+      for (const done of waiting) done();
+    });
+  }
+}

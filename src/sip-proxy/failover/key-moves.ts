@@ -1,0 +1,119 @@
+import { leaseLimits } from '../../affinity/limits.ts';
+import { BoundedCache } from '../../base/bounded-cache.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
+import type { KeyMoveQuery } from '../../cluster/messages/index.ts';
+import { peersOf } from '../../cluster/view/index.ts';
+import { transactionLimits } from '../../sip/limits.ts';
+import type { Searcher } from '../directory/search.ts';
+import { forwardingLimits } from '../limits.ts';
+import type { PipelineOptions } from '../ports.ts';
+
+/*
+ * Lets a call with a routing key fail over if nothing else uses that key. The key moves with the call, because the first
+ * two callers of a conference must meet even if its instance rejects one and accepts the other.
+ *
+ * 1. The ingress peer asks all peers whether they know of a use. A call that has not rung yet is none.
+ * 2. It asks again, and names the next instance. From then on, a peer that does not object sends the key's new calls
+ *    there, and moves its waiting calls there when the former instance responds to them.
+ * 3. If a call has rung between the two queries, its ingress peer objects, and the move is withdrawn.
+ */
+
+/** The wish to take a routing key away from an instance. */
+export type KeyMove = Omit<KeyMoveQuery, 'kind' | 'to'>;
+
+interface Rung {
+  readonly instance: string;
+  readonly atMs: number;
+  readonly isRinging: () => boolean;
+}
+
+interface Moved {
+  readonly from: string;
+  readonly to: string;
+  readonly atMs: number;
+}
+
+export class KeyMoves {
+  readonly #options: PipelineOptions;
+  readonly #searcher: Searcher;
+  /** The calls that have rung through this peer, by routing key. The call table does not tell them from silent ones. */
+  readonly #rung = new BoundedCache<readonly Rung[]>(forwardingLimits.callsRemembered);
+  readonly #moved = new BoundedCache<Moved | undefined>(forwardingLimits.callsRemembered);
+
+  constructor(options: PipelineOptions, searcher: Searcher) {
+    this.#options = options;
+    this.#searcher = searcher;
+  }
+
+  /** Records that an instance has accepted a call. */
+  rang(digest: KeyDigest, instance: string, isRinging: () => boolean): void {
+    const earlier = this.#ringingOf(digest).slice(1 - leaseLimits.ringingCallsMax);
+    this.#rung.set(digest, [...earlier, { instance, isRinging, atMs: this.#options.now() }]);
+  }
+
+  /**
+   * Returns the instance to which a routing key has just moved. The call there is soon published, but the unanswered
+   * INVITE at a silent instance is older, and would take precedence over it.
+   */
+  homeOf(digest: KeyDigest): string | undefined {
+    const moved = this.#moved.peek(digest);
+    if (moved === undefined) return undefined;
+    const { now, presence } = this.#options;
+    const isSilent = presence.silenceOf(moved.from) !== 'none';
+    const lifeMs = isSilent ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
+    return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
+      ? moved.to
+      : undefined;
+  }
+
+  /** Whether this peer knows of a use that keeps a routing key at its instance. */
+  #isInUse({ digest, instance, isCallers }: KeyMove): boolean {
+    const { tracked, keyOverrides, view } = this.#options;
+    if (keyOverrides.pinnedTo(digest, view()) === instance) return true;
+    if (this.#ringingOf(digest).some((it) => it.instance === instance)) return true;
+    const state = tracked.settledKeyStateAt(instance, digest);
+    if (state === undefined) return tracked.keepersOf(instance).includes(view().self);
+    return state === 'active' || (state === 'idle' && !isCallers);
+  }
+
+  /** A call that was answered at once counts until the call table has its answer. */
+  #ringingOf(digest: KeyDigest): readonly Rung[] {
+    const recentMs = this.#options.now() - leaseLimits.reviewDelayMs;
+    return this.#rung.peek(digest)?.filter((it) => it.atMs > recentMs || it.isRinging()) ?? [];
+  }
+
+  /** Tries to move a routing key, and calls `done`, possibly synchronously, with whether it has moved. */
+  move(wish: KeyMove, to: string, done: (isMoved: boolean) => void): void {
+    this.#ask({ ...wish, kind: 'move-key', to: '' }, (isUnused) => {
+      if (!isUnused) return done(false);
+      this.#ask({ ...wish, kind: 'move-key', to }, (isMoved) => {
+        if (!isMoved) this.#ask({ ...wish, kind: 'move-key', to: wish.instance }, () => undefined);
+        done(isMoved);
+      });
+    });
+  }
+
+  /** Handles a query of any peer, and returns whether this one objects. */
+  objects(query: KeyMoveQuery): boolean {
+    const { digest, instance: from, to } = query;
+    if (to === from) this.#moved.set(digest, undefined);
+    else if (this.#isInUse(query)) return true;
+    else if (to !== '') this.#moved.set(digest, { from, to, atMs: this.#options.now() });
+    return false;
+  }
+
+  /** Calls back with true if no peer objects, and one that keeps the instance's calls has replied. */
+  #ask(query: KeyMoveQuery, done: (isAgreed: boolean) => void): void {
+    const { view, ports, tracked } = this.#options;
+    if (this.objects(query)) return done(false);
+    const others = peersOf(view()).filter((name) => name !== view().self);
+    if (others.length === 0) return done(true);
+    if (query.to === '' && !this.#searcher.maySearch(others.length, query.kind)) return done(false);
+    ports.query(others, query, (objection, silent = []) =>
+      done(
+        objection === undefined &&
+          tracked.keepersOf(query.instance).some((it) => !silent.includes(it)),
+      ),
+    );
+  }
+}

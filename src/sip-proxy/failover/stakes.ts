@@ -1,0 +1,84 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import type { KeyState } from '../../cluster/messages/index.ts';
+import type { Silence } from '../../cluster/presence/index.ts';
+import { acceptsNewSessions, ringsFor } from '../../cluster/view/index.ts';
+import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
+import type { Located } from '../../routing/locate.ts';
+import { digestOf } from '../../routing/routing-key.ts';
+import { consistentHash, selectInstances } from '../../routing/selection.ts';
+import { parseNameAddress, parseUri, type SipMessage } from '../../sip/index.ts';
+import { followsAnother } from '../classify.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { SipRequest } from '../request.ts';
+
+/*
+ * Only a request that has something to lose waits long for a silent instance.
+ *
+ * | Request                                               | Leaves its instance                             |
+ * |-------------------------------------------------------|-------------------------------------------------|
+ * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
+ * | A call whose routing key is only its own registration | after a short silence                           |
+ * | Any other request outside a dialog, such as REGISTER  | after a short silence                           |
+ * | A request in a dialog, or a call whose key is in use  | when the instance is down, see `health.pauseMs` |
+ */
+
+/** Whether a request is neither a call nor part of a dialog or of another transaction. */
+export function standsAlone(request: SipMessage): boolean {
+  return request.method !== 'INVITE' && request.toTag === undefined && !followsAnother(request);
+}
+
+/** Whether a routing key names the caller. Only its registrar can reach a phone, but any server can take its calls. */
+export function isCallersKey(
+  invite: SipMessage,
+  digest: KeyDigest,
+  { keys }: PipelineOptions,
+): boolean {
+  const { user, host } = parseUri(parseNameAddress(invite.header('from') ?? '')?.uri ?? '') ?? {};
+  if (user === undefined) return false;
+  return [user, `${user}@${host}`, `sip:${user}@${host}`].some(
+    (name) => digest === digestWithTag(digestOf(keys().spellingOf(name)), tagOfDigest(digest)),
+  );
+}
+
+/** Returns the silence of a new request's instance as far as it lets that request leave, which it does if it is `long`. */
+export function silenceFor(
+  { message, cannotWait }: SipRequest,
+  { instance = '', keyDigest }: Located,
+  use: KeyState,
+  options: PipelineOptions,
+): Silence {
+  if (cannotWait) return 'long';
+  const mayLeave =
+    standsAlone(message) || (use === 'idle' && isCallersKey(message, keyDigest, options));
+  return mayLeave ? options.presence.silenceOf(instance) : 'none';
+}
+
+/** Returns a digest in the same pool for an emergency call that leaves its routing key, so that no other call follows it. */
+export function soleDigest({ callId }: SipMessage, digest: KeyDigest): KeyDigest {
+  return digestWithTag(digestOf(callId), tagOfDigest(digest));
+}
+
+/** Routes a request to the next instance that accepts it. Returns undefined if there is none. */
+export function spareFor(located: Located, options: PipelineOptions): Located | undefined {
+  const view = options.view();
+  const { keyDigest } = located;
+  const isSpare = (name: string): boolean =>
+    name !== located.instance && acceptsNewSessions(view, name);
+  const instance =
+    options.keyOverrides.find(keyDigest, view, (home) => isSpare(home.instance))?.instance ??
+    selectInstances(consistentHash, view, keyDigest, 2).find(isSpare);
+  if (instance === undefined) return undefined;
+  return { ...located, instance, reason: 'memory', disputedUntilMs: Infinity };
+}
+
+/** Whether neither the instance of a request nor any other one of its pool responds. */
+export function isPoolSilent(
+  { instance = '', keyDigest }: Located,
+  { presence, view }: PipelineOptions,
+): boolean {
+  const isSilent = (name: string): boolean => presence.silenceOf(name) !== 'none';
+  return (
+    isSilent(instance) &&
+    ringsFor(view(), keyDigest).every(({ members }) => members.every(({ name }) => isSilent(name)))
+  );
+}

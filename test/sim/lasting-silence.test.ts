@@ -1,0 +1,173 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { rulesOf, section } from '../dcr/request.ts';
+import { Site, type SiteOptions } from './site/site.ts';
+import type { Call, StrictAgent } from './site/strict-agent.ts';
+
+/* Tests who waits for a server that is silent or rejects calls, and for how long. */
+
+/** A room or a user in To is the routing key, and a call to a number has the key of its caller. */
+const rules = rulesOf(
+  section(
+    'sip',
+    `<replace match="^[0-9].*" with=""><header name="To" return="request.to.uri.user"><exist/></header></replace>
+    <header name="From" return="request.from.uri.user"><exist/></header>`,
+  ),
+);
+
+function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
+  const site = new Site({
+    ...{ seed: 1, peers: 3, remoteServers: 3, serverTransport: transport, rules },
+    ...{ publicSpread: 'by-source', serverSpread: 'fixed', ...options },
+  });
+  const run = (durationMs: number) => site.cluster.clock.run(durationMs);
+  const servers = [...site.servers.values()];
+  for (const server of servers) {
+    server.behaviour = () => ({ ringMs: 10 });
+    server.reply = () => ({ headers: ['Contact: <sip:ann@192.0.2.1>;expires=600'] });
+  }
+  // The hosts of the servers keep running.
+  for (const { core } of site.cluster.running) core.world.probePort = (_, done) => done(undefined);
+  const [ann, bob] = [site.client('ann', transport), site.client('bob', transport)];
+  const dial = (from: StrictAgent, user: string) => from.call(`sip:${user}@example.com`);
+  const serversOf = ({ callId }: Call) =>
+    servers.filter(({ received }) =>
+      received.some((it) => it.callId === callId && it.state !== 'ended'),
+    );
+  const first = dial(bob, 'ann');
+  run(500);
+  /** The server of the routing key `ann`, which nothing uses any more. */
+  const [home] = serversOf(first);
+  for (const dialog of first.dialogs.values()) dialog.hangUp();
+  run(40_000);
+  const register = () => {
+    const result = { status: 0 };
+    ann.register('ann', (status) => (result.status = status));
+    return result;
+  };
+  return { site, run, servers, home, ann, bob, dial, serversOf, register };
+}
+
+const statusesOf = (...requests) => requests.map(({ status }) => status);
+
+for (const transport of ['UDP', 'TCP'] as const) {
+  describe(`when a server hangs, over ${transport}`, () => {
+    for (const afterMs of [0, 3_000])
+      for (const user of ['', '112', '5550100'])
+        it(`${user ? `a call to ${user}` : 'a REGISTER'} of an idle phone moves within 8 s, ${afterMs} ms later`, () => {
+          const { run, home, ann, bob, dial, register } = scene(transport);
+          register();
+          run(1_000);
+          home.standStill();
+          if (afterMs > 0) bob.send('OPTIONS', 'sip:ann@example.com', {}, () => undefined);
+          run(afterMs);
+          const request = user ? dial(ann, user) : register();
+          run(8_000);
+          assert.equal(request.status, 200);
+        });
+
+    it('a call to its phone waits for its return, while an emergency call of that phone leaves', () => {
+      const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
+      register();
+      run(1_000);
+      home.standStill();
+      const [emergency, call] = [dial(ann, '112'), dial(bob, 'ann')];
+      run(25_000);
+      assert.deepEqual(statusesOf(emergency, call), [200, undefined]);
+      home.goOn();
+      run(5_000);
+      assert.ok(serversOf(call).includes(home) && !serversOf(emergency).includes(home));
+    });
+
+    for (const [pauseMs, withinMs] of [
+      [32_000, 31_900],
+      [9_000, 10_000],
+    ])
+      it(`a dialog and a routing key in use fail over in time with a pauseMs of ${pauseMs}`, () => {
+        const config = { health: { pauseMs } };
+        const { run, home, bob, dial } = scene(transport, { config, publicSpread: 'floating' });
+        const old = dial(bob, 'ann');
+        run(1_000);
+        home.standStill();
+        const [call, info] = [dial(bob, 'ann'), { status: undefined }];
+        for (const dialog of old.dialogs.values())
+          dialog.send('INFO', [], (it) => (info.status = it));
+        run(withinMs - 2_000);
+        assert.deepEqual(statusesOf(call, info), [undefined, undefined]);
+        run(2_000);
+        assert.equal(call.status, 200);
+        run(2_000);
+        assert.equal(info.status, 481);
+      });
+
+    it('the first callers of a room meet, whenever it returns', () => {
+      for (let pauseMs = 1_500; pauseMs < 6_000; pauseMs += 400) {
+        const { run, home, ann, bob, dial, serversOf } = scene(transport, { seed: pauseMs });
+        home.standStill();
+        const calls = [dial(ann, 'ann'), (run(1_400), dial(bob, 'ann'))];
+        run(pauseMs - 1_400);
+        home.goOn();
+        calls.push(dial(bob, 'ann'));
+        run(5_000);
+        assert.deepEqual(statusesOf(...calls), [200, 200, 200]);
+        assert.equal(new Set(calls.flatMap(serversOf)).size, 1, `${pauseMs} ms`);
+      }
+    });
+  });
+
+  describe(`when a server rejects a call with a routing key, over ${transport}`, () => {
+    it('the call fails over unless a call or a registration uses the key', () => {
+      const statuses = ['nothing', 'ringing', 'answered', 'registration'].map((use) => {
+        const { run, home, ann, bob, dial, register } = scene(transport);
+        if (use === 'ringing') home.behaviour = () => ({});
+        if (use === 'registration') register();
+        else if (use !== 'nothing') dial(ann, 'ann');
+        run(5_000);
+        home.behaviour = () => ({ rejection: 503 });
+        const call = dial(bob, 'ann');
+        run(500);
+        return call.status;
+      });
+      assert.deepEqual(statuses, [200, 503, 503, 503]);
+    });
+
+    it('a second caller that it accepts is never apart from the first', () => {
+      const outcomes = new Set();
+      for (let delayMs = 0; delayMs < 40; delayMs += 2) {
+        const { run, home, ann, bob, dial, serversOf } = scene(transport, {
+          seed: delayMs,
+          publicSpread: 'random',
+        });
+        const calls = [dial(ann, 'ann'), dial(bob, 'ann')];
+        home.behaviour = (id) =>
+          id === calls[0].callId ? { rejection: 503 } : { delayMs, ringMs: 10 };
+        run(1_000);
+        assert.equal(new Set(calls.flatMap(serversOf)).size, 1, `${delayMs} ms`);
+        outcomes.add(statusesOf(...calls).join(' '));
+      }
+      assert.deepEqual(outcomes, new Set(['503 200', '200 200']));
+    });
+  });
+
+  it(`a silent pool ends its promises within 8 s and makes no more, over ${transport}`, () => {
+    const { run, home, bob, dial } = scene(transport, {
+      remoteServers: 1,
+      publicSpread: 'floating',
+    });
+    const heard: number[] = [];
+    bob.admits = ({ status }) => heard.push(status) > 0;
+    home.standStill();
+    dial(bob, 'ann');
+    run(8_000);
+    assert.deepEqual([...new Set(heard)], [100, 500]);
+    run(5_000);
+    heard.length = 0;
+    const patient = dial(bob, 'cy');
+    run(15_000);
+    assert.deepEqual(heard, []);
+    home.goOn();
+    run(5_000);
+    assert.equal(patient.status, 200);
+    assert.equal(home.received.filter(({ state }) => state !== 'ended').length, 1);
+  });
+}
