@@ -78,7 +78,7 @@ function presenceWith(evidence: Evidence): Presence {
     },
   };
   const presence: Presence = new Presence(
-    facts,
+    { ...facts, longWaitMsOf: () => 32_000 },
     (_address, done) => done(port !== undefined, port === 'open'),
     () => undefined,
   );

@@ -136,7 +136,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Addresses of one DNS name in the `sources` of a trunk', count(sourceNameLimits.addressesMax), 'The addresses that were seen longest ago are no longer recognised.', 'trunk_source_lookups{too-many-addresses}'],
     ['Addresses of all such names', `${count(sourceNameLimits.entriesMax)}, for ${days(sourceNameLimits.keptMs)} without a successful lookup`, 'The oldest address is no longer recognised.', 'trunk_source_lookups{table-full}'],
     ['Wait of a starting peer for these names', time(sourceNameLimits.startWaitMs), 'The peer starts, and gets the addresses from the other peers or from a later lookup.', 'trunk_source_lookups{start-timeout}'],
-    ['Requests from connections held for a slow or stalled peer', `${count(slowLinkLimits.heldMax)} or ${bytes(slowLinkLimits.heldBytesMax)}, shared, for ${time(slowLinkLimits.heldMsMax)}`, 'The request gets 503.', 'sip_refusals{instance-silent}'],
+    ['Requests from connections held for a slow or stalled peer', `${count(slowLinkLimits.heldMax)} or ${bytes(slowLinkLimits.heldBytesMax)}, shared, for ${time(slowLinkLimits.heldMsMax)}`, 'The request gets 503. Without room, an initial request fails over.', 'sip_refusals{instance-silent}'],
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],
     ['Retries of rejected calls that do not help, if the budget is on', `${retryLimits.spareTokens}, then one for ${1 / retryLimits.tokensPerCall} accepted calls and one every ${time(retryLimits.tokenMs)}`, 'The caller gets the rejection.', 'sip.failover.budget sip_retries_withheld{budget}'],
@@ -270,7 +270,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Runtime overrides, including removed ones', count(clusterLimits.entriesMax), 'A new override is rejected.', 'cluster_state{entries-full}'],
     ['Concurrent HTTP requests relayed over one link', `${count(linkLimits.exchangesMax)}, or \`http.connections.max\` of the relaying peer if that is higher`, 'The link rejects further requests.', 'http.connections.max link_http_refusals{exchanges_max}'],
     ['Wait of an HTTP request for a link or a detour', time(linkWaitLimits.waitMs), 'The request of a session gets 503, and any other fails over.', 'http_slow_links{timeout}'],
-    ['HTTP requests that wait for a link or a detour', count(linkWaitLimits.requestsMax), 'Further requests of sessions get 503, and others fail over.', 'http_slow_links{full}'],
+    ['HTTP requests that wait for a link or a detour', count(linkWaitLimits.requestsMax), 'Further requests fail over.', 'http_slow_links{full}'],
     ['Unsent data on a link stream', bytes(linkLimits.laneQueueBytesMax), `SIP is dropped and HTTP is paused. Initial SIP requests are dropped from ${bytes(linkLimits.laneQueueInitialBytesMax)}.`, 'link_sip_drops{congested}'],
   ],
   files: [

@@ -37,6 +37,7 @@ class Given {
   opened: string[] = [];
   accepts: (sentBy: string) => boolean = () => true;
   readonly upstreams = new DirectUpstreams({
+    longWaitMsOf: () => 32_000,
     self: 'a',
     now: () => 0,
     onCutOff: () => undefined,

@@ -55,6 +55,7 @@ describe('30 peers and 10 registered servers', () => {
       // Three stand for all: a view takes long to make.
       const views = members.slice(0, 3).map(({ name: self }): ClusterView => {
         const upstreams = new DirectUpstreams({
+          longWaitMsOf: () => 32_000,
           self,
           instance: self,
           sip: () => undefined,

@@ -20,19 +20,19 @@ export const sipFailover = z
     statuses: statuses
       .default([503])
       .describe(
-        'If a server rejects a new call with one of these statuses, the next instance gets the call, unless a rule gave the routing key. An empty list turns this off, and `responseMs` too.',
+        'If a server rejects a new call with one of these statuses, the next instance gets the call, unless its routing key is in use. An empty list turns this off, and `responseMs` too.',
       )
       .meta(reloadable),
     responseMs: responseMs
       .exactOptional()
       .describe(
-        'A new call goes to the next instance if its server has not responded for this long and fails its health check too, unless a rule gave the routing key. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
+        'A new call goes to the next instance if its server has not responded for this long and fails its health check too, unless its routing key is in use. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
       )
       .meta(reloadable),
     progressMs: progressMs
       .default(0)
       .describe(
-        'A new call is cancelled if its server sends nothing but 100 Trying for this long. It goes to the next instance, or gets 408 if none is left or a rule gave the routing key. 0 turns this off.',
+        'A new call is cancelled if its server sends nothing but 100 Trying for this long. It goes to the next instance, or gets 408 if none is left or its routing key is in use. 0 turns this off.',
       )
       .meta(reloadable),
     attemptsMax: attemptsMax

@@ -34,7 +34,7 @@ export function isCallersKey(
   { keys }: PipelineOptions,
 ): boolean {
   const { user, host } = parseUri(parseNameAddress(invite.header('from') ?? '')?.uri ?? '') ?? {};
-  if (user === undefined) return false;
+  if (user === undefined || user === parseUri(invite.requestUri)?.user) return false;
   return [user, `${user}@${host}`, `sip:${user}@${host}`].some(
     (name) => digest === digestWithTag(digestOf(keys().spellingOf(name)), tagOfDigest(digest)),
   );
