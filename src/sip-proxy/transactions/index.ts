@@ -44,12 +44,13 @@ export { cancelWait } from './silent-calls.ts';
  * | at the ingress peer                  | No further attempt begins. The CANCEL is forwarded to the running attempt.              |
  * | there, while the attempt after a     | It could overtake that INVITE, so the peer cancels at the attempt's first 1xx. The peer |
  * | failover is still silent             | responds 200, or routes the CANCEL too if a UDP caller has had no 1xx through it.       |
+ * |                                      | If the INVITE is due again first, the peer sends a CANCEL instead, and 487 after a 1xx. |
  * | elsewhere, before `call-moved`       | It goes to the old instance. The reply to `call-moved` reports it, and the ingress      |
  * |                                      | peer cancels the new attempt.                                                           |
  * | elsewhere, after `call-moved`        | The query `cancel-forwarded` makes the ingress peer cancel. The new instance gets       |
  * |                                      | this CANCEL too, in case that peer dies.                                                |
  * | elsewhere, for a call to the outside | The same query is sent. Unless a peer confirms it, all targets get the CANCEL.          |
- * | after only a peer's own 100 Trying   | That peer sends 487 itself, cancels a late 1xx, and hangs up a late 2xx.                |
+ * | after only a peer's own 100 Trying   | That peer sends 487 itself, repeats the CANCEL, and hangs up a late 2xx.                |
  * | after the ingress peer has died      | It goes to the instance that the directory names, or to all that may be ringing.        |
  */
 
@@ -319,7 +320,6 @@ export class Transactions {
   /** Records that a response has bypassed the ingress peer of its INVITE, which must then not try the next destination. */
   respondedElsewhere(branch: string): void {
     this.#history.add(branch, facts.bypassed);
-    this.#store.named(branch)?.respondedElsewhere();
   }
 
   /** Replies to another peer's query with yes or no. */

@@ -18,7 +18,7 @@ import { usableVia } from '../flows/client-address.ts';
 import type { Destination } from './destination.ts';
 import type { StoredRequest } from './stored-request.ts';
 
-/** An attempt to deliver an INVITE. A CANCEL must wait while it is silent. */
+/** An attempt to deliver an INVITE. */
 export interface Attempt {
   readonly destination: Destination;
   readonly state: 'silent' | 'responded' | 'ringing';
@@ -72,6 +72,16 @@ export class OwnRequests {
     if (client === undefined) return;
     this.#cancelled.add(attempt);
     this.#apply(this.#clients.handle({ kind: 'cancel', transaction: client }, this.#options.now()));
+  }
+
+  /**
+   * Sends one CANCEL for an attempt that has had no response. RFC 3261 section 9.1 forbids that, because the CANCEL could
+   * overtake the INVITE. It therefore has no transaction that a 481 could end, and {@link cancel} still follows a late 1xx.
+   */
+  cancelSilent(stored: StoredRequest, attempt: Attempt): void {
+    const parts = partsOfInvite(stored.request().message, '');
+    this.#cancelled.add(attempt);
+    this.#senderFor(stored, attempt)(buildRequest({ ...parts, method: 'CANCEL' }));
   }
 
   /** Handles a response to an attempt's INVITE or CANCEL. A failure response to the INVITE is acknowledged. */

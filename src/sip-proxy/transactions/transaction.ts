@@ -13,7 +13,7 @@ import {
 import { sipTimers, transactionLimits } from '../../sip/limits.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
 import { forwardingLimits } from '../limits.ts';
-import { cancelAccepted, noProgressTag } from '../own-response.ts';
+import { cancelAccepted, noProgressTag, terminated } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
 import { hasDialogStamp } from '../recognise.ts';
 import type { SipRequest } from '../request.ts';
@@ -31,7 +31,7 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  *
  * | event                       | calling              | proceeding                 | completed                    |
  * |-----------------------------|----------------------|----------------------------|------------------------------|
- * | request again               | forward              | forward                    | repeat a stored response     |
+ * | request again               | forward until CANCEL | forward until CANCEL       | repeat a stored response     |
  * | 1xx                         | forward → proceeding | forward                    | absorb                       |
  * | failover status             | ACK, next attempt    | ACK, next attempt          | ACK, absorb                  |
  * | other final response        | forward → completed  | forward → completed        | forward only an INVITE's 2xx |
@@ -44,6 +44,8 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  * | 32 s, or Timer C after 1xx  | delete               | delete                     | delete                       |
  *
  * - After a CANCEL, or without a next destination, a failover status counts as any other final response.
+ * - Once the sender has cancelled or has a final response, its INVITE is never sent again, because that could start the
+ *   call. The silent attempts over UDP get a CANCEL instead.
  * - An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers. However, a target outside the
  *   cluster that was only slow becomes the running attempt again if it responds before its successor.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
@@ -157,10 +159,10 @@ export class Transaction extends StoredRequest implements Stored {
     return Math.min(this.#endAtMs - timeoutMs, this.#nowMs);
   }
 
-  /** Whether the INVITE has been moved, answered or rejected since a copy of it was made. */
+  /** Whether the INVITE has been moved, cancelled, answered or rejected since a copy of it was made. */
   hasOvertaken(copy: SipRequest): boolean {
     const { id } = this.destination;
-    return this.#isAnswered || this.#rejection !== undefined || (id !== '' && id !== copy.attempt);
+    return this.#isEnded || (id !== '' && id !== copy.attempt);
   }
 
   /** The ID of the running attempt. A CANCEL repeats that of its INVITE (RFC 3261 section 9.1). */
@@ -178,6 +180,11 @@ export class Transaction extends StoredRequest implements Stored {
 
   get #isAnswered(): boolean {
     return this.#acknowledgedTag !== undefined;
+  }
+
+  /** Whether the sender has cancelled its INVITE or has had a final response to it. */
+  get #isEnded(): boolean {
+    return this.isInvite && (this.#isCancelled || this.#isAnswered || !this.#isOpen);
   }
 
   get #hasFailedOver(): boolean {
@@ -259,7 +266,7 @@ export class Transaction extends StoredRequest implements Stored {
     this.#rejection = rejection;
   }
 
-  /** Rejects an INVITE that has had no response, and cancels it if its destination responds later. */
+  /** Rejects an INVITE that has had no response, and cancels it at its destination. */
   abandon(rejection: Rejection): void {
     const deferred = this.#attempts.find(isDeferred);
     // If only the spare has stayed silent, the call goes on at the trunk that has sent 100 Trying.
@@ -268,7 +275,7 @@ export class Transaction extends StoredRequest implements Stored {
       this.#isCancelled = this.#running.isGivenUp = true;
       this.#rejection = rejection;
       this.#tools.own.cancel(this, this.#running);
-      this.#probeIfSilent();
+      this.#probeIfSilent(t1Ms);
       this.#complete(rejection.status);
       this.#tools.answer(this.request(), rejection);
     }
@@ -286,6 +293,10 @@ export class Transaction extends StoredRequest implements Stored {
     const { method } = request.message;
     if (method === 'ACK') return this.#absorbsAck(request);
     if (method === 'CANCEL') return this.#absorbsCancel(request);
+    if (this.#isOpen && this.#isEnded) {
+      this.#cancelInsteadOfInvite();
+      return true;
+    }
     if (this.#hasYielded && this.#isOpen) {
       // The caller has had no response, so the other peer may be lost. This copy begins a transaction of its own.
       this.delete();
@@ -370,11 +381,6 @@ export class Transaction extends StoredRequest implements Stored {
     return false;
   }
 
-  /** Stops repeating a cancelled INVITE, because its instance has responded to another peer. */
-  respondedElsewhere(): void {
-    if (this.#finalStatus === 487 && !this.destination.isPinned) this.#probeAtMs = Infinity;
-  }
-
   /** Ends a mere copy after a response to another peer. If that peer has moved the call, the first instance may still respond here. */
   endIfCopy(response: SipMessage): void {
     if (!this.#hasFailedOver && (!this.#hasYielded || this.hasAttemptOf(response))) this.delete();
@@ -411,7 +417,10 @@ export class Transaction extends StoredRequest implements Stored {
     return this.#attemptOf(response) !== undefined;
   }
 
-  /** Whether the other peers can stop repeating a cancelled INVITE. Its instance responds to one copy, and at most 482 to the others. */
+  /**
+   * Whether a response must be announced for peers of version 0.6, which repeat a cancelled INVITE until then. Its instance
+   * responds to one copy, and at most 482 to the others.
+   */
   endsRepetition(response: SipMessage): boolean {
     if (this.#finalStatus !== 487 || response.status === 482) return false;
     return this.#attemptOf(response) === this.#running && this.#running.state === 'silent';
@@ -643,9 +652,21 @@ export class Transaction extends StoredRequest implements Stored {
     const { destination, state } = this.#running;
     const isWatched = destination.needsResend !== undefined && !this.#needsRetransmissions;
     if (isWatched && (state !== 'silent' || !destination.needsResend())) return;
+    if (this.#isEnded) return this.#cancelInsteadOfInvite();
     this.#tools.options.counters.count('sip_transactions', 'request-retransmitted');
     const request = this.request();
-    if (!this.#sendIfPinned(request) && !this.#isAnswered) this.#tools.route(request);
+    if (!this.#sendIfPinned(request)) this.#tools.route(request);
+  }
+
+  /**
+   * Replaces the retransmission of an ended INVITE. A destination that never got the INVITE sends no 487, so the peer
+   * does, unless the responses may be passing another peer.
+   */
+  #cancelInsteadOfInvite(): void {
+    if (!this.#isCancelled || !this.isSilent) return;
+    const getsResponses = this.#state === 'proceeding' && !this.#hasYielded && !this.#isAnswered;
+    if (getsResponses) this.abandon(terminated);
+    else this.#tools.own.cancelSilent(this, this.#running);
   }
 
   #repeatFinal(): void {
@@ -655,15 +676,15 @@ export class Transaction extends StoredRequest implements Stored {
   }
 
   /** Schedules the further retransmissions for a running attempt that is being given up. */
-  #probeIfSilent(): void {
+  #probeIfSilent(delayMs: number = t2Ms): void {
     if (!this.isInvite || !isSilentOnUdp(this.#running)) return;
     this.#abandonedAtMs = this.#nowMs;
-    this.#probeAtMs = this.#abandonedAtMs + t2Ms;
+    this.#probeAtMs = this.#abandonedAtMs + delayMs;
   }
 
   /**
-   * Retransmits an INVITE to the UDP targets that were given up for their silence. Such a target may be ringing
-   * although its provisional response was lost, and only a response allows a CANCEL (RFC 3261 section 9.1).
+   * Follows up the UDP attempts that were given up for their silence, which may be ringing although their provisional
+   * response was lost. While the sender waits, a target gets the INVITE again, because it can still take the call.
    */
   #probeAbandoned(nowMs: number): void {
     const abandoned = this.#attempts.filter((it) => it !== this.#running || it.isGivenUp);
@@ -671,10 +692,11 @@ export class Transaction extends StoredRequest implements Stored {
     const goesOn = silent.length > 0 && nowMs + t2Ms < this.#abandonedAtMs + timeoutMs;
     this.#probeAtMs = goesOn ? nowMs + t2Ms : Infinity;
     this.#schedule();
-    // A further copy could undo the failover from an instance, but the last instance of a cancelled call has no successor.
-    const cancelled = this.#finalStatus === 487 ? this.destination : undefined;
-    for (const { destination } of silent)
-      if (destination.isPinned || destination === cancelled) destination.send(this.request());
+    for (const attempt of silent) {
+      if (this.#isEnded) this.#tools.own.cancelSilent(this, attempt);
+      // A further copy could undo the failover from an instance.
+      else if (attempt.destination.isPinned) attempt.destination.send(this.request());
+    }
   }
 
   /** Claims the request once its silence is confirmed. The responses may be going to a peer that got an earlier copy. */
