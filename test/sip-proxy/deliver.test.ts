@@ -27,7 +27,7 @@ describe('What belongs to an instance that may only be held up', () => {
 
   it('is left to retransmission, and reaches it when it is back', () => {
     const [delivered, answered] = [peer.delivered.length, peer.answered.length];
-    for (const request of [bye, { ...invite, method: 'CANCEL' }, invite]) {
+    for (const request of [bye, invite, { ...invite, method: 'CANCEL' }]) {
       peer.hear(request);
       peer.letAnswersArrive();
     }
