@@ -167,8 +167,9 @@ export class Anchoring implements MediaAnchoring {
     const parts = this.#parts;
     const { stamper } = parts.options;
     const { callId, method, toTag } = request.message;
+    const { isStandIn } = request;
     // A lost call that is offered again keeps the session that its Route names.
-    const isNew = toTag === undefined && !request.isStandIn;
+    const isNew = toTag === undefined && !isStandIn;
     const recorded = isNew ? [{ engine, session }] : anchorsOfRoutes(request, stamper);
     const inVia = anchorParameter(anchors, callId, stamper);
     const inRecordRoute = anchorParameter(recorded, callId, stamper);
@@ -187,8 +188,11 @@ export class Anchoring implements MediaAnchoring {
           : withSdp(parsed.message, sdp, edits);
       },
       rejected(received, status) {
-        if (received.method === method)
-          for (const anchor of anchors) releaseOnFailure(received, status, anchor, parts);
+        if (received.method !== method) return;
+        for (const anchor of anchors) {
+          releaseOnFailure(received, status, anchor, parts);
+          if (isStandIn) parts.unanswered.withdrawn(received, anchor);
+        }
       },
     };
   }

@@ -61,6 +61,12 @@ export class UnansweredOffers {
       this.#watch(hash64(`${name} given up`), { ...offer, engines });
   }
 
+  /** Stops watching a peer's own offer that it has rejected and released. The timeout could hit the next offer of the repair. */
+  withdrawn(request: SipMessage, { session, engine }: Anchor): void {
+    const engines = this.#offers.get(nameOf(request, session))?.engines;
+    for (const each of engines ?? []) if (each.name === engine) engines?.delete(each);
+  }
+
   /** Answers another peer's query for the engine at which an offer rings. */
   engineOf(name: string): string | undefined {
     const engine = this.#responded.peek(name);
