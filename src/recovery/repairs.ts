@@ -193,7 +193,7 @@ export class Repairs {
     if (translations.get(party)?.serverTag === call.answer.serverTag) translations.end(party);
   }
 
-  /** Whether a request for a call's server would go there, and would not fail over. */
+  /** Whether a request for a call's server would go there. Otherwise it is rejected, or fails over to a replica or proxy. */
   isRouted({ instance }: Call): boolean {
     return locateStamped({ bekey: noDigest, beroute: instance }, this.#parts.view()) !== undefined;
   }

@@ -2,6 +2,7 @@ import { sharesTables } from '../affinity/key-overrides.ts';
 import { ruleKeyOf } from '../affinity/keys-in-use.ts';
 import { assignmentKey, type Rejection, type SipMessage } from '../sip/index.ts';
 import { mayServe, workersOf, type ClusterView, type InstanceView } from '../cluster/view/index.ts';
+import { addressees, addressOf } from './addressed.ts';
 import { followsAnother } from './classify.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { successorsOf } from '../routing/locate.ts';
@@ -10,7 +11,7 @@ import { readdress } from './rewrite/readdress.ts';
 import type { SipRoute, SipRequest } from './request.ts';
 import { rewriteRequest } from './rewrite/rewrite.ts';
 import type { Verdict } from './stage.ts';
-import { noInstanceReason } from './own-response.ts';
+import { noInstanceReason, serverAway } from './own-response.ts';
 
 export const noInstance: Rejection = {
   status: 500,
@@ -39,22 +40,48 @@ export function deliver(
   rejecters: readonly string[],
 ): string | Verdict {
   const { instance, reason } = route.located;
+  const sole = request.isStandIn && soleServerOf(request, options);
+  if (sole !== undefined && sole !== instance) return { kind: 'answer', answer: serverAway };
   if (instance === undefined) return { kind: 'answer', answer: noInstance };
   if (!rejecters.includes(instance)) {
     if (deliverTo(instance, request, route, options)) return instance;
     if (isWorthWaiting(request, route, options)) return waitForInstance;
   }
-  for (const successor of successorsOf(route.located, options.view())) {
+  const successors = sole === undefined ? successorsOf(route.located, options.view()) : [];
+  for (const successor of successors) {
     if (rejecters.includes(successor)) continue;
     options.counters.count('sip_failovers', reason);
     if (deliverTo(successor, request, route, options)) return successor;
   }
+  return undelivered(request, options);
+}
+
+function undelivered(request: SipRequest, options: PipelineOptions): Verdict {
   // This peer is shutting down, and closed its links while the request waited for a lookup. Another peer can serve the
   // retransmission.
   if (options.peer.isEnding() && request.arrival.transport === 'UDP') {
     return { kind: 'drop', reason: 'not-serving' };
   }
   return { kind: 'answer', answer: noInstance };
+}
+
+/**
+ * Returns the only server that can take a peer's own request in a dialog. Another one would end a BYE with 481, or take a
+ * re-INVITE for a new call (RFC 3261 section 12.2.2). The request may still fail over if its sessions have replicas, or if it
+ * is addressed to a host behind the server, which is then a proxy.
+ */
+function soleServerOf(request: SipRequest, options: PipelineOptions): string | undefined {
+  const { message, recognised, sender } = request;
+  if (sender !== undefined || message.toTag === undefined) return undefined;
+  if (options.config.application?.proxyKeep === true) return undefined;
+  const stamped = recognised.stamp?.beroute;
+  const { route, target } = addressees(message, recognised);
+  if (stamped === undefined || route !== undefined || target === undefined) return undefined;
+  const { instances, departed } = options.view();
+  const address = addressOf(target);
+  const isEndpoint =
+    instances.get(stamped)?.applications.includes(address) ?? departed.has(address);
+  return isEndpoint ? stamped : undefined;
 }
 
 /** Whether a request that could not be sent belongs to an instance that is probably alive. */

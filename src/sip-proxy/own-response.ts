@@ -4,6 +4,12 @@ import type { Rejection, SipMessage } from '../sip/index.ts';
 export const ownTagPrefix = 'sr-';
 export const noProgressTag = 'no-progress';
 export const noInstanceReason = 'No instance available';
+/** The response to a peer's own request in a dialog whose server is out of service, if no other one can take it. */
+export const serverAway: Rejection = {
+  status: 500,
+  reason: `${noInstanceReason} for this dialog`,
+  cause: 'no-instance',
+};
 export const timedOut: Rejection = { status: 408, reason: 'Request Timeout', cause: 'no-response' };
 /** The response to a CANCEL that the peer takes responsibility for (RFC 3261 section 16.10). */
 export const cancelAccepted: Rejection = { status: 200, reason: 'OK', cause: 'cancel' };
@@ -13,6 +19,10 @@ export const noEngine: Rejection = {
   reason: 'No media engine available',
   cause: 'no-media-engine',
 };
+
+export function isServerAway(response: SipMessage | undefined): boolean {
+  return response?.text.startsWith(`SIP/2.0 ${serverAway.status} ${serverAway.reason}`) === true;
+}
 
 /**
  * Recognises an error that a peer has generated, although it returns like the response of a server. A response in a

@@ -29,6 +29,8 @@ export interface PipelineConfig {
     /** `internal` is the `host:port` at which the servers reach whichever peer holds the floating addresses. */
     readonly floating?: { readonly internal?: string };
   };
+  /** With `proxyKeep`, another server can continue a session from its stored values. */
+  readonly application?: { readonly kind: string; readonly proxyKeep?: boolean };
   readonly outbound?: readonly OutboundRoute[];
   readonly pools?: Readonly<
     Record<

@@ -2,6 +2,7 @@ import { Timer } from '../../base/timer.ts';
 import { TokenBucket } from '../../base/token-bucket.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { tableLimits, type SharedTables, type TableChange } from '../../cluster/tables/index.ts';
+import { isServerAway } from '../../sip-proxy/own-response.ts';
 import { tagOf, type SipMessage } from '../../sip/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { recoveryLimits } from '../limits.ts';
@@ -40,7 +41,7 @@ interface Watched {
   dueMs: number;
   polledSinceMs?: number;
   /** The time at which this peer began to end the call, and that of the next BYE for each side. */
-  ending?: Record<Side | 'sinceMs', number> & { hasFailedOver?: boolean };
+  ending?: Record<Side | 'sinceMs', number> & { awaitsServer?: boolean };
 }
 
 const { checkMs, callsPerSecond, durationByesMs, retryMs, giveUpMs } = recoveryLimits;
@@ -161,20 +162,21 @@ export class Deadlines {
     for (const side of sides.filter((it) => ending[it] <= clock.now())) {
       const call = this.#callOf(watched, timed, timed.invite![2]);
       const pauseMs = Math.min(giveUpMs, Math.max(retryMs, elapsedMs / 2));
-      const failsOver = (): boolean => side === 'server' && !repairs.isRouted(call);
-      const hasFailedOver = failsOver();
+      const isAway = (): boolean => side === 'server' && !repairs.isRouted(call);
+      const wasAway = isAway();
       repairs.forget(call);
       ending[side] = clock.now() + pauseMs;
-      // A replica or another proxy can end the call. Any other server denies it, and the BYE then waits for its own.
-      if (hasFailedOver && ending.hasFailedOver) continue;
+      // A replica or another proxy can end the call. If there is none, or it denies the call, the BYE waits for its own server.
+      if (wasAway && ending.awaitsServer) continue;
       const count = (call.byeCount ?? 0) + 1;
       this.#save(watched, { byeCount: [count, 0, count] });
       ending[side] = Infinity;
       const responded = (response: SipMessage | undefined): void => {
         ending[side] = clock.now() + pauseMs;
+        if (isServerAway(response)) ending.awaitsServer = true;
         if (isPassing(response)) return;
         if (isRefusal(response)) counters.count('sip_call_duration', 'bye-rejected');
-        if (response!.status >= 300 && (hasFailedOver || failsOver())) ending.hasFailedOver = true;
+        if (response!.status >= 300 && (wasAway || isAway())) ending.awaitsServer = true;
         else this.#save(watched, { [`${side}Left`]: [2 ** 32, 0, true] });
       };
       standIn.hangUp(call, otherSide[side], responded, durationReason);
