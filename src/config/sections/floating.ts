@@ -17,6 +17,12 @@ export const floating = z.strictObject({
     .describe(
       'Floating `host:port` that your SIP servers use as their outbound proxy. The inner Record-Route names it instead of one peer.',
     ),
+  sendFromInternal: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Sends UDP requests to your SIP servers from the address in `internal` while this host has it, so that ringing calls survive the loss of the host. The servers must admit that address. Probes keep the address of the peer.',
+    ),
 });
 
 interface FloatingSettings {
@@ -27,7 +33,7 @@ interface FloatingSettings {
 
 /** Checks that the peer would receive the traffic for each floating address when its host takes that address over. */
 export function floatingErrors(sip: FloatingSettings): ConfigError[] {
-  return [...publicErrors(sip), ...internalErrors(sip)];
+  return [...publicErrors(sip), ...internalErrors(sip), ...sourceErrors(sip)];
 }
 
 function publicErrors({ floating, listeners }: FloatingSettings): ConfigError[] {
@@ -67,6 +73,18 @@ function internalErrors({ floating, internal }: FloatingSettings): ConfigError[]
       path,
       `the floating address has port ${named.port}, but sip.internal listens on port ${internal.port}`,
       'use the same port in both',
+    ),
+  ];
+}
+
+function sourceErrors({ floating }: FloatingSettings): ConfigError[] {
+  if (floating?.sendFromInternal !== true) return [];
+  if (ipAddress.safeParse(parseHostPort(floating.internal ?? '')?.host).success) return [];
+  return [
+    valueError(
+      ['sip', 'floating', 'sendFromInternal'],
+      'sip.floating.sendFromInternal needs an IP address in sip.floating.internal',
+      'write the address and port that the peers share there, such as 10.0.0.20:5070',
     ),
   ];
 }
