@@ -27,6 +27,8 @@ export interface SipServerTransport {
   deliver(message: Buffer): boolean;
   /** Sends a response. Returns false if it was not sent. */
   deliverResponse(message: Buffer): boolean;
+  /** Records that the requests so far have arrived, so that a later transport error does not make them fail over. */
+  confirmDelivery?(): void;
   /** Checks at the transport level that the server is listening, without requiring a SIP response. */
   keepAlive(): void;
   /** Sends an OPTIONS probe if that is possible immediately, even to a server that was found unreachable. */
@@ -233,6 +235,15 @@ export class SipMonitor {
     }
     if (status >= 200 && this.#health.needsStatus(status)) this.#judgeFinal(message);
     return false;
+  }
+
+  /**
+   * Records a response that the server has sent to the shared address at another peer. It cannot bring a server back,
+   * because peers also respond in the name of a dead one.
+   */
+  respondedElsewhere(message: Buffer): void {
+    this.sender.confirmDelivery?.();
+    if (this.health === 'up') this.responded(message, 'UDP');
   }
 
   /** Sends a probe or a keep-alive if one is due. Call it every `healthLimits.tickMs`. */

@@ -68,7 +68,7 @@ export class Core extends ClusterNode {
       sip.pipeline?.isOldInvite(message) === true;
     this.linkHandler = {
       sipRequest: (message, envelope) => sip.receiveRelayed(message, envelope),
-      sipResponse: (message) => sip.pipeline?.receiveResponse(message),
+      sipResponse: (message) => sip.receiveRelayedResponse(message),
       toApplication: (message) => sip.receiveForApplication(message),
       toFlow: (message, named, target) => {
         const flow = this.detours.passToFlow(named, target, message);

@@ -42,7 +42,9 @@ export function probedPorts(config: Config, host: Host, prober: string): ProbedP
     server: [],
   };
   const ports = [...listeners, ...serverSockets(config, host)].flatMap((socket): ProbedPort[] => {
+    // A probe of an address that every host has would not leave the prober's host.
     const held = host.floating
+      .filter(({ isSprayed }) => isSprayed !== true)
       .filter(({ address, isHeld }) => isHeld && receives(socket, address))
       .filter(({ address }) => floating[socket.role].some((it) => it === address));
     const required =

@@ -287,6 +287,16 @@ export class SipProxy implements ApplicationOutlet {
     else this.#world.counters.count('sip_drops', 'instance-silent');
   }
 
+  /** Receives a response from another peer. Behind an inner sprayer, all responses of a server may arrive this way. */
+  receiveRelayedResponse(message: Buffer): void {
+    if (this.#node.config.sip.floating?.sendFromInternal === true) {
+      const parsed = parseSipMessage(message);
+      const instance = parsed.ok ? this.windows?.responderOf(parsed.message) : undefined;
+      if (instance !== undefined) this.#world.sipServers?.respondedElsewhere(instance, message);
+    }
+    this.pipeline?.receiveResponse(message);
+  }
+
   /** Receives, from another peer, a rewritten response for the local application. */
   receiveForApplication(message: Buffer): void {
     const parsed = parseSipMessage(message);
@@ -298,7 +308,7 @@ export class SipProxy implements ApplicationOutlet {
 
   /**
    * Updates the call table with a message of the local server that passed through the holder of the floating addresses.
-   * Only a server's own requests and the responses to them pass the holder.
+   * The holder copies only a server's own requests and the responses to them.
    */
   observeCopy(copy: Buffer): void {
     const { instance, tracking } = this.#node;
@@ -529,7 +539,11 @@ export class SipProxy implements ApplicationOutlet {
   #observe(instance: string, message: SipMessage, direction: Direction): void {
     const { instance: own, tracking, floating } = this.#node;
     tracking.observe(instance, message, direction);
-    if (instance !== own && floating !== undefined) this.#copyToPeer(instance, message);
+    if (instance === own || floating === undefined) return;
+    // The copy of a server's response would count as the response to an outgoing call. The shared table reports it instead.
+    const isReported =
+      direction === 'from' && !message.isRequest && sharesTables(this.#node.view());
+    if (!isReported) this.#copyToPeer(instance, message);
   }
 
   /** Without the copy, a drain would take the server for quiet, and an older peer would miss its server's BYEs. */

@@ -152,6 +152,10 @@ export class MonitoredSipServers implements SipServers {
     return this.#monitors.get(instance)?.lastProbe;
   }
 
+  respondedElsewhere(instance: string, response: Buffer): void {
+    this.#monitors.get(instance)?.respondedElsewhere(response);
+  }
+
   testPort(instance: string): void {
     this.#monitors.get(instance)?.sender.keepAlive();
   }

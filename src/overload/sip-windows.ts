@@ -229,6 +229,12 @@ export class InstanceWindows {
     if (isChallenge(status)) onChallenge?.();
   }
 
+  /** Returns the instance to which this peer has sent the request of a response, if it still knows that request. */
+  responderOf(response: SipMessage): string | undefined {
+    const sent = this.#find(idOf(response));
+    return sent && this.#isCredible(response, sent) ? sent.instance : undefined;
+  }
+
   /** Handles a notification with which another peer shares a window. */
   receive(message: WindowGate | WindowReport): void {
     const { instance } = message;

@@ -64,6 +64,7 @@ export class SipIo {
         ...common,
         local: sip.internal,
         advertise: sip.internal.advertise,
+        sharedAddress: () => floating?.sourceForServers,
         request: (message, arrival, instance) => proxy.serverRequest(message, arrival, instance),
         response: (message, instance) => proxy.serverResponse(message, instance),
         refused: (message, instance) => proxy.serverUnreachable(message, instance),
@@ -95,6 +96,7 @@ export class SipIo {
       floating: floating && {
         check: () => {
           if (floating.check()) listeners.addressesChanged();
+          if (sip.floating?.sendFromInternal === true) void serverSockets?.followSharedAddress();
           return floating.isHeld;
         },
         presence: () => floating.presence(),

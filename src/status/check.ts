@@ -39,6 +39,8 @@ export interface Sources {
 export interface FloatingPresence {
   readonly address: string;
   readonly isHeld: boolean;
+  /** Whether the address belongs to an inner sprayer, so that every host should have it. */
+  readonly isSprayed?: boolean;
 }
 
 /** Collects data in one process. `core/monitor.ts` calls its methods. */

@@ -28,6 +28,8 @@ class WatchedSite {
   /** The name of the third instance. */
   readonly third: string;
   holders = ['p1'];
+  /** Whether the holders have the address for an inner sprayer. */
+  isSprayed = false;
   fileError: string | undefined;
   /** The seeds that a peer reads at a start or a reload. A simulated peer's address is its name. */
   seeds: string[];
@@ -55,9 +57,9 @@ class WatchedSite {
 
   #watch(peer: string): void {
     const check = () => this.holders.includes(peer);
-    const presence = () => [{ address, isHeld: check() }];
+    const presence = () => [{ address, isHeld: check(), isSprayed: this.isSprayed && check() }];
     const floating = {
-      check,
+      check: () => check() && !this.isSprayed,
       presence,
       flowFor: () => undefined,
       closeConnections: () => undefined,
@@ -182,6 +184,15 @@ for (const [title, variant] of Object.entries(variants))
       assert.match(rig.warningsAt('p2'), /on 2 HOSTS/u);
       rig.move('p3');
       assert.equal((await rig.problems()) + rig.warningsAt('p2'), '');
+    });
+
+    it('expects the address of an inner sprayer on every host', async () => {
+      const rig = new WatchedSite(variant);
+      rig.isSprayed = true;
+      rig.move('p1', 'p2', 'p3');
+      assert.equal((await rig.problems()) + rig.warningsAt('p2'), '');
+      rig.move('p1', 'p3');
+      assert.match(await rig.problems(), /^CRITICAL: .* is MISSING on p2: .*$/u);
     });
 
     it('lists the holder and its moves, the newest first', async () => {

@@ -24,7 +24,7 @@ const handshakes =
 /** The counters of the SIP path, from the sockets to the application. */
 export const sipCounters: CounterTexts = {
   application_failures: `Failed connections and datagrams between the peer and its upstream SIP server.
-    tcp-accept tcp-backlog tcp-broken tcp-limit tcp-unreachable udp-answer udp-too-large udp-unreachable
+    tcp-accept tcp-backlog tcp-broken tcp-limit tcp-unreachable udp-answer udp-shared-source udp-too-large udp-unreachable
     ${tcpErrors}`,
   application_sip: `SIP messages that an embedded application did not receive or failed to handle.
     ack-missing answer-missing handler-error not-a-request retransmission merged-request transaction-limit

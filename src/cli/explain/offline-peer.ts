@@ -100,6 +100,7 @@ export async function createOfflinePeer(
       check: ignore,
       closedPortOf: ignore,
       signsOfLife: ignore,
+      respondedElsewhere: ignore,
       acceptsSentBy: () => true,
       healthOf: () => 'up',
     },

@@ -17,12 +17,14 @@ export const floating = z.strictObject({
     .describe(
       'Floating `host:port` that your SIP servers use as their outbound proxy. The inner Record-Route names it instead of one peer.',
     ),
+  // Parsing does not fill in this default, because `sailring check` advises only a file that omits the key.
   sendFromInternal: z
     .boolean()
-    .default(false)
+    .exactOptional()
     .describe(
       'Sends UDP requests to your SIP servers from the address in `internal` while this host has it, so that ringing calls survive the loss of the host. The servers must admit that address. Probes keep the address of the peer.',
-    ),
+    )
+    .meta({ default: false }),
 });
 
 interface FloatingSettings {

@@ -330,7 +330,7 @@ export const sip = z.strictObject({
   floating: z
     .exactOptional(floating)
     .describe(
-      'Addresses that keepalived moves between the hosts of the peers, all of them together. Use the same values on all peers.',
+      'Addresses that keepalived moves between the hosts of the peers, all of them together. `internal` may instead be the address of an inner sprayer. Use the same values on all peers.',
     ),
   connections: connections.prefault({}).describe('Settings of TCP, TLS and WebSocket connections.'),
   dns: dns.prefault({}).describe('DNS resolution of SIP URIs (RFC 3263).'),

@@ -14,21 +14,38 @@ export class FloatingAddresses {
   readonly #watched: readonly string[];
   /** The public addresses and the internal one, unless that is a host name. */
   readonly #all: readonly string[];
+  /** The internal address, if requests to servers leave from it. */
+  readonly #source: string | undefined;
+  /**
+   * That address while it is on the loopback interface, where every host has it for a sprayer with direct server return.
+   * It then never moves, and makes no host the holder.
+   */
+  #sprayed: string | undefined;
   #held: readonly string[] = [];
   #isHeld = false;
 
-  constructor({ public: addresses, internal }: NonNullable<SipConfig['floating']>) {
+  constructor({
+    public: addresses,
+    internal,
+    sendFromInternal,
+  }: NonNullable<SipConfig['floating']>) {
     this.public = addresses.map((address) => canonicalHost(address));
     const inner = parseHostPort(internal ?? '')?.host ?? '';
     this.#all = [
       ...new Set([...this.public, ...(isIP(inner) === 0 ? [] : [canonicalHost(inner)])]),
     ];
-    this.#watched = addresses.length > 0 || inner === '' ? this.public : [inner];
+    this.#watched = addresses.length > 0 || inner === '' ? this.public : [canonicalHost(inner)];
+    this.#source = sendFromInternal === true ? canonicalHost(inner) : undefined;
   }
 
   /** Whether this host had the addresses at the last {@link check}. */
   get isHeld(): boolean {
     return this.#isHeld;
+  }
+
+  /** The address from which requests to servers leave, if this host had it at the last {@link check}. */
+  get sourceForServers(): string | undefined {
+    return this.#held.find((address) => address === this.#source);
   }
 
   /** Reads the host's addresses, and returns whether {@link isHeld} has changed. */
@@ -37,12 +54,18 @@ export class FloatingAddresses {
     const wasHeld = this.#isHeld;
     const isPresent = (address: string): boolean => listed?.includes(address) ?? canBind(address);
     this.#held = this.#all.filter(isPresent);
-    this.#isHeld = this.#watched.some(isPresent);
+    const source = this.sourceForServers;
+    this.#sprayed = source && interfaceAddresses('loopback')?.find((address) => address === source);
+    this.#isHeld = this.#watched.some((address) => address !== this.#sprayed && isPresent(address));
     return this.#isHeld !== wasHeld;
   }
 
   presence(): FloatingPresence[] {
-    return this.#all.map((address) => ({ address, isHeld: this.#held.includes(address) }));
+    return this.#all.map((address) => ({
+      address,
+      isHeld: this.#held.includes(address),
+      ...(address === this.#sprayed && { isSprayed: true }),
+    }));
   }
 
   /** Returns the public address from which SIP for a destination must leave, or undefined if there is none. */

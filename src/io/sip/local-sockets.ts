@@ -233,10 +233,12 @@ export function addressId(address: string): string {
 }
 
 /** Returns the addresses of the host's interfaces, or undefined if the system does not list them. */
-export function interfaceAddresses(): string[] | undefined {
+export function interfaceAddresses(of: 'all' | 'loopback' = 'all'): string[] | undefined {
   try {
     return Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
-      addresses.map(({ address, scopeid }) => (scopeid ? `${address}%${name}` : address)),
+      addresses
+        .filter(({ internal }) => internal || of === 'all')
+        .map(({ address, scopeid }) => (scopeid ? `${address}%${name}` : address)),
     );
   } catch {
     // A sandbox may forbid netlink sockets, for example with systemd's RestrictAddressFamilies.

@@ -28,6 +28,7 @@ export type ServerNode = Pick<SipServer, 'host' | 'port'>;
 interface SocketTransport extends SipServerTransport {
   /** Connects the UDP socket to the server's current address, which may have changed. */
   connectSocket?(): Promise<void>;
+  followSharedAddress?(): Promise<void>;
 }
 
 /** The addresses of one upstream SIP server, and the socket that follows them. */

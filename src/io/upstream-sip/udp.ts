@@ -6,12 +6,15 @@ import { unbound, type SocketEnd } from '../sip-mirror.ts';
 import { UdpTraffic, type DatagramSent } from '../udp/index.ts';
 import type { UpstreamAddresses } from './addresses.ts';
 import type { UpstreamSipOpenUdpOptions } from './open-udp.ts';
+import { SharedSource } from './shared-source.ts';
 import { bindUdp, writtenFor } from './socket.ts';
 
 export interface UpstreamSipUdpOptions extends UpstreamSipOpenUdpOptions {
   readonly port: number;
   /** Returns the local port, which the sockets for all servers share, or undefined before it is bound. */
   readonly localPort: () => number | undefined;
+  /** Returns the address from which requests leave in place of the host's own, while there is one. */
+  readonly sharedAddress?: (() => string | undefined) | undefined;
   readonly addresses: UpstreamAddresses;
   readonly server: SipMonitor;
   readonly isResolving: () => boolean;
@@ -27,6 +30,7 @@ const keepAlive = Buffer.from('\r\n\r\n');
  */
 export class UpstreamSipUdp implements SipServerTransport {
   readonly #options: UpstreamSipUdpOptions;
+  readonly #shared: SharedSource;
   #traffic: UdpTraffic | undefined;
   /** The local and remote addresses of the socket. */
   #ends: readonly [near: SocketEnd, far: SocketEnd] = [unbound, unbound];
@@ -57,16 +61,31 @@ export class UpstreamSipUdp implements SipServerTransport {
 
   constructor(options: UpstreamSipUdpOptions) {
     this.#options = options;
+    this.#shared = new SharedSource({
+      ...options,
+      receive: this.#receive,
+      // The address may have left this host, or a firewall may reject it, so only the peer's own socket judges the server.
+      failed: (unsent) => (unsent === undefined ? this.keepAlive() : this.#send(unsent)),
+    });
   }
 
   /** Connects a socket to the server, and replaces the socket if the server's address has changed. */
-  connectSocket(): Promise<void> {
+  async connectSocket(): Promise<void> {
     const address = this.#options.addresses.first;
     const localPort = this.#isStopped ? undefined : this.#options.localPort();
     if (localPort !== undefined && address !== undefined && address !== this.#connectedAddress) {
       this.#connecting = this.#connect(address, localPort);
     }
-    return this.#connecting;
+    await Promise.all([this.#connecting, this.followSharedAddress()]);
+  }
+
+  /** Opens or closes the socket of the shared address, depending on whether this host has that address. */
+  async followSharedAddress(): Promise<void> {
+    const { sharedAddress, localPort, addresses, port } = this.#options;
+    const [near, nearPort, far] = [sharedAddress?.(), localPort(), addresses.first];
+    if (this.#isStopped || near === undefined || nearPort === undefined || far === undefined)
+      this.#shared.close();
+    else await this.#shared.connect({ address: near, port: nearPort }, { address: far, port });
   }
 
   async #connect(address: string, localPort: number): Promise<void> {
@@ -97,7 +116,7 @@ export class UpstreamSipUdp implements SipServerTransport {
       this.#options.refused(message);
       return true;
     }
-    if (!this.#send(message)) return false;
+    if (!this.#send(message, this.#shared)) return false;
     this.#requests[this.#sent++ % upstreamLimits.unheardRequestsMax] = message;
     this.#unconfirmed++;
     return true;
@@ -105,6 +124,10 @@ export class UpstreamSipUdp implements SipServerTransport {
 
   deliverResponse(message: Buffer): boolean {
     return !this.#isTooLarge(message) && this.#send(message);
+  }
+
+  confirmDelivery(): void {
+    this.#unconfirmed = 0;
   }
 
   keepAlive(): void {
@@ -118,18 +141,19 @@ export class UpstreamSipUdp implements SipServerTransport {
 
   stop(): void {
     this.#isStopped = true;
+    this.#shared.close();
     void this.#traffic?.close();
     this.#traffic = undefined;
   }
 
-  #send(message: Buffer): boolean {
+  #send(message: Buffer, preferred?: SharedSource): boolean {
     const { server, isResolving } = this.#options;
     if (server.isRefusing) return false;
     if (this.#traffic === undefined) {
       if (!this.#isStopped && !isResolving()) server.refused('the host has no usable IP address');
       return false;
     }
-    this.#put(this.#traffic, message);
+    if (preferred?.send(message) !== true) this.#put(this.#traffic, message);
     return true;
   }
 

@@ -43,6 +43,8 @@ export interface UpstreamSipOptions {
   readonly local: { readonly address: string; readonly port: number };
   /** The `host:port` at which the servers reach these sockets. Default: the bound address. */
   readonly advertise?: string | undefined;
+  /** Returns the address that the peers share, while UDP requests are to leave from it; see `shared-source.ts`. */
+  readonly sharedAddress?: () => string | undefined;
   readonly mirror: SipMirror;
   readonly counters: Counters;
   readonly now: () => number;
@@ -157,6 +159,11 @@ export class UpstreamSip {
     void this.#servers.get(monitor)!.resolve();
   }
 
+  /** Applies the current result of {@link UpstreamSipOptions.sharedAddress}. Call it after each poll of the host's addresses. */
+  async followSharedAddress(): Promise<void> {
+    await Promise.all(this.#all.flatMap(({ sender }) => sender.followSharedAddress?.() ?? []));
+  }
+
   /** Replaces the servers from which messages are accepted. Each of them must have been opened. */
   serversChanged(monitors: ReadonlyMap<string, SipMonitor>, remoteCount: number): void {
     this.#monitors = monitors;
@@ -221,6 +228,8 @@ export class UpstreamSip {
     }
     return new UpstreamSipUdp({
       ...options,
+      // The host of an adopted server may have the shared address too, and has no peer that could receive the responses.
+      sharedAddress: server.server.isUnproven === true ? undefined : options.sharedAddress,
       localPort: () => (this.#isBound ? this.#port : undefined),
       isResolving: () => server.isResolving,
       receive: this.#takeDatagram,

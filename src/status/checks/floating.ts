@@ -52,7 +52,7 @@ export interface FloatingReport {
 /** Remembers when this host gained or lost each floating address, and how the addresses have moved between the hosts. */
 class FloatingLog implements Recorder {
   readonly #sources: Sources;
-  readonly #own = new Map<string, { readonly isHeld: boolean; readonly sinceMs?: number }>();
+  readonly #own = new Map<string, FloatingPresence & { readonly sinceMs?: number }>();
   #holders: string | undefined;
   #holdersSinceMs: number | undefined;
   /** The last peer that was the only holder. The addresses have no holder, or two, in the middle of a move. */
@@ -75,10 +75,10 @@ class FloatingLog implements Recorder {
   }
 
   #readOwn(addresses: readonly FloatingPresence[], nowMs: number): void {
-    for (const { address, isHeld } of addresses) {
-      const known = this.#own.get(address);
-      if (known?.isHeld !== isHeld)
-        this.#own.set(address, { isHeld, ...(known && { sinceMs: nowMs }) });
+    for (const presence of addresses) {
+      const known = this.#own.get(presence.address);
+      if (known?.isHeld !== presence.isHeld || known.isSprayed !== presence.isSprayed)
+        this.#own.set(presence.address, { ...presence, ...(known && { sinceMs: nowMs }) });
     }
   }
 
@@ -99,9 +99,8 @@ class FloatingLog implements Recorder {
     if (this.#sources.floating() === undefined) return {};
     const changedMs = this.#holdersSinceMs;
     const floating = {
-      addresses: Array.from(this.#own, ([address, { isHeld, sinceMs }]) => ({
-        address,
-        isHeld,
+      addresses: Array.from(this.#own.values(), ({ sinceMs, ...presence }) => ({
+        ...presence,
         ...(sinceMs === undefined ? {} : { forMs: Math.round(nowMs - sinceMs) }),
       })),
       ...(changedMs === undefined ? {} : { holdersForMs: Math.round(nowMs - changedMs) }),
@@ -120,7 +119,11 @@ function judgeFloating({ peers }: Evidence): Verdict {
     .flatMap((peer) => peer.reports.filter(({ floating }) => floating?.addresses.length))
     .sort((one, other) => other.uptimeMs - one.uptimeMs);
   if (reports.length === 0) return {};
-  const all = reports.flatMap(({ floating }) => floating!.addresses.map(({ address }) => address));
+  const listed = reports.flatMap(({ floating }) => floating!.addresses);
+  const sprayed = listed.find(({ isSprayed }) => isSprayed)?.address;
+  const ofSprayer = sprayed === undefined ? [] : sprayerProblems(sprayed, peers);
+  const all = listed.map(({ address }) => address).filter((address) => address !== sprayed);
+  if (all.length === 0) return { problems: ofSprayer };
   const addresses = [...new Set(all)].map((address): Row => {
     const holders = holdersOf(address, peers);
     return { address, ...conditionOf(findingOf(address, holders, reports)), holders };
@@ -140,8 +143,27 @@ function judgeFloating({ peers }: Evidence): Verdict {
     .filter((name) => !paths.some(({ peer, state }) => peer === name && state === 'blocked'));
   return {
     floating: { addresses, standbys, moves: reports[0]!.floating!.moves.toReversed() },
-    problems: [...[...alike.values()].map(problemOf), ...keepalivedProblems(idle, able)],
+    problems: [
+      ...[...alike.values()].map(problemOf),
+      ...keepalivedProblems(idle, able),
+      ...ofSprayer,
+    ],
   };
+}
+
+/** The address of an inner sprayer has no holder. A host without it drops the packets that the sprayer sends there. */
+function sprayerProblems(address: string, peers: readonly JudgedPeer[]): Problem[] {
+  const nameOf = peerNames(peers.map(({ member }) => member));
+  const lacking = peers
+    .filter(({ row, member }) => nameOf(member) === row.name)
+    .filter(({ reports }) =>
+      reports[0]?.floating?.addresses.some((it) => it.address === address && !it.isHeld),
+    )
+    .map(({ row }) => row.name);
+  if (lacking.length === 0) return [];
+  const text = `the inner sprayer's address ${address} is MISSING on ${namesText(lacking)}: the servers' messages are lost there`;
+  const advice = `Run "ip address add ${address} dev lo" there, and add the address to the host's network configuration.`;
+  return [{ severity: 'critical', kind: 'floating', subject: address, text, advice }];
 }
 
 function keepalivedProblems(idle: readonly string[], able: readonly string[]): Problem[] {
@@ -200,7 +222,7 @@ function problemOf(rows: readonly Row[]): Problem {
       ? [
           'on NO HOST',
           'calls and requests that are sent there get no response',
-          'Start keepalived on the hosts. If it is running, read its log, and see why /readyz?for=floating fails on each peer.',
+          'Start keepalived on the hosts. If it is running, read its log, and see why /readyz?for=floating fails on each peer. Behind an inner sprayer, add the address to the interface lo of each host instead.',
         ]
       : [
           `on ${holders.length} HOSTS`,

@@ -48,6 +48,7 @@ export class UpstreamRig {
   readonly responses: Inbox<string> = new Inbox<string>();
   readonly refused: Inbox<string> = new Inbox<string>();
   readonly logged: object[] = [];
+  readonly sockets: UpstreamSip;
   readonly sip: MonitoredSipServers;
   /** Instances of whose servers the responses are. */
   readonly responders: unknown[] = [];
@@ -61,7 +62,7 @@ export class UpstreamRig {
       counters: this.counters,
       log: { info: () => undefined, warn: (details: object) => this.logged.push(details) },
     };
-    const sockets = new UpstreamSip({
+    this.sockets = new UpstreamSip({
       ...common,
       local: { address: '127.0.0.1', port: 0 },
       mirror: this.mirror,
@@ -77,7 +78,7 @@ export class UpstreamRig {
     });
     this.sip = new MonitoredSipServers({
       ...common,
-      sockets,
+      sockets: this.sockets,
       own: { instance, host, port, transport, extraServerNodes },
       withSettings: (server) => server,
       health: options.health ?? healthDefaults,
