@@ -24,7 +24,7 @@ const sharedKeys = [
   ],
   ...['http.contextRoots', 'http.sessionIds', 'http.affinityKeys', 'http.overload.enabled'],
   ...['http.hashBalanceFactor', 'media.interfaces', 'media.followSource'],
-  ...['sip.lostCalls', 'media.recover'],
+  ...['sip.lostCalls', 'media.recover', 'health.probeCalls'],
 ];
 
 /** The shared parts of lists. Neither the order of the engines nor the addresses of the listeners affect a call. */
@@ -38,6 +38,10 @@ const sharedParts: Readonly<Record<string, (shown: Shown) => string[]>> = {
   'pools.*.lostCalls': ({ pools = {} }) =>
     Object.entries(pools).flatMap(([name, { lostCalls }]) =>
       lostCalls === undefined ? [] : `${name} ${lostCalls}`,
+    ),
+  'pools.*.health.probeCalls': ({ pools = {} }) =>
+    Object.entries(pools).flatMap(([name, { health }]) =>
+      health?.probeCalls === undefined ? [] : `${name} ${health.probeCalls}`,
     ),
   'sip.listeners[].media': ({ sip }) =>
     sip.listeners.flatMap(({ transport, media }) =>

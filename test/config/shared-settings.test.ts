@@ -32,6 +32,12 @@ describe('the digests of the shared settings', () => {
     assert.deepEqual(differences({}, other), ['sip.sourceHeader', 'trunks']);
   });
 
+  it('cover probeCalls, but no other health setting', () => {
+    const health = { probeCalls: true, probeUp: true };
+    const keys = differences({}, { health, pools: { default: { health } } });
+    assert.deepEqual(keys, ['health.probeCalls', 'pools.*.health.probeCalls']);
+  });
+
   it('cover the media settings, but not the order of the engines', () => {
     const engines = [1, 2].map((port) => ({ name: `rtp-${port}`, address: `127.0.0.1:${port}` }));
     const other = {

@@ -1,9 +1,16 @@
 import { resolve } from 'node:path';
 import { checkTlsFiles, formatProblem, processConfig, type Config } from '../../config/index.ts';
+import { machine, readConfigText } from '../../config/parse.ts';
 import { formatRuleWarning } from '../../dcr/index.ts';
 import { loadPrefixes } from '../../io/rules/index.ts';
 import { emergencySummary } from '../emergency-summary.ts';
+import {
+  failureWarnings,
+  lacksSharedAddress,
+  lossWithoutSharedAddress,
+} from '../failure-advice.ts';
 import { outdatedFiles } from '../init/outdated-files.ts';
+import { contentOf } from '../init/settings-ports.ts';
 import { checkModule } from '../module-check/module-check.ts';
 import type { CliOutput } from '../output.ts';
 import { readConfigWithTls } from '../read-config.ts';
@@ -32,6 +39,17 @@ function configuredModule({ application }: Config): string | undefined {
   return application.kind === 'embedded' ? application.module : undefined;
 }
 
+function printFailureAdvice(file: string, config: Config, out: CliOutput): void {
+  const read = readConfigText(file, machine);
+  for (const text of failureWarnings(config, read.ok ? contentOf(read.text) : undefined))
+    out.err(`${file}: warning: ${text}\n`);
+  // Some networks allow no shared address, and `doctor` would repeat a warning there for ever.
+  if (lacksSharedAddress(config))
+    out.out(
+      `${file}: note: ${lossWithoutSharedAddress}; to keep them, set sip.floating.internal and sip.floating.sendFromInternal, as docs/reference/cluster.md describes\n`,
+    );
+}
+
 /** Runs `sailring check`. Returns 0 if the configuration, its rules, its TLS files and its module are valid, or else 1. */
 export async function check(
   file: string,
@@ -46,6 +64,7 @@ export async function check(
   if (hasModule && !(await checkModule(file, resolve(application), runsTopLevel, out))) return 1;
   await loadPrefixes(config, (warning) => out.err(`${formatRuleWarning(warning)}\n`));
   for (const text of outdatedFiles(file, config)) out.err(`${file}: warning: ${text}\n`);
+  printFailureAdvice(file, config, out);
   for (const text of emergencySummary(config)) out.out(`${file}: ${text}\n`);
   out.out(`${file}: ok\n`);
   return 0;

@@ -5,7 +5,7 @@ import { ExpandedValues } from '../../config/value-forms.ts';
 
 export type Ports = Readonly<Record<'gossip' | 'link' | 'admin' | 'sipInternal', number>>;
 
-/** Returns the values of a `--settings` file, or undefined if it cannot be parsed. */
+/** Returns the values of a configuration or `--settings` file, or undefined if it cannot be parsed. */
 export function contentOf(settings: string): unknown {
   const source = new YamlSource(settings, '');
   const read = source.yamlProblems().length === 0 ? source.content() : undefined;

@@ -65,7 +65,7 @@ export const health = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. Set it only for Asterisk and FreeSWITCH. Without it, a call whose BYE is lost counts until its session timer expires, or for 24 hours.',
+      'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. Set it only for Asterisk and FreeSWITCH. Without it, a call whose BYE is lost counts until its session timer expires, or for 24 hours. It must be the same on all peers.',
     ),
   // Parsing does not fill in this default, because only a path that the file sets allows active checks.
   path: absolutePath
