@@ -14,6 +14,7 @@ sip:
   floating:
     public: [192.0.2.10]
     internal: 192.0.2.20:5070 # the outbound proxy of all SIP servers
+    sendFromInternal: true # ringing calls outlive a peer; the servers must admit that address
   listeners: # the wildcard address lets a peer start while another host holds the floating addresses
     - { transport: udp, address: 0.0.0.0 }
     - { transport: tcp, address: 0.0.0.0 }

@@ -15,6 +15,7 @@ sip:
   floating:
     public: [192.0.2.10]
     internal: 192.0.2.20:5070 # Kamailio's outbound proxy
+    sendFromInternal: true # ringing calls outlive a peer; the servers must admit that address
   listeners:
     - { transport: udp, address: 0.0.0.0 }
     - { transport: tcp, address: 0.0.0.0 }

@@ -11,7 +11,7 @@ stamps:
   keys: [{ id: k1, secret: { file: stamp.key } }]
 sip:
   publicAddress: sip.example.com:5060
-  floating: { internal: '192.0.2.20:5070' }
+  floating: { internal: '192.0.2.20:5070', sendFromInternal: true }
   sourceHeader: X-Real-IP # marks each request from outside, and gives its source address
   lostCalls: recover # offers the calls of a dead Asterisk to another one
   protection:

@@ -30,8 +30,8 @@ class Site {
     return (err + out).replaceAll(this.#output, '.');
   }
 
-  edit(host: string, from: RegExp, to: string): void {
-    const file = join(this.#output, host, 'peer.yaml');
+  edit(host: string, from: RegExp, to: string, name = 'peer.yaml'): void {
+    const file = join(this.#output, host, name);
     writeFileSync(file, readFileSync(file, 'utf8').replace(from, to));
   }
 
@@ -41,6 +41,49 @@ class Site {
     return result.config;
   }
 }
+
+describe('sailring init and the address that servers see', () => {
+  const sprayed = `${hosts} --public 198.51.100.10`;
+
+  it('sends from the floating address in a new site, but not in an older one', async () => {
+    const site = new Site();
+    assert.match(await site.init(sidecars), /also admit requests from:\n {2}192\.0\.2\.20\n/u);
+    assert.equal(site.config('a').sip.floating?.sendFromInternal, true);
+    site.edit('authority', /,\s*"sendsFromInternal": true/u, '', 'cluster.json');
+    await site.init('--overwrite');
+    assert.equal(site.config('a').sip.floating?.sendFromInternal, undefined);
+  });
+
+  it('asks for an inner address behind a sprayer, and uses it without keepalived', async () => {
+    const site = new Site();
+    assert.match(await site.init(sprayed, listOf(1)), /are lost; .* add --sprayer-internal/u);
+    const printed = await site.init('--sprayer-internal 192.0.2.20 --overwrite');
+    assert.match(printed, /forward 5070\/tcp 5070\/udp of 192\.0\.2\.20 /u);
+    assert.doesNotMatch(printed, /keepalived|VRRP|are lost/u);
+    const expected = { public: [], internal: '192.0.2.20:5070', sendFromInternal: true };
+    assert.deepEqual(site.config('b').sip.floating, expected);
+  });
+
+  it('rejects an inner address that cannot work', async () => {
+    for (const [options, address, expected] of [
+      [sprayed, '192.0.2.20:5070', /not an IP address/u],
+      [sprayed, '192.0.2.11', /cannot use/u],
+      [sprayed, '2001:db8::20', /cannot use/u],
+      [floating, '192.0.2.30', /pass only one/u],
+      [`${sprayed} --sip-server self:5062`, '192.0.2.20', /only for remote SIP servers/u],
+    ] as const)
+      assert.match(
+        await new Site().init(`${options} --sprayer-internal ${address}`, listOf(1)),
+        expected,
+      );
+  });
+
+  it('advises once against a server that other peers cannot reach', async () => {
+    const site = new Site();
+    assert.match(await site.init(`${sprayed} --sip-server 5062`), /pass --sip-server self:5062/u);
+    assert.doesNotMatch(await site.init(''), /note:/u);
+  });
+});
 
 describe('sailring init with sidecar servers and no floating address', () => {
   for (const [server, proxy] of [

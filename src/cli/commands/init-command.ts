@@ -34,6 +34,10 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
       '--floating-internal <address>',
       'floating IP address that the SIP servers use as their outbound proxy',
     )
+    .option(
+      '--sprayer-internal <address>',
+      'IP address of the sprayer for remote SIP servers, which saves the ringing calls of a dead host',
+    )
     .option('--interface <name>', 'network interface for the floating addresses (default: eth0)')
     .addOption(
       new Option(
@@ -76,6 +80,7 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
         'remove',
         'floating',
         'floatingInternal',
+        'sprayerInternal',
         'interface',
         'frontEnd',
         'rtpengine',

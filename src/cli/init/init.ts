@@ -12,6 +12,7 @@ import {
   rejectNewInputs,
   savedInputs,
 } from './inputs.ts';
+import { layoutAdvice } from './layout-advice.ts';
 import {
   type Outcome,
   authorityWarning,
@@ -186,6 +187,7 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
   const steps = [stepsToOpenPorts, stepsToInstall, stepsToConnect].flatMap((each) => each(outcome));
   const ofSettings = newSettingsWarnings(change, options, printed);
   const ofServers = missingServerWarnings(after).filter((text) => printed.add(text));
+  const advice = layoutAdvice(after).filter((text) => printed.add(text));
   writeFiles([
     ...saved.files(after.setUp),
     ...inputCopies(output, after.inputs),
@@ -199,6 +201,7 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
     ...[...warnings, ...ofServers, ...droppedServerWarnings(before, after)].map(
       (text) => `warning: ${text}`,
     ),
+    ...advice.map((text) => `note: ${text}`),
     ...removed.flatMap((host) => stepsToRemove(host, before ?? after)),
     ...steps,
     ...closingNotes(change, added),

@@ -8,7 +8,7 @@ import { frontEndFiles } from './front-end-files.ts';
 import { hostFiles } from './peer-yaml.ts';
 import type { PrintedRecord } from './printed-record.ts';
 import { quoted } from './quoted.ts';
-import { type Host, authorityFolder, isRemote } from './set-up.ts';
+import { type Host, authorityFolder, isRemote, sharedInternal } from './set-up.ts';
 import { adminAddress, remoteHosts, type ResolvedHost, type Site } from './site.ts';
 import { openedFolders } from './unit.ts';
 
@@ -51,9 +51,36 @@ export function stepsToOpenPorts({ site, added, printed }: Outcome): string[] {
       unprinted(printed, hosts.flatMap(serverOpenings)),
     ),
     ...paragraph(
+      'Let the firewalls and ACLs of your SIP servers also admit requests from:',
+      unprinted(printed, sharedSource(site)),
+    ),
+    ...paragraph(
+      'Before you start the peers, set up the inner sprayer as docs/deploy/sprayer.md describes:',
+      unprinted(printed, innerSprayer(site)),
+    ),
+    ...paragraph(
       'Allow these addresses in the firewalls of the other hosts and of your servers:',
       joining.map(({ address }) => address),
     ),
+  ];
+}
+
+function sharedSource({ hosts, setUp }: Site): string[] {
+  const address = sharedInternal(setUp);
+  const isSource = hosts[0]!.config.sip.floating?.sendFromInternal === true;
+  return isSource && address !== undefined ? [address] : [];
+}
+
+/** Each worker process sends from a port of its own, to which the servers respond. */
+function innerSprayer({ hosts, setUp: { sprayerInternal: address } }: Site): string[] {
+  if (address === undefined) return [];
+  const { config, processes } = hosts[0]!;
+  const ports = processes.map(({ sip }) => `${sip.internal.port}/udp`).join(' ');
+  const further =
+    config.processes === 'auto' ? ', and the UDP port of each further worker process,' : '';
+  return [
+    `forward ${config.sip.internal.port}/tcp ${ports}${further} of ${address} to the hosts, with direct server return`,
+    ...hosts.map(({ name }) => `add ${address} to the interface lo of ${name}, without ARP`),
   ];
 }
 

@@ -13,6 +13,7 @@ import {
   isRemote,
   ownHost,
   serves,
+  sharedInternal,
   withoutLength,
 } from './set-up.ts';
 import { type Ports, portsOf } from './settings-ports.ts';
@@ -151,13 +152,21 @@ function banLines({ hasBans }: SetUp): Line[] {
   ];
 }
 
-function floatingLines({ floating, floatingInternal }: SetUp, ports: Ports): Line[] {
+function floatingLines(setUp: SetUp, ports: Ports): Line[] {
+  const { floating, sprayerInternal, sendsFromInternal } = setUp;
+  const internal = sharedInternal(setUp);
   const lines: Line[] = [];
   if (floating !== undefined) lines.push(line`    public: [${withoutLength(floating)}]`);
-  if (floatingInternal !== undefined) {
-    const proxy = formatHostPort(withoutLength(floatingInternal), ports.sipInternal);
+  if (internal !== undefined) {
+    const proxy = formatHostPort(internal, ports.sipInternal);
     lines.push(line`    internal: ${proxy} # the outbound proxy of all SIP servers`);
+    if (sendsFromInternal === true || sprayerInternal !== undefined)
+      lines.push(
+        line`    sendFromInternal: true # ringing calls outlive a peer; the servers must admit that address`,
+      );
   }
+  if (sprayerInternal !== undefined)
+    return [line`  floating: # every host has the sprayer's internal address on lo`, ...lines];
   return lines.length === 0
     ? []
     : [line`  floating: # keepalived moves these addresses between the hosts`, ...lines];
@@ -167,16 +176,12 @@ function floatingLines({ floating, floatingInternal }: SetUp, ports: Ports): Lin
  * Generates `sip.internal`, where the SIP server sends its responses. For a server on loopback the default of 127.0.0.1
  * is enough.
  */
-function internalLines(
-  host: Host,
-  { servers, floatingInternal }: SetUp,
-  listen: string,
-  ports: Ports,
-): Line[] {
+function internalLines(host: Host, setUp: SetUp, listen: string, ports: Ports): Line[] {
+  const { servers } = setUp;
   const sidecar = parseHostPort(servers.sip ?? '');
   if (sidecar === undefined && !servers.remote?.includes('sip')) return [];
   if (sidecar !== undefined && isLoopback(sidecar.host) && !isLoopback(listen)) return [];
-  const address = floatingInternal === undefined ? listen : wildcardFor(listen);
+  const address = sharedInternal(setUp) === undefined ? listen : wildcardFor(listen);
   if (address === host.address) return [line`  internal: { address: ${address} }`];
   const advertise = formatHostPort(host.address, ports.sipInternal);
   return [line`  internal: { address: ${address}, advertise: ${advertise} }`];

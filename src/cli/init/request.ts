@@ -15,6 +15,7 @@ export interface InitOptions {
   readonly demo?: true;
   readonly floating?: string;
   readonly floatingInternal?: string;
+  readonly sprayerInternal?: string;
   readonly interface?: string;
   readonly frontEnd?: FrontEnd;
   readonly rtpengine?: true;
@@ -35,6 +36,11 @@ export function requestedSetUp(hosts: readonly string[], options: InitOptions): 
     throw new Error(
       `--interface "${options.interface}" is not the name of a network interface, such as eth0`,
     );
+  const { sprayerInternal } = options;
+  if (sprayerInternal !== undefined && isIP(sprayerInternal) === 0)
+    throw new Error(
+      `--sprayer-internal "${sprayerInternal}" is not an IP address; write it without a port, as 192.0.2.20`,
+    );
   const mediaAddresses = parseMediaAddresses(options);
   return {
     hosts: hosts.map(parseHost),
@@ -43,6 +49,7 @@ export function requestedSetUp(hosts: readonly string[], options: InitOptions): 
     servers: parseServers(options),
     floating: parseFloating('--floating', options.floating),
     floatingInternal: parseFloating('--floating-internal', options.floatingInternal),
+    sprayerInternal,
     interface: options.interface,
     frontEnd: options.frontEnd,
     hasEngines: mediaAddresses.size > 0 || options.rtpengine,

@@ -1,7 +1,7 @@
-import { isIP } from 'node:net';
+import { isIP, isIPv6 } from 'node:net';
 import { z } from 'zod';
 import { formatHostPort } from '../../base/network.ts';
-import { canonicalHost, isLoopback, parseHostPort } from '../../config/address.ts';
+import { canonicalHost, isLoopback, isWildcard, parseHostPort } from '../../config/address.ts';
 import { defaultPorts } from '../../config/ports.ts';
 import { host, hostPort, nameText, network } from '../../config/values.ts';
 
@@ -49,6 +49,8 @@ interface SiteOptions {
   /** The floating address for clients, as `address/length`. `floatingInternal` is the same for SIP servers. */
   readonly floating?: string | undefined;
   readonly floatingInternal?: string | undefined;
+  /** The IP address at which a sprayer with direct server return spreads the SIP servers' packets over the hosts. */
+  readonly sprayerInternal?: string | undefined;
   /** The network interface that gets the floating addresses. */
   readonly interface?: string | undefined;
   readonly frontEnd?: FrontEnd | undefined;
@@ -67,6 +69,8 @@ export interface SetUp extends SiteOptions {
   readonly isAdminOpen?: boolean | undefined;
   /** Whether the peers ban sources that guess passwords. It is undefined in a site of release 0.3.0 or older. */
   readonly hasBans?: boolean | undefined;
+  /** Whether requests leave from `floatingInternal`. It is undefined in an older site, whose servers may not admit that address. */
+  readonly sendsFromInternal?: boolean | undefined;
 }
 
 /**
@@ -86,6 +90,7 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   publicAddress: hostPort.optional(),
   floating: network.optional(),
   floatingInternal: network.optional(),
+  sprayerInternal: host.optional(),
   interface: z.string().regex(interfaceName).optional(),
   frontEnd: z.enum(['haproxy', 'nftables', 'nginx']).optional(),
   servers: z.strictObject({
@@ -104,6 +109,7 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   hasEngines: z.boolean().optional(),
   isAdminOpen: z.boolean().optional(),
   hasBans: z.boolean().optional(),
+  sendsFromInternal: z.boolean().optional(),
 });
 
 /** Parses the output of {@link serializeSetUp}, and throws on any other text. */
@@ -153,6 +159,14 @@ export function floatingAddresses({ floating, floatingInternal }: SiteOptions): 
   return [floating, floatingInternal].filter((address) => address !== undefined);
 }
 
+/** Returns the IP address at which the SIP servers reach any living peer. */
+export function sharedInternal({
+  floatingInternal,
+  sprayerInternal,
+}: SiteOptions): string | undefined {
+  return floatingInternal === undefined ? sprayerInternal : withoutLength(floatingInternal);
+}
+
 export function withoutLength(floatingAddress: string): string {
   return floatingAddress.split('/')[0]!;
 }
@@ -178,11 +192,13 @@ export function extendSetUp(
   const isAdminOpen =
     needsOpenAdmin(options) || (known === undefined ? hosts.length > 1 : known.isAdminOpen);
   const hasBans = known === undefined ? !hidesClientAddresses(options) : known.hasBans;
-  const extended: SetUp = { ...options, servers, hosts, isAdminOpen, hasBans };
+  const sendsFromInternal = known === undefined || known.sendsFromInternal;
+  const extended: SetUp = { ...options, servers, hosts, isAdminOpen, hasBans, sendsFromInternal };
   requirePublicAddress(extended);
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);
   rejectDuplicates(hosts);
   checkFloating(extended);
+  checkSprayerInternal(extended);
   checkEngines(extended);
   return extended;
 }
@@ -211,6 +227,7 @@ function mergedOptions(known: SiteOptions, requested: SiteOptions): SiteOptions 
       floatingSip,
     floating,
     floatingInternal: merged('floatingInternal'),
+    sprayerInternal: merged('sprayerInternal'),
     interface: merged('interface'),
     frontEnd: merged('frontEnd'),
     hasEngines: merged('hasEngines'),
@@ -294,6 +311,29 @@ function checkFloatingInternal({ sip, remote }: Servers): void {
     );
 }
 
+function checkSprayerInternal({
+  sprayerInternal: shared,
+  floatingInternal,
+  servers,
+  hosts,
+}: SetUp): void {
+  if (shared === undefined) return;
+  if (floatingInternal !== undefined)
+    throw new Error(
+      '--sprayer-internal and --floating-internal both name the outbound proxy; pass only one',
+    );
+  if (!servers.remote?.includes('sip'))
+    throw new Error(
+      '--sprayer-internal is only for remote SIP servers, because the packets of a sidecar server would never leave its host; omit it',
+    );
+  const conflicts = ({ address }: Host): boolean =>
+    isIPv6(address) !== isIPv6(shared) || canonicalHost(address) === canonicalHost(shared);
+  if (isLoopback(shared) || isWildcard(shared) || hosts.some(conflicts))
+    throw new Error(
+      `--sprayer-internal cannot use ${shared}; give a virtual address of the sprayer, in the address family of the hosts`,
+    );
+}
+
 function requirePublicAddress(setUp: SetUp): void {
   if (setUp.publicAddress === undefined && serves(setUp, 'sip'))
     throw new Error(
@@ -311,6 +351,7 @@ function rejectChanges(known: SetUp, extended: SetUp): void {
     ),
     [known.floating, extended.floating],
     [known.floatingInternal, extended.floatingInternal],
+    [known.sprayerInternal, extended.sprayerInternal],
     ...known.hosts.map(({ name, address }) => [
       address,
       extended.hosts.find((each) => each.name === name)?.address ?? address,
