@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { at } from '../../src/calls/call-state.ts';
 import { internalAddress, Site } from './site/site.ts';
 
 /** Builds a site whose calls enter at p1, while the servers' responses for p1 reach p2. Those to its probes are lost. */
@@ -39,16 +40,12 @@ describe('a server whose responses reach another peer', () => {
     assert.notEqual(core.world.sipServers!.healthOf('s1'), 'up');
   });
 
-  it('has its calls counted by its sidecar peer until they end', () => {
+  it('has each answer recorded once by its sidecar peer, with one dialog to probe', () => {
     const { site, core, clock, phone } = siteWith(0);
-    for (const server of site.servers.values()) server.behaviour = () => ({ ringMs: 60_000 });
-    const calls = Array.from({ length: 8 }, () => phone.call('sip:callee@example.com'));
-    clock.run(400);
-    assert.ok(core.dialogs.size > 0);
-    // The shared address returns to p1.
-    Reflect.deleteProperty(site.cluster.peer('p1').serverSockets, 'receiveResponse');
-    for (const call of calls) call.cancel();
-    clock.run(5_000);
-    assert.equal(core.dialogs.size, 0);
+    for (const server of site.servers.values()) server.behaviour = () => ({ ringMs: 100 });
+    for (let count = 0; count < 8; count++) phone.call('sip:callee@example.com');
+    clock.run(1_000);
+    const pathCounts = Array.from(core.dialogs.all(), ([, call]) => call[at.lease]?.[0].length);
+    assert.deepEqual(new Set(pathCounts), new Set([1]));
   });
 });

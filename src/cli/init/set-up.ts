@@ -191,8 +191,8 @@ export function extendSetUp(
   const hosts = mergedHosts(known?.hosts ?? [], requested);
   const isAdminOpen =
     needsOpenAdmin(options) || (known === undefined ? hosts.length > 1 : known.isAdminOpen);
-  const hasBans = known === undefined ? !hidesClientAddresses(options) : known.hasBans;
-  const sendsFromInternal = known === undefined || known.sendsFromInternal;
+  const ofNewSite = { hasBans: !hidesClientAddresses(options), sendsFromInternal: true };
+  const { hasBans, sendsFromInternal } = known ?? ofNewSite;
   const extended: SetUp = { ...options, servers, hosts, isAdminOpen, hasBans, sendsFromInternal };
   requirePublicAddress(extended);
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);

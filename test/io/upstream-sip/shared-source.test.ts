@@ -10,7 +10,7 @@ const [own, shared] = ['127.0.0.1', '127.0.0.20'];
 const invite = request({ method: 'INVITE' });
 const ringing = answerTo(invite.toString('latin1'), 180);
 
-async function sourceAt(server: Socket, send: () => unknown): Promise<string> {
+async function sourceAt(server: Socket, send: () => void): Promise<string> {
   const arrival = once(server, 'message');
   send();
   return ((await arrival)[1] as RemoteInfo).address;
