@@ -147,7 +147,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     this.address = address ?? `10.0.0.${number}:5060`;
     const udp = { transport: 'UDP', isV6: false } as const;
     this.#listener = { ...udp, type: 'default', advertised: sip.publicAddress!, own: this.address };
-    const internal = `${sip.internal.address}:${sip.internal.port}`;
+    const internal = sip.internal.advertise ?? `${sip.internal.address}:${sip.internal.port}`;
     this.internal = { ...udp, type: 'internal', advertised: internal, own: internal };
     const numberKnown = (): Promise<void> => Promise.reject(new Error('a simulation has no ENUM'));
     this.#rules = { ...stubs.rules, keys: new KeyDeriver(rules), numberKnown };
@@ -157,7 +157,8 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     this.core = new Core(config, complete);
     this.serverSockets = new SimulatedServerSockets(this, io?.servers ?? this.#hostedServers());
     if (config.application.kind !== 'embedded') this.#startSipServers(complete);
-    this.core.sip.start(io?.listeners ?? [this.#listener], []);
+    const shared = sip.floating?.internal;
+    this.core.sip.start(io?.listeners ?? [this.#listener], shared === undefined ? [] : [shared]);
     this.#hosted = host(this);
   }
 

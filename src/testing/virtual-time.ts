@@ -27,6 +27,12 @@ export class VirtualTime {
     this.#strideMs = strideMs;
   }
 
+  /** Abandons all waits, so that the clock stops. Their promises never settle. */
+  async stop(): Promise<void> {
+    this.#waits.clear();
+    await settled();
+  }
+
   async run(durationMs: number): Promise<void> {
     await this.until(() => false, durationMs);
   }
@@ -49,7 +55,7 @@ export class VirtualTime {
       while (this.#waits.size > 0) {
         await settled();
         // If a caller's wait has just ended, let that caller run before the clock advances any further.
-        if (!this.#endWaits()) this.#advance();
+        if (this.#waits.size > 0 && !this.#endWaits()) this.#advance();
       }
     } catch (error) {
       for (const wait of this.#waits) wait.failed(error);

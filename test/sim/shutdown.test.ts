@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { ClientTransport } from './site/peer-sockets.ts';
-import { Site } from './site/site.ts';
+import { insideOf, internalAddress, Site } from './site/site.ts';
 import type { Call } from './site/strict-agent.ts';
 
 type Direction = 'incoming' | 'outgoing';
@@ -12,6 +12,7 @@ function siteWith(
   direction: Direction,
   outside: ClientTransport,
   ringMs: number,
+  sipOf: (peer: string) => object = () => ({}),
 ): { site: Site; call: () => Call } {
   const site = new Site({
     seed: 1,
@@ -20,7 +21,7 @@ function siteWith(
     serverTransport: 'UDP',
     publicSpread: 'floating',
     serverSpread: 'floating',
-    config: { drainQuietMs: 1_000, drainTimeoutMs: 60_000 },
+    config: (peer) => ({ drainQuietMs: 1_000, drainTimeoutMs: 60_000, sip: sipOf(peer) }),
   });
   const servers = [...site.servers.values()];
   const isIncoming = direction === 'incoming';
@@ -50,15 +51,16 @@ async function shutDown({ cluster }: Site, eachSecond?: () => void): Promise<num
 
 describe('a peer that is killed while calls ring through it', () => {
   for (const outside of ['UDP', 'TCP'] as const) {
-    it(`loses no ${outside} call once its internal address has moved to another peer`, () => {
-      const { site, call } = siteWith('incoming', outside, 6_000);
+    it(`loses no ${outside} call if it has sent them from the floating address`, () => {
+      const { site, call } = siteWith('incoming', outside, 6_000, (peer) => ({
+        internal: { address: '0.0.0.0', advertise: `${insideOf(peer.slice(1), {})}:5070` },
+        floating: { internal: internalAddress, sendFromInternal: true },
+      }));
       const { clock } = site.cluster;
       const [answered, cancelled] = [call(), call()];
       clock.run(700);
       site.kill('p1', 'process');
-      clock.run(1_000);
-      site.moveInternalAddress('p1');
-      clock.run(2_000);
+      clock.run(3_000);
       cancelled.cancel();
       clock.run(10_000);
       for (const dialog of answered.dialogs.values()) dialog.hangUp();

@@ -1,5 +1,6 @@
 import type { LostCallMode } from '../../../src/base/lost-calls.ts';
 import type { CreateApplication } from '../../../src/module/interface.ts';
+import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import type { ClientTransport } from '../../sim/site/peer-sockets.ts';
 
 /** The SIP domain of the site, and the DNS name of the two gateways. */
@@ -22,6 +23,14 @@ export interface Premises {
   readonly isTimeExact: boolean;
 }
 
+/** A simulated site that runs the files of `sailring init`, on the network that those files expect. */
+export interface Installation {
+  /** Whether keepalived moves the shared addresses. Otherwise they belong to a sprayer. */
+  readonly isFloating: boolean;
+  readonly hasInnerAddress: boolean;
+  readonly configOf: (peer: string) => ConfigKeys;
+}
+
 /** The description of a site. Each option fills in its part, and a deployment builds the site from it. */
 export interface Plan extends Premises {
   instances: 'sidecar' | 'remote' | 'embedded';
@@ -29,6 +38,8 @@ export interface Plan extends Premises {
   module?: CreateApplication;
   /** If this is set, the simulated servers imitate FreeSWITCH, and call from this port. */
   callingPort?: number;
+  /** If this is set, only `trunks` of `config` applies. */
+  installation?: Installation;
   workers: number;
   /** The transport of the phones and gateways. By default, servers use UDP. */
   transport: ClientTransport;

@@ -108,7 +108,9 @@ export class Rig {
       throw new Error(`waited in vain until ${what}`);
   }
 
+  /** An endless wait does not advance the clock, so that a simulation with a lasting fault can end. */
   async pass(durationMs: number): Promise<void> {
+    if (durationMs === Infinity) return new Promise(() => undefined);
     await this.deployment.until(() => false, durationMs);
   }
 

@@ -8,6 +8,7 @@ import type { Overview } from '../../../src/status/shape.ts';
 import type { Application } from '../../../src/core/application.ts';
 import type { Rules, SipSubject } from '../../../src/dcr/index.ts';
 import { discardBody, HeaderBlock, parseRequestHead } from '../../../src/http/index.ts';
+import { httpTimeouts } from '../../../src/http/limits.ts';
 import type { Ban } from '../../../src/sip-proxy/bans/ban-list.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { hostModule, type HostedModule } from '../../../src/testing/module-host.ts';
@@ -18,9 +19,9 @@ import { VirtualTime } from '../../../src/testing/virtual-time.ts';
 import { WebEntry } from '../../../src/testing/web-entry.ts';
 import { withPrefixes } from '../../dcr/prefixes.ts';
 import { AccountCarrier } from '../../sim/site/account-carrier.ts';
-import { insideOf, peerOf, Site } from '../../sim/site/site.ts';
+import { insideOf, peerOf, Site, type SiteOptions } from '../../sim/site/site.ts';
 import type { StrictAgent } from '../../sim/site/strict-agent.ts';
-import { loopback, splitAddress } from '../../sim/site/wire.ts';
+import { loopback, splitAddress, synRetransmissionMs } from '../../sim/site/wire.ts';
 import { rulesOf } from '../../sim/tenants.ts';
 import { RoomClient, RoomServers } from '../../sim/web-rooms.ts';
 import {
@@ -52,6 +53,8 @@ export const simulatedPremises: Premises = {
 
 /** The time by which the simulator may delay the promises of a peer that stops or starts. */
 const promiseDelayMsMax = 25;
+/** The time in which the health checks that `sailring init` writes take a dead peer out of service. */
+const installedTakeoverMs = 3_000;
 
 /** Builds the site of a plan in the simulator. */
 export class SimulatedDeployment implements Deployment {
@@ -83,6 +86,7 @@ export class SimulatedDeployment implements Deployment {
   readonly #offHosts = new Set<string>();
   readonly #moduleErrors: string[] = [];
   readonly #logs: string[] = [];
+  #connectionCount = 0;
 
   /** @param isConcurrent whether several callers will wait at the same time, and peers will stop or start */
   constructor(plan: Plan, seed: number, isConcurrent = false) {
@@ -100,8 +104,7 @@ export class SimulatedDeployment implements Deployment {
       hasSdp: plan.lostCalls !== 'ignore' || plan.module !== undefined,
       workers: plan.workers,
       serverTransport: plan.serverTransport ?? 'UDP',
-      publicSpread: plan.sprayer === 'per-packet' ? 'random' : 'by-source',
-      serverSpread: 'fixed',
+      ...sharedAddressesOf(plan),
       // With the public address as their source, the carrier's responses arrive at any peer.
       sendsFromOwnAddress: plan.hasAccount && plan.sprayer === 'per-flow',
       publicName: advertisedName,
@@ -141,6 +144,11 @@ export class SimulatedDeployment implements Deployment {
     return this.site.cluster.clock.runUntil(fact, atMostMs);
   }
 
+  /** Stops the clock, although a fault or a page may still be open. */
+  stop(): Promise<void> {
+    return this.#time.stop();
+  }
+
   createPhone(name: string, address?: string): Party {
     return partyOf(this.site.client(name, this.plan.transport, address), 'phone');
   }
@@ -151,8 +159,12 @@ export class SimulatedDeployment implements Deployment {
     assert.equal(parsed.kind, 'head');
     const port = 1_024 + this.visits.length;
     const remote = { address: this.browserHost, port, isTls: false, isTrusted: false };
-    const peer = this.site.cluster.ingress(`${remote.address}:${port}`)!;
-    this.visits.push({ atMs: this.nowMs, peer: peerOf(peer.name) });
+    const atMs = this.nowMs;
+    const peer =
+      this.plan.installation === undefined
+        ? this.site.cluster.ingress(`${remote.address}:${port}`)!
+        : await this.#connectBrowser();
+    this.visits.push({ atMs, peer: peerOf(peer.name) });
     const broken: Page = { status: 0, headers: [] };
     let page: Page | undefined;
     const answered = (response: Page = broken): void => void (page = response);
@@ -323,6 +335,16 @@ export class SimulatedDeployment implements Deployment {
     return left;
   }
 
+  /** Each connection is a flow of its own. A browser repeats its SYN while that goes to a host without power. */
+  async #connectBrowser(): Promise<SimulatedPeer<unknown>> {
+    const source = `198.51.100.${this.#connectionCount++ % 256}:1024`;
+    for (;;) {
+      const peer = this.site.ingress(source);
+      if (!this.#offHosts.has(peerOf(peer.name))) return peer;
+      await this.until(() => false, synRetransmissionMs);
+    }
+  }
+
   /** Lets time pass in small steps until a promise has resolved. */
   async #settled<Value>(promise: Promise<Value>, atMostMs: number): Promise<Value | undefined> {
     const stepMs = 10;
@@ -342,9 +364,11 @@ export class SimulatedDeployment implements Deployment {
   }
 
   #portProbeOf({ name, core }: SimulatedPeer<unknown>): ProbePort {
-    return ({ role, transport, address, port }, done) => {
+    return ({ role, transport, address, port, isFloating }, done) => {
       const { clock } = core.world;
-      const host = address.replace(loopback, name).replace('10.0.1.', 'p').replace('10.0.2.', 's');
+      const host = isFloating
+        ? this.site.reached[0]!
+        : address.replace(loopback, name).replace('10.0.1.', 'p').replace('10.0.2.', 's');
       // The probe of a host goes to a server's port, or to the link port of a peer.
       if (role === 'server' && transport === 'tcp') {
         const isOpen =
@@ -436,7 +460,10 @@ export class SimulatedDeployment implements Deployment {
         response.head({ status, reason: 'OK', headers: block, framing: { kind: 'chunked' } });
         response.end([]);
       };
-      peer.environment.clock.after(1, () => peer.run(respond));
+      const isSilent = this.plan.installation !== undefined && this.#offHosts.has(instance);
+      peer.environment.clock.after(isSilent ? httpTimeouts.upstreamConnectMs : 1, () =>
+        peer.run(respond),
+      );
       return discardBody;
     };
   }
@@ -480,7 +507,19 @@ function poolOf(plan: Plan, name: string): string {
   return hostPools(plan)[numberOf(name) - 1] ?? plan.pool;
 }
 
+function sharedAddressesOf({
+  sprayer,
+  installation,
+}: Plan): Pick<SiteOptions, 'publicSpread' | 'serverSpread' | 'takeoverMs'> {
+  const sprayed = sprayer === 'per-packet' ? 'random' : 'by-source';
+  const publicSpread = installation?.isFloating === true ? 'floating' : sprayed;
+  const serverSpread = installation?.hasInnerAddress === true ? publicSpread : 'fixed';
+  return { publicSpread, serverSpread, ...(installation && { takeoverMs: installedTakeoverMs }) };
+}
+
 function configOf(plan: Plan, peer: string, weights: ReadonlyMap<string, number>): ConfigKeys {
+  if (plan.installation !== undefined)
+    return { trunks: plan.config['trunks'], ...plan.installation.configOf(peer) };
   const pools = hostPools(plan);
   const pool = poolOf(plan, peer);
   const host = insideOf(numberOf(peer), plan);

@@ -1,6 +1,8 @@
 import { viaTransports } from '../../../src/base/server.ts';
 import type { Config } from '../../../src/config/index.ts';
-import type { World } from '../../../src/core/world.ts';
+import type { FloatingSockets, World } from '../../../src/core/world.ts';
+import type { SipServer } from '../../../src/io/upstream-sip/server.ts';
+import { hasStatusLine } from '../../../src/sip/index.ts';
 import type { ListenerNames, SipTransport } from '../../../src/sip-proxy/arrival.ts';
 import {
   applicationTcpFlow,
@@ -37,6 +39,11 @@ export interface PeerSocketsOptions {
   readonly wire: Wire;
   /** The configured listeners, of which only the keys `name`, `media` and `trunksOnly` apply. */
   readonly listeners: Config['sip']['listeners'];
+  readonly floating: Config['sip']['floating'];
+  /** Whether the host has the addresses of `floating` at the moment. */
+  readonly hasSharedAddresses: () => boolean;
+  /** Whether those addresses belong to a sprayer, so that no host is their holder. */
+  readonly isSprayed: boolean;
   readonly engines: readonly SimulatedEngine[];
   /** The `ip:port` of the server of each instance. */
   readonly servers: ReadonlyMap<string, string>;
@@ -56,6 +63,7 @@ export class PeerSockets {
   readonly #options: PeerSocketsOptions;
   readonly #listeners: readonly ListenerNames[];
   readonly #outerPool: ChannelPool;
+  readonly #ownPool: ChannelPool;
   readonly #innerPool: ChannelPool;
   readonly #flows = new Map<Channel, string>();
   readonly #connections = new Map<string, Channel>();
@@ -68,9 +76,8 @@ export class PeerSockets {
     this.inner = this.#endpoint((bytes, channel) => this.#fromServer(bytes, channel));
     this.host = splitAddress(peer.address).address;
     // By default, messages to the outside leave from the public address, as with a floating address or source NAT.
-    const source =
-      options.sendsFromOwnAddress === true ? `${this.host}:${listenerPorts.UDP}` : publicAddress;
-    this.#outerPool = new ChannelPool(wire, this.outer, source);
+    this.#outerPool = new ChannelPool(wire, this.outer, publicAddress);
+    this.#ownPool = new ChannelPool(wire, this.outer, `${this.host}:${listenerPorts.UDP}`);
     this.#innerPool = new ChannelPool(wire, this.inner, peer.internal.own);
     const keysOf = (
       transport: string,
@@ -104,7 +111,8 @@ export class PeerSockets {
       return true;
     };
     const servers: ServerNetwork = {
-      send,
+      send: (server, message, refused) =>
+        this.#sendFromShared(server, message, refused) || send(server, message, refused),
       probe: send,
       isRefusing: ({ host, port, transport }) =>
         this.#options.wire.refuses(this.inner, viaTransports[transport], `${host}:${port}`),
@@ -118,11 +126,56 @@ export class PeerSockets {
     return { listeners: this.#listeners, sip: this.#sip(defaults), servers };
   }
 
+  /** Returns false unless `sip.floating.sendFromInternal` applies, which it does not to the adopted server of an absent peer. */
+  #sendFromShared(
+    { host, port, transport, isUnproven }: SipServer,
+    message: Buffer,
+    refused: () => void,
+  ): boolean {
+    const { wire, floating, hasSharedAddresses } = this.#options;
+    if (floating?.sendFromInternal !== true || !hasSharedAddresses()) return false;
+    if (transport !== 'udp' || isUnproven === true || hasStatusLine(message)) return false;
+    const [shared, server] = [floating.internal!, `${host}:${port}`];
+    wire.open(this.inner, 'UDP', shared, server).send(message, () => {
+      // An ICMP error goes to the source address too, so a sprayer may give it to another host.
+      if (wire.receiverAt(shared, server, this.inner) === this.inner) refused();
+    });
+    return true;
+  }
+
+  get #canSendFromPublic(): boolean {
+    const { sendsFromOwnAddress, floating, hasSharedAddresses } = this.#options;
+    return floating?.public.length ? hasSharedAddresses() : sendsFromOwnAddress !== true;
+  }
+
+  #floatingSockets(): FloatingSockets | undefined {
+    const { wire, floating, hasSharedAddresses, isSprayed } = this.#options;
+    if (floating === undefined) return undefined;
+    const inner = floating.internal === undefined ? [] : [splitAddress(floating.internal).address];
+    return {
+      check: () => !isSprayed && hasSharedAddresses(),
+      presence: () =>
+        [...floating.public, ...inner].map((address) => ({
+          address,
+          isHeld: hasSharedAddresses(),
+          ...(isSprayed && { isSprayed }),
+        })),
+      flowFor: (flow) => (floating.public.length > 0 && isClientUdpFlow(flow) ? flow : undefined),
+      closeConnections: () => {
+        if (floating.public.length > 0) wire.disconnect(this.outer);
+      },
+    };
+  }
+
   #sip(defaults: World): World['sip'] {
     const to = (transport: SipTransport, target: { address: string; port: number }): Channel =>
-      this.#outerPool.to(transport, `${target.address}:${target.port}`);
+      (this.#canSendFromPublic ? this.#outerPool : this.#ownPool).to(
+        transport,
+        `${target.address}:${target.port}`,
+      );
     return {
       ...defaults.sip,
+      floating: this.#floatingSockets(),
       answer: (flow, target) => {
         const transport = flowTransports[flow.charAt(0)]!;
         // A WebSocket client accepts no connections (RFC 7118 section 5.2.4).

@@ -31,8 +31,10 @@ export interface SiteOptions {
   readonly isLoopback?: boolean | undefined;
   readonly serverTransport: 'UDP' | 'TCP';
   readonly publicSpread: Spread;
-  /** Where remote servers send their initial requests. A sidecar server always uses its own peer. */
+  /** Where servers send their initial requests. Without `sip.floating.internal`, a sidecar server uses its own peer. */
   readonly serverSpread: Spread | 'fixed';
+  /** The time until a shared address stops leading to a dead peer. Default: 1 s. */
+  readonly takeoverMs?: number;
   readonly weather?: Weather;
   /** Whether each peer sends to the outside from its own address, instead of from the public one. */
   readonly sendsFromOwnAddress?: boolean;
@@ -56,8 +58,6 @@ export interface SiteOptions {
 
 /** The address that the peers share towards the servers. */
 export const internalAddress = '10.0.1.100:5070';
-/** The time until a shared address stops leading to a dead peer. */
-const takeoverMs = 1_000;
 /** The time until gossip declares a peer dead, and until the connections of a dead host are reset. */
 const noticedMs = 3_000;
 /** The time until gossip suspects a peer that does not respond. */
@@ -97,7 +97,7 @@ export class Site {
     this.#options = options;
     let wire: Wire | undefined;
     // The servers must run before the cluster settles, because the peers probe them from the start.
-    const startServers = (environment: Environment): Wire => {
+    const startServers = (environment: Environment, { floating }: Config['sip']): Wire => {
       const wire = new Wire(environment, options.weather ?? fairWeather);
       for (let number = 1; number <= (options.engines ?? 0); number++)
         this.engines.push(new SimulatedEngine(number, environment));
@@ -108,17 +108,23 @@ export class Site {
         hasSdp: this.#hasSdp,
       };
       for (const [index, [name, address]] of [...addresses].entries()) {
-        const isFixed = isSidecar || options.serverSpread === 'fixed';
+        const isFixed =
+          (isSidecar && floating?.internal === undefined) || options.serverSpread === 'fixed';
         const proxy = isFixed ? `${insideOf((index % peers) + 1, options)}:5070` : internalAddress;
         this.servers.set(name, new StrictAgent({ ...common, name: `${name}-app`, address, proxy }));
       }
       return wire;
     };
     const connect = (peer: SimulatedPeer<unknown>, { sip }: Config): PeerSockets => {
-      wire ??= startServers(peer.environment);
+      wire ??= startServers(peer.environment, sip);
       const sockets = new PeerSockets(peer, {
         wire,
         listeners: sip.listeners,
+        floating: sip.floating,
+        isSprayed: options.publicSpread !== 'floating',
+        // Behind a sprayer, every host has the shared addresses.
+        hasSharedAddresses: () =>
+          options.publicSpread !== 'floating' || this.reached[0] === peerOf(peer.name),
         engines: this.engines,
         servers: addresses,
         dns: this.#dns,
@@ -145,6 +151,7 @@ export class Site {
     this.wire.datagramCount = 0;
     this.#reached = this.#peers.map((peer) => this.#socketsOf(peer));
     this.#shareAddresses(options);
+    for (const { core } of this.cluster.running) core.floating?.start();
   }
 
   /** Creates a phone or a carrier's gateway, which sends its calls to the public address. */
@@ -181,9 +188,9 @@ export class Site {
     this.#reached.push(this.#reached.shift()!);
   }
 
-  /** Gives the internal address of a dead peer to the peer that holds the floating addresses. */
-  moveInternalAddress(peer: string): void {
-    this.wire.listen('UDP', `10.0.1.${peer.slice(1)}:5070`, () => this.#reached[0]![0]!.inner);
+  /** Returns the process to which the public address leads a client. */
+  ingress(source: string): SimulatedPeer<unknown> {
+    return this.cluster.peer(this.#choose(this.#options.publicSpread, source).outer.name);
   }
 
   /** Returns the names of the worker processes of a peer. */
@@ -203,16 +210,16 @@ export class Site {
     const { clock } = this.cluster;
     for (const name of this.processesOf(peer)) this.cluster.kill(name, death, noticedMs);
     clock.after(death === 'process' ? 1 : noticedMs, () => this.wire.resetConnections());
-    clock.after(takeoverMs, () => this.checkHealth());
+    clock.after(this.#takeoverMs, () => this.checkHealth());
   }
 
   /** See {@link SimulatedCluster.terminate}. */
   async terminate(peer: string, patienceMs: number): Promise<void> {
     const { cluster } = this;
-    cluster.clock.after(takeoverMs, () => this.checkHealth());
+    cluster.clock.after(this.#takeoverMs, () => this.checkHealth());
     await Promise.all(this.processesOf(peer).map((name) => cluster.terminate(name, patienceMs)));
     this.wire.resetConnections();
-    cluster.clock.after(takeoverMs, () => this.checkHealth());
+    cluster.clock.after(this.#takeoverMs, () => this.checkHealth());
   }
 
   pause(peer: string, durationMs: number): void {
@@ -224,7 +231,7 @@ export class Site {
         if (process.isStill && process.isRunning) cluster.suspect(name, durationMs - suspectedMs);
       });
     }
-    for (const delayMs of [takeoverMs, durationMs + takeoverMs])
+    for (const delayMs of [this.#takeoverMs, durationMs + this.#takeoverMs])
       cluster.clock.after(delayMs, () => this.checkHealth());
   }
 
@@ -245,6 +252,7 @@ export class Site {
       this.servers.set(peer, new StrictAgent({ ...common, name: `${peer}-app`, address, proxy }));
     }
     this.cluster.join(peer);
+    for (const name of this.processesOf(peer)) this.cluster.peer(name).core.floating?.start();
   }
 
   /**
@@ -257,12 +265,21 @@ export class Site {
       const isReached = isRunning && !isStill && !this.unplugged.has(name);
       return isReached && core.life.hasJoined && core.life.leftMs === 0;
     });
-    if (healthy.length > 0) this.#reached = healthy.map((peer) => this.#socketsOf(peer));
+    if (healthy.length === 0) return;
+    // The new holder of a floating address resets the connections that clients had with the former one.
+    if (healthy[0] !== this.reached[0])
+      for (const { outer } of this.#reached[0]!)
+        this.cluster.peer(outer.name).core.world.sip.floating?.closeConnections();
+    this.#reached = healthy.map((peer) => this.#socketsOf(peer));
   }
 
   /** The peers to which the sprayer sends new connections. */
   get reached(): string[] {
     return this.#reached.map(([first]) => first!.outer.name);
+  }
+
+  get #takeoverMs(): number {
+    return this.#options.takeoverMs ?? 1_000;
   }
 
   get #hasSdp(): boolean {
@@ -277,25 +294,27 @@ export class Site {
     return this.processesOf(peer).map((name) => this.sockets.get(name)!);
   }
 
+  #choosePeer(spread: string, source: string): PeerSockets[] {
+    const count = this.#reached.length;
+    if (spread === 'random') return this.#reached[Math.floor(this.cluster.random() * count)]!;
+    const host = spread === 'by-source' ? parseInt(source.split('.')[3]!, 10) : 0;
+    return this.#reached[host % count]!;
+  }
+
+  /** The kernel selects a worker process by the source address and port. */
+  #choose(spread: string, source: string): PeerSockets {
+    const processes = this.#choosePeer(spread, source);
+    return processes[(fnv1aText(source) >>> 16) % processes.length]!;
+  }
+
   #shareAddresses({ publicSpread, serverSpread, publicName }: SiteOptions): void {
-    const choosePeer = (spread: string, source: string): PeerSockets[] => {
-      const count = this.#reached.length;
-      if (spread === 'random') return this.#reached[Math.floor(this.cluster.random() * count)]!;
-      const host = spread === 'by-source' ? parseInt(source.split('.')[3]!, 10) : 0;
-      return this.#reached[host % count]!;
-    };
-    // The kernel selects a worker process by the source address and port.
-    const choose = (spread: string, source: string): PeerSockets => {
-      const processes = choosePeer(spread, source);
-      return processes[(fnv1aText(source) >>> 16) % processes.length]!;
-    };
     for (const transport of clientTransports) {
       const named = publicName === undefined ? [] : [`${publicName}:${listenerPorts[transport]}`];
       for (const address of [publicAddressOf(transport), ...named])
-        this.wire.listen(transport, address, (source) => choose(publicSpread, source).outer);
+        this.wire.listen(transport, address, (source) => this.#choose(publicSpread, source).outer);
     }
-    this.wire.listen('UDP', internalAddress, (source) => choose(serverSpread, source).inner);
-    this.wire.listen('TCP', internalAddress, (source) => choose(serverSpread, source).inner);
+    this.wire.listen('UDP', internalAddress, (source) => this.#choose(serverSpread, source).inner);
+    this.wire.listen('TCP', internalAddress, (source) => this.#choose(serverSpread, source).inner);
   }
 
   #newHost(): string {

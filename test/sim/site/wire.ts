@@ -34,7 +34,7 @@ interface ConnectionEnd extends Channel {
   lastArrivalMs: number;
 }
 
-const synRetransmissionMs = 1_000;
+export const synRetransmissionMs = 1_000;
 /** The time until a connection breaks whose segments are lost. */
 const connectionTimeoutMs = 3_000;
 
@@ -115,6 +115,18 @@ export class Wire {
     }
   }
 
+  /** Breaks the connections of a running endpoint. */
+  disconnect(endpoint: Endpoint): void {
+    for (const end of this.#connections) {
+      if (end.owner === endpoint || end.other?.owner === endpoint) end.isOpen = false;
+    }
+  }
+
+  /** Returns the endpoint that a datagram from a source to an address would reach. */
+  receiverAt(address: string, source: string, user: Endpoint): Endpoint | undefined {
+    return this.#listeners.get(listenerKey('UDP', address, () => user))?.(source);
+  }
+
   #fateOf(from: Endpoint, to: Endpoint | undefined): ReturnType<Barrier> {
     if (to === undefined || this.barriers.size === 0) return undefined;
     return [...this.barriers].map((barrier) => barrier(from.name, to.name)).find(Boolean);
@@ -137,7 +149,7 @@ export class Wire {
     failed?: () => void,
   ): void {
     const { clock, random } = this.#environment;
-    const receiver = this.#listeners.get(listenerKey('UDP', to, () => from))?.(local);
+    const receiver = this.receiverAt(to, local, from);
     const hop = this.#trace(from, receiver?.name ?? to, 'UDP', bytes);
     const isLost = this.datagramCount++ === this.lostDatagram || random() < this.weather.loss;
     const fate = this.#fateOf(from, receiver);
