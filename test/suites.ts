@@ -14,7 +14,7 @@ const longComputations = [
   'index',
   'acme/year-of-faults',
   'bench/growth',
-  'chaos/{chaos,single-faults}',
+  'chaos/{chaos,installed,scorecard,single-faults}',
   'cluster/recorded/complete',
   'dcr/released-pairs',
   'gossip/swim',

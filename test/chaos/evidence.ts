@@ -33,6 +33,7 @@ export type ViolationKind =
   | 'session-moved'
   | 'new-call-fails'
   | 'request-fails'
+  | 'register-fails'
   | 'page-fails'
   | 'tables-differ'
   | 'count-too-low'

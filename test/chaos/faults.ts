@@ -55,6 +55,15 @@ async function killAndStart({ rig, deployment, peer, forMs }: Stage): Promise<vo
   await deployment.startPeer(peer);
 }
 
+async function switchOff(
+  { rig, deployment, forMs }: Stage,
+  servers: readonly Party[],
+): Promise<void> {
+  for (const { name } of servers) deployment.killServer(name, 'host');
+  await rig.pass(forMs);
+  for (const { name } of servers) await deployment.startServer(name);
+}
+
 function simulated({ deployment }: Pick<Stage, 'deployment'>): SimulatedDeployment {
   assert.ok(deployment instanceof SimulatedDeployment, 'only the simulator has this fault');
   return deployment;
@@ -347,14 +356,29 @@ const definitions = {
       }
     },
   },
+  /** A peer and its sidecar server end together, as in one container, and their host stays up. */
+  'kill-both': {
+    strikes: 'host',
+    async inject({ rig, deployment, peer, server, forMs }) {
+      deployment.killPeer(peer, 'process');
+      deployment.killServer(server.name);
+      await rig.pass(forMs);
+      await deployment.startServer(server.name);
+      await deployment.startPeer(peer);
+    },
+  },
+  'server-power-cut': { strikes: 'server', inject: (stage) => switchOff(stage, [stage.server]) },
+  'servers-off': { strikes: 'cluster', inject: (stage) => switchOff(stage, stage.rig.servers) },
 } satisfies Record<string, Definition>;
 
 export type FaultKind = keyof typeof definitions;
 /** The faults that only the embedded layout plays, because they move sessions. */
 const sessionMoves: readonly FaultKind[] = ['disable', 'shutdown', 'rolling-restart'];
-/** The faults of the layouts with servers. */
+/** The faults that need either sidecar or remote servers. Only the layouts in `installed/` play them. */
+const layoutFaults: readonly FaultKind[] = ['kill-both', 'server-power-cut', 'servers-off'];
+/** The faults of all layouts with servers. */
 export const allKinds = (Object.keys(definitions) as FaultKind[]).filter(
-  (kind) => !sessionMoves.includes(kind),
+  (kind) => ![...sessionMoves, ...layoutFaults].includes(kind),
 );
 export const engineFaults = allKinds.filter((kind) => definitions[kind].strikes === 'engine');
 /** The faults that divide the peers into two sides. */
@@ -376,18 +400,31 @@ export const peerEnds: readonly FaultKind[] = [
   'power-cut',
   'sigterm',
   'shutdown',
+  'kill-both',
 ];
 /** The faults in which a server loses its state. */
-export const serverEnds: readonly FaultKind[] = ['server-crash', 'power-cut'];
+export const serverEnds: readonly FaultKind[] = [
+  'server-crash',
+  'power-cut',
+  'kill-both',
+  'server-power-cut',
+];
+
+/** A process that never resumes is dead. */
+function effectOf({ kind, forMs }: Fault): FaultKind {
+  if (forMs < Infinity) return kind;
+  if (kind === 'pause') return 'kill';
+  return kind === 'server-pause' ? 'server-crash' : kind;
+}
 
 /** Injects the faults of a history, and records what it has done. */
 export class Nemesis {
   readonly outages: Outage[] = [];
   readonly #rig: Rig;
-  readonly #history: History;
+  readonly #history: Pick<History, 'seed' | 'hostCount' | 'faults'>;
   readonly #dice: Dice;
 
-  constructor(rig: Rig, history: History) {
+  constructor(rig: Rig, history: Pick<History, 'seed' | 'hostCount' | 'faults'>) {
     this.#rig = rig;
     this.#history = history;
     this.#dice = new Dice(history.seed, 'frames');
@@ -405,7 +442,7 @@ export class Nemesis {
     toMs = fromMs,
   ): Outage[] {
     return this.outages.filter(
-      (it) => kinds.includes(it.kind) && it.fromMs <= toMs && fromMs <= it.toMs,
+      (it) => kinds.includes(effectOf(it.fault)) && it.fromMs <= toMs && fromMs <= it.toMs,
     );
   }
 

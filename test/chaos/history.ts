@@ -1,6 +1,7 @@
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { nameOf, type Row } from '../scenarios/options.ts';
 import type { FaultKind } from './faults.ts';
+import type { LayoutName } from './installed/layouts.ts';
 
 /** A fault as a seed plans it. Peers and servers are positions in the lists of a deployment. */
 export interface Fault {
@@ -8,6 +9,7 @@ export interface Fault {
   readonly index: number;
   readonly kind: FaultKind;
   readonly atMs: number;
+  /** With Infinity, the fault lasts. */
   readonly forMs: number;
   /** The peer, server or engine that the fault strikes. */
   readonly target: number;
@@ -33,6 +35,8 @@ export interface History {
     /** If this is set, only web requests begin after this time, and no call lasts. Any drain can then end under load. */
     readonly sipUntilMs?: number;
   };
+  /** The layout of `sailring init`, if the peers run its files. */
+  readonly layout?: LayoutName;
   readonly serverTransport?: 'TCP';
   readonly seed: number;
   readonly row: Row;
@@ -255,5 +259,9 @@ export function describeSite(history: History): string {
   const points = hasResumePoints === true ? ', resume points' : '';
   const module = history.module === undefined ? '' : `, ${JSON.stringify(history.module)}`;
   const servers = isLoopback === true ? ' with servers on 127.0.0.1' : '';
-  return `seed ${seed}: ${hostCount} hosts${servers}, ${nameOf(row)}, shutdown=${shutdown}${points}${module}`;
+  const layout =
+    history.layout === undefined
+      ? ''
+      : ` in the layout ${history.layout} with ${history.serverTransport ?? 'UDP'} to the servers`;
+  return `seed ${seed}: ${hostCount} hosts${servers}${layout}, ${nameOf(row)}, shutdown=${shutdown}${points}${module}`;
 }

@@ -20,6 +20,7 @@ import {
 } from './faults.ts';
 import { afterLull, describeSite, historyOf, type Choices, type History } from './history.ts';
 import { SimulatorInsight, type Insight } from './insight.ts';
+import { simulateInstalled } from './installed/play.ts';
 import { storedForm } from './stored-history.ts';
 import { Workload } from './workload.ts';
 
@@ -162,6 +163,7 @@ export async function simulate(history: History): Promise<ServerOutcome> {
 
 /** Simulates a history of any layout. */
 export function outcomeOf(history: History): Promise<Outcome> {
+  if (history.layout !== undefined) return simulateInstalled(history, history.layout);
   return history.module === undefined ? simulate(history) : simulateEmbedded(history);
 }
 
@@ -189,7 +191,9 @@ export function report({ history, outages, violations, trace }: Outcome, file?: 
     ...(file === undefined
       ? []
       : [`Repeat this with: ${variables} npm test -- test/chaos/${file}`]),
-    `Keep it in regressions.ts as: ${JSON.stringify(storedForm(history))}`,
+    history.layout === undefined
+      ? `Keep it in regressions.ts as: ${JSON.stringify(storedForm(history))}`
+      : `Repeat this with: node test/chaos/tally.ts --single --seed ${history.seed}`,
     ...(callId === undefined ? [] : [trace(callId)]),
   ].join('\n');
 }

@@ -10,21 +10,23 @@ import type { TrackedCall } from './workload.ts';
 const overlapMs = 500;
 
 export function* serviceViolations(evidence: Evidence): Iterable<Violation> {
-  const { rig, workload, nemesis } = evidence;
+  const { rig, workload } = evidence;
   const exchanges = Map.groupBy(rig.journal.exchanges, ({ callId }) => callId);
-  const hasLostServer = (call: TrackedCall): boolean => {
-    const parties = [call.from, ...workload.legsOf(call).map(({ party }) => party)];
-    return nemesis
-      .during(serverEnds, call.atMs, Infinity)
-      .some(({ server, fromMs }) => fromMs >= call.atMs && parties.includes(server!));
-  };
-  const calls = workload.calls.filter((call) => !hasLostServer(call));
+  const calls = workload.calls.filter((call) => !hasLostServer(call, evidence));
   for (const call of calls) yield* failedRequests(evidence, call, exchanges.get(call.callId)!);
   yield* missedConferences(evidence, calls);
   for (const period of workload.failedVisits) {
     const text = `a browser got no page at ${Math.round(period.fromMs)} ms`;
     yield { kind: 'page-fails', text, suspects: [{ instance: '', ...period }] };
   }
+}
+
+/** Whether a call has lived in a server that has died. */
+export function hasLostServer(call: TrackedCall, { workload, nemesis }: Evidence): boolean {
+  const parties = [call.from, ...workload.legsOf(call).map(({ party }) => party)];
+  return nemesis
+    .during(serverEnds, call.atMs, Infinity)
+    .some(({ server, fromMs }) => fromMs >= call.atMs && parties.includes(server!));
 }
 
 /** Each call is answered or cancelled, each answer is acknowledged, and each request inside a dialog succeeds. */

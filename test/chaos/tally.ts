@@ -2,6 +2,7 @@ import { parseArgs } from 'node:util';
 import { nameOfFault, overlappingHistory, singleFaultHistory } from './embedded/histories.ts';
 import type { ViolationKind } from './evidence.ts';
 import type { History } from './history.ts';
+import { installedHistory, nameOfCase } from './installed/histories.ts';
 import {
   outcomeOf,
   report,
@@ -18,6 +19,7 @@ import {
  *
  *   SAILRING_CHAOS_SEEDS=2000 node test/chaos/tally.ts [OPTION...] [KIND...]
  *
+ *   --single       plays the server layouts of `sailring init`, with one fault for each seed
  *   --embedded     plays the embedded layout, with one fault for each seed
  *   --overlapping  plays that layout with several faults for each seed
  *   --fault NAME   plays only the seeds that have this fault
@@ -28,6 +30,7 @@ import {
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    single: { type: 'boolean', default: false },
     embedded: { type: 'boolean', default: false },
     overlapping: { type: 'boolean', default: false },
     fault: { type: 'string' },
@@ -45,21 +48,27 @@ const tally = new Map<string, number[]>();
 let failedCount = 0;
 
 function historyOfSeed(seed: number): History {
+  if (options.single) return installedHistory(seed);
   if (options.overlapping) return withSelectedFaults(overlappingHistory(seed));
   return isSingle ? singleFaultHistory(seed) : selectedHistory(seed, simulatedChoices);
+}
+
+function labelOf(history: History): string {
+  if (options.single) return `${nameOfCase(history)}: `;
+  return isSingle ? `${nameOfFault(history.faults[0]!)}: ` : '';
 }
 
 for (const history of histories) {
   const outcome = await outcomeOf(history);
   const kinds = new Set(outcome.violations.map(({ kind }) => kind));
-  const fault = isSingle ? `${nameOfFault(history.faults[0]!)}: ` : '';
+  const fault = labelOf(history);
   const lines = [
     ...[...kinds].map((kind) => `violation ${fault}${kind}`),
     ...[...outcome.excuses].map((name) => `exception ${name}`),
   ];
   for (const line of lines) tally.set(line, [...(tally.get(line) ?? []), history.seed]);
   if (kinds.size > 0) failedCount++;
-  const file = history.module === undefined ? 'chaos.test.ts' : undefined;
+  const file = history.module === undefined && !options.single ? 'chaos.test.ts' : undefined;
   for (const kind of shown.filter((it) => kinds.has(it)))
     console.log(`${report(await shrink(outcome, kind), file)}\n`);
   if (options.trace !== undefined) console.log(outcome.trace(options.trace));

@@ -93,6 +93,7 @@ export class Workload {
   readonly subscribers: Subscriber[] = [];
   readonly sessions: WebSession[] = [];
   readonly failedVisits: { readonly fromMs: number; readonly toMs: number }[] = [];
+  openVisitCount = 0;
   office: Office | undefined;
   readonly #rig: Rig;
   readonly #nemesis: Nemesis;
@@ -190,7 +191,9 @@ export class Workload {
 
   async visit({ browser, visits }: WebSession, path = '/page'): Promise<string | undefined> {
     const fromMs = this.#rig.deployment.nowMs;
+    this.openVisitCount++;
     const instance = await browser.visit(path);
+    this.openVisitCount--;
     if (instance !== undefined) visits.push({ instance, fromMs, toMs: this.#rig.deployment.nowMs });
     else this.failedVisits.push({ fromMs, toMs: this.#rig.deployment.nowMs });
     return instance;
@@ -388,7 +391,7 @@ export class Workload {
       const own = [...tracked.call.dialogs.values()].map((dialog) => ({ party: from, dialog }));
       const legs = plot.actor === 'caller' ? own : this.legsOf(tracked);
       const { party = from, dialog } = legs.find((it) => it.dialog.state === 'established') ?? {};
-      while (this.#isStopped(party)) await this.#rig.pass(100);
+      while (this.#isStopped(party)) await this.#rig.pass(this.#isGone(party) ? Infinity : 100);
       return dialog?.state === 'established' ? dialog : undefined;
     };
     const halfMs = Math.min(plot.forMs, shortCallMsMax) / 2;
@@ -417,6 +420,12 @@ export class Workload {
     subscriber.binding = rig.bindingOf(binding.phone, address);
     subscriber.registeredAtMs = sentAtMs;
     subscriber.isInDoubt = false;
+  }
+
+  #isGone(party: Party): boolean {
+    return this.#nemesis
+      .during(serverEnds)
+      .some(({ server, fault }) => server === party && fault.forMs === Infinity);
   }
 
   #isStopped(party: Party): boolean {

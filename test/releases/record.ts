@@ -1,6 +1,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { recordCard } from '../chaos/scorecard/recorded.ts';
 import { sourceOfRelease } from '../support/versions.ts';
 import { recordedReleases, writeRelease } from './recorded.ts';
 import { surfaceOf } from './surface/surface.ts';
@@ -8,9 +9,9 @@ import type { wireFacts } from './wire/facts.ts';
 import { writeWire } from './wire/recorded.ts';
 
 /*
- * Records the public surface of a release from git, and for the newest release also what it puts on the wire:
- * `npm run record-release -- VERSION COMMIT`. It runs as a test because the helpers that unpack a release and start a
- * peer clean up when their test ends.
+ * Records the public surface of a release from git, and for the newest release also what it puts on the wire and its
+ * scorecard: `npm run record-release -- VERSION COMMIT`. It runs as a test because the helpers that unpack a release and
+ * start a peer clean up when their test ends.
  */
 
 const [version = '', commit = ''] = process.argv.slice(2);
@@ -31,8 +32,10 @@ if (/^\d+\.\d+\.\d+$/u.test(version) && /^[0-9a-f]{7,40}$/u.test(commit)) {
   test(`records ${commit} in test/releases/${version}.txt`, async (t) => {
     const tree = (await sourceOfRelease(t, commit))!;
     writeRelease({ version, commit, ...(await surfaceOf(t, tree)) });
-    if (version.localeCompare(recordedReleases.at(-1)!.version, 'en', { numeric: true }) >= 0)
-      writeWire({ commit, facts: await wireFactsOf(tree) });
+    if (version.localeCompare(recordedReleases.at(-1)!.version, 'en', { numeric: true }) < 0)
+      return;
+    writeWire({ commit, facts: await wireFactsOf(tree) });
+    recordCard(tree, commit);
   });
 } else {
   console.error('expected a version and a commit hash: npm run record-release -- 0.3.0 744800e8');
