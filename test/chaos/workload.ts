@@ -158,6 +158,19 @@ export class Workload {
     if (this.hasResumePoints) this.#prepareResumePoints();
   }
 
+  /** Plans further calls that begin shortly before a moment, and of which most still ring or talk at that moment. */
+  planCallsAcross(atMs: number, count: number): void {
+    const dice = this.#dice;
+    for (let planned = 0; planned < count; planned++) {
+      const plot = { ...this.#anyPlot(), ringMs: dice.between(0, shortCallMsMax / 2) };
+      const [from, target] = [dice.pick(this.#callers), this.#rig.inside(callee)];
+      this.#actions.push([
+        atMs - dice.between(0, 1_000),
+        () => this.#play(from, target, plot, true),
+      ]);
+    }
+  }
+
   /** Resolves when the last action has begun. */
   async run(): Promise<void> {
     const { deployment } = this.#rig;

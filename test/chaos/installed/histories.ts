@@ -26,6 +26,11 @@ export function installedHistory(seed: number): History {
   const sprayer = dice.pick(['per-flow', 'per-packet']);
   const [atMs, spanMs] = [dice.between(2_000, 8_000), dice.between(200, 20_000)];
   const forMs = seed % 2 === 0 ? Infinity : spanMs;
+  // The holder of the floating addresses carries all traffic, so most faults strike it.
+  const targets =
+    layouts[layout].isFloating && dice.chance(0.4)
+      ? { target: 0, other: 1 }
+      : targetsOf(dice, hostCount);
   return {
     seed,
     layout,
@@ -35,7 +40,7 @@ export function installedHistory(seed: number): History {
     shutdown: 'drain',
     hasOffice: false,
     busyMs: atMs + spanMs + 4_000,
-    faults: [{ index: 0, kind, atMs, forMs, ...targetsOf(dice, hostCount) }],
+    faults: [{ index: 0, kind, atMs, forMs, ...targets }],
   };
 }
 

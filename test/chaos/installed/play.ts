@@ -14,6 +14,7 @@ import { startSite } from './site.ts';
 
 /** The time within which the short calls of the workload end. */
 const runOutMs = 8_000;
+const struckCallCount = 9;
 
 export async function simulateInstalled(history: History, layout: LayoutName): Promise<Outcome> {
   const { rig, deployment } = await startSite(layout, history);
@@ -21,6 +22,7 @@ export async function simulateInstalled(history: History, layout: LayoutName): P
   const workload = new Workload(rig, history, nemesis);
   const evidence = { rig, workload, nemesis, insight: new SimulatorInsight(deployment) };
   await workload.prepare();
+  workload.planCallsAcross(history.faults[0]!.atMs, struckCallCount);
   void nemesis.run();
   await Promise.all([workload.run(), rig.pass(history.busyMs + runOutMs)]);
   // A CANCEL would hide that a waiting call fails.
