@@ -99,6 +99,10 @@ const requestCounts = new RequestCounts();
 /** The time in which a server responds to a probe, unless the simulation has its own `ServerNetwork`. */
 const probeRoundTripMs = 0.4;
 
+function sharedAddressesOf({ sip }: Config): string[] {
+  return sip.floating?.internal === undefined ? [] : [sip.floating.internal];
+}
+
 /** Runs the production `Core` in a `World` of virtual time, simulated UDP, simulated links and simulated gossip. */
 export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, LinkEnd, GossipNode {
   readonly name: string;
@@ -157,8 +161,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     this.core = new Core(config, complete);
     this.serverSockets = new SimulatedServerSockets(this, io?.servers ?? this.#hostedServers());
     if (config.application.kind !== 'embedded') this.#startSipServers(complete);
-    const shared = sip.floating?.internal;
-    this.core.sip.start(io?.listeners ?? [this.#listener], shared === undefined ? [] : [shared]);
+    this.core.sip.start(io?.listeners ?? [this.#listener], sharedAddressesOf(config));
     this.#hosted = host(this);
   }
 

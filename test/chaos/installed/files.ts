@@ -60,10 +60,11 @@ function generated(layout: Layout, variant: Variant): string[] {
   };
   let printed = '';
   const print = (text: string): void => void (printed += text);
+  const out = { out: print, err: print, readStdin: () => assert.fail('init reads no input') };
   try {
     writeFileSync(settings, stringify({ ...serverSettings(layout, variant), ...variant.settings }));
     const named = hosts.map((host) => `p${host}=${insideOf(host, {})}`);
-    assert.equal(init(named, options, { out: print, err: print }), 0, printed);
+    assert.equal(init(named, options, out), 0, printed);
     return hosts.map((host) => readFileSync(join(output, `p${host}/peer.yaml`), 'utf8'));
   } finally {
     rmSync(folder, { recursive: true });

@@ -1,7 +1,8 @@
+import assert from 'node:assert/strict';
 import type { Party } from '../../scenarios/rig/deployment.ts';
 import type { Exchange } from '../../scenarios/rig/journal.ts';
 import type { Browser, Conversation, PlacedCall, Rig, Target } from '../../scenarios/rig/rig.ts';
-import type { StrictAgent } from '../../sim/site/strict-agent.ts';
+import { StrictAgent } from '../../sim/site/strict-agent.ts';
 import type { Traffic } from './card.ts';
 
 /* What callers, servers and browsers attempt during a fault, and how each attempt is judged. */
@@ -74,9 +75,11 @@ export const attempts: Record<Traffic, (stage: Stage) => Attempt | Promise<Attem
   },
 
   async 'server-bye'(stage) {
-    const { caller, callee, to } = await conversation(stage);
+    const { caller, callee } = await conversation(stage);
+    const { agent } = stage.server;
+    assert.ok(agent instanceof StrictAgent);
     return () => {
-      (to.agent as StrictAgent).run(() => callee.hangUp());
+      agent.run(() => callee.hangUp());
       return () => (caller.state === 'ended' ? 'served' : undefined);
     };
   },
