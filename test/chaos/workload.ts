@@ -163,10 +163,13 @@ export class Workload {
     const dice = this.#dice;
     for (let planned = 0; planned < count; planned++) {
       const plot = { ...this.#anyPlot(), ringMs: dice.between(0, shortCallMsMax / 2) };
-      const [from, target] = [dice.pick(this.#callers), this.#rig.inside(callee)];
+      const isIncoming = planned % 3 > 0;
+      const [from, target] = isIncoming
+        ? [dice.pick(this.#callers), this.#rig.inside(callee)]
+        : dice.pick(this.#outgoing);
       this.#actions.push([
         atMs - dice.between(0, 1_000),
-        () => this.#play(from, target, plot, true),
+        () => this.#play(from, target, plot, isIncoming),
       ]);
     }
   }

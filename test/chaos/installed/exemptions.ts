@@ -1,8 +1,8 @@
 import type { Hop } from '../../../src/testing/trace.ts';
+import type { Plan } from '../../scenarios/rig/plan.ts';
 import { peerOf } from '../../sim/site/site.ts';
-import type { Evidence, Violation } from '../evidence.ts';
-import { peerEnds } from '../faults.ts';
-import { resetMs } from '../reasons/circumstances.ts';
+import type { Evidence, Suspect, Violation } from '../evidence.ts';
+import { peerEnds, type Outage } from '../faults.ts';
 import { onlyConnection } from '../reasons/only-connection.ts';
 import { onlyCopy } from '../reasons/only-copy.ts';
 
@@ -17,36 +17,38 @@ export function exemptionOf(
   evidence: Evidence,
   hops: readonly Hop[],
 ): string | undefined {
-  const {
-    rig: { plan },
-    nemesis,
-    insight,
-  } = evidence;
-  const [death] = nemesis.during(peerEnds, 0, Infinity);
-  const { kind, callId = '', suspects: [suspect] = [] } = violation;
+  const [death] = evidence.nemesis.during(peerEnds, 0, Infinity);
+  const { kind, callId, suspects: [suspect] = [] } = violation;
   if (death === undefined || suspect === undefined || suspect.toMs < death.fromMs) return undefined;
-  const peer = death.peers[0]!;
   const follows = (reason: typeof onlyCopy): boolean =>
     reason.some((it) => it.kinds.includes(kind) && it.covers(suspect, evidence, violation));
   if (follows(onlyConnection)) return 'connection-lost';
   if (follows(onlyCopy)) return 'record-lost';
-  if (kind === 'register-fails' && plan.transport !== 'UDP')
-    return insight.wasConnected(suspect.instance, peer, death.fromMs + resetMs, callId)
-      ? 'connection-lost'
-      : undefined;
+  const { plan } = evidence.rig;
+  const ofCall = hops.filter(({ subject }) => subject === callId);
+  if (plan.isLoopback === true && isCutOff(suspect, ofCall, death)) return 'no-inner-address';
+  return kind === 'split-conference' ? undefined : exemptionOfStranded(ofCall, death, plan);
+}
 
-  const isStranded = hops
-    .filter(({ subject, atMs }) => subject === callId && atMs <= death.toMs)
-    .filter(({ atMs, fate }) => fate !== 'arrived' || atMs >= death.fromMs)
-    .some(({ from, to }) => from.endsWith('-app') && receiverOf(to, from) === peer);
-  // A server on 127.0.0.1 can have no shared address, so it is out of reach once its peer is gone for good.
-  const isCutOff =
-    plan.isLoopback === true &&
-    death.toMs === Infinity &&
-    (suspect.instance === peer ||
-      hops.some(({ subject, from }) => subject === callId && from === `${peer}-app`));
-  if (isCutOff) return 'no-inner-address';
-  if (kind !== 'request-fails' || !isStranded) return undefined;
+/** A server on 127.0.0.1 can have no shared address, so it is out of reach once its peer is gone for good. */
+function isCutOff(
+  { instance }: Suspect,
+  hops: readonly Hop[],
+  { peers: [peer], toMs }: Outage,
+): boolean {
+  return (
+    toMs === Infinity && (instance === peer || hops.some(({ from }) => from === `${peer}-app`))
+  );
+}
+
+/** Covers a call whose party has sent a message to the dead peer, and has no path on which to repeat it. */
+function exemptionOfStranded(hops: readonly Hop[], death: Outage, plan: Plan): string | undefined {
+  const stranded = hops
+    .filter(({ leg, from, to }) => leg === 'outside' && receiverOf(to, from) === death.peers[0])
+    .filter(({ atMs, fate }) => atMs <= death.toMs && (atMs >= death.fromMs || fate !== 'arrived'));
+  const isOfServer = ({ from }: Hop): boolean => from.endsWith('-app');
+  if (plan.transport !== 'UDP' && !stranded.every(isOfServer)) return 'connection-lost';
+  if (!stranded.some(isOfServer)) return undefined;
   if (!plan.installation!.hasInnerAddress) return 'no-inner-address';
   return plan.serverTransport === 'TCP' ? 'tcp-to-servers' : undefined;
 }

@@ -10,4 +10,12 @@ export interface Setback {
 }
 
 /** The cells that may be worse than in the last release. Empty this list after each release. */
-export const setbacks: readonly Setback[] = [];
+export const setbacks: readonly Setback[] = [
+  {
+    cases: /servers-off brief/u,
+    traffics: ['second-site'],
+    worst: '0/8/8',
+    reason:
+      'No 100 Trying holds a carrier while no server responds, so it goes to its second site and does not wait.',
+  },
+];
