@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { rowNamed } from '../scenarios/options.ts';
+import { seedsBySuite } from '../support/suite.ts';
+import type { History } from './history.ts';
+import { installedHistory, nameOfCase } from './installed/histories.ts';
+import type { LayoutName } from './installed/layouts.ts';
+import { outcomeOf, report } from './play.ts';
+
+describe('one fault loses nothing in a layout of init', () => {
+  for (const seed of seedsBySuite({ full: 6, release: 18 })) {
+    const history = installedHistory(seed);
+    it(`${nameOfCase(history)}, seed ${seed}`, async () => {
+      const outcome = await outcomeOf(history);
+      assert.equal(outcome.outages.length, 1);
+      assert.equal(outcome.violations.length, 0, report(outcome));
+    });
+  }
+});
+
+describe('a host that stays without power', () => {
+  const historyIn = (layout: LayoutName): History => ({
+    seed: 1,
+    layout,
+    row: rowNamed('key=rule'),
+    hostCount: 3,
+    shutdown: 'drain',
+    hasOffice: false,
+    busyMs: 8_000,
+    faults: [{ index: 0, kind: 'power-cut', atMs: 4_000, forMs: Infinity, target: 0, other: 1 }],
+  });
+
+  for (const [layout, excuses] of [
+    ['floating', []],
+    ['inner', []],
+    ['sprayer', ['no-inner-address']],
+  ] as const)
+    it(`needs the exemptions [${excuses.join()}] in the layout ${layout}`, async () => {
+      const outcome = await outcomeOf(historyIn(layout));
+      assert.equal(outcome.violations.length, 0, report(outcome));
+      assert.deepEqual([...outcome.excuses], excuses);
+    });
+
+  it('fails the checks if the peers do not send from their floating address', async () => {
+    const { violations } = await outcomeOf(historyIn('floating-0.6.0'));
+    assert.ok(violations.some(({ kind }) => kind === 'request-fails'));
+  });
+});
