@@ -19,7 +19,7 @@ const rows = {
   'sidecar power-cut': 'Sidecar: a host loses power',
   'sidecar kill': 'Sidecar: a peer crashes',
   'floating-sidecar kill-standby': 'The same while another host has the floating addresses',
-  'loopback kill': 'The same with its server on 127.0.0.1',
+  'loopback kill': 'Sidecar on 127.0.0.1: a peer crashes',
   'sidecar cut': 'Sidecar: one link breaks',
 };
 
@@ -29,7 +29,7 @@ const columns: Record<string, readonly Traffic[]> = {
   'Ringing calls': ['ringing'],
   'Answered calls': ['answered'],
   "Servers' BYEs": ['server-bye'],
-  'Web sessions': ['web'],
+  'Web requests': ['web'],
 };
 
 export const manualCases = cases.filter(({ name }) => name.replace(/ \w+$/u, '') in rows);
