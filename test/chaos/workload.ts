@@ -93,6 +93,7 @@ export class Workload {
   readonly subscribers: Subscriber[] = [];
   readonly sessions: WebSession[] = [];
   readonly failedVisits: { readonly fromMs: number; readonly toMs: number }[] = [];
+  openVisitCount = 0;
   office: Office | undefined;
   readonly #rig: Rig;
   readonly #nemesis: Nemesis;
@@ -157,6 +158,22 @@ export class Workload {
     if (this.hasResumePoints) this.#prepareResumePoints();
   }
 
+  /** Plans further calls that begin shortly before a moment, and of which most still ring or talk at that moment. */
+  planCallsAcross(atMs: number, count: number): void {
+    const dice = this.#dice;
+    for (let planned = 0; planned < count; planned++) {
+      const plot = { ...this.#anyPlot(), ringMs: dice.between(0, shortCallMsMax / 2) };
+      const isIncoming = planned % 3 > 0;
+      const [from, target] = isIncoming
+        ? [dice.pick(this.#callers), this.#rig.inside(callee)]
+        : dice.pick(this.#outgoing);
+      this.#actions.push([
+        atMs - dice.between(0, 1_000),
+        () => this.#play(from, target, plot, isIncoming),
+      ]);
+    }
+  }
+
   /** Resolves when the last action has begun. */
   async run(): Promise<void> {
     const { deployment } = this.#rig;
@@ -190,7 +207,9 @@ export class Workload {
 
   async visit({ browser, visits }: WebSession, path = '/page'): Promise<string | undefined> {
     const fromMs = this.#rig.deployment.nowMs;
+    this.openVisitCount++;
     const instance = await browser.visit(path);
+    this.openVisitCount--;
     if (instance !== undefined) visits.push({ instance, fromMs, toMs: this.#rig.deployment.nowMs });
     else this.failedVisits.push({ fromMs, toMs: this.#rig.deployment.nowMs });
     return instance;
@@ -388,7 +407,7 @@ export class Workload {
       const own = [...tracked.call.dialogs.values()].map((dialog) => ({ party: from, dialog }));
       const legs = plot.actor === 'caller' ? own : this.legsOf(tracked);
       const { party = from, dialog } = legs.find((it) => it.dialog.state === 'established') ?? {};
-      while (this.#isStopped(party)) await this.#rig.pass(100);
+      while (this.#isStopped(party)) await this.#rig.pass(this.#isGone(party) ? Infinity : 100);
       return dialog?.state === 'established' ? dialog : undefined;
     };
     const halfMs = Math.min(plot.forMs, shortCallMsMax) / 2;
@@ -417,6 +436,12 @@ export class Workload {
     subscriber.binding = rig.bindingOf(binding.phone, address);
     subscriber.registeredAtMs = sentAtMs;
     subscriber.isInDoubt = false;
+  }
+
+  #isGone(party: Party): boolean {
+    return this.#nemesis
+      .during(serverEnds)
+      .some(({ server, fault }) => server === party && fault.forMs === Infinity);
   }
 
   #isStopped(party: Party): boolean {

@@ -1,0 +1,60 @@
+import type { Hop } from '../../../src/testing/trace.ts';
+import type { Plan } from '../../scenarios/rig/plan.ts';
+import { peerOf } from '../../sim/site/site.ts';
+import type { Evidence, Suspect, Violation } from '../evidence.ts';
+import { peerEnds, type Outage } from '../faults.ts';
+import { onlyConnection } from '../reasons/only-connection.ts';
+import { onlyCopy } from '../reasons/only-copy.ts';
+
+/*
+ * One fault may cost only what lived in a dead process, and what a server sends to a dead peer because it has no shared
+ * address or uses TCP. The checks themselves leave out the calls of a dead server.
+ */
+
+/** Returns the name of the exemption that covers a violation. */
+export function exemptionOf(
+  violation: Violation,
+  evidence: Evidence,
+  hops: readonly Hop[],
+): string | undefined {
+  const [death] = evidence.nemesis.during(peerEnds, 0, Infinity);
+  const { kind, callId, suspects: [suspect] = [] } = violation;
+  if (death === undefined || suspect === undefined || suspect.toMs < death.fromMs) return undefined;
+  const follows = (reason: typeof onlyCopy): boolean =>
+    reason.some((it) => it.kinds.includes(kind) && it.covers(suspect, evidence, violation));
+  if (follows(onlyConnection)) return 'connection-lost';
+  if (follows(onlyCopy)) return 'record-lost';
+  const { plan } = evidence.rig;
+  const ofCall = hops.filter(({ subject }) => subject === callId);
+  if (plan.isLoopback === true && isCutOff(suspect, ofCall, death)) return 'no-inner-address';
+  return kind === 'split-conference' ? undefined : exemptionOfStranded(ofCall, death, plan);
+}
+
+/** A server on 127.0.0.1 can have no shared address, so it is out of reach once its peer is gone for good. */
+function isCutOff(
+  { instance }: Suspect,
+  hops: readonly Hop[],
+  { peers: [peer], toMs }: Outage,
+): boolean {
+  return (
+    toMs === Infinity && (instance === peer || hops.some(({ from }) => from === `${peer}-app`))
+  );
+}
+
+/** Covers a call whose party has sent a message to the dead peer, and has no path on which to repeat it. */
+function exemptionOfStranded(hops: readonly Hop[], death: Outage, plan: Plan): string | undefined {
+  const stranded = hops
+    .filter(({ leg, from, to }) => leg === 'outside' && receiverOf(to, from) === death.peers[0])
+    .filter(({ atMs, fate }) => atMs <= death.toMs && (atMs >= death.fromMs || fate !== 'arrived'));
+  const isOfServer = ({ from }: Hop): boolean => from.endsWith('-app');
+  if (plan.transport !== 'UDP' && !stranded.every(isOfServer)) return 'connection-lost';
+  if (!stranded.some(isOfServer)) return undefined;
+  if (!plan.installation!.hasInnerAddress) return 'no-inner-address';
+  return plan.serverTransport === 'TCP' ? 'tcp-to-servers' : undefined;
+}
+
+/** The trace names an address in place of a peer that has refused a message. */
+function receiverOf(to: string, server: string): string {
+  if (to.startsWith('127.')) return server.replace('-app', '');
+  return peerOf(to.replace('10.0.1.', 'p').split(/[ :]/u)[0]!);
+}
