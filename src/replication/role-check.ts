@@ -85,7 +85,7 @@ export class RoleCheck {
   confirm(record: SessionRecord, done: () => void, sinceMs = Infinity): void {
     const doubt = this.#doubtOf(record, sinceMs);
     if (doubt === undefined) return done();
-    const { held } = record;
+    const { held, conflict } = record;
     const askedMs = this.#ports.now();
     const limitMs = limitMsOf(doubt, record);
     // Advancing the clock forces a new acknowledgement from every replica.
@@ -94,7 +94,7 @@ export class RoleCheck {
       if (record.held !== held) return done();
       if (!isInTime && doubt === 'resuming') return this.confirm(record, done, sinceMs);
       if (!isInTime) this.#ports.counters.count('sessions', 'unsure');
-      if (record.conflict === undefined || doubt === 'replaced') {
+      if (record.conflict === undefined || conflict !== undefined) {
         record.sureMs = Math.max(record.sureMs, askedMs);
         record.blindWrites = undefined;
       }
@@ -115,9 +115,12 @@ export class RoleCheck {
   }
 }
 
-/** A rival that is out of reach is awaited for `sureMs`, and only then do its replicas hand its entries over. */
+/**
+ * The wait after a stall includes the time of `resuming`. A rival that is out of reach is awaited for `sureMs`, and only
+ * then do its replicas hand its entries over.
+ */
 function limitMsOf(doubt: Doubt, { conflict }: SessionRecord): number {
-  const { sureMs, retryMs, mergeMs } = sessionLimits;
+  const { sureMs, resumeMs, retryMs, mergeMs } = sessionLimits;
   if (doubt !== 'replaced') return mergeMs;
-  return conflict === undefined ? sureMs : sureMs + retryMs + mergeMs;
+  return conflict === undefined ? sureMs - resumeMs : sureMs + retryMs + mergeMs;
 }

@@ -53,7 +53,10 @@ export interface SessionRouterOptions {
   readonly keyOverrides: KeyOverrides;
   readonly links: () => Pick<RelayLinks, 'isUp' | 'sendSipRequest' | 'openHttp'>;
   /** The ways through a third peer, which keep a session at its primary while one link is down. */
-  readonly detours: Pick<Detours, 'viaForHttp' | 'isSearching' | 'mayBeAlive' | 'sendRequest'>;
+  readonly detours: Pick<
+    Detours,
+    'viaForHttp' | 'isSearching' | 'mayBeAlive' | 'hasEnded' | 'sendRequest'
+  >;
   readonly messenger: Pick<Messenger, 'query'>;
   /** The calls of the local application. */
   readonly dialogs: Pick<Dialogs, 'has' | 'isRinging'>;
@@ -512,7 +515,10 @@ export class SessionRouter {
       if (to === undefined || to === self) return unknown();
       if (pass(to)) return;
       // A process that has just started may not have its link to the primary yet.
-      if (this.#time.now() - this.#startedMs < sessionLimits.resumeMs)
+      if (
+        this.#time.now() - this.#startedMs < sessionLimits.resumeMs &&
+        !this.#options.detours.hasEnded(to)
+      )
         this.#time.after(sessionLimits.keptMs, () => this.#ask(key, pass, unknown, gone));
       else if (gone === undefined || gone === self) this.#ask(key, pass, unknown, to);
       else unknown();

@@ -162,8 +162,7 @@ export class Locator {
     // A peer whose link is still open may resume soon enough to deliver the first copy.
     if (presence.ofLink(instance) !== 'down' && !acceptsNewSessions(view(), instance)) return false;
     return (
-      keyOverrides.heldAt(keyDigest, view()) !== undefined &&
-      !keyOverrides.holds.of(keyDigest).some((hold) => hold.instance === instance) &&
+      (keyOverrides.heldAt(keyDigest, view()) ?? instance) !== instance &&
       tracked.instancesWithInvite(callName(invite.callId), inviteOf(invite)).length === 0
     );
   }

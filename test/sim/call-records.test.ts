@@ -144,7 +144,7 @@ describe('call records', () => {
     for (const { name } of list) simulation.servers.agentOf(name).stop();
     const calls = place(simulation, 'answer', 5);
     simulation.clock.run(100_000);
-    assertOneRecordEach(simulation, calls, { status: undefined, end: 'timeout' });
+    assertOneRecordEach(simulation, calls, { status: 500, end: 'rejected' });
   });
 
   it('follow a peer that joins and one that stops', () => {

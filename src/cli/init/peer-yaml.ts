@@ -70,11 +70,21 @@ export function peerYaml(
     ...mediaLines(setUp),
     ...httpLines(setUp, clientAddress(setUp, listen)),
     ...applicationLines(host, setUp, inputs, ports),
+    ...healthLines(setUp),
     dataDirLine(host),
     ...adminLines(host, setUp, listen, ports),
   ];
   const yaml = lines.map(({ text }) => `${text}\n`).join('');
   return inputs.settings === undefined ? yaml : withSettings(yaml, inputs.settings, setUp.hosts);
+}
+
+/** 15 s outlasts a restart, and ends just before a request's retransmission at 15.5 s (RFC 3261 section 17.1). */
+function healthLines({ hasShortPause, servers: { sip, http, remote } }: SetUp): Line[] {
+  if (hasShortPause !== true || (sip ?? http ?? remote) === undefined) return [];
+  return [
+    line`health:`,
+    line`  pauseMs: 15s # calls and sessions wait this long for a silent server or its peer`,
+  ];
 }
 
 /** The systemd unit makes the configuration's folder read-only, and names a writable one in `STATE_DIRECTORY`. */

@@ -71,6 +71,8 @@ export interface SetUp extends SiteOptions {
   readonly hasBans?: boolean | undefined;
   /** Whether requests leave from `floatingInternal`. It is undefined in an older site, whose servers may not admit that address. */
   readonly sendsFromInternal?: boolean | undefined;
+  /** Whether the files shorten `health.pauseMs`. It is undefined in an older site, which keeps the default. */
+  readonly hasShortPause?: boolean | undefined;
 }
 
 /**
@@ -109,6 +111,7 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   hasEngines: z.boolean().optional(),
   isAdminOpen: z.boolean().optional(),
   hasBans: z.boolean().optional(),
+  hasShortPause: z.boolean().optional(),
   sendsFromInternal: z.boolean().optional(),
 });
 
@@ -191,9 +194,21 @@ export function extendSetUp(
   const hosts = mergedHosts(known?.hosts ?? [], requested);
   const isAdminOpen =
     needsOpenAdmin(options) || (known === undefined ? hosts.length > 1 : known.isAdminOpen);
-  const ofNewSite = { hasBans: !hidesClientAddresses(options), sendsFromInternal: true };
-  const { hasBans, sendsFromInternal } = known ?? ofNewSite;
-  const extended: SetUp = { ...options, servers, hosts, isAdminOpen, hasBans, sendsFromInternal };
+  const ofNewSite = {
+    hasBans: !hidesClientAddresses(options),
+    sendsFromInternal: true,
+    hasShortPause: true,
+  };
+  const { hasBans, sendsFromInternal, hasShortPause } = known ?? ofNewSite;
+  const extended: SetUp = {
+    ...options,
+    servers,
+    hosts,
+    isAdminOpen,
+    hasBans,
+    sendsFromInternal,
+    hasShortPause,
+  };
   requirePublicAddress(extended);
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);
   rejectDuplicates(hosts);

@@ -18,4 +18,11 @@ export const setbacks: readonly Setback[] = [
     reason:
       'No 100 Trying holds a carrier while no server responds, so it goes to its second site and does not wait.',
   },
+  {
+    cases: /(?:inner|sprayer) servers-off brief/u,
+    traffics: [],
+    worst: '4/8/16',
+    reason:
+      'A call that has had 100 Trying before all servers were known to be off gets 500 within 8 s, so that its carrier can leave.',
+  },
 ];

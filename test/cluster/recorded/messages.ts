@@ -284,6 +284,10 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
     '0a265a24080112036731631a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
   ],
   [
+    { kind: 'move-key', digest, instance: 'b', to: '', isCallers: false },
+    '0a255a230801120267301a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [
     { kind: 'find-use', digest, instance: 'b' },
     '0a225a2008011217754d3370596f7066314f5f385541656f765f67656930411a030a0162',
   ],
