@@ -1,6 +1,7 @@
 import type { Hop } from '../../../src/testing/trace.ts';
 import type { Plan } from '../../scenarios/rig/plan.ts';
-import { peerOf } from '../../sim/site/site.ts';
+import type { Binding } from '../../scenarios/rig/rig.ts';
+import { peerOf, type Site } from '../../sim/site/site.ts';
 import type { Evidence, Suspect, Violation } from '../evidence.ts';
 import { peerEnds, type Outage } from '../faults.ts';
 import { onlyConnection } from '../reasons/only-connection.ts';
@@ -8,11 +9,49 @@ import { onlyCopy } from '../reasons/only-copy.ts';
 
 /*
  * One fault may cost only what lived in a dead process, and what a server sends to a dead peer because it has no shared
- * address or uses TCP. The checks themselves leave out the calls of a dead server.
+ * address or uses TCP. A client's connection also ends when its floating address moves. The checks themselves leave out
+ * the calls of a dead server.
  */
+
+/** The peer that has the floating addresses before the fault. */
+const firstHolder = 'p1';
 
 /** Returns the name of the exemption that covers a violation. */
 export function exemptionOf(
+  violation: Violation,
+  evidence: Evidence,
+  site: Site,
+): string | undefined {
+  const ofDeath = exemptionOfDeath(violation, evidence, site.cluster.trace.hops);
+  const hasMoved = evidence.rig.plan.installation!.isFloating && site.reached[0] !== firstHolder;
+  return (
+    ofDeath ?? (hasMoved && hasLostConnection(violation, evidence) ? 'address-moved' : undefined)
+  );
+}
+
+/** Whether a call depends on a connection that its client had to the paused holder of the floating addresses. */
+function hasLostConnection(
+  { kind, suspects }: Violation,
+  { rig, nemesis, insight }: Evidence,
+): boolean {
+  if (kind !== 'request-fails' || rig.plan.transport === 'UDP') return false;
+  const { call, toMs } = suspects![0]!;
+  const [pause] = nemesis.during(['pause'], 0, toMs);
+  if (pause === undefined) return false;
+  const { from, target, callId, atMs } = call!;
+  const wasConnected = (client: string, id = callId): boolean =>
+    insight.wasConnected(client, firstHolder, pause.toMs, id) === true;
+  if (from.role !== 'server') return wasConnected(from.name);
+  if (!('phone' in target)) return false;
+  const { phone } = target as Binding;
+  const register = rig.journal.exchanges.findLast(
+    ({ method, sent, final }) =>
+      method === 'REGISTER' && sent?.party === phone && (final?.atMs ?? Infinity) <= atMs,
+  );
+  return wasConnected(phone.name, register?.callId);
+}
+
+function exemptionOfDeath(
   violation: Violation,
   evidence: Evidence,
   hops: readonly Hop[],
@@ -50,7 +89,14 @@ function exemptionOfStranded(hops: readonly Hop[], death: Outage, plan: Plan): s
   if (plan.transport !== 'UDP' && !stranded.every(isOfServer)) return 'connection-lost';
   if (!stranded.some(isOfServer)) return undefined;
   if (!plan.installation!.hasInnerAddress) return 'no-inner-address';
-  return plan.serverTransport === 'TCP' ? 'tcp-to-servers' : undefined;
+  if (plan.serverTransport === 'TCP') return 'tcp-to-servers';
+  return stranded.some((hop) => isOfStandbySidecar(hop, death)) ? 'standby-sidecar' : undefined;
+}
+
+/** A peer without the floating addresses sends from its own, so its sidecar server responds to an INVITE only there. */
+function isOfStandbySidecar({ from, message }: Hop, { peers: [peer] }: Outage): boolean {
+  const isInviteResponse = message?.isRequest === false && message.cseqMethod === 'INVITE';
+  return peer !== firstHolder && from === `${peer}-app` && isInviteResponse;
 }
 
 /** The trace names an address in place of a peer that has refused a message. */

@@ -4,6 +4,8 @@ import { faultsOf, layoutNames, layouts } from './layouts.ts';
 
 const hostCount = 3;
 const tcpServerShare = 0.15;
+/** A fault counts as lasting after the `health.pauseMs` of `init`, 15 s. The margin covers a restart and a retransmission. */
+const endingMsMax = 10_000;
 /** Only UDP clients lose nothing with a peer, so most histories have them. */
 const clients = [
   'udp',
@@ -25,7 +27,7 @@ export function installedHistory(seed: number): History {
   const kind = dice.pick([...faultsOf(layout), 'one-way-cut'] as const);
   const sprayer = dice.pick(['per-flow', 'per-packet']);
   const [atMs, spanMs] = [dice.between(2_000, 8_000), dice.between(200, 20_000)];
-  const forMs = seed % 2 === 0 ? Infinity : spanMs;
+  const forMs = seed % 2 === 0 ? Infinity : Math.min(spanMs, endingMsMax);
   // The holder of the floating addresses carries all traffic, so most faults strike it.
   const targets =
     layouts[layout].isFloating && dice.chance(0.4)

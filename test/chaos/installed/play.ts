@@ -39,7 +39,7 @@ export async function simulateInstalled(history: History, layout: LayoutName): P
   const violations = deployment.defects().map((text): Violation => ({ kind: 'defect', text }));
   const excuses = new Set<string>();
   for (const violation of [...serviceViolations(evidence), ...endingViolations(evidence)]) {
-    const exemption = exemptionOf(violation, evidence, trace.hops);
+    const exemption = exemptionOf(violation, evidence, deployment.site);
     if (exemption === undefined) violations.push(violation);
     else excuses.add(exemption);
   }
