@@ -13,6 +13,8 @@ export const facts = {
   bypassed: 8,
   /** This peer has sent the CANCEL to all targets, because no live peer had the transaction. */
   cancelledWithoutState: 16,
+  /** The sender's CANCEL has entered at another peer. */
+  cancelledElsewhere: 32,
 } as const;
 
 type Fact = (typeof facts)[keyof typeof facts];
@@ -54,6 +56,7 @@ export class InviteHistory {
 
   #cacheOf(fact: Fact): BoundedCache<number> {
     if (fact === facts.settled) return this.#settled;
-    return fact < facts.bypassed ? this.#ordinary : this.#rare;
+    const isRare = fact === facts.bypassed || fact === facts.cancelledWithoutState;
+    return isRare ? this.#rare : this.#ordinary;
   }
 }

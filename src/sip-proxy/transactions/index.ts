@@ -344,6 +344,7 @@ export class Transactions {
     const transaction = this.#store.named(branch);
     switch (query.kind) {
       case 'cancel-forwarded':
+        this.#history.add(branch, facts.cancelledElsewhere);
         return this.#silentCalls.cancel(branch) || transaction?.cancel() === true;
       case 'claim-forwarded':
         return this.#history.barsFailover(branch) || transaction?.retains(query.peer) === true;

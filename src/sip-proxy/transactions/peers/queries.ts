@@ -118,6 +118,9 @@ export class PeerQueries {
     const { status, cseqMethod, topVia } = response;
     if (cseqMethod !== 'INVITE' || topVia?.branch === undefined) return true;
     const branch = branchOfResponse(response);
+    // The peer with the CANCEL has sent it to all targets, and the ACK must follow it from here too.
+    if (status === 487 && this.#history.has(branch, facts.cancelledElsewhere))
+      this.#history.add(branch, facts.cancelledWithoutState);
     if (this.#history.has(branch, facts.cancelledWithoutState)) return true;
     if ((status === 503 || status === 487) && topVia.branch !== branch) return false;
     // The ingress peer may only lack a link to this one. A third peer then rejects its claim.
