@@ -71,6 +71,7 @@ export class Core extends ClusterNode {
       sipResponse: (message) => sip.receiveRelayedResponse(message),
       toApplication: (message) => sip.receiveForApplication(message),
       toFlow: (message, named, target) => {
+        sip.relayedFailures.request(message);
         const flow = this.detours.passToFlow(named, target, message);
         if (flow === undefined) return;
         if (flow === callTableFlow) sip.observeCopy(message);

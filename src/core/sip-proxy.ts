@@ -29,6 +29,7 @@ import { InstanceWindows } from '../overload/sip-windows.ts';
 import { readReturnPath, readUnverified } from '../sip-proxy/rewrite/return-path.ts';
 import { moduleArrival, moduleFlow } from '../sip-proxy/module-flow.ts';
 import { Pipeline } from '../sip-proxy/pipeline.ts';
+import { RelayedFailures } from '../sip-proxy/relayed-failures.ts';
 import { ResponseRelay } from '../sip-proxy/response-relay.ts';
 import { MovedFlows } from '../sip-proxy/flows/moved-flows.ts';
 import { SharedFlows } from '../sip-proxy/flows/shared-flows.ts';
@@ -75,6 +76,7 @@ export class SipProxy implements ApplicationOutlet {
   readonly #node: ClusterNode;
   readonly #world: World;
   readonly #responses: ResponseRelay;
+  readonly relayedFailures: RelayedFailures;
   /**
    * Handles the `proxy-keep` headers of SIP messages; undefined unless the upstream application stores session values
    * in its peer.
@@ -109,6 +111,9 @@ export class SipProxy implements ApplicationOutlet {
       ...recorders,
     ];
     this.#responses = new ResponseRelay(node);
+    this.relayedFailures = new RelayedFailures(node, (message) =>
+      this.pipeline?.receiveResponse(message),
+    );
     this.#admission = this.#createAdmission();
     const values = sessions?.values;
     const count = (reason: string): void => world.counters.count('sessions', reason);
@@ -262,6 +267,7 @@ export class SipProxy implements ApplicationOutlet {
     this.#node.detours.peerUp();
     this.pipeline?.transactions.peerUp(peer);
     this.#responses.peerUp(peer);
+    this.relayedFailures.peerUp(peer);
   }
 
   /** Receives a response from a SIP server. `instance` is as for {@link serverRequest}. */
@@ -279,6 +285,7 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Receives a request that another peer has routed, for the local instance or on a detour to another one. */
   receiveRelayed(message: Buffer, envelope: Envelope): void {
+    this.relayedFailures.request(message);
     if (!this.#node.detours.isInTransit(envelope))
       return this.pipeline?.receiveRelayed(message, envelope);
     if (this.#node.detours.passOn(message, envelope)) return;
@@ -431,7 +438,11 @@ export class SipProxy implements ApplicationOutlet {
       },
       returnRequest: (peer, message) =>
         links.sendSipRequest(peer, message, returnedEnvelope(own, peer)),
-      relayResponse: (peer, message) => this.#responses.relay(peer, message),
+      relayResponse: (peer, message) => {
+        const isRelayed = this.#responses.relay(peer, message);
+        this.relayedFailures.response(peer, message, isRelayed);
+        return isRelayed;
+      },
       keepResponse: (peer, message) => this.#responses.keep(peer, message),
       deliverResponse: (instance, shown, received, isFailedOver = false) => {
         const changed = recovery.running?.edge.responseToServer(shown);
