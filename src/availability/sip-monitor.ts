@@ -29,6 +29,8 @@ export interface SipServerTransport {
   deliverResponse(message: Buffer): boolean;
   /** Records that the requests so far have arrived, so that a later transport error does not make them fail over. */
   confirmDelivery?(): void;
+  /** Returns the number of connections that the transport has begun to open. */
+  connectionCount?(): number;
   /** Checks at the transport level that the server is listening, without requiring a SIP response. */
   keepAlive(): void;
   /** Sends an OPTIONS probe if that is possible immediately, even to a server that was found unreachable. */

@@ -152,6 +152,10 @@ export class MonitoredSipServers implements SipServers {
     return this.#monitors.get(instance)?.lastProbe;
   }
 
+  connectionCountOf(instance: string): number {
+    return this.#monitors.get(instance)?.sender.connectionCount?.() ?? 0;
+  }
+
   respondedElsewhere(instance: string, response: Buffer): void {
     this.#monitors.get(instance)?.respondedElsewhere(response);
   }

@@ -168,6 +168,8 @@ export interface SipServers {
   /** Undefined unless the server's port is closed. It then says whether the server has ever responded to this peer. */
   closedPortOf(instance: string): 'was-open' | 'never-open' | undefined;
   signsOfLife(instance: string): SignsOfLife | undefined;
+  /** Returns the number of connections that this peer has begun to open to a server. */
+  connectionCountOf(instance: string): number;
   /** Passes a server's response that has reached another peer to the health checks. */
   respondedElsewhere(instance: string, response: Buffer): void;
   /** Sends a keep-alive to a server now, which fails if its port is closed. */

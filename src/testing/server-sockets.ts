@@ -17,6 +17,7 @@ export interface ServerNetwork {
   probe(server: SipServer, probe: Buffer, refused: () => void): void;
   /** Whether the server's port is closed, which a keep-alive reveals. */
   isRefusing(server: SipServer): boolean;
+  connectionCount?(server: SipServer): number;
   answer(flow: string, target: ResponseTarget): void;
 }
 
@@ -61,6 +62,7 @@ export class SimulatedServerSockets implements SipServerSockets {
     return {
       deliver,
       deliverResponse: deliver,
+      connectionCount: () => network.connectionCount?.(server) ?? 0,
       // The keep-alive also stands in for the DNS refresh of real sockets, which has the same interval.
       keepAlive: () => (network.isRefusing(server) ? monitor.refused(reason) : monitor.resolved()),
       probe: (probe) => network.probe(server, probe, () => peer.run(() => monitor.refused(reason))),

@@ -18,6 +18,31 @@ describe('one fault loses nothing in a layout of init', () => {
   }
 });
 
+describe('a message that one fault has stranded still arrives', () => {
+  for (const [seed, message] of [
+    [130, "a trunk's 487 at a peer that has seen neither the INVITE nor the CANCEL"],
+    [232, "a TCP phone's 487 in the link to a hung ingress peer"],
+    [844, "a TCP server's 487 in the link to a dead ingress peer"],
+    [81, 'an INVITE between two connections in the link to a host that restarts'],
+    [1339, 'a REGISTER in the connection to a server that restarts'],
+  ] as const)
+    it(`${message}, seed ${seed}`, async () => {
+      const outcome = await outcomeOf(installedHistory(seed));
+      assert.equal(outcome.violations.length, 0, report(outcome));
+    });
+});
+
+describe('a stated limit is counted by its name', () => {
+  for (const [seed, name] of [
+    [424, 'standby-sidecar'],
+    [651, 'address-moved'],
+  ] as const)
+    it(`${name}, seed ${seed}`, async () => {
+      const { violations, excuses } = await outcomeOf(installedHistory(seed));
+      assert.deepEqual([violations, [...excuses]], [[], [name]]);
+    });
+});
+
 describe('a host that stays without power', () => {
   const historyIn = (layout: LayoutName): History => ({
     seed: 1,

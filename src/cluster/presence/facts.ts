@@ -30,6 +30,7 @@ export interface PresenceFacts {
     readonly clock: Clock;
     readonly links: LinkFacts;
     readonly sip: { stalls: { isResuming(): boolean } };
+    readonly sipServers?: { connectionCountOf(instance: string): number } | undefined;
     readonly httpServers: { poolOf(instance: string): unknown };
   };
   readonly longWaitMsOf: (pool: string | undefined) => number;

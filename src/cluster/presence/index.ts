@@ -30,8 +30,8 @@
  *     also for new requests. One on 127.0.0.1 cannot. Sessions of a module, or with `proxyKeep`, move to their replica instead.
  * (3) Without a detour or room in the link, a new request gets 480, and so does a dialog between a server and a client on TCP or TLS.
  *
- * A paused peer is up, silent, awaited and then gone, until it resumes. What its link has accepted stays unread, and nobody
- * repeats a request that uses no UDP. "Its client" has a connection to that peer, and accepts no new one. A detour leads
+ * A paused peer is up, silent, awaited and then gone, until it resumes. What its link has accepted stays unread, and a request
+ * that uses no UDP is repeated only on a new way. "Its client" has a connection to that peer, and accepts no new one. A detour leads
  * through a third peer. A request that "waits" is dropped over UDP, and each retransmission is routed again. From a
  * connection to a server, it is routed every 250 ms and gets 503 after 31 s. A new request waits too if its routing key is in
  * use at the peer (`sip-proxy/failover/stakes.ts`), or if it is for a silent or awaited peer's client.
@@ -56,6 +56,8 @@ export class Presence {
   readonly #facts: PresenceFacts;
   /** The peers whose link has shown their exit. The links forget that when gossip declares a peer dead. */
   readonly #exited = new Set<string>();
+  readonly #latestLinks = new Map<string, number>();
+  #linkCount = 0;
   #hasLostAllPeers = false;
 
   /** @param onChange asks for a new cluster view */
@@ -133,6 +135,12 @@ export class Presence {
     return this.#facts.detours.wayTo(peer);
   }
 
+  /** Returns a number that grows with each new connection to an instance's peer, or to its SIP server. */
+  latestLinkTo(instance: string, end: 'peer' | 'server'): number {
+    if (end === 'server') return this.#facts.world.sipServers?.connectionCountOf(instance) ?? 0;
+    return this.#latestLinks.get(instance) ?? 0;
+  }
+
   /** Whether a SIP request that could not be sent waits for its instance. Only a session waits for a cut-off or awaited peer. */
   waitsForSip(instance: string, stake: 'transaction' | 'session'): boolean {
     const state = this.ofInstance(instance);
@@ -186,6 +194,7 @@ export class Presence {
   /** Must be called when a link to a peer has come up. */
   peerUp(peer: string): void {
     this.#exited.delete(peer);
+    this.#latestLinks.set(hostOf(peer), ++this.#linkCount);
   }
 
   /** Must be called with the other live peers whenever they may have changed. */
@@ -194,6 +203,9 @@ export class Presence {
     for (const name of others) if (world.links.hasEnded(name)) this.#exited.add(name);
     for (const exited of this.#exited)
       if (!membership.members().some(({ name }) => name === exited)) this.#exited.delete(exited);
+    const hosts = new Set(others.map(hostOf));
+    for (const host of this.#latestLinks.keys())
+      if (!hosts.has(host)) this.#latestLinks.delete(host);
     const isOtherHost = (name: string): boolean => hostOf(name) !== hostOf(config.name);
     this.#hasLostAllPeers =
       !others.some(isOtherHost) && (this.#hasLostAllPeers || this.awayPeers().some(isOtherHost));

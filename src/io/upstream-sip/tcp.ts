@@ -36,6 +36,7 @@ export class UpstreamSipTcp implements SipServerTransport {
   readonly #options: UpstreamSipTcpOptions;
   #connection: UpstreamSipConnection | undefined;
   #connecting: Socket | undefined;
+  #connectionCount = 0;
   /** Messages that wait for the connection. */
   #waiting: Buffer[] = [];
 
@@ -58,6 +59,10 @@ export class UpstreamSipTcp implements SipServerTransport {
 
   deliverResponse(message: Buffer): boolean {
     return this.deliver(message);
+  }
+
+  connectionCount(): number {
+    return this.#connectionCount;
   }
 
   /** Keeps a connection open, so that its closing reveals when the server goes down. */
@@ -96,6 +101,7 @@ export class UpstreamSipTcp implements SipServerTransport {
     const from = isWildcard(local.address) ? {} : { localAddress: local.address };
     const target = { host, port, lookup: this.#lookup, ...from };
     const socket = connectTls?.(target) ?? connect(target);
+    this.#connectionCount++;
     let reason = 'connect timed out';
     const failed = (error: Error): void => {
       reason = error.message;

@@ -17,6 +17,7 @@ import {
 } from '../transactions/index.ts';
 import { KeyBond } from './key-bond.ts';
 import type { KeyMoves } from './key-moves.ts';
+import { watchLink } from './link-watch.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { soleDigest } from './stakes.ts';
 import { tagOfDigest } from '../../ring/index.ts';
@@ -55,6 +56,7 @@ export interface InstanceAttempt {
   readonly rejectedBy: readonly string[];
   /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
   readonly isRetry: boolean;
+  readonly needsResend: Destination['needsResend'];
 }
 
 /**
@@ -69,6 +71,7 @@ export class InstanceDestination implements Destination {
   readonly progressMs: number;
   readonly rejectedBy: readonly string[];
   readonly isRetry: boolean;
+  readonly needsResend: Destination['needsResend'];
   readonly #instance: string;
   readonly #failover: FailoverPolicy;
   readonly #route: SipRoute;
@@ -88,6 +91,7 @@ export class InstanceDestination implements Destination {
     this.#failover = failover;
     this.rejectedBy = rejectedBy;
     this.isRetry = attempt.isRetry;
+    this.needsResend = attempt.needsResend;
     this.#instance = instance;
     this.#route = route;
     this.#tools = tools;
@@ -204,6 +208,7 @@ export class InstanceDestination implements Destination {
       hasKey: this.#keepsKey,
       rejectedBy: [...this.rejectedBy, this.#instance],
       isRetry,
+      needsResend: watchLink(request, instance, options),
     };
     const next = new InstanceDestination(attempt, route, this.#tools);
     // An embedded module may respond during the delivery, so the attempt must be known before.

@@ -10,6 +10,7 @@ import { followsAnother } from '../classify.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
 import { isReliableTo, soleDestination, type Transactions } from '../transactions/index.ts';
+import { watchLink } from './link-watch.ts';
 import { poolFailover } from './pool-failover.ts';
 import { spareFor, standsAlone } from './stakes.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
@@ -64,11 +65,12 @@ export function trackDelivery(
     hasKey,
     rejectedBy,
     isRetry: isRetry === true,
+    needsResend: watchLink(request, instance, options),
   };
   transactions.track(request, new InstanceDestination(attempt, route, tools));
 }
 
-/** Nobody retransmits between two connections (RFC 3261 section 17.1), so the peer routes a request again when its wait ends. */
+/** Nobody retransmits between two connections (RFC 3261 section 17.1), so the peer routes a request again on a new link, or when its wait ends. */
 function watchUnrepeated(
   request: SipRequest,
   { located }: SipRoute,
@@ -78,9 +80,11 @@ function watchUnrepeated(
   const { message, isStandIn } = request;
   if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return;
   const ends = standsAlone(message) ? ['long', 'down'] : ['down'];
+  const hasNewLink = watchLink(request, instance, options);
   const needsResend = (): boolean =>
-    ends.includes(options.presence.silenceOf(instance)) &&
-    spareFor({ ...located, instance }, options) !== undefined;
+    hasNewLink?.() === true ||
+    (ends.includes(options.presence.silenceOf(instance)) &&
+      spareFor({ ...located, instance }, options) !== undefined);
   transactions.track(request, { ...soleDestination(true, () => undefined), needsResend });
 }
 

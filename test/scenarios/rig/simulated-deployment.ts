@@ -269,7 +269,10 @@ export class SimulatedDeployment implements Deployment {
   }
 
   startServer(instance: string): Promise<void> {
-    this.site.servers.get(instance)!.start();
+    const server = this.site.servers.get(instance)!;
+    // No connection outlives the reboot of a host.
+    if (this.#offHosts.has(instance)) this.site.wire.disconnect(server);
+    server.start();
     this.#deadServers.delete(instance);
     this.#offHosts.delete(instance);
     this.#rooms.startHttp(instance);

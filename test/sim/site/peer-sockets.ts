@@ -114,6 +114,8 @@ export class PeerSockets {
       send: (server, message, refused) =>
         this.#sendFromShared(server, message, refused) || send(server, message, refused),
       probe: send,
+      connectionCount: ({ host, port, transport }) =>
+        this.#innerPool.openedCount(viaTransports[transport], `${host}:${port}`),
       isRefusing: ({ host, port, transport }) =>
         this.#options.wire.refuses(this.inner, viaTransports[transport], `${host}:${port}`),
       answer: (flow, { message, address, port }) => {

@@ -220,6 +220,7 @@ export class Wire {
 /** The channels that one endpoint has opened, so that it reuses a connection while that is open. */
 export class ChannelPool {
   readonly #channels = new Map<string, Channel>();
+  readonly #openedCounts = new Map<string, number>();
   readonly #open: (transport: SipTransport, remote: string) => Channel;
 
   constructor(wire: Transports, owner: Endpoint, local: string) {
@@ -230,8 +231,13 @@ export class ChannelPool {
     const key = `${transport} ${remote}`;
     if (this.#channels.get(key)?.isOpen !== true) {
       this.#channels.set(key, this.#open(transport, remote));
+      this.#openedCounts.set(key, this.openedCount(transport, remote) + 1);
     }
     return this.#channels.get(key)!;
+  }
+
+  openedCount(transport: SipTransport, remote: string): number {
+    return this.#openedCounts.get(`${transport} ${remote}`) ?? 0;
   }
 
   /** Makes later messages use new connections. The old connections stay open. */

@@ -1,0 +1,28 @@
+import type { PipelineOptions } from '../ports.ts';
+import type { SipRequest } from '../request.ts';
+
+/** A server on a connection could act twice on any other method (RFC 3261 timer J). */
+const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
+
+/**
+ * Returns the `needsResend` of a request from a connection to a server on a connection. Nobody retransmits
+ * it, and a connection loses its unread bytes when it breaks. The request is therefore sent again once the link to the
+ * server's peer, or this peer's own connection to the server, has been replaced.
+ */
+export function watchLink(
+  { message, arrival }: SipRequest,
+  instance: string,
+  { presence, view }: PipelineOptions,
+): (() => boolean) | undefined {
+  if (arrival.transport === 'UDP' || !repeatable.has(message.method)) return undefined;
+  const target = view().instances.get(instance);
+  if (target === undefined) return undefined;
+  if (target.applications.length === 0 || target.sipTransport === 'UDP') return undefined;
+  const end = target.isServer === true || instance === view().instance ? 'server' : 'peer';
+  let link = presence.latestLinkTo(instance, end);
+  return () => {
+    const former = link;
+    link = presence.latestLinkTo(instance, end);
+    return link > former;
+  };
+}
