@@ -53,10 +53,7 @@ export interface SessionRouterOptions {
   readonly keyOverrides: KeyOverrides;
   readonly links: () => Pick<RelayLinks, 'isUp' | 'sendSipRequest' | 'openHttp'>;
   /** The ways through a third peer, which keep a session at its primary while one link is down. */
-  readonly detours: Pick<
-    Detours,
-    'viaForHttp' | 'isSearching' | 'mayBeAlive' | 'hasEnded' | 'sendRequest'
-  >;
+  readonly detours: Pick<Detours, 'viaForHttp' | 'isSearching' | 'mayBeAlive' | 'sendRequest'>;
   readonly messenger: Pick<Messenger, 'query'>;
   /** The calls of the local application. */
   readonly dialogs: Pick<Dialogs, 'has' | 'isRinging'>;
@@ -517,7 +514,7 @@ export class SessionRouter {
       // A process that has just started may not have its link to the primary yet.
       if (
         this.#time.now() - this.#startedMs < sessionLimits.resumeMs &&
-        !this.#options.detours.hasEnded(to)
+        this.#options.detours.mayBeAlive(to)
       )
         this.#time.after(sessionLimits.keptMs, () => this.#ask(key, pass, unknown, gone));
       else if (gone === undefined || gone === self) this.#ask(key, pass, unknown, to);

@@ -20,14 +20,15 @@ function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
     ...{ seed: 1, peers: 3, remoteServers: 3, serverTransport: transport, rules },
     ...{ publicSpread: 'by-source', serverSpread: 'fixed', ...options },
   });
-  const run = (durationMs: number) => site.cluster.clock.run(durationMs);
+  const run = (durationMs: number): void => site.cluster.clock.run(durationMs);
   const servers = [...site.servers.values()];
   for (const server of servers) {
     server.behaviour = () => ({ ringMs: 10 });
     server.reply = () => ({ headers: ['Contact: <sip:ann@192.0.2.1>;expires=600'] });
   }
   // The hosts of the servers keep running.
-  for (const { core } of site.cluster.running) core.world.probePort = (_, done) => done(undefined);
+  for (const { core } of site.cluster.running)
+    core.world.probePort = (_, done: () => void): void => done();
   const [ann, bob] = [site.client('ann', transport), site.client('bob', transport)];
   const dial = (from: StrictAgent, user: string) => from.call(`sip:${user}@example.com`);
   const serversOf = ({ callId }: Call) =>
@@ -48,7 +49,7 @@ function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
   return { site, run, servers, home, ann, bob, dial, serversOf, register };
 }
 
-const statusesOf = (...requests) => requests.map(({ status }) => status);
+const statusesOf = (...requests: { status?: number }[]) => requests.map(({ status }) => status);
 
 for (const transport of ['UDP', 'TCP'] as const) {
   describe(`when a server hangs, over ${transport}`, () => {

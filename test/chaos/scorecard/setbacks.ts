@@ -20,8 +20,8 @@ export const setbacks: readonly Setback[] = [
   },
   {
     cases: /(?:inner|sprayer) servers-off brief/u,
-    traffics: [],
-    worst: '4/8/16',
+    traffics: ['free-key', 'used-key', 'emergency'],
+    worst: '4/4/8',
     reason:
       'A call that has had 100 Trying before all servers were known to be off gets 500 within 8 s, so that its carrier can leave.',
   },
