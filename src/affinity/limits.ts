@@ -24,6 +24,8 @@ export const leaseLimits = {
   offeredMs: 8_000,
   /** The number of the latest ringing calls of a routing key that a peer remembers. One is enough to keep the key in place. */
   ringingCallsMax: 8,
+  /** The time after which a rejected call tries once more to move its routing key. */
+  moveRetryMs: 100,
   /** The interval at which what is published about a routing key is renewed. */
   repeatMs: 120_000,
   /**

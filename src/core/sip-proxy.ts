@@ -190,6 +190,11 @@ export class SipProxy implements ApplicationOutlet {
         holderOf: (digest) => affinity.holderOf(digest),
         keyStateAt: (instance, digest) => affinity.shared.stateAt(instance, digest),
         settledKeyStateAt: (instance, digest) => affinity.shared.settledStateAt(instance, digest),
+        hasOtherCall: (instance, digest, call) => {
+          const { calls = 0 } =
+            affinity.keys.get(instance)?.get(digest, node.world.clock.now()) ?? {};
+          return calls > Number(node.tracker.of(instance).get(call) !== undefined);
+        },
         keepersOf: (instance) => node.tables.keepersOf(instance),
       },
       shedding,

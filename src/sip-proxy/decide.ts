@@ -10,9 +10,8 @@ import { followsAnother } from './classify.ts';
 import { transactionOf, waitForInstance } from './deliver.ts';
 import type { Directory, Holders } from './directory/directory.ts';
 import { dialsEmergency } from './emergency-call.ts';
-import type { KeyState } from '../cluster/messages/index.ts';
 import type { KeyMoves } from './failover/key-moves.ts';
-import { silenceFor, soleDigest, spareFor } from './failover/stakes.ts';
+import { silenceFor, soleDigest, spareFor, withoutKey } from './failover/stakes.ts';
 import { isFreeChoice } from '../routing/envelope.ts';
 import type { PendingKey } from '../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../routing/selection.ts';
@@ -195,25 +194,30 @@ export class Decider {
     const doubted = this.#doubtedHome(request, chosen);
     if (doubted === undefined) return this.#admit(chosen, request, transaction);
     const isOffered = this.#locator.offeredAt(request, chosen.keyDigest) !== undefined;
-    const use = isOffered ? 'active' : request.lookedUp?.keyUse;
-    if (use === undefined)
+    const isInUse = isOffered || request.lookedUp?.isInUse;
+    if (isInUse === undefined)
       return this.#findUse(request, transaction, {
         instance: doubted,
         keyDigest: chosen.keyDigest,
       });
-    if (use === 'unused') return this.#admit(chosen, request, transaction);
-    return this.#join(joining(chosen, doubted, view()), request, transaction, use);
+    if (!isInUse) return this.#admit(chosen, request, transaction);
+    return this.#join(joining(chosen, doubted, view()), request, transaction);
   }
 
   /** Routes a new session whose routing key is in use at a doubted instance; see `failover/stakes.ts`. */
-  #join(home: Located, request: SipRequest, transaction: string, use: KeyState): SipDecision {
+  #join(home: Located, request: SipRequest, transaction: string): SipDecision {
     const { presence, view } = this.#options;
     const { instance = '' } = home;
     const escape = home.isNew ? undefined : escapeOf(request, home, view());
     if (escape !== undefined) return this.#admit(escape, request, transaction);
-    const silence = silenceFor(request, home, use, this.#options);
+    const silence = silenceFor(request, home, this.#options);
     const spare = silence === 'long' ? spareFor(home, this.#options) : undefined;
-    if (spare !== undefined) return this.#admit({ ...spare, isNew: true }, request, transaction);
+    if (spare !== undefined)
+      return this.#admit(
+        { ...withoutKey(request.message, spare), isNew: true },
+        request,
+        transaction,
+      );
     // A directory entry would bind a request that cannot be delivered to the long wait.
     if (silence === 'short' && presence.waitsForSip(instance, 'session'))
       return this.#wait(request, home);
@@ -353,8 +357,8 @@ export class Decider {
   }
 
   #findUse(request: SipRequest, transaction: string, home: Assignment): SipDecision {
-    this.#searcher.findUse(request, transaction, home, (keyUse) =>
-      this.#resume(request, { transaction, keyUse }),
+    this.#searcher.findUse(request, transaction, home, (isInUse) =>
+      this.#resume(request, { transaction, isInUse }),
     );
     return handled;
   }
@@ -398,7 +402,7 @@ export class Decider {
       // If the link has failed meanwhile, the request must not fail over before its routing key has been looked up.
       const isOutdated = known === undefined && wasLinked && !isLinked();
       const queried = isOutdated ? undefined : { known, proposal };
-      this.#resume(request, { transaction, queried, keyUse: undefined });
+      this.#resume(request, { transaction, queried, isInUse: undefined });
     });
     return handled;
   }

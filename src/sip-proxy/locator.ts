@@ -8,6 +8,7 @@ import { isServing } from '../affinity/holds.ts';
 import { locateLeased, type Home } from '../affinity/key-overrides.ts';
 import type { Directory } from './directory/directory.ts';
 import type { KeyMoves } from './failover/key-moves.ts';
+import { soleDigest } from './failover/stakes.ts';
 import { fallbackKey, type Key, type PendingKey } from '../routing/routing-key.ts';
 import { LeastCalls, RoundRobin } from '../routing/selection.ts';
 import {
@@ -66,7 +67,10 @@ export class Locator {
     // Requests of an existing transaction or dialog are routed by their routing key. `sip.algorithm` and the
     // availability of instances apply only to new sessions.
     if (follows || toTag !== undefined) return locateKey(key, view);
-    const chosen = key.reason === 'fallback' ? this.#choose(key, message, view) : undefined;
+    const chosen =
+      key.reason === 'fallback'
+        ? this.#choose(key, message, view)
+        : this.#followParted(key, message);
     if (chosen !== undefined) return chosen;
     return locateLeased(key, this.homeFor(request, key.digest), view) ?? locateNew(key, view);
   }
@@ -100,6 +104,14 @@ export class Locator {
     const located = locateBalanced(roundRobin, 'round-robin', key, view);
     roundRobin.turn++;
     return located;
+  }
+
+  /** Routes the answer to a challenge whose call has failed over without its routing key. */
+  #followParted({ digest }: Key, message: SipMessage): Located | undefined {
+    const challenger = this.#directory.challengerOf(message);
+    if (challenger === undefined || challenger.keyDigest !== soleDigest(message, digest))
+      return undefined;
+    return locateKnown(challenger, this.#options.view());
   }
 
   /** Each pool has its own position, because two pools that get calls alternately would each skip every other turn. */

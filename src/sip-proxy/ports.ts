@@ -197,6 +197,8 @@ export interface TrackedCalls {
   readonly keyStateAt: (instance: string, digest: KeyDigest) => KeyState | undefined;
   /** The same, but without the calls that have not been answered. */
   readonly settledKeyStateAt: (instance: string, digest: KeyDigest) => KeyState | undefined;
+  /** Whether a routing key has a call at an instance besides the one with this `callName`. */
+  readonly hasOtherCall: (instance: string, digest: KeyDigest, call: string) => boolean;
   readonly keepersOf: (instance: string) => readonly string[];
 }
 

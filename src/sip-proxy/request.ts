@@ -1,4 +1,3 @@
-import type { KeyState } from '../cluster/messages/index.ts';
 import type { NumberPlan } from '../base/number-formats.ts';
 import {
   messageOf,
@@ -164,8 +163,8 @@ export interface LookupResults {
   readonly isKeyQueried?: boolean;
   /** The instance that has the routing key in use; undefined if there is none. */
   readonly holder?: string | undefined;
-  /** How the routing key is used at its silent instance; undefined until that has been looked up. */
-  readonly keyUse?: KeyState | undefined;
+  /** Whether the routing key is in use at its silent instance; undefined until that has been looked up. */
+  readonly isInUse?: boolean | undefined;
   /** Set once the directory has been asked to confirm a rejection. `stale` means that it has not done so in time. */
   readonly rejection?: Rejection | 'stale';
 }

@@ -67,18 +67,19 @@ for (const transport of ['UDP', 'TCP'] as const) {
           assert.equal(request.status, 200);
         });
 
-    it('a call to its phone waits for its return, while an emergency call of that phone leaves', () => {
-      const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
-      register();
-      run(1_000);
-      home.standStill();
-      const [emergency, call] = [dial(ann, '112'), dial(bob, 'ann')];
-      run(25_000);
-      assert.deepEqual(statusesOf(emergency, call), [200, undefined]);
-      home.goOn();
-      run(5_000);
-      assert.ok(serversOf(call).includes(home) && !serversOf(emergency).includes(home));
-    });
+    for (const number of ['112', '5550100'])
+      it(`a call to its phone waits for its return, while that phone's call to ${number} leaves`, () => {
+        const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
+        register();
+        run(1_000);
+        home.standStill();
+        const [outgoing, call] = [dial(ann, number), dial(bob, 'ann')];
+        run(25_000);
+        assert.deepEqual(statusesOf(outgoing, call), [200, undefined]);
+        home.goOn();
+        run(5_000);
+        assert.ok(serversOf(call).includes(home) && !serversOf(outgoing).includes(home));
+      });
 
     for (const [pauseMs, withinMs] of [
       [32_000, 31_900],
@@ -118,8 +119,9 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
   describe(`when a server rejects a call with a routing key, over ${transport}`, () => {
     it('the call fails over unless a call or a registration uses the key', () => {
-      const statuses = ['nothing', 'ringing', 'answered', 'registration'].map((use) => {
+      const statuses = ['nothing', 'trying', 'ringing', 'answered', 'registration'].map((use) => {
         const { run, home, ann, bob, dial, register } = scene(transport);
+        if (use === 'trying') home.behaviour = () => ({ delayMs: 9_000 });
         if (use === 'ringing') home.behaviour = () => ({});
         if (use === 'registration') register();
         else if (use !== 'nothing') dial(ann, 'ann');
@@ -129,25 +131,27 @@ for (const transport of ['UDP', 'TCP'] as const) {
         run(500);
         return call.status;
       });
-      assert.deepEqual(statuses, [200, 503, 503, 503]);
+      assert.deepEqual(statuses, [200, 503, 503, 503, 503]);
     });
 
-    it('a second caller that it accepts is never apart from the first', () => {
-      const outcomes = new Set();
-      for (let delayMs = 0; delayMs < 40; delayMs += 2) {
-        const { run, home, ann, bob, dial, serversOf } = scene(transport, {
-          seed: delayMs,
-          publicSpread: 'random',
-        });
-        const calls = [dial(ann, 'ann'), dial(bob, 'ann')];
-        home.behaviour = (id) =>
-          id === calls[0].callId ? { rejection: 503 } : { delayMs, ringMs: 10 };
-        run(1_000);
-        assert.equal(new Set(calls.flatMap(serversOf)).size, 1, `${delayMs} ms`);
-        outcomes.add(statusesOf(...calls).join(' '));
-      }
-      assert.deepEqual(outcomes, new Set(['503 200', '200 200']));
-    });
+    for (const isSecondRejected of [true, false])
+      it(`a second caller that it ${isSecondRejected ? 'rejects meets' : 'accepts is never apart from'} the first`, () => {
+        for (let delayMs = 0; delayMs < 24; delayMs += 3) {
+          const { run, home, ann, bob, dial, serversOf } = scene(transport, {
+            seed: delayMs,
+            publicSpread: 'random',
+          });
+          home.behaviour = (id) =>
+            isSecondRejected || id === first.callId ? { rejection: 503 } : { ringMs: 10 };
+          const first = dial(ann, 'ann');
+          run(delayMs);
+          const second = dial(bob, 'ann');
+          run(1_000);
+          assert.equal(new Set([first, second].flatMap(serversOf)).size, 1, `${delayMs} ms`);
+          assert.equal(second.status, 200);
+          if (isSecondRejected) assert.equal(first.status, 200);
+        }
+      });
   });
 
   it(`a silent pool ends its promises within 8 s and makes no more, over ${transport}`, () => {

@@ -359,6 +359,7 @@ export function pipelineOptions(
       holderOf: ignore,
       keyStateAt: () => 'unused',
       settledKeyStateAt: () => 'unused',
+      hasOtherCall: () => false,
       keepersOf: () => [],
       ...overrides,
     },

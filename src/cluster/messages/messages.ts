@@ -320,8 +320,8 @@ export interface KeyMoveQuery extends Omit<KeyUseQuery, 'kind'> {
   readonly kind: 'move-key';
   /** The next instance. It is empty in a query that changes nothing, and equals `instance` in one that withdraws a move. */
   readonly to: string;
-  /** Whether the routing key names the caller, so that a registration or a recent use does not count. */
-  readonly isCallers: boolean;
+  /** The `callName` of the leaving call, so that all others count as a use. It is empty if the instance is silent. */
+  readonly call: string;
 }
 
 /** Queries which instance is the primary of a replicated session. */

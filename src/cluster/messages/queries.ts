@@ -63,17 +63,11 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
   'move-key': {
     prefix: 'g',
     level: featureLevels.keyMoves,
-    encode: ({ digest, instance, to, isCallers }) =>
-      fields(`${Number(isCallers)}${to}`, instance, digest),
+    encode: ({ digest, instance, to, call }) => fields(`${call} ${to}`, instance, digest),
     decode(text, { instance, keyDigest: digest } = { instance: '', keyDigest: noDigest }) {
-      if (!/^[01]/.test(text) || !isKeyDigest(digest)) return undefined;
-      return {
-        kind: 'move-key',
-        digest,
-        instance,
-        to: text.slice(1),
-        isCallers: text.startsWith('1'),
-      };
+      const [call = '', to] = text.split(' ');
+      if (to === undefined || !isKeyDigest(digest)) return undefined;
+      return { kind: 'move-key', digest, instance, to, call };
     },
   },
   // The sender omits the peers that cannot replicate, so that the others keep their sessions in a mixed cluster.

@@ -52,6 +52,7 @@ export interface PresenceFacts {
   readonly upstreams: {
     isExpected(instance: string): boolean;
     unreachedSinceMs(instance: string): number | undefined;
+    awaitsSip(instance: string): boolean;
     awaitsHttp(instance: string): boolean;
     servesHttp(instance: string): boolean;
   };

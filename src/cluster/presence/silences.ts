@@ -27,7 +27,8 @@ export class Silences {
     const known = view().instances.get(instance);
     if (known === undefined || known.health === 'gone') return 'down';
     const sinceMs = this.#sinceMs.get(instance) ?? this.#cutOffSinceMs(instance);
-    if (sinceMs === undefined) return 'none';
+    // A link shows the exit of a peer before gossip does.
+    if (sinceMs === undefined) return this.#facts.upstreams.awaitsSip(instance) ? 'short' : 'none';
     return world.clock.now() - sinceMs < healthLimits.shortSilenceMs ? 'short' : 'long';
   }
 

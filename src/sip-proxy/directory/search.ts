@@ -8,12 +8,7 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { Waiting, WaitKind, WaitQueue } from '../waiting.ts';
 import { UnansweredQueries } from './unanswered-queries.ts';
-import {
-  keyStateAnswer,
-  keyStateOf,
-  type KeyState,
-  type Query,
-} from '../../cluster/messages/index.ts';
+import { keyStateAnswer, keyStateOf, type Query } from '../../cluster/messages/index.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { hostOf } from '../../cluster/tables/index.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
@@ -149,7 +144,7 @@ export class Searcher {
   }
 
   /**
-   * Finds out how a routing key is used at an instance. If no keeper of the instance responds, it counts as active.
+   * Finds out whether a routing key is in use at an instance. If no keeper of the instance responds, it may be.
    *
    * @param found Called exactly once, and synchronously if no query is sent.
    */
@@ -157,14 +152,14 @@ export class Searcher {
     request: SipRequest,
     transaction: string,
     { instance, keyDigest: digest }: Assignment,
-    found: (use: KeyState) => void,
+    found: (isInUse: boolean) => void,
   ): void {
     const { tracked, view, ports } = this.#options;
-    if (this.relayedKeys.has(instance, digest)) return found('active');
+    if (this.relayedKeys.has(instance, digest)) return found(true);
     const state = tracked.keyStateAt(instance, digest);
-    if (state === 'active' || state === 'idle') return found(state);
+    if (state === 'active' || state === 'idle') return found(true);
     const settle = this.hold(request, transaction, (answer) =>
-      found(keyStateOf(answer) ?? 'active'),
+      found(keyStateOf(answer) !== 'unused'),
     );
     if (settle === undefined) return;
     const isOther = (peer: string): boolean => peer !== view().self;

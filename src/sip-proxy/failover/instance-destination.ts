@@ -18,7 +18,7 @@ import {
 import { KeyBond } from './key-bond.ts';
 import type { KeyMoves } from './key-moves.ts';
 import { RetryBudget } from './retry-budget.ts';
-import { soleDigest } from './stakes.ts';
+import { withoutKey } from './stakes.ts';
 import { tagOfDigest } from '../../ring/index.ts';
 
 /** The parts of a peer that a failover between instances needs. */
@@ -137,7 +137,8 @@ export class InstanceDestination implements Destination {
   }
 
   hasLostKey(): boolean {
-    return this.#bond?.hasLostKey === true;
+    const home = this.#bond?.movedTo;
+    return home !== undefined && !this.rejectedBy.includes(home);
   }
 
   prepareFailover(
@@ -171,7 +172,9 @@ export class InstanceDestination implements Destination {
     const { windows, counters } = this.#tools.options;
     // The 487 of a call that the peer cancels does not show that the instance accepts calls.
     if (cause === 'no-progress') this.#isSettled = true;
-    if (cause !== 'key-moved' && (this.#isLastAttempt || this.isBound)) return false;
+    const stays =
+      cause === 'key-moved' ? isEmergencyCall(request) : this.#isLastAttempt || this.isBound;
+    if (stays) return false;
     const candidates = this.#candidates(cause).filter(
       (name) => windows?.hasRoom(name, request) !== false,
     );
@@ -188,13 +191,8 @@ export class InstanceDestination implements Destination {
 
   #moveTo(instance: string, request: SipRequest, isRetry: boolean): boolean {
     const { options, transactions, directory } = this.#tools;
-    let located = { ...this.#route.located, instance };
-    if (this.#bond?.release === 'alone')
-      located = {
-        ...located,
-        reason: 'fallback',
-        keyDigest: soleDigest(request.message, located.keyDigest),
-      };
+    const moved = { ...this.#route.located, instance };
+    const located = this.#bond?.release === 'alone' ? withoutKey(request.message, moved) : moved;
     const route = { ...this.#route, located };
     const attempt = {
       instance,

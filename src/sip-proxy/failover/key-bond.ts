@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { callName } from '../../calls/call-names.ts';
 import type { Silence } from '../../cluster/presence/index.ts';
 import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import { locateKnown } from '../../routing/locate.ts';
@@ -6,7 +7,7 @@ import { dialsEmergency } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { KeyMoves } from './key-moves.ts';
-import { isCallersKey } from './stakes.ts';
+import { isOfIdlePhone } from './stakes.ts';
 
 interface BondTools {
   readonly options: PipelineOptions;
@@ -15,7 +16,7 @@ interface BondTools {
 
 /** Keeps one attempt of a call at the instance of its routing key, until it is known that the call may leave. */
 export class KeyBond {
-  /** An emergency call leaves `alone`. Any other call leaves `with-key`, so it can go to only one instance. */
+  /** An emergency call and that of an idle phone leave `alone`. Any other call leaves `with-key`, so it can go to only one instance. */
   release: 'alone' | 'with-key' | undefined;
   readonly #digest: KeyDigest;
   readonly #instance: string;
@@ -31,10 +32,12 @@ export class KeyBond {
     this.#tools = tools;
   }
 
-  /** Whether another call has taken the routing key to an instance that accepts this one too. */
-  get hasLostKey(): boolean {
+  /** The instance to which another call has taken the routing key, if it accepts this call too. */
+  get movedTo(): string | undefined {
     const home = this.#tools.keyMoves.homeOf(this.#digest) ?? this.#instance;
-    return home !== this.#instance && acceptsNewSessions(this.#tools.options.view(), home);
+    return home !== this.#instance && acceptsNewSessions(this.#tools.options.view(), home)
+      ? home
+      : undefined;
   }
 
   /** Returns the other instances at which the call would meet the further calls of its routing key, the likeliest first. */
@@ -63,13 +66,17 @@ export class KeyBond {
   }
 
   #try(request: SipRequest, to: string | undefined, silence: Silence): void {
-    if (silence === 'down') this.release = 'with-key';
-    else if (dialsEmergency(request)) this.release = 'alone';
-    if (this.release !== undefined || to === undefined) return;
     const { options, keyMoves } = this.#tools;
-    const isCallers = silence === 'long' && isCallersKey(request.message, this.#digest, options);
+    const { message } = request;
+    const [digest, instance] = [this.#digest, this.#instance];
+    const isIdle =
+      silence === 'long' && isOfIdlePhone(message, { instance, keyDigest: digest }, options);
+    if (silence === 'down') this.release = 'with-key';
+    else if (isIdle || dialsEmergency(request)) this.release = 'alone';
+    if (this.release !== undefined || to === undefined) return;
+    const call = silence === 'none' ? callName(message.callId) : '';
     const waiting: (() => void)[] = (this.#waiting = []);
-    keyMoves.move({ digest: this.#digest, instance: this.#instance, isCallers }, to, (isMoved) => {
+    keyMoves.move({ digest, instance, call }, to, (isMoved) => {
       if (isMoved) this.release = 'with-key';
       this.#waiting = undefined;
       for (const done of waiting) done();

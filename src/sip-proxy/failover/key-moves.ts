@@ -12,7 +12,7 @@ import type { PipelineOptions } from '../ports.ts';
  * Lets a call with a routing key fail over if nothing else uses that key. The key moves with the call, because the first
  * two callers of a conference must meet even if its instance rejects one and accepts the other.
  *
- * 1. The ingress peer asks all peers whether they know of a use. A call that has not rung yet is none.
+ * 1. The ingress peer asks all peers whether they know of a use. A call that waits for a silent instance is none.
  * 2. It asks again, and names the next instance. From then on, a peer that does not object sends the key's new calls
  *    there, and moves its waiting calls there when the former instance responds to them.
  * 3. If a call has rung between the two queries, its ingress peer objects, and the move is withdrawn.
@@ -58,7 +58,8 @@ export class KeyMoves {
   homeOf(digest: KeyDigest): string | undefined {
     const moved = this.#moved.peek(digest);
     if (moved === undefined) return undefined;
-    const { now, presence } = this.#options;
+    const { now, presence, keyOverrides, view } = this.#options;
+    if (keyOverrides.pinnedTo(digest, view()) !== undefined) return undefined;
     const isSilent = presence.silenceOf(moved.from) !== 'none';
     const lifeMs = isSilent ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
     return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
@@ -67,13 +68,13 @@ export class KeyMoves {
   }
 
   /** Whether this peer knows of a use that keeps a routing key at its instance. */
-  #isInUse({ digest, instance, isCallers }: KeyMove): boolean {
+  #isInUse({ digest, instance, call }: KeyMove): boolean {
     const { tracked, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) === instance) return true;
     if (this.#ringingOf(digest).some((it) => it.instance === instance)) return true;
     const state = tracked.settledKeyStateAt(instance, digest);
     if (state === undefined) return tracked.keepersOf(instance).includes(view().self);
-    return state === 'active' || (state === 'idle' && !isCallers);
+    return state !== 'unused' || (call !== '' && tracked.hasOtherCall(instance, digest, call));
   }
 
   /** A call that was answered at once counts until the call table has its answer. */
@@ -84,6 +85,16 @@ export class KeyMoves {
 
   /** Tries to move a routing key, and calls `done`, possibly synchronously, with whether it has moved. */
   move(wish: KeyMove, to: string, done: (isMoved: boolean) => void): void {
+    const { schedule, now, tracked } = this.#options;
+    this.#tryMove(wish, to, (isMoved) => {
+      const state = tracked.settledKeyStateAt(wish.instance, wish.digest) ?? 'unused';
+      if (isMoved || wish.call === '' || state !== 'unused') return done(isMoved);
+      // The other use may be a call that the instance is rejecting at the same moment.
+      schedule(now() + leaseLimits.moveRetryMs, () => this.#tryMove(wish, to, done));
+    });
+  }
+
+  #tryMove(wish: KeyMove, to: string, done: (isMoved: boolean) => void): void {
     this.#ask({ ...wish, kind: 'move-key', to: '' }, (isUnused) => {
       if (!isUnused) return done(false);
       this.#ask({ ...wish, kind: 'move-key', to }, (isMoved) => {

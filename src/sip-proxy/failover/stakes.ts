@@ -1,12 +1,11 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
-import type { KeyState } from '../../cluster/messages/index.ts';
 import type { Silence } from '../../cluster/presence/index.ts';
 import { acceptsNewSessions, ringsFor } from '../../cluster/view/index.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
 import type { Located } from '../../routing/locate.ts';
 import { digestOf } from '../../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
-import { parseNameAddress, parseUri, type SipMessage } from '../../sip/index.ts';
+import { parseNameAddress, parseUri, type Assignment, type SipMessage } from '../../sip/index.ts';
 import { followsAnother } from '../classify.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
@@ -27,12 +26,21 @@ export function standsAlone(request: SipMessage): boolean {
   return request.method !== 'INVITE' && request.toTag === undefined && !followsAnother(request);
 }
 
-/** Whether a routing key names the caller. Only its registrar can reach a phone, but any server can take its calls. */
-export function isCallersKey(
+/** Whether a call has the routing key of its caller, who is in no other call. Any server can take that call. */
+export function isOfIdlePhone(
   invite: SipMessage,
-  digest: KeyDigest,
-  { keys }: PipelineOptions,
+  { instance, keyDigest }: Assignment,
+  options: PipelineOptions,
 ): boolean {
+  const isActive =
+    options.tracked.settledKeyStateAt(instance, keyDigest) === 'active' ||
+    options.keyOverrides.holds
+      .of(keyDigest)
+      .some((it) => it.instance === instance && !it.isRinging);
+  return !isActive && isCallersKey(invite, keyDigest, options);
+}
+
+function isCallersKey(invite: SipMessage, digest: KeyDigest, { keys }: PipelineOptions): boolean {
   const { user, host } = parseUri(parseNameAddress(invite.header('from') ?? '')?.uri ?? '') ?? {};
   if (user === undefined || user === parseUri(invite.requestUri)?.user) return false;
   return [user, `${user}@${host}`, `sip:${user}@${host}`].some(
@@ -44,18 +52,22 @@ export function isCallersKey(
 export function silenceFor(
   { message, cannotWait }: SipRequest,
   { instance = '', keyDigest }: Located,
-  use: KeyState,
   options: PipelineOptions,
 ): Silence {
   if (cannotWait) return 'long';
-  const mayLeave =
-    standsAlone(message) || (use === 'idle' && isCallersKey(message, keyDigest, options));
+  const mayLeave = standsAlone(message) || isOfIdlePhone(message, { instance, keyDigest }, options);
   return mayLeave ? options.presence.silenceOf(instance) : 'none';
 }
 
-/** Returns a digest in the same pool for an emergency call that leaves its routing key, so that no other call follows it. */
+/** Returns a digest in the same pool that only this call has. */
 export function soleDigest({ callId }: SipMessage, digest: KeyDigest): KeyDigest {
   return digestWithTag(digestOf(callId), tagOfDigest(digest));
+}
+
+/** Parts a call from its routing key, so that no other call follows it. A REGISTER takes its routing key along. */
+export function withoutKey(request: SipMessage, located: Located): Located {
+  if (request.method !== 'INVITE') return located;
+  return { ...located, reason: 'fallback', keyDigest: soleDigest(request, located.keyDigest) };
 }
 
 /** Routes a request to the next instance that accepts it. Returns undefined if there is none. */
