@@ -13,5 +13,6 @@ trunks:
     credentials: { user: account, password: secret-of-account } # for the peers' own BYEs and re-INVITEs
 rules: { file: rules.xml }
 health:
+  pauseMs: 15s # calls wait this long for a silent Asterisk or its peer
   probeUp: true # Asterisk announces `core stop gracefully` in its response to OPTIONS
   probeCalls: true # asks Asterisk about calls whose BYE may be lost; needs res_pjsip_dlg_options

@@ -39,7 +39,7 @@ export class RequestFence {
    */
   write(key: KeyDigest, apply: () => void): void {
     const store = this.#store;
-    const mayTakeBack = this.hasRung || store.wasOvertaken(key);
+    const mayTakeBack = this.hasRung || (this.session?.isHeld === false && store.wasOvertaken(key));
     if (mayTakeBack && this.session !== undefined) store.takeBack(this.session);
     if (store.hasLeft(key)) {
       this.hasLostOwnWrite = true;

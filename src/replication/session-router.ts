@@ -514,7 +514,7 @@ export class SessionRouter {
       // A process that has just started may not have its link to the primary yet.
       if (
         this.#time.now() - this.#startedMs < sessionLimits.resumeMs &&
-        this.#options.detours.mayBeAlive(to)
+        this.#options.detours.isSearching(to)
       )
         this.#time.after(sessionLimits.keptMs, () => this.#ask(key, pass, unknown, gone));
       else if (gone === undefined || gone === self) this.#ask(key, pass, unknown, to);

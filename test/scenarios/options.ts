@@ -174,7 +174,7 @@ const table = {
           return party === failing ? 503 : undefined;
         });
       },
-      // A call with a routing key from a rule does not fail over after a 503.
+      // A call whose routing key is in use does not fail over after a 503.
       excludes: [{ key: 'rule' }],
     },
     /** The first server that gets a call sends only 100 Trying for all calls, and so does the first gateway of a trunk. */

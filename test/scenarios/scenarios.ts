@@ -137,6 +137,25 @@ scenario('congested-carrier', async (rig) => {
   { sprayer: 'per-packet' },
 );
 
+scenario('full-server', async (rig) => {
+  let full: unknown;
+  rig.rejections.push((party, { method }) => {
+    if (party.role !== 'server' || method !== 'INVITE' || party !== (full ??= party))
+      return undefined;
+    rig.journal.unhealthy.add(party);
+    return 503;
+  });
+  const room = rig.inside();
+  const calls = await rig.establish([rig.dial(rig.caller(), room), rig.dial(rig.caller(), room)]);
+  rig.expect(calls[0]!.to === calls[1]!.to, 'the first two callers of a room did not meet');
+  await rig.hangUp(calls);
+}).without(
+  ...similar,
+  ...(['lost', 'rejected', 'stalled'] as const).map((attempt) => ({ attempt })),
+  { instances: 'embedded' },
+  { key: 'none' },
+);
+
 scenario('lost-bye', async (rig) => {
   const all = await rig.establish([...rig.dialIn(several), ...(await rig.dialOut(several / 2))]);
   await rig.pass(1_000);

@@ -282,9 +282,10 @@ describe('An incoming call that a server rejects with 503', () => {
     assert.deepEqual([deliveries(a, 'INVITE').length, deliveries(a, 'ACK').length], [2, 2]);
   });
 
-  it('stays where a rule put it, and the caller gets the 503 without Retry-After', () => {
+  it('stays where its routing key is in use, and the caller gets the 503 without Retry-After', () => {
     const { a } = cluster();
     a.rules = roomRules;
+    a.pipeline.options.tracked.settledKeyStateAt = () => 'active';
     a.route({ extra: ['X-Room: 7'] });
     respond(a, a.last.message, 503, [['Retry-After', '30']]);
     assert.deepEqual([a.delivered.length, answers(a)], [1, [503]]);
@@ -453,9 +454,10 @@ describe('The failover policy for servers', () => {
     assert.deepEqual([deliveries(a, 'INVITE').length, answers(a)], [2, [100, 100, 408]]);
   });
 
-  it('keeps a stalled call where a rule put it, and ends a late answer', () => {
+  it('keeps a stalled call where its routing key is in use, and ends a late answer', () => {
     const { a, run } = clusterWith({ progressMs: 3_000 });
     a.rules = roomRules;
+    a.pipeline.options.tracked.settledKeyStateAt = () => 'active';
     a.route({ extra: ['X-Room: 7'] });
     respond(a, a.last.message, 100);
     run(3_000);

@@ -55,6 +55,10 @@ export class LocalSessions implements SessionStore {
     return 0;
   }
 
+  wasOvertaken(): boolean {
+    return false;
+  }
+
   hasDiscardedSince(): boolean {
     return false;
   }
