@@ -122,7 +122,8 @@ const sharedProcesses = [
  * processes start first, so that the longest simulation does not run alone at the end.
  */
 const sharedSimulations = [
-  '{chaos,scenarios}/*',
+  'chaos/chaos',
+  '{chaos/{installed,scorecard,single-faults},scenarios/*}',
   'sim/[a-h]*',
   'sim/[i-z]*',
   'sim/overload/*',

@@ -7,7 +7,8 @@ const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
 /**
  * Returns the `needsResend` of a request from a connection to a server on a connection. Nobody retransmits
  * it, and a connection loses its unread bytes when it breaks. The request is therefore sent again once the link to the
- * server's peer, or this peer's own connection to the server, has been replaced.
+ * server's peer, or this peer's own connection to the server, has been replaced, or once this peer has adopted the server.
+ * A re-INVITE has no failover policy, so it is also sent again when its server is down.
  */
 export function watchLink(
   { message, arrival }: SipRequest,
@@ -19,10 +20,14 @@ export function watchLink(
   if (target === undefined) return undefined;
   if (target.applications.length === 0 || target.sipTransport === 'UDP') return undefined;
   const end = target.isServer === true || instance === view().instance ? 'server' : 'peer';
+  const isReInvite = message.method === 'INVITE' && message.toTag !== undefined;
   let link = presence.latestLinkTo(instance, end);
   return () => {
     const former = link;
     link = presence.latestLinkTo(instance, end);
-    return link > former;
+    if (link > former) return true;
+    const silence = presence.silenceOf(instance);
+    const isAdopted = end === 'peer' && view().instances.get(instance)?.isServer === true;
+    return isAdopted ? silence === 'none' : silence === 'down' && isReInvite;
   };
 }
