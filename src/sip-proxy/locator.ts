@@ -141,7 +141,7 @@ export class Locator {
     const { message, lookedUp } = request;
     return (
       this.offeredAt(request, digest) ??
-      this.#keyMoves.homeOf(digest) ??
+      (message.method === 'INVITE' ? this.#keyMoves.homeOf(digest) : undefined) ??
       this.#homeOf(digest, message) ??
       lookedUp?.holder
     );

@@ -134,6 +134,20 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual(statuses, [200, 503, 503, 503, 503]);
     });
 
+    it('its own call stays, and a call that all servers reject takes no registration along', () => {
+      const { run, servers, home, bob, dial, register } = scene(transport);
+      home.behaviour = () => ({ rejection: 503 });
+      const own = home.call('sip:ann@10.0.0.100');
+      run(1_000);
+      for (const server of servers) server.behaviour = home.behaviour;
+      const call = dial(bob, 'ann');
+      run(2_000);
+      home.reply = (request) => ({ status: request.method === 'REGISTER' ? 202 : 200 });
+      const registration = register();
+      run(100);
+      assert.deepEqual(statusesOf(own, call, registration), [503, 503, 202]);
+    });
+
     for (const isSecondRejected of [true, false])
       it(`a second caller that it ${isSecondRejected ? 'rejects meets' : 'accepts is never apart from'} the first`, () => {
         for (let delayMs = 0; delayMs < 24; delayMs += 3) {

@@ -320,8 +320,10 @@ export interface KeyMoveQuery extends Omit<KeyUseQuery, 'kind'> {
   readonly kind: 'move-key';
   /** The next instance. It is empty in a query that changes nothing, and equals `instance` in one that withdraws a move. */
   readonly to: string;
-  /** The `callName` of the leaving call, so that all others count as a use. It is empty if the instance is silent. */
+  /** The `callName` of the leaving call. */
   readonly call: string;
+  /** Whether the instance is silent, so that the calls that wait for it are no use. */
+  readonly isSilent: boolean;
 }
 
 /** Queries which instance is the primary of a replicated session. */

@@ -63,11 +63,12 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
   'move-key': {
     prefix: 'g',
     level: featureLevels.keyMoves,
-    encode: ({ digest, instance, to, call }) => fields(`${call} ${to}`, instance, digest),
+    encode: ({ digest, instance, to, call, isSilent }) =>
+      fields(`${Number(isSilent)}${call} ${to}`, instance, digest),
     decode(text, { instance, keyDigest: digest } = { instance: '', keyDigest: noDigest }) {
-      const [call = '', to] = text.split(' ');
+      const [call = '', to] = text.slice(1).split(' ');
       if (to === undefined || !isKeyDigest(digest)) return undefined;
-      return { kind: 'move-key', digest, instance, to, call };
+      return { kind: 'move-key', digest, instance, to, call, isSilent: text.startsWith('1') };
     },
   },
   // The sender omits the peers that cannot replicate, so that the others keep their sessions in a mixed cluster.

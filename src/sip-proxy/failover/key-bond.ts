@@ -74,9 +74,9 @@ export class KeyBond {
     if (silence === 'down') this.release = 'with-key';
     else if (isIdle || dialsEmergency(request)) this.release = 'alone';
     if (this.release !== undefined || to === undefined) return;
-    const call = silence === 'none' ? callName(message.callId) : '';
+    const wish = { digest, instance, call: callName(message.callId), isSilent: silence !== 'none' };
     const waiting: (() => void)[] = (this.#waiting = []);
-    keyMoves.move({ digest, instance, call }, to, (isMoved) => {
+    keyMoves.move(wish, to, (isMoved) => {
       if (isMoved) this.release = 'with-key';
       this.#waiting = undefined;
       for (const done of waiting) done();

@@ -28,6 +28,7 @@ interface Rung {
 }
 
 interface Moved {
+  readonly call: string;
   readonly from: string;
   readonly to: string;
   readonly atMs: number;
@@ -38,7 +39,8 @@ export class KeyMoves {
   readonly #searcher: Searcher;
   /** The calls that have rung through this peer, by routing key. The call table does not tell them from silent ones. */
   readonly #rung = new BoundedCache<readonly Rung[]>(forwardingLimits.callsRemembered);
-  readonly #moved = new BoundedCache<Moved | undefined>(forwardingLimits.callsRemembered);
+  /** The latest moves of each routing key. A call withdraws only its own. */
+  readonly #moved = new BoundedCache<readonly Moved[]>(forwardingLimits.callsRemembered);
 
   constructor(options: PipelineOptions, searcher: Searcher) {
     this.#options = options;
@@ -56,7 +58,7 @@ export class KeyMoves {
    * INVITE at a silent instance is older, and would take precedence over it.
    */
   homeOf(digest: KeyDigest): string | undefined {
-    const moved = this.#moved.peek(digest);
+    const moved = this.#moved.peek(digest)?.at(-1);
     if (moved === undefined) return undefined;
     const { now, presence, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) !== undefined) return undefined;
@@ -68,13 +70,13 @@ export class KeyMoves {
   }
 
   /** Whether this peer knows of a use that keeps a routing key at its instance. */
-  #isInUse({ digest, instance, call }: KeyMove): boolean {
+  #isInUse({ digest, instance, call, isSilent }: KeyMove): boolean {
     const { tracked, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) === instance) return true;
     if (this.#ringingOf(digest).some((it) => it.instance === instance)) return true;
     const state = tracked.settledKeyStateAt(instance, digest);
     if (state === undefined) return tracked.keepersOf(instance).includes(view().self);
-    return state !== 'unused' || (call !== '' && tracked.hasOtherCall(instance, digest, call));
+    return state !== 'unused' || (!isSilent && tracked.hasOtherCall(instance, digest, call));
   }
 
   /** A call that was answered at once counts until the call table has its answer. */
@@ -88,7 +90,7 @@ export class KeyMoves {
     const { schedule, now, tracked } = this.#options;
     this.#tryMove(wish, to, (isMoved) => {
       const state = tracked.settledKeyStateAt(wish.instance, wish.digest) ?? 'unused';
-      if (isMoved || wish.call === '' || state !== 'unused') return done(isMoved);
+      if (isMoved || wish.isSilent || state !== 'unused') return done(isMoved);
       // The other use may be a call that the instance is rejecting at the same moment.
       schedule(now() + leaseLimits.moveRetryMs, () => this.#tryMove(wish, to, done));
     });
@@ -106,10 +108,12 @@ export class KeyMoves {
 
   /** Handles a query of any peer, and returns whether this one objects. */
   objects(query: KeyMoveQuery): boolean {
-    const { digest, instance: from, to } = query;
-    if (to === from) this.#moved.set(digest, undefined);
-    else if (this.#isInUse(query)) return true;
-    else if (to !== '') this.#moved.set(digest, { from, to, atMs: this.#options.now() });
+    const { digest, instance: from, to, call } = query;
+    if (to !== from && this.#isInUse(query)) return true;
+    if (to === '') return false;
+    const others = this.#moved.peek(digest)?.filter((it) => it.call !== call) ?? [];
+    const added = to === from ? [] : [{ call, from, to, atMs: this.#options.now() }];
+    this.#moved.set(digest, [...others, ...added].slice(-leaseLimits.ringingCallsMax));
     return false;
   }
 

@@ -146,13 +146,14 @@ function policyOf(
 
 /** Whether nothing but its routing key binds a new call to its instance. */
 function followsOnlyKey(
-  { message, recognised, isStandIn }: SipRequest,
+  { message, recognised, isStandIn, sender }: SipRequest,
   { located }: SipRoute,
   { view }: PipelineOptions,
 ): boolean {
   if (view().level < featureLevels.keyMoves || view().ring.members.length < 2) return false;
   if (isStandIn || recognised.stamp !== undefined || located.reason === 'addressed') return false;
-  return namedCall(message) === undefined;
+  // The outgoing leg of a server's own call uses the routing key at that server.
+  return sender !== located.instance && namedCall(message) === undefined;
 }
 
 /** Whether any instance can serve a new call. */
