@@ -33,7 +33,11 @@ export class ResponseRelay {
     const { status, cseqMethod, secondVia } = messageOf(message);
     // A late final response could make the ingress peer end or retry a call, so it must take only one of the two ways.
     const isDecisive = cseqMethod === 'INVITE' && status >= 200;
-    if (isDecisive && !isSent && secondVia?.transport === 'UDP') return false;
+    if (isDecisive && !isSent && secondVia?.transport === 'UDP') {
+      // A 487 causes no retry, and a server on 127.0.0.1 gets it only through its own peer.
+      if (status === 487) this.keep(peer, message);
+      return false;
+    }
     return (this.#store(peer, message, presenceLimits.resumedResponsesMs) && isDecisive) || isSent;
   }
 

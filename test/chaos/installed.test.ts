@@ -23,6 +23,7 @@ describe('a message that one fault has stranded still arrives', () => {
     [130, "a trunk's 487 at a peer that has seen neither the INVITE nor the CANCEL"],
     [232, "a TCP phone's 487 in the link to a hung ingress peer"],
     [844, "a TCP server's 487 in the link to a dead ingress peer"],
+    [3539, "a WebSocket phone's 487 at a peer that resumes without links"],
     [81, 'an INVITE between two connections in the link to a host that restarts'],
     [1339, 'a REGISTER in the connection to a server that restarts'],
   ] as const)
