@@ -209,4 +209,6 @@ export const featureLevels = {
   ringingLegs: 8,
   /** A call takes an unused routing key to the next instance. An older peer would not send the next caller after it. */
   keyMoves: 8,
+  /** A resumed peer drops an old INVITE between two connections. An older ingress peer would not send it again. */
+  resentInvites: 8,
 } as const;

@@ -2,7 +2,7 @@ import { featureLevels } from '../cluster/features.ts';
 import { isReturned, type Envelope } from '../routing/envelope.ts';
 import { compareRings } from '../routing/ring-comparison.ts';
 import { parseSipMessage, type Rejection, type SipMessage } from '../sip/index.ts';
-import { sipSocketLimits } from '../sip/limits.ts';
+import { sipSocketLimits, transactionLimits } from '../sip/limits.ts';
 import type { Arrival } from './arrival.ts';
 import { isForOwnInstance, noInstance } from './deliver.ts';
 import { answerRequest } from './local-response.ts';
@@ -127,11 +127,13 @@ export class RelayedRequests {
     return isStale && isRetransmitted(message) ? 'stale-relayed' : undefined;
   }
 
-  /** The ingress peer retransmits for a client on a connection if the server uses UDP. Its call may be over by now. */
+  /** The ingress peer retransmits for a client on a connection if the server uses UDP, or after a long pause. Its call may be over by now. */
   #isRepeatedInvite({ method }: SipMessage): boolean {
-    const { instance, instances } = this.#options.view();
+    const { instance, instances, level } = this.#options.view();
     const { applications = [], sipTransport } = instances.get(instance) ?? {};
-    return method === 'INVITE' && applications.length > 0 && sipTransport === 'UDP';
+    if (method !== 'INVITE' || applications.length === 0) return false;
+    const isExpired = this.#options.peer.isResumingInCluster(transactionLimits.timeoutMs);
+    return sipTransport === 'UDP' || (isExpired && level >= featureLevels.resentInvites);
   }
 
   /** Routes a returned request again, from its original bytes and without the instance that returned it. */

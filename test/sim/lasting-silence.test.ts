@@ -168,18 +168,21 @@ for (const transport of ['UDP', 'TCP'] as const) {
       });
   });
 
-  it(`requests in the link to a hung sidecar peer reach a server within 8 s, over ${transport}`, () => {
+  it(`requests in the link to a hung sidecar peer reach a server within 8 s and only once, over ${transport}`, () => {
     const options = { remoteServers: 0, publicSpread: 'floating' } as const;
     const { site, run, home, dial } = scene(transport, options);
     const peer = home.name.replace('-app', '');
     if (site.reached[0] === peer) site.moveAddresses();
     const phone = site.client('second', transport);
     phone.user = 'ann';
-    site.pause(peer, 600_000);
+    site.pause(peer, 45_000);
     const [call, registration] = [dial(phone, '112'), { status: 0 }];
     phone.register('ann', (status) => (registration.status = status));
     run(8_000);
     assert.deepEqual(statusesOf(call, registration), [200, 200]);
+    const { length } = home.received;
+    run(45_000);
+    assert.equal(home.received.length, length);
   });
 
   it(`a silent pool ends its promises within 8 s and makes no more, over ${transport}`, () => {

@@ -29,7 +29,7 @@ export interface PresenceFacts {
   readonly world: {
     readonly clock: Clock;
     readonly links: LinkFacts;
-    readonly sip: { stalls: { isResuming(): boolean } };
+    readonly sip: { stalls: { isResuming(stallMsMin?: number): boolean } };
     readonly sipServers?: { connectionCountOf(instance: string): number } | undefined;
     readonly httpServers: { poolOf(instance: string): unknown };
   };

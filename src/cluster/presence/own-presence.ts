@@ -7,7 +7,7 @@ export interface OwnPresence {
   /** Whether the messages now being read were queued during a pause that was long enough for sessions to fail over. */
   readonly isResuming: () => boolean;
   /** Whether it is resuming, and other peers may have served retransmissions of these messages. A late INVITE would ring again. */
-  readonly isResumingInCluster: () => boolean;
+  readonly isResumingInCluster: (stallMsMin?: number) => boolean;
   /** Whether a link that was closed during the pause is still down, so that requests would fail over. */
   readonly isRelinking: () => boolean;
   /** Whether this peer has yet to compare its tables with those of its neighbours after the pause. The call starts that. */
@@ -29,7 +29,8 @@ export function ownPresenceOf(
   let relinkingUntilMs = -Infinity;
   return {
     isResuming,
-    isResumingInCluster: () => isResuming() && hasHadOtherPeers(view()),
+    isResumingInCluster: (stallMsMin) =>
+      world.sip.stalls.isResuming(stallMsMin) && hasHadOtherPeers(view()),
     isRelinking: () => {
       if (isResuming()) relinkingUntilMs = world.clock.now() + pauseLimits.resumingMsMax;
       if (world.clock.now() >= relinkingUntilMs) return false;
