@@ -4,6 +4,7 @@ import type { Binding } from '../../scenarios/rig/rig.ts';
 import { peerOf, type Site } from '../../sim/site/site.ts';
 import type { Evidence, Suspect, Violation } from '../evidence.ts';
 import { peerEnds, type Outage } from '../faults.ts';
+import { resetMs } from '../reasons/circumstances.ts';
 import { onlyConnection } from '../reasons/only-connection.ts';
 import { onlyCopy } from '../reasons/only-copy.ts';
 
@@ -82,9 +83,14 @@ function isCutOff(
 
 /** Covers a call whose party has sent a message to the dead peer, and has no path on which to repeat it. */
 function exemptionOfStranded(hops: readonly Hop[], death: Outage, plan: Plan): string | undefined {
+  // A party learns only after some time that its connection has ended, even if the host is back sooner.
+  const untilMs = Math.max(
+    death.toMs,
+    plan.serverTransport === 'TCP' ? death.stoppedMs + resetMs : 0,
+  );
   const stranded = hops
     .filter(({ leg, from, to }) => leg === 'outside' && receiverOf(to, from) === death.peers[0])
-    .filter(({ atMs, fate }) => atMs <= death.toMs && (atMs >= death.fromMs || fate !== 'arrived'));
+    .filter(({ atMs, fate }) => atMs <= untilMs && (atMs >= death.fromMs || fate !== 'arrived'));
   const isOfServer = ({ from }: Hop): boolean => from.endsWith('-app');
   if (plan.transport !== 'UDP' && !stranded.every(isOfServer)) return 'connection-lost';
   if (!stranded.some(isOfServer)) return undefined;
