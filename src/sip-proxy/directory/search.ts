@@ -154,7 +154,7 @@ export class Searcher {
     { instance, keyDigest: digest }: Assignment,
     found: (isInUse: boolean) => void,
   ): void {
-    const { tracked, view, ports } = this.#options;
+    const { tracked, view, ports, presence } = this.#options;
     if (this.relayedKeys.has(instance, digest)) return found(true);
     const state = tracked.keyStateAt(instance, digest);
     if (state === 'active' || state === 'idle') return found(true);
@@ -170,10 +170,11 @@ export class Searcher {
         (answer) => settle(answer ?? keyStateAnswer(instance, 'unused')),
         request.arrival.address,
       );
-    if (state === 'unused') return findRelayed();
+    // Without a link to the instance's peer, this peer may have missed the latest calls.
+    if (state === 'unused' && presence.ofLink(instance) === 'up') return findRelayed();
     const keepers = tracked.keepersOf(instance).filter(isOther);
     ports.query(keepers, { kind: 'find-use', digest, instance }, (answer) =>
-      keyStateOf(answer) === 'unused' ? findRelayed() : settle(answer),
+      (keyStateOf(answer) ?? state) === 'unused' ? findRelayed() : settle(answer),
     );
   }
 
