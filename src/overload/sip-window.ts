@@ -48,6 +48,7 @@ export class Window {
   #decayedAtMs = 0;
   #clearedAtMs = -Infinity;
   #lastDelayMs = 0;
+  #lastDelayAtMs = -Infinity;
   /** The delay of the latest first response that was no rejection. */
   #servedDelayMs = 0;
   #lateAtMs = -Infinity;
@@ -80,7 +81,9 @@ export class Window {
   /** The number of requests without a response. */
   waiting(nowMs: number): number {
     const { targetMs } = this.usual;
-    const lostMs = windowLimits.lostMs + (targetMs < Infinity ? targetMs : 0) + this.#lastDelayMs;
+    const leastMs = windowLimits.lostMs + (targetMs < Infinity ? targetMs : 0);
+    // An instance with a long queue keeps responding. Otherwise the last delay was that of an outage.
+    const lostMs = leastMs + (nowMs - this.#lastDelayAtMs < leastMs ? this.#lastDelayMs : 0);
     while (this.#oldestAgeMs(nowMs) > lostMs) this.#oldest++;
     return this.#next - this.#oldest;
   }
@@ -183,6 +186,7 @@ export class Window {
       return;
     } else if (delayMs < windowLimits.lostMs) return;
     this.#lastDelayMs = delayMs;
+    this.#lastDelayAtMs = nowMs;
     if (isLate) this.#lateAtMs = nowMs;
     if (kind.isPrompt) this.#judgePrompt(delayMs, nowMs);
   }
