@@ -40,7 +40,7 @@ export interface FloatingPresence {
   readonly address: string;
   readonly isHeld: boolean;
   /** Whether the address belongs to an inner sprayer, so that every host should have it. */
-  readonly isSprayed?: boolean;
+  readonly isSprayed?: true;
 }
 
 /** Collects data in one process. `core/monitor.ts` calls its methods. */

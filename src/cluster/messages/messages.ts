@@ -322,7 +322,7 @@ export interface KeyMoveQuery extends Omit<KeyUseQuery, 'kind'> {
   readonly to: string;
   /** The `callName` of the leaving call. */
   readonly call: string;
-  /** Whether the instance is silent, so that the calls that wait for it are no use. */
+  /** Whether the instance is silent, so that the calls that wait for it do not count as a use. */
   readonly isSilent: boolean;
 }
 

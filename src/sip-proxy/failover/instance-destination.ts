@@ -136,7 +136,8 @@ export class InstanceDestination implements Destination {
     const view = this.#tools.options.view();
     const { cause, extent, health } = view.unavailable.get(this.#instance) ?? {};
     const isReported = cause === 'reported' && (extent === 'suspicion' || health === 'gone');
-    const hasVanished = this.#isServer && !view.instances.has(this.#instance);
+    // Over UDP, the next retransmission leaves an instance that is no longer in the view.
+    const hasVanished = this.isReliable && this.#isServer && !view.instances.has(this.#instance);
     return (isReported || hasVanished) && this.#candidates('silence').length > 0;
   }
 

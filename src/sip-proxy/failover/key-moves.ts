@@ -12,7 +12,7 @@ import type { PipelineOptions } from '../ports.ts';
  * Lets a call with a routing key fail over if nothing else uses that key. The key moves with the call, because the first
  * two callers of a conference must meet even if its instance rejects one and accepts the other.
  *
- * 1. The ingress peer asks all peers whether they know of a use. A call that waits for a silent instance is none.
+ * 1. The ingress peer asks all peers whether they know of a use. A call that waits for a silent instance does not count.
  * 2. It asks again, and names the next instance. From then on, a peer that does not object sends the key's new calls
  *    there, and moves its waiting calls there when the former instance responds to them.
  * 3. If a call has rung between the two queries, its ingress peer objects, and the move is withdrawn.

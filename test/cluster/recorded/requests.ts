@@ -32,7 +32,10 @@ const laterReport: Partial<PeerReport> = {
   ],
   absentSeeds: [{ seed: '10.0.0.3:7946', name: 'p3', forMs: 12_000 }],
   floating: {
-    addresses: [{ address: '192.0.2.10', isHeld: true, forMs: 9_000 }],
+    addresses: [
+      { address: '192.0.2.10', isHeld: true, forMs: 9_000 },
+      { address: '192.0.2.20', isHeld: true, isSprayed: true },
+    ],
     holdersForMs: 9_000,
     moves: [{ atUnixMs: 1_800_000_000_000, from: 'p3', to: 'p2' }],
   },
