@@ -5,7 +5,7 @@ import type { Rejection, SipMessage } from '../sip/index.ts';
 import { Decider } from './decide.ts';
 import { deliver, waitForInstance } from './deliver.ts';
 import type { Searcher } from './directory/search.ts';
-import { spareFor, standsAlone } from './failover/stakes.ts';
+import { isRepeatable, spareFor } from './failover/stakes.ts';
 import { HeldRequests } from './held-requests.ts';
 import { pipelineLimits, retryLimits } from './limits.ts';
 import { cancelAccepted } from './own-response.ts';
@@ -93,12 +93,13 @@ export class InstanceRouter {
     );
   }
 
-  /** Takes a request that has nothing to lose away from a silent instance, even if an earlier copy has gone there. */
+  /** Moves a request that another instance can serve away from a silent instance, even if an earlier copy has gone there. */
   #withoutWait({ message, cannotWait }: SipRequest, route: SipRoute): SipRoute {
     const { options } = this.#tools;
     const { located } = route;
     const isOverdue =
-      standsAlone(message) && options.presence.silenceOf(located.instance ?? '') === 'long';
+      isRepeatable(message, located, options) &&
+      options.presence.silenceOf(located.instance ?? '') === 'long';
     const mayLeave =
       (isOverdue || (cannotWait === true && !located.isNew)) && located.reason !== 'addressed';
     const spare = mayLeave ? spareFor(located, options) : undefined;

@@ -4,7 +4,7 @@ import { rulesOf, section } from '../dcr/request.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, StrictAgent } from './site/strict-agent.ts';
 
-/* Tests who waits for a server that is silent or rejects calls, and for how long. */
+/* Tests which requests wait for a server that is silent or rejects calls, and for how long. */
 
 /** A room or a user in To is the routing key, and a call to a number has the key of its caller. */
 const rules = rulesOf(
@@ -80,6 +80,48 @@ for (const transport of ['UDP', 'TCP'] as const) {
         run(5_000);
         assert.ok(serversOf(call).includes(home) && !serversOf(outgoing).includes(home));
       });
+
+    it('a MESSAGE to its phone reaches no second server', () => {
+      const { run, servers, home, bob, register } = scene(transport);
+      register();
+      run(1_000);
+      for (const server of servers) server.reply = () => ({ status: server === home ? 200 : 404 });
+      home.standStill();
+      const statuses = [];
+      for (const delayMs of [9_000, 3_000]) {
+        bob.send('MESSAGE', 'sip:ann@example.com', {}, (status) => statuses.push(status));
+        run(delayMs);
+      }
+      home.goOn();
+      run(8_000);
+      assert.deepEqual(statuses, [200, 200]);
+    });
+
+    it('a phone that is pinned to it waits for its return', () => {
+      const { site, run, home, ann, dial, serversOf, register } = scene(transport);
+      void site.cluster.running[0].core.state.setPin('ann', home.name.replace('-app', ''));
+      run(2_000);
+      home.standStill();
+      const early = [dial(ann, '5550100'), register()];
+      run(9_000);
+      const requests = [...early, dial(ann, '5550100'), register()];
+      run(2_000);
+      assert.deepEqual(statusesOf(...requests), [undefined, 0, undefined, 0]);
+      home.goOn();
+      run(8_000);
+      assert.deepEqual(statusesOf(...requests), [200, 200, 200, 200]);
+      assert.ok([requests[0], requests[2]].flatMap(serversOf).every((it) => it === home));
+    });
+
+    it("a phone's emergency call waits for it if there is no other server", () => {
+      const { run, home, ann, dial } = scene(transport, { remoteServers: 1 });
+      home.standStill();
+      const call = dial(ann, '112');
+      run(12_000);
+      home.goOn();
+      run(5_000);
+      assert.equal(call.status, 200);
+    });
 
     for (const [pauseMs, withinMs] of [
       [32_000, 31_900],

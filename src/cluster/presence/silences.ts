@@ -3,7 +3,7 @@ import type { PresenceFacts } from './facts.ts';
 
 /**
  * For how long an instance has not responded, whether its server or its peer is the cause. All requests wait out a
- * `short` silence. Only those that have something to lose wait out a `long` one, and none waits once it is `down`.
+ * `short` silence. Only those that depend on its state wait out a `long` one, and none waits once it is `down`.
  */
 export type Silence = 'none' | 'short' | 'long' | 'down';
 

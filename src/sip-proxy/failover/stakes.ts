@@ -11,33 +11,46 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
 /*
- * Only a request that has something to lose waits long for a silent instance.
+ * A request waits long for a silent instance only if another instance could not serve it correctly.
  *
  * | Request                                               | Leaves its instance                             |
  * |-------------------------------------------------------|-------------------------------------------------|
  * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
  * | A call whose routing key is only its own registration | after a short silence                           |
- * | Any other request outside a dialog, such as REGISTER  | after a short silence                           |
- * | A request in a dialog, or a call whose key is in use  | when the instance is down, see `health.pauseMs` |
+ * | A REGISTER, or a similar request outside a dialog     | after a short silence                           |
+ * | Any other request, or one whose routing key is pinned | when the instance is down, see `health.pauseMs` |
  */
 
-/** Whether a request is neither a call nor part of a dialog or of another transaction. */
-export function standsAlone(request: SipMessage): boolean {
-  return request.method !== 'INVITE' && request.toTag === undefined && !followsAnother(request);
+/** A paused server still serves its copy of a request, so a user would get these twice. */
+const nonIdempotentMethods: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'REFER']);
+
+/** Whether a second instance may get a request, because it belongs to no dialog, transaction or pin. */
+export function isRepeatable(
+  request: SipMessage,
+  { instance = '', keyDigest }: Located,
+  options: PipelineOptions,
+): boolean {
+  if (nonIdempotentMethods.has(request.method) || request.toTag !== undefined) return false;
+  return !followsAnother(request) && !isPinned({ instance, keyDigest }, options);
 }
 
-/** Whether a call has the routing key of its caller, who is in no other call. Any server can take that call. */
+function isPinned({ instance, keyDigest }: Assignment, options: PipelineOptions): boolean {
+  return options.keyOverrides.pinnedTo(keyDigest, options.view()) === instance;
+}
+
+/** Whether a call has the routing key of its caller, who is in no other call and has no pin. Any server can take that call. */
 export function isOfIdlePhone(
   invite: SipMessage,
   { instance, keyDigest }: Assignment,
   options: PipelineOptions,
 ): boolean {
-  const isActive =
+  const isBound =
+    isPinned({ instance, keyDigest }, options) ||
     options.tracked.settledKeyStateAt(instance, keyDigest) === 'active' ||
     options.keyOverrides.holds
       .of(keyDigest)
       .some((it) => it.instance === instance && !it.isRinging);
-  return !isActive && isCallersKey(invite, keyDigest, options);
+  return !isBound && isCallersKey(invite, keyDigest, options);
 }
 
 function isCallersKey(invite: SipMessage, digest: KeyDigest, { keys }: PipelineOptions): boolean {
@@ -51,11 +64,14 @@ function isCallersKey(invite: SipMessage, digest: KeyDigest, { keys }: PipelineO
 /** Returns the silence of a new request's instance as far as it lets that request leave, which it does if it is `long`. */
 export function silenceFor(
   { message, cannotWait }: SipRequest,
-  { instance = '', keyDigest }: Located,
+  located: Located,
   options: PipelineOptions,
 ): Silence {
   if (cannotWait) return 'long';
-  const mayLeave = standsAlone(message) || isOfIdlePhone(message, { instance, keyDigest }, options);
+  const { instance = '', keyDigest } = located;
+  const mayLeave =
+    isRepeatable(message, located, options) ||
+    isOfIdlePhone(message, { instance, keyDigest }, options);
   return mayLeave ? options.presence.silenceOf(instance) : 'none';
 }
 

@@ -12,7 +12,7 @@ import type { SipRequest, SipRoute } from '../request.ts';
 import { isReliableTo, soleDestination, type Transactions } from '../transactions/index.ts';
 import { watchLink } from './link-watch.ts';
 import { poolFailover } from './pool-failover.ts';
-import { spareFor, standsAlone } from './stakes.ts';
+import { isRepeatable, spareFor } from './stakes.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
 import {
   budgetOf,
@@ -79,7 +79,7 @@ function watchUnrepeated(
 ): void {
   const { message, isStandIn } = request;
   if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return;
-  const ends = standsAlone(message) ? ['long', 'down'] : ['down'];
+  const ends = isRepeatable(message, located, options) ? ['long', 'down'] : ['down'];
   const hasNewLink = watchLink(request, instance, options);
   const needsResend = (): boolean =>
     hasNewLink?.() === true ||

@@ -8,6 +8,7 @@ import type { Rejection, SipMessage } from '../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../sip/transaction-timers.ts';
 import { noInstance } from '../deliver.ts';
+import { dialsEmergency } from '../emergency-call.ts';
 import { isPoolSilent } from '../failover/stakes.ts';
 import { forwardingLimits } from '../limits.ts';
 import { sendTrying } from '../local-response.ts';
@@ -269,7 +270,9 @@ export class SilentCalls {
   }
 
   #isPromiseBroken(call: SilentCall): boolean {
-    return this.#ageOf(call) >= forwardingLimits.promiseMs && this.#isHopeless(call);
+    if (this.#ageOf(call) < forwardingLimits.promiseMs || !this.#isHopeless(call)) return false;
+    // A phone has no second site, so its emergency call keeps the chance that a server returns.
+    return call.request.trunk !== undefined || !dialsEmergency(call.request);
   }
 
   #query(name: string, done: (hasResponded: boolean, isCertain: boolean) => void): void {

@@ -70,7 +70,7 @@ function exemptionOfDeath(
   return kind === 'split-conference' ? undefined : exemptionOfStranded(ofCall, death, plan);
 }
 
-/** A server on 127.0.0.1 can have no shared address, so it is out of reach once its peer is gone for good. */
+/** A server on 127.0.0.1 can have no shared address, so it is out of reach if its peer never returns. */
 function isCutOff(
   { instance }: Suspect,
   hops: readonly Hop[],

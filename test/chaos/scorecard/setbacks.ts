@@ -20,7 +20,7 @@ export const setbacks: readonly Setback[] = [
   },
   {
     cases: /(?:inner|sprayer) servers-off brief/u,
-    traffics: ['free-key', 'used-key', 'emergency'],
+    traffics: ['free-key', 'used-key'],
     worst: '4/4/8',
     reason:
       'A call that has had 100 Trying before all servers were known to be off gets 500 within 8 s, so that its carrier can leave.',
