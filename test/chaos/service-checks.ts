@@ -69,9 +69,13 @@ function expectedStatuses(exchange: Exchange, all: readonly Exchange[]): number[
 
 /** Each caller reaches a server that has the answered calls of its routing key. */
 function* missedConferences(
-  { workload }: Evidence,
+  { workload, rig }: Evidence,
   calls: readonly TrackedCall[],
 ): Iterable<Violation> {
+  // A caller who has cancelled is no member, even if a paused server answers afterwards.
+  const cancelledAtMs = ({ callId }: TrackedCall): number =>
+    rig.journal.exchanges.find((it) => it.callId === callId && it.method === 'CANCEL')?.atMs ??
+    Infinity;
   const members = calls
     .filter(({ key }) => key !== undefined)
     .flatMap((call) => workload.legsOf(call).map((leg) => ({ ...leg, call })))
@@ -81,6 +85,7 @@ function* missedConferences(
     const homes: Party[] = members
       .filter((it) => it.call.key === call.key && it.dialog.invite!.atMs < call.atMs - overlapMs)
       .filter((it) => (it.dialog.endedAtMs ?? Infinity) > atMs + overlapMs)
+      .filter((it) => cancelledAtMs(it.call) > atMs)
       .map((it) => it.party);
     if (homes.length === 0 || homes.includes(party)) continue;
     const text = `${call.callId} reached ${party.name} at ${Math.round(atMs)} ms, while ${call.key} was at ${homes[0]!.name}`;

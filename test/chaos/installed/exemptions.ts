@@ -30,18 +30,20 @@ export function exemptionOf(
   );
 }
 
-/** Whether a call depends on a connection that its client had to the paused holder of the floating addresses. */
+/** Whether a call or a REGISTER depends on a connection that its client had to the paused holder of the floating addresses. */
 function hasLostConnection(
-  { kind, suspects }: Violation,
+  { kind, suspects, callId = '' }: Violation,
   { rig, nemesis, insight }: Evidence,
 ): boolean {
-  if (kind !== 'request-fails' || rig.plan.transport === 'UDP') return false;
-  const { call, toMs } = suspects![0]!;
+  if (!['request-fails', 'register-fails'].includes(kind) || rig.plan.transport === 'UDP')
+    return false;
+  const { call, instance, toMs } = suspects![0]!;
   const [pause] = nemesis.during(['pause'], 0, toMs);
   if (pause === undefined) return false;
-  const { from, target, callId, atMs } = call!;
   const wasConnected = (client: string, id = callId): boolean =>
     insight.wasConnected(client, firstHolder, pause.toMs, id) === true;
+  if (call === undefined) return wasConnected(instance);
+  const { from, target, atMs } = call;
   if (from.role !== 'server') return wasConnected(from.name);
   if (!('phone' in target)) return false;
   const { phone } = target as Binding;
@@ -84,13 +86,12 @@ function isCutOff(
 /** Covers a call whose party has sent a message to the dead peer, and has no path on which to repeat it. */
 function exemptionOfStranded(hops: readonly Hop[], death: Outage, plan: Plan): string | undefined {
   // A party learns only after some time that its connection has ended, even if the host is back sooner.
-  const untilMs = Math.max(
-    death.toMs,
-    plan.serverTransport === 'TCP' ? death.stoppedMs + resetMs : 0,
-  );
+  const isLost = ({ atMs, fate, to }: Hop): boolean =>
+    fate !== 'arrived' &&
+    atMs <= death.stoppedMs + (/\((?:TCP|TLS|WSS?)\)/u.test(to) ? resetMs : 0);
   const stranded = hops
     .filter(({ leg, from, to }) => leg === 'outside' && receiverOf(to, from) === death.peers[0])
-    .filter(({ atMs, fate }) => atMs <= untilMs && (atMs >= death.fromMs || fate !== 'arrived'));
+    .filter((hop) => isLost(hop) || (hop.atMs >= death.fromMs && hop.atMs <= death.toMs));
   const isOfServer = ({ from }: Hop): boolean => from.endsWith('-app');
   if (plan.transport !== 'UDP' && !stranded.every(isOfServer)) return 'connection-lost';
   if (!stranded.some(isOfServer)) return undefined;
