@@ -74,8 +74,9 @@ function* missedConferences(
 ): Iterable<Violation> {
   // A caller who has cancelled is no member, even if a paused server answers afterwards.
   const cancelledAtMs = ({ callId }: TrackedCall): number =>
-    rig.journal.exchanges.find((it) => it.callId === callId && it.method === 'CANCEL')?.atMs ??
-    Infinity;
+    rig.journal.exchanges.find(
+      (it) => it.callId === callId && it.method === 'CANCEL' && it.sent !== undefined,
+    )?.atMs ?? Infinity;
   const members = calls
     .filter(({ key }) => key !== undefined)
     .flatMap((call) => workload.legsOf(call).map((leg) => ({ ...leg, call })))

@@ -190,6 +190,20 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual(statusesOf(own, call, registration), [503, 503, 202]);
     });
 
+    it('a phone that registers after a moved call has failed gets its next call', () => {
+      const { run, servers, home, bob, dial, register } = scene(transport);
+      for (const server of servers)
+        server.behaviour = () => ({ rejection: server === home ? 503 : 404 });
+      const missed = dial(bob, 'ann');
+      run(2_000);
+      register();
+      home.behaviour = () => ({ ringMs: 10 });
+      run(500);
+      const call = dial(bob, 'ann');
+      run(500);
+      assert.deepEqual(statusesOf(missed, call), [404, 200]);
+    });
+
     for (const isSecondRejected of [true, false])
       it(`a second caller that it ${isSecondRejected ? 'rejects meets' : 'accepts is never apart from'} the first`, () => {
         for (let delayMs = 0; delayMs < 24; delayMs += 3) {

@@ -60,9 +60,13 @@ export class KeyMoves {
   homeOf(digest: KeyDigest): string | undefined {
     const moved = this.#moved.peek(digest)?.at(-1);
     if (moved === undefined) return undefined;
-    const { now, presence, keyOverrides, view } = this.#options;
+    const { now, presence, keyOverrides, tracked, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) !== undefined) return undefined;
     const isSilent = presence.silenceOf(moved.from) !== 'none';
+    const isUsedAt = (instance: string): boolean =>
+      (tracked.settledKeyStateAt(instance, digest) ?? 'unused') !== 'unused';
+    // The moved call may have failed, and its callee may since have registered at the former instance.
+    if (!isSilent && isUsedAt(moved.from) && !isUsedAt(moved.to)) return undefined;
     const lifeMs = isSilent ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
     return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
       ? moved.to

@@ -18,7 +18,7 @@ import type { SipRequest } from '../request.ts';
  * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
  * | A call whose routing key is only its own registration | after a short silence                           |
  * | A REGISTER, or a similar request outside a dialog     | after a short silence                           |
- * | Any other request, or one whose routing key is pinned | when the instance is down, see `health.pauseMs` |
+ * | Any other request, or one with a pinned key in use    | when the instance is down, see `health.pauseMs` |
  */
 
 /** A paused server still serves its copy of a request, so a user would get these twice. */

@@ -42,7 +42,7 @@ function hasLostConnection(
   if (pause === undefined) return false;
   const wasConnected = (client: string, id = callId): boolean =>
     insight.wasConnected(client, firstHolder, pause.toMs, id) === true;
-  if (call === undefined) return wasConnected(instance);
+  if (call === undefined) return toMs === Infinity && wasConnected(instance);
   const { from, target, atMs } = call;
   if (from.role !== 'server') return wasConnected(from.name);
   if (!('phone' in target)) return false;
