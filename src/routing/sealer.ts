@@ -1,4 +1,10 @@
-import { createCipheriv, createHmac, timingSafeEqual } from 'node:crypto';
+import {
+  createCipheriv,
+  createHmac,
+  createSecretKey,
+  timingSafeEqual,
+  type KeyObject,
+} from 'node:crypto';
 
 /** The characters of base64url, which need no escaping anywhere in a SIP message. */
 export const sealAlphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
@@ -7,9 +13,10 @@ export const sealAlphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxy
 const tagCharacters = 12;
 const sealPattern = new RegExp(`^[\\w-]{${tagCharacters},}$`, 'u');
 
+/** Node accepts a `KeyObject` much faster than a buffer, which it must examine at each use. */
 interface SealKey {
-  readonly tag: Buffer;
-  readonly cipher: Buffer;
+  readonly tag: KeyObject;
+  readonly cipher: KeyObject;
 }
 
 /**
@@ -22,8 +29,8 @@ export class Sealer {
   /** @param secrets those of `stamps.keys`; the first one seals, and all of them open */
   constructor(secrets: readonly Uint8Array[]) {
     this.#keys = secrets.map((secret) => ({
-      tag: macOf(secret, 'seal tag'),
-      cipher: macOf(secret, 'seal cipher'),
+      tag: createSecretKey(macOf(secret, 'seal tag')),
+      cipher: createSecretKey(macOf(secret, 'seal cipher')),
     }));
   }
 
@@ -45,7 +52,7 @@ export class Sealer {
   }
 }
 
-function macOf(key: Uint8Array, text: string): Buffer {
+function macOf(key: Uint8Array | KeyObject, text: string): Buffer {
   return createHmac('sha256', key).update(text).digest();
 }
 
