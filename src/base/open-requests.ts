@@ -12,6 +12,7 @@ export interface ClientVia {
 }
 
 const { openMax, slotsPerRow } = openRequestLimits;
+const slotsPerBlock = 64;
 
 /**
  * Tracks SIP requests that await a final response, with their start time and the statistics that will count the
@@ -27,6 +28,8 @@ export class OpenRequests {
    * counted. The slot's transaction hash stays for a while, so that retransmissions are recognised.
    */
   readonly #answers = new Array<ResponseStats | undefined>(openMax).fill(undefined);
+  /** Has a 1 for each block of slots that may hold a pending request, so that a sweep skips the other blocks. */
+  readonly #usedBlocks = new Uint8Array(openMax / slotsPerBlock);
 
   /**
    * Records that a request is sent to an instance. A request that is already pending, because it is a retransmission or
@@ -43,6 +46,7 @@ export class OpenRequests {
     if (known >= 0 && nowMs - this.#sinceMs[known]! < transactionTimeouts.timeoutMs) return true;
     const slot = known >= 0 ? known : this.#freeSlot(name, nowMs);
     if (slot < 0) return false;
+    this.#usedBlocks[Math.floor(slot / slotsPerBlock)] = 1;
     this.#names[slot] = name;
     this.#sinceMs[slot] = nowMs;
     this.#answers[slot] = answers;
@@ -68,7 +72,12 @@ export class OpenRequests {
 
   /** Counts all requests that have timed out as unanswered. */
   sweep(nowMs: number): void {
-    for (let slot = 0; slot < openMax; slot++) this.#isFree(slot, nowMs);
+    const used = this.#usedBlocks;
+    for (let block = used.indexOf(1); block >= 0; block = used.indexOf(1, block + 1)) {
+      used[block] = 0;
+      for (let slot = block * slotsPerBlock; slot < (block + 1) * slotsPerBlock; slot++)
+        if (!this.#isFree(slot, nowMs)) used[block] = 1;
+    }
   }
 
   #find(name: number): number {

@@ -19,7 +19,7 @@ const { sipRequestsMax, slotsPerRequest } = windowLimits;
  * response to the original would look fast, and the window would open although the instance has a long queue.
  */
 export class RequestSlots<Sent extends Entry> {
-  readonly #slots: (Sent | undefined)[] = Array.from({ length: sipRequestsMax }, () => undefined);
+  readonly #slots = new Array<Sent | undefined>(sipRequestsMax).fill(undefined);
 
   find(id: number): Sent | undefined {
     for (let step = 0; step < slotsPerRequest; step++) {

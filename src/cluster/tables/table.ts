@@ -174,7 +174,7 @@ export class SharedTable<Value> {
 
   /** Expires the next batch of live entries, and removes the tombstones that were written before a given time. */
   sweep(tombstonesBeforeMs: number): void {
-    if (Object.values(this.#counts).every((count) => count === 0)) return;
+    if (this.#counts.live + this.#counts.tombstones + this.#counts.retained === 0) return;
     for (const shard of this.#host.shards.values()) {
       const section = shard.sections.get(this.#definition.name);
       if (section === undefined) continue;
