@@ -2,6 +2,7 @@ import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { Member, Party } from '../scenarios/rig/deployment.ts';
 import { Office } from '../scenarios/rig/office.ts';
 import type { Binding, Browser, PlacedCall, Rig, Target, User } from '../scenarios/rig/rig.ts';
+import { withCallId } from './dialog-index.ts';
 import { serverEnds, type Nemesis } from './faults.ts';
 import { afterLull, Dice, type History, type Lull } from './history.ts';
 
@@ -218,8 +219,7 @@ export class Workload {
   legsOf({ callId }: TrackedCall): Leg[] {
     const legs: Leg[] = [];
     for (const party of this.#rig.parties) {
-      for (const dialog of party.agent.received)
-        if (dialog.callId === callId) legs.push({ party, dialog });
+      for (const dialog of withCallId(party.agent.received, callId)) legs.push({ party, dialog });
     }
     return legs;
   }

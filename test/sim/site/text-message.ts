@@ -5,16 +5,18 @@ import { stampSecret } from '../../../src/testing/configs.ts';
 
 const stamper = new Stamper([{ id: 'k1', secret: Buffer.from(stampSecret) }]);
 
-const longNames: Record<string, string> = {
-  v: 'via',
-  f: 'from',
-  t: 'to',
-  i: 'call-id',
-  m: 'contact',
-  k: 'supported',
-  c: 'content-type',
-  l: 'content-length',
-};
+const longNames: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    v: 'via',
+    f: 'from',
+    t: 'to',
+    i: 'call-id',
+    m: 'contact',
+    k: 'supported',
+    c: 'content-type',
+    l: 'content-length',
+  }),
+);
 
 /** A SIP message. The strict user agent does not share the product's parser, nor its mistakes. */
 export class TextMessage {
@@ -34,9 +36,10 @@ export class TextMessage {
     for (const line of lines) {
       const colon = line.indexOf(':');
       const written = line.slice(0, colon).toLowerCase();
-      const name = longNames[written] ?? written;
-      const values = line.slice(colon + 1).split(',');
-      this.#headers.set(name, [...this.all(name), ...values.map((value) => value.trim())]);
+      const name = longNames.get(written) ?? written;
+      const text = line.slice(colon + 1);
+      const values = text.includes(',') ? text.split(',').map((it) => it.trim()) : [text.trim()];
+      this.#headers.set(name, this.#headers.get(name)?.concat(values) ?? values);
     }
     this.status = start.startsWith('SIP/') ? Number(start.slice(8, 11)) : 0;
     this.head = head;
