@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { describe, it, type TestContext } from 'node:test';
-import { programFile } from '../../src/cli/package.ts';
 import { outputLimits } from '../../src/cli/limits.ts';
 import { freeTcpPort } from '../support/free-port.ts';
+import { main } from '../support/program.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 import { freeBasePort } from './free-base-port.ts';
@@ -60,7 +60,7 @@ application: { kind: embedded, module: ./noisy.mjs }
 type Output = number | 'pipe' | 'ignore';
 
 function run(t: TestContext, args: readonly string[], out: Output, err: Output): ChildProcess {
-  const child = spawn(process.execPath, [programFile(), ...args], { stdio: ['ignore', out, err] });
+  const child = spawn(process.execPath, [main, ...args], { stdio: ['ignore', out, err] });
   t.after(() => child.kill('SIGKILL'));
   return child;
 }
@@ -182,7 +182,7 @@ describe('a peer whose output is blocked', () => {
   it('serves while its terminal is stopped', linux, async (t) => {
     if (!requireTool('script', t)) return;
     const { admin, start } = await setUp(t);
-    const command = [process.execPath, programFile(), ...start].map((word) => `"${word}"`);
+    const command = [process.execPath, main, ...start].map((word) => `"${word}"`);
     const terminal = spawn('script', ['-qc', `exec ${command.join(' ')}`, '/dev/null']);
     t.after(() => terminal.kill('SIGKILL'));
     const { pid } = JSON.parse(await lineWith(terminal.stdout, '{"pid"')) as { pid: number };

@@ -187,7 +187,7 @@ export class WatchedPeer {
       '--exit-with-parent',
     ];
     // Many start at once: those after the first need not compile again.
-    const env = { ...process.env, NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache') };
+    const env = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env };
     const [file, parameters] = command(process.execPath, args);
     const child = spawn(file, parameters, { stdio: ['pipe', 'pipe', 'pipe'], env });
     this.#child = child;

@@ -64,7 +64,7 @@ export class GossipProcess {
     this.name = config.name;
     this.port = config.port;
     // Many start at once: those after the first need not compile again.
-    const env = { ...process.env, NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache') };
+    const env = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env };
     this.#process = fork(main, [JSON.stringify(config)], { serialization: 'advanced', env });
     this.#process.on('message', (report: GossipReport) => {
       this.#take(report);

@@ -8,6 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import type { PeerStatus } from '../../../src/admin/index.ts';
 import { TestNetwork, type Station } from '../../support/namespaces.ts';
+import { main } from '../../support/program.ts';
 import { asked } from '../../support/waiting.ts';
 
 /*
@@ -190,10 +191,9 @@ export class Engine {
   /** Writes `dist/main.js` as the compiler does, with a shebang and not executable, and runs the RUN instruction. */
   #buildImage(): void {
     const [shebang] = shipped('src/main.ts').split('\n');
-    const main = pathToFileURL(join(repository, 'src/main.ts')).href;
     write(
       join(this.#image, instruction('WORKDIR'), 'dist/main.js'),
-      `${shebang!}\nimport(${JSON.stringify(main)});\n`,
+      `${shebang!}\nimport(${JSON.stringify(pathToFileURL(main).href)});\n`,
     );
     mkdirSync(join(this.#image, 'usr/local/bin'), { recursive: true });
     execFileSync('sh', ['-c', instruction('RUN').replaceAll(' /', ` ${this.#image}/`)]);
