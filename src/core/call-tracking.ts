@@ -35,6 +35,8 @@ export class CallTracking {
   readonly #timer: Timer;
   /** The instances that were down in the previous view. */
   readonly #down = new Set<string>();
+  /** The instances that were joining in the previous view. */
+  #joining: readonly string[] = [];
   /** The instances whose SIP port is closed, if this peer has recorded that. */
   readonly #closed = new Set<string>();
 
@@ -127,6 +129,19 @@ export class CallTracking {
       else if (applications.length > 0 && this.#down.delete(name) && sharesTables(view()))
         tracker.history.returned(name);
     }
+    this.#recordAdoptedReturns();
+  }
+
+  /** A server that starts together with its peer is adopted, and so gets calls before that peer can record its return. */
+  #recordAdoptedReturns(): void {
+    const { tracker, view } = this.#node;
+    const { instances } = view();
+    for (const name of this.#joining)
+      if (instances.get(name)?.isServer === true && sharesTables(view()))
+        tracker.history.returned(name);
+    this.#joining = [...instances.values()]
+      .filter((it) => it.status === 'joining')
+      .map((it) => it.name);
   }
 
   stop(): void {
