@@ -3,6 +3,7 @@
 // Types for an embedded application module.
 export type {
   Address,
+  AlarmRun,
   ApplicationContext,
   Authentication,
   BridgedCall,
@@ -19,6 +20,9 @@ export type {
   EmbeddedSipRequest,
   EmbeddedSipResponse,
   EmbeddedWebSocket,
+  FetchBindings,
+  FetchContext,
+  InternalRequestInit,
   OptionalInStubs,
   OutgoingCall,
   OutgoingRequest,

@@ -13,7 +13,8 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../http/index.ts';
-import type { ClientGone, ServeHttp } from '../http-proxy/exchange/ports.ts';
+import { httpTimeouts } from '../http/limits.ts';
+import type { ClientGone, ExchangeContext, ServeHttp } from '../http-proxy/exchange/ports.ts';
 import { pathRedactor } from '../http-proxy/issuers/id-rules.ts';
 import type { IssuedIds } from '../http-proxy/issuers/issued-ids.ts';
 import { IssuerSearch } from '../http-proxy/issuers/issuer-search.ts';
@@ -123,6 +124,27 @@ export class HttpProxy {
         activeAt === undefined
           ? issuers.ask(digest, client, done)
           : node.affinity.lookups.ask(activeAt, digest, done),
+    };
+  }
+
+  /** Returns the context of a listener without a socket. */
+  memoryContext(): ExchangeContext {
+    const { counters, clock, log } = this.#node.world;
+    return {
+      ...this.forListeners,
+      counters,
+      serveElsewhere: undefined,
+      passed: () => undefined,
+      timeouts: httpTimeouts,
+      rules: undefined,
+      log,
+      isDraining: false,
+      get nowMs() {
+        return clock.now();
+      },
+      get date() {
+        return new Date(clock.unixMs()).toUTCString();
+      },
     };
   }
 

@@ -25,6 +25,7 @@ import { RequestKeys, type OwnKey } from './request-keys.ts';
 import {
   RequestSessions,
   noIds,
+  noSession,
   type RequestCookies,
   type RequestSession,
 } from './request-sessions.ts';
@@ -98,6 +99,16 @@ export class HttpChooser {
     const activeAt = this.#keyLookups?.dueFor(choice.keyDigest, session.stamped!, view);
     if (activeAt === undefined) return choice;
     return { kind: 'asking', question: choice.keyDigest, activeAt, client: '' };
+  }
+
+  /** Chooses the instances for a given routing key, whatever session the request names. */
+  chooseFor(
+    routingKey: string,
+    request: ReceivedRequest,
+    view: ClusterView,
+  ): HttpChoice | PendingKey {
+    const key = this.keys.named(routingKey);
+    return 'kind' in key ? key : this.#withBindingKey(key, request, noSession, view);
   }
 
   /**

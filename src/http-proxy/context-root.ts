@@ -71,7 +71,8 @@ export interface ResolvedRoot extends ContextRoot {
 /** The parts of a request that select its context root. */
 export type Addressed = Pick<ReceivedRequest, 'host' | 'target'>;
 
-const noRoot = resolved('', [{ path: '', kind: 'web' }]);
+/** The settings of a request that no context root matches. */
+export const noRoot: ResolvedRoot = resolved('', [{ path: '', kind: 'web' }]);
 
 /** Finds the context root of a request among those of its host. The longest path wins, and any other request counts as `web`. */
 export class ContextRoots {

@@ -51,6 +51,8 @@ export interface ResponseRules {
 
 /** A client connection, as its ingress peer sees it, with the rules of its listener for the current request. */
 export interface HttpRemote {
+  /** Set if the client is this peer's module, which names the session itself. */
+  readonly internal?: { readonly routingKey: string; readonly pool: string };
   /** The Forwarded and X-Forwarded-* headers set in the configuration. They override those that a proxy sent. */
   readonly stated?: HeaderBlock | undefined;
   readonly requestChanges?: HeaderChanges | undefined;

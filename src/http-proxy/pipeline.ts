@@ -2,7 +2,12 @@ import type { KeyDigest } from '../base/key-digest.ts';
 import type { HttpAccessLog } from '../diagnostics/logs/http-access-log.ts';
 import { defaultPool } from '../base/pool.ts';
 import { httpDefaults } from '../http/limits.ts';
-import type { HeaderBlock, ReceivedRequest, RequestHead, ResponseHead } from '../http/index.ts';
+import {
+  HeaderBlock,
+  type ReceivedRequest,
+  type RequestHead,
+  type ResponseHead,
+} from '../http/index.ts';
 import { type ClusterView, isOptionalPool, viewOfPool } from '../cluster/view/index.ts';
 import type { OpenConnections } from '../affinity/open-connections.ts';
 import { featureLevels } from '../cluster/features.ts';
@@ -29,7 +34,7 @@ import { takersFrom } from './takers.ts';
 import type { TraceIdSource } from './traceparent.ts';
 import { SourceQuota } from '../base/source-quota.ts';
 import { AccessControl, type HttpDenial } from './access-control.ts';
-import type { ResolvedRoot } from './context-root.ts';
+import { noRoot, type ResolvedRoot } from './context-root.ts';
 import { climbsAmbiguously } from './request-path.ts';
 import { nameOfRoot } from './root-timeouts.ts';
 import { BodyKeySearch, type KeyedRequest } from './exchange/body-key-search.ts';
@@ -148,7 +153,7 @@ export class HttpPipeline {
 
   /** Call this once for each request, before {@link decide}; see {@link AccessControl.admit}. */
   admit(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number | undefined {
-    return this.#access.admit(request, remote);
+    return remote.internal === undefined ? this.#access.admit(request, remote) : undefined;
   }
 
   /** The number of instances that may receive one request, including the first. */
@@ -205,6 +210,7 @@ export class HttpPipeline {
     if (remote.redirectToHttpsPort !== undefined && !isHttps(request, remote)) {
       return this.#toHttps(request, remote, remote.redirectToHttpsPort);
     }
+    if (remote.internal !== undefined) return this.#decideInternal(request, remote);
     if (endsHere(request)) return { kind: 'options' };
     const root = this.#routers.roots.of(request);
     const redirect = redirectOfRoot(request, root);
@@ -219,6 +225,18 @@ export class HttpPipeline {
     const search =
       request.framing.kind === 'none' ? undefined : this.#bodySearch(request, remote, root);
     return search ?? this.#decideIn(pool, view, request, remote, root, hasAsked);
+  }
+
+  /** Routes a module's request by its routing key alone. Context roots and cookies are meant for clients. */
+  #decideInternal(request: ReceivedRequest, remote: HttpRemote): HttpDecision {
+    const { routingKey, pool } = remote.internal!;
+    const view = viewOfPool(this.#parts.view(), pool);
+    if (view === undefined) return this.#withoutInstance(request, remote, pool);
+    const { chooser, cookies } = this.#routers.of(pool);
+    const choice = chooser.chooseFor(routingKey, request, view);
+    if ('kind' in choice) return choice;
+    if (choice.candidates.length === 0) return this.#withoutInstance(request, remote, pool);
+    return this.#route(request, remote, noRoot, choice, cookies.read([]), view, pool);
   }
 
   #bodySearch(
@@ -335,7 +353,7 @@ export class HttpPipeline {
   ): HttpDecision {
     const { routing, counters } = this.#parts;
     const { basis, candidates, keyDigest, isRestamped, home } = choice;
-    if (this.#sheds(choice))
+    if (remote.internal === undefined && this.#sheds(choice))
       return { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds };
     const isMovable = this.#routers.of(pool).chooser.isMovable(basis, root);
     const first = isMovable ? this.#spill(choice, view) : undefined;
@@ -390,7 +408,8 @@ export class HttpPipeline {
         (this.#parts.routing.unavailableHost === undefined ||
           isOptionalPool(route.view, route.pool)),
     };
-    return this.#withOptionalMembers(envelope, route);
+    const isInternal = route.remote.internal !== undefined;
+    return this.#withOptionalMembers(isInternal ? { ...envelope, isInternal } : envelope, route);
   }
 
   #withOptionalMembers(envelope: Envelope, route: HttpRoute): Envelope {
@@ -411,6 +430,7 @@ export class HttpPipeline {
    * @param instance the instance that responded
    */
   responseCookies(route: HttpRoute, instance: string, response: ResponseHead): HeaderBlock {
+    if (route.remote.internal !== undefined) return HeaderBlock.empty;
     const { stamps } = this.#routers.of(route.pool);
     return stamps.of(route, instance, response, this.#parts.epochSeconds);
   }
@@ -498,7 +518,7 @@ export class HttpPipeline {
     const { routing, counters } = this.#parts;
     const { unavailableHost, viaName } = routing;
     const pseudonym = viaName === '' ? httpDefaults.via : viaName;
-    if (unavailableHost === undefined) return undefined;
+    if (unavailableHost === undefined || remote.internal !== undefined) return undefined;
     const { host, mode } = unavailableHost;
     if (mode === 'redirect') {
       counters.count('http_redirects', 'unavailable');

@@ -52,17 +52,20 @@ export class RequestKeys {
     const keys = this.#keys();
     const affinityKey =
       affinityKeyOf(request.target, this.#affinityKeys) ?? this.#bodyKeyOf(request, root);
-    if (affinityKey !== undefined) {
-      const key = keys.affinity(affinityKey);
-      return key.kind === 'pending'
-        ? key
-        : { basis: 'affinity-key', digest: digestInPool(key.digest, this.#pool) };
-    }
+    if (affinityKey !== undefined) return this.named(affinityKey);
     if (root.kind !== 'converged' || !keys.hasRules) return undefined;
     const key = keys.http(this.subjectOf(request, remote), remote.address, remote.port);
     return key.kind === 'pending'
       ? key
       : { basis: key.reason, digest: digestInPool(key.digest, this.#pool) };
+  }
+
+  /** Returns the routing key for a text, normalized as the rules would. */
+  named(text: string): OwnKey | PendingKey {
+    const key = this.#keys().affinity(text);
+    return key.kind === 'pending'
+      ? key
+      : { basis: 'affinity-key', digest: digestInPool(key.digest, this.#pool) };
   }
 
   /** With bounded load, only the start of the value counts, so that prompts with a common prefix share a cache. */

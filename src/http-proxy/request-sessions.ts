@@ -33,6 +33,14 @@ export interface RequestSession {
   readonly home: SessionHome | undefined;
 }
 
+export const noSession: RequestSession = {
+  stamped: undefined,
+  bekey: undefined,
+  isStamped: false,
+  id: undefined,
+  home: undefined,
+};
+
 export const noIds: readonly SessionId[] = [];
 
 /** Finds the session of an HTTP request, and its instance, from the stamp cookies and the session IDs. */

@@ -127,6 +127,8 @@ export class EmbeddedCalls implements DialogActions {
       guard,
       unixMs,
       actions: this,
+      alarms: options.alarms,
+      sockets: options.sockets,
       callTaken: options.callTaken,
       callResumed: options.callResumed,
       resendAnswer: options.resendAnswer,

@@ -6,8 +6,7 @@
  * request once, without retransmissions. Requests, responses and outgoing calls are plain objects.
  *
  * State that must survive the failure of an instance belongs in a {@link Session}, which the peer replicates together
- * with its dialogs. Variables and timers of the module are not replicated: restore them in
- * {@link EmbeddedApplication.resumed}.
+ * with its dialogs and alarms. Variables and timers of the module are not replicated.
  */
 
 /**
@@ -26,7 +25,22 @@ export type OptionalInStubs<Members> = {
  * The services that the peer offers to the module, passed to `createApplication` at startup. `call` and `send` work
  * at once, also inside `createApplication`, and reject once the peer stops.
  */
-export interface ApplicationContext {
+export interface ApplicationContext extends OptionalInStubs<{
+  /**
+   * Sends an HTTP request to the session of a routing key, at whichever peer. The module's own `fetch` or `http` handler
+   * serves it, with `isInternal` set. A failure in the cluster resolves with 502, 503 or 504, and the handler may then
+   * have run or not. Without a `signal`, the status is 504 after 30 s.
+   *
+   * @param routingKey the text that a rule would return, and not the digest in {@link Session.key}
+   * @param input a path such as `/state`, a URL or a `Request`. It has no effect on the choice of the session.
+   * @throws {RangeError} if the body or the number of open requests exceeds its limit
+   */
+  fetch(
+    routingKey: string,
+    input: string | URL | Request,
+    init?: InternalRequestInit,
+  ): Promise<Response>;
+}> {
   /** The name of the instance that runs this module. */
   readonly instance: string;
   /** Writes a message to the peer's log at the given level. */
@@ -47,6 +61,15 @@ export interface ApplicationContext {
    * A REGISTER with the same `uri`, `from`, Route and Contact URIs as an earlier one keeps its Call-ID and gets the next CSeq.
    */
   send(request: OutgoingRequest): Promise<SipAnswer>;
+}
+
+/** The options of {@link ApplicationContext.fetch}. */
+export interface InternalRequestInit extends RequestInit {
+  /**
+   * The sending session. The request then leaves only after that session's changes are replicated. If another instance
+   * has taken the session over, nothing is sent, and the status is 503.
+   */
+  readonly session?: Session;
 }
 
 /**
@@ -183,14 +206,27 @@ export interface CallAnswer extends SipAnswer {
 }
 
 /**
- * The dialogs and stored values that share one routing key, across SIP and HTTP.
+ * The dialogs, stored values, alarms and WebSockets that share one routing key, across SIP and HTTP.
  *
  * One instance is the session's primary. It replicates changes to the instance that would take over after a failure.
  * The 2xx of `accept` and `connect`, and the response to an HTTP request that used the session, wait for that
  * replication. After a failover or a rolling upgrade, `get` can return a value that another version of the module
  * stored.
  */
-export interface Session {
+export interface Session extends OptionalInStubs<{
+  /** The open WebSockets of this routing key. After a failover, the list is empty until the clients have reconnected. */
+  readonly webSockets: readonly EmbeddedWebSocket[];
+  /**
+   * Makes the peer call {@link EmbeddedApplication.alarm} at a Unix time in ms, or at once if that has passed. It replaces
+   * an alarm of the same name, and undefined deletes it. An alarm is replicated, and keeps its session from expiring.
+   *
+   * @throws {RangeError} if the number of alarms, the name or the session exceeds its limit
+   * @throws {TypeError} if the time is invalid, or the module has no `alarm` handler
+   */
+  setAlarm(name: string, at: number | Date | undefined): void;
+  /** Returns the Unix time in ms at which an alarm will fire, or undefined if it is not set or its handler is running. */
+  getAlarm(name: string): number | undefined;
+}> {
   /** A digest of the routing key. SIP and HTTP requests with the same routing key have the same digest. */
   readonly key: string;
   /** The dialogs in this session that `accept`, `call` and `connect` created, except those that are being hung up. */
@@ -212,6 +248,14 @@ export interface Session {
    * @throws {TypeError} if the value cannot be serialised as JSON
    */
   set(name: string, value: unknown, options?: { readonly lifeMs?: number }): void;
+}
+
+/** One run of {@link EmbeddedApplication.alarm}. */
+export interface AlarmRun {
+  /** Identifies the call of `setAlarm`. It is the same in every repetition, so it can serve as an idempotency key. */
+  readonly id: string;
+  /** The number of earlier runs that have thrown. A run that a failover has interrupted does not count. */
+  readonly failures: number;
 }
 
 /** An established call or subscription. The peer stores it in its session, so it survives a failover. */
@@ -388,6 +432,8 @@ export interface EmbeddedSipResponse {
 export interface EmbeddedHttpRequest extends OptionalInStubs<{
   /** Whether the client asks to open a WebSocket. See {@link EmbeddedHttpResponse.webSocket}. */
   readonly isWebSocket: boolean;
+  /** Whether the request comes from {@link ApplicationContext.fetch}. No client can cause this to be true. */
+  readonly isInternal: boolean;
 }> {
   readonly method: string;
   /** The request target (path and query string), exactly as the client sent it. */
@@ -438,9 +484,28 @@ export interface EmbeddedHttpResponse {
   readonly webSocket?: (socket: EmbeddedWebSocket) => void | Promise<void>;
 }
 
+/** The second argument of {@link EmbeddedApplication.fetch}, which Hono passes on as `c.env`. */
+export interface FetchBindings {
+  /** The session of the request's routing key; see {@link EmbeddedHttpRequest.session}. */
+  readonly session: Session;
+  /** Whether the request comes from {@link ApplicationContext.fetch}. No client can cause this to be true. */
+  readonly isInternal: boolean;
+  /**
+   * Returns the response with which the handler accepts a WebSocket. You may add headers to it. `opened` is called as
+   * {@link EmbeddedHttpResponse.webSocket} is.
+   */
+  readonly upgrade: (opened: (socket: EmbeddedWebSocket) => void | Promise<void>) => Response;
+}
+
+/** The third argument of {@link EmbeddedApplication.fetch}, which Hono passes on as `c.executionCtx`. */
+export interface FetchContext {
+  /** Registers work that goes on after the response. A drain gives it 3 s before the session moves, and a rejection is logged. */
+  readonly waitUntil: (work: Promise<unknown>) => void;
+}
+
 /**
  * The handlers that `createApplication` returns. All are optional. Without `sip`, SIP requests get 405, and without
- * `http`, HTTP requests get 404.
+ * `http` or `fetch`, HTTP requests get 404.
  */
 export interface EmbeddedApplication {
   /**
@@ -461,6 +526,17 @@ export interface EmbeddedApplication {
   sip?(request: EmbeddedSipRequest): void | Promise<void>;
   /** Handles an HTTP request. If the handler throws or rejects, the peer logs the error and responds with 500. */
   http?(request: EmbeddedHttpRequest): EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
+  /** Handles an HTTP request with the types of the Fetch Standard, as frameworks such as Hono do. `http` takes precedence. */
+  fetch?(
+    request: Request,
+    bindings: FetchBindings,
+    context: FetchContext,
+  ): Response | Promise<Response>;
+  /**
+   * Called when an alarm of {@link Session.setAlarm} is due: once if nothing fails, and at least once after a crash, a pause
+   * or a drain. If the handler throws or rejects, it is repeated after 1 s, and the delay doubles up to five minutes.
+   */
+  alarm?(session: Session, name: string, run: AlarmRun): void | Promise<void>;
   /**
    * Called when a stored dialog has ended, whether the module, the remote party or a timeout ended it. Write the handler
    * as `ended(dialog, end)`. The peer always passes one `end`, and the rest parameter only lets a wrapper omit it.
@@ -494,10 +570,10 @@ export interface EmbeddedApplication {
    */
   refreshed?(subscription: Dialog): void;
   /**
-   * Called when this instance has taken over a session from an instance that failed, drained or stopped. The session's dialogs
-   * and values are restored, but timers are not: start them again here.
+   * Called when this instance has taken over a session from an instance that failed, drained or stopped. The session's dialogs,
+   * values and alarms are restored, but timers are not: start them again here.
    *
-   * A drain hands sessions over only if the module has this handler, even an empty one. Otherwise the draining instance
+   * A drain hands sessions over only if the module uses alarms or has this handler, even an empty one. Otherwise the draining instance
    * keeps its sessions, so that their timers still run, until it is disabled.
    */
   resumed?(session: Session): void;

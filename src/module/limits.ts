@@ -85,6 +85,21 @@ export const applicationLimits = {
   relayedRefersMax: 8,
   /** The interval between checks for expired subscriptions and sessions. */
   sessionSweepMs: 5_000,
+  /** The number of alarms in one session. Above it, `setAlarm` throws. */
+  alarmsPerSessionMax: 1_024,
+  /** The number of due alarms that are started in one turn of the event loop. */
+  alarmBatch: 128,
+  /** The delay after which an alarm is repeated if its handler has failed. It doubles with each failure, up to the maximum. */
+  alarmRetryMs: 1_000,
+  alarmRetryMsMax: 300_000,
+  /** The time after which the handler of an alarm counts as failed. It is long enough to let several phones ring in turn. */
+  alarmHandlerMs: 900_000,
+  /** The number of open requests of `context.fetch` at one instance. Further ones are rejected. */
+  internalRequestsMax: 4_096,
+  /** The largest request body for `context.fetch`. */
+  internalBodyBytesMax: 1_048_576,
+  /** The time for which `context.fetch` waits for the response headers, and for the module to read a long body. */
+  internalResponseMs: 30_000,
   /** The largest body of a SIP message from the module. Above it, `respond` throws. */
   sipBodyBytesMax: 65_536,
   /** The maximum number of HTTP requests that the module serves at a time, whatever their source. */

@@ -36,11 +36,19 @@ export function writeValue(
   }
 }
 
-/** Deletes the expired values of a session, and returns the Unix time of the next expiry, if there is one. */
-export function expireValues(held: HeldSession, unixMs: number): number | undefined {
+/**
+ * Deletes the expired values of a session, and returns the Unix time for the next check, if a value will expire.
+ * @param notBeforeMs a time before which no value is known to expire, which saves reading them all
+ */
+export function expireValues(
+  held: HeldSession,
+  unixMs: number,
+  notBeforeMs = 0,
+): number | undefined {
+  const entries = held.namesWith(expiryPrefix);
+  if (entries.size > 0 && unixMs < notBeforeMs) return notBeforeMs;
   let nextMs: number | undefined;
-  for (const entry of [...held.names()]) {
-    if (!entry.startsWith(expiryPrefix)) continue;
+  for (const entry of entries) {
     const untilMs = Number(held.get(entry));
     if (untilMs > unixMs) nextMs = Math.min(untilMs, nextMs ?? Infinity);
     else writeValue(held, entry.slice(expiryPrefix.length), undefined);

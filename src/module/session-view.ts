@@ -1,8 +1,19 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import type { HeldSession, SessionStore } from '../replication/store.ts';
-import type { Dialog, Session } from './interface.ts';
+import type { Alarms } from './alarms/alarms.ts';
+import type { Dialog, EmbeddedWebSocket, Session } from './interface.ts';
 import type { RequestFence } from './request-fence.ts';
 import { readValue, writeValue } from './session-values.ts';
+import type { SessionSockets } from './web/session-sockets.ts';
+
+/** The parts of an instance that hold the state of its sessions. */
+export interface SessionParts {
+  readonly store: SessionStore;
+  readonly alarms: Alarms;
+  readonly sockets: SessionSockets;
+  /** Returns Unix time in ms, which is used for timestamps that other instances read. */
+  readonly unixMs: () => number;
+}
 
 /** The kind of request through which the module uses a session. */
 export type SessionUser = 'call' | 'other';
@@ -11,6 +22,7 @@ export type SessionUser = 'call' | 'other';
 export interface SessionDialogs {
   liveDialogs(held: HeldSession): readonly Dialog[];
   outliveCalls(held: HeldSession): void;
+  expiresAt(key: KeyDigest, untilMs: number): void;
   settle(key: KeyDigest): void;
 }
 
@@ -21,34 +33,37 @@ export interface SessionDialogs {
 export class SessionView implements Session {
   readonly key: KeyDigest;
   readonly #user: SessionUser;
-  readonly #store: SessionStore;
+  readonly #parts: SessionParts;
   readonly #dialogs: SessionDialogs;
   readonly #fence: RequestFence | undefined;
-  readonly #unixMs: () => number;
 
   constructor(
     key: KeyDigest,
     user: SessionUser,
-    { store, unixMs }: { readonly store: SessionStore; readonly unixMs: () => number },
+    parts: SessionParts,
     dialogs: SessionDialogs,
     fence?: RequestFence,
   ) {
-    this.#fence = fence;
-    this.#unixMs = unixMs;
     this.key = key;
     this.#user = user;
-    this.#store = store;
+    this.#parts = parts;
     this.#dialogs = dialogs;
+    this.#fence = fence;
   }
 
   get dialogs(): readonly Dialog[] {
-    const held = this.#store.hasLeft(this.key) ? undefined : this.#store.find(this.key);
+    const { store } = this.#parts;
+    const held = store.hasLeft(this.key) ? undefined : store.find(this.key);
     return held === undefined ? [] : this.#dialogs.liveDialogs(held);
   }
 
+  get webSockets(): readonly EmbeddedWebSocket[] {
+    const { store, sockets } = this.#parts;
+    return store.hasLeft(this.key) ? [] : sockets.of(this.key);
+  }
+
   get(name: string): unknown {
-    const held = this.#store.hasLeft(this.key) ? this.#fence?.session : this.#store.find(this.key);
-    return readValue(held, name, this.#unixMs());
+    return readValue(this.#readable(), name, this.#parts.unixMs());
   }
 
   set(name: string, value: unknown, { lifeMs }: { readonly lifeMs?: number } = {}): void {
@@ -56,28 +71,55 @@ export class SessionView implements Session {
     const text = value === undefined ? undefined : JSON.stringify(value);
     if (value !== undefined && text === undefined)
       throw new TypeError(`The session value "${name}" cannot be serialised as JSON`);
-    const apply = (): void => this.#apply(name, text, untilMs);
+    this.#change(text === undefined, (held) => {
+      writeValue(held, name, text, untilMs);
+      if (untilMs !== undefined) this.#dialogs.expiresAt(this.key, untilMs);
+      if (this.#user === 'other') this.#dialogs.outliveCalls(held);
+    });
+  }
+
+  getAlarm(name: string): number | undefined {
+    const held = this.#readable();
+    return held && this.#parts.alarms.get(held, name);
+  }
+
+  setAlarm(name: string, at: number | Date | undefined): void {
+    const atUnixMs = at instanceof Date ? at.getTime() : at;
+    if (typeof name !== 'string' || (atUnixMs !== undefined && !Number.isFinite(atUnixMs)))
+      throw new TypeError(
+        `Cannot set the alarm ${JSON.stringify(name)} to ${atUnixMs}; pass a string and a time, as in setAlarm('reminder', Date.now() + 60_000)`,
+      );
+    this.#change(atUnixMs === undefined, (held) => this.#parts.alarms.set(held, name, atUnixMs));
+  }
+
+  #readable(): HeldSession | undefined {
+    const { store } = this.#parts;
+    return store.hasLeft(this.key) ? this.#fence?.session : store.find(this.key);
+  }
+
+  /** Applies a write, unless the session has left. */
+  #change(isDeletion: boolean, write: (held: HeldSession) => void): void {
+    const { store } = this.#parts;
+    const apply = (): void => this.#apply(isDeletion, write);
     if (this.#fence !== undefined) this.#fence.write(this.key, apply);
-    else if (this.#store.hasLeft(this.key)) this.#store.discarded(this.key);
+    else if (store.hasLeft(this.key)) store.discarded(this.key);
     else apply();
   }
 
-  #apply(name: string, text: string | undefined, untilMs: number | undefined): void {
-    const held = text === undefined ? this.#store.find(this.key) : this.#store.open(this.key);
-    if (text !== undefined && held === undefined) {
+  #apply(isDeletion: boolean, write: (held: HeldSession) => void): void {
+    const { store } = this.#parts;
+    const held = isDeletion ? store.find(this.key) : store.open(this.key);
+    if (!isDeletion && held === undefined)
       throw new RangeError('Cannot create a session: the limit on stored sessions was reached');
+    try {
+      if (held !== undefined) write(held);
+    } finally {
+      this.#dialogs.settle(this.key);
     }
-    if (held !== undefined) this.#write(held, name, text, untilMs);
-    this.#dialogs.settle(this.key);
-  }
-
-  #write(held: HeldSession, name: string, text: string | undefined, untilMs?: number): void {
-    writeValue(held, name, text, untilMs);
-    if (this.#user === 'other') this.#dialogs.outliveCalls(held);
   }
 
   #expiryOf(name: string, lifeMs: number): number {
-    if (Number.isFinite(lifeMs)) return this.#unixMs() + lifeMs;
+    if (Number.isFinite(lifeMs)) return this.#parts.unixMs() + lifeMs;
     throw new TypeError(
       `lifeMs of the session value "${name}" is ${lifeMs}; pass a number of milliseconds`,
     );

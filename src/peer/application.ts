@@ -43,6 +43,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       outlet: core.sip,
       sessions: core.sessions.store,
       stamper: core.stamper,
+      http: core.http.memoryContext(),
       counters,
       log: (level, message) => log[level](message),
       clock: peerClock,

@@ -1,3 +1,4 @@
+import { EntryIndex, scannedEntriesMax } from './entry-index.ts';
 import { sessionLimits } from './limits.ts';
 
 /**
@@ -20,6 +21,7 @@ export class Entries {
    * them.
    */
   readonly #changes = new Map<string, EntryChange>();
+  #index: EntryIndex | undefined;
   #clock = 0;
   #forgottenTo = 0;
   #size = 0;
@@ -59,6 +61,15 @@ export class Entries {
     return [...this.#changes.values()].flatMap(([name, , text]) => (text === null ? [] : [name]));
   }
 
+  /** Returns the names of the entries of one kind, such as `v:`. The result may follow later changes. */
+  namesWith(prefix: string): ReadonlySet<string> {
+    if (this.#index !== undefined) return this.#index.namesWith(prefix);
+    const names = new Set<string>();
+    for (const [name, , text] of this.#changes.values())
+      if (text !== null && name.startsWith(prefix)) names.add(name);
+    return names;
+  }
+
   /** Returns an error message if setting the entry would exceed a limit. */
   errorOf(name: string, text: string): string | undefined {
     const { nameCharactersMax, textCharactersMax, entriesMax, sessionCharactersMax } =
@@ -96,6 +107,7 @@ export class Entries {
   clear(unixMs: number): void {
     const latest = [...this.#changes.values()].slice(-sessionLimits.removedMax);
     this.#changes.clear();
+    this.#index = undefined;
     this.#size = 0;
     this.#characters = 0;
     this.#forgottenTo = this.#clock;
@@ -122,6 +134,8 @@ export class Entries {
    */
   after(clock: number): { readonly since: number; readonly entries: readonly EntryChange[] } {
     const since = clock < this.#forgottenTo ? 0 : clock;
+    const names = since === 0 ? undefined : this.#index?.changedAfter(since);
+    if (names !== undefined) return { since, entries: names.map((it) => this.#changes.get(it)!) };
     const all = [...this.#changes.values()];
     return { since, entries: since === 0 ? all : all.filter(([, changed]) => changed > since) };
   }
@@ -174,7 +188,9 @@ export class Entries {
     const [name, clock, text] = change;
     const own = this.#changes.get(name);
     if (own !== undefined) this.#drop(own);
+    if (this.#changes.size >= scannedEntriesMax) this.#indexed();
     this.#changes.set(name, change);
+    this.#index?.add(name, clock, text === null);
     this.advance(clock);
     if (text === null) return this.#forgetOldest();
     this.#size++;
@@ -183,6 +199,7 @@ export class Entries {
 
   #drop([name, , text]: EntryChange): void {
     this.#changes.delete(name);
+    this.#index?.delete(name);
     if (text === null) return;
     this.#size--;
     this.#characters -= name.length + text.length;
@@ -190,12 +207,17 @@ export class Entries {
 
   #forgetOldest(): void {
     if (this.#changes.size - this.#size <= sessionLimits.removedMax) return;
-    for (const change of this.#changes.values()) {
-      if (change[2] !== null) continue;
-      this.#drop(change);
-      this.#forgottenTo = Math.max(this.#forgottenTo, change[1]);
-      return;
-    }
+    const [name = ''] = this.#indexed().tombstones;
+    const change = this.#changes.get(name)!;
+    this.#drop(change);
+    this.#forgottenTo = Math.max(this.#forgottenTo, change[1]);
+  }
+
+  #indexed(): EntryIndex {
+    if (this.#index !== undefined) return this.#index;
+    const index = (this.#index = new EntryIndex());
+    for (const [name, clock, text] of this.#changes.values()) index.add(name, clock, text === null);
+    return index;
   }
 }
 

@@ -160,6 +160,10 @@ export class PrimarySession implements HeldSession {
     return this.#record.entries.get(name);
   }
 
+  namesWith(prefix: string): ReadonlySet<string> {
+    return this.#record.entries.namesWith(prefix);
+  }
+
   names(): Iterable<string> {
     return this.#record.entries.names();
   }

@@ -251,6 +251,18 @@ export class ReplicatedStore implements SessionStore {
     else confirm();
   }
 
+  confirmRole(session: HeldSession, done: (isConfirmed: boolean) => void): void {
+    const record = this.#recordOf(session);
+    if (record === undefined || this.obstacleTo(session.key, false) === 'moving')
+      return done(false);
+    const isOpen = (): boolean =>
+      session.isHeld && this.obstacleTo(session.key, false, -Infinity) === undefined;
+    // The reply may bring a demotion or a merge, which must be complete before the caller acts.
+    this.roles.askReplicas(record, (isAccepted) =>
+      this.#ports.after(0, () => done(isAccepted && isOpen())),
+    );
+  }
+
   release(session: HeldSession): void {
     const record = this.#recordOf(session);
     if (record !== undefined) this.#end(record);

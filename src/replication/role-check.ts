@@ -103,6 +103,16 @@ export class RoleCheck {
     });
   }
 
+  /** Settles any doubt, and then asks the replicas anyway, because one may have been promoted unnoticed. */
+  askReplicas(record: SessionRecord, done: (isAccepted: boolean) => void): void {
+    const { held } = record;
+    this.confirm(record, () => {
+      if (record.held !== held) return done(false);
+      record.entries.tick(0);
+      this.#replicator.wait(record, 'awaited', sessionLimits.mergeMs, done);
+    });
+  }
+
   #doubtOf(record: SessionRecord, sinceMs: number): Doubt | undefined {
     if (!this.#isStarted) return undefined;
     const { sureMs, conflict, conflictMs, blindWrites, copies } = record;

@@ -115,7 +115,7 @@ export class SessionHandover {
     drain.earlyWork ??= new WeakSet(Array.from(activity.work(), ([, each]) => each));
     drain.sparesRinging = isEarly && elapsedMs < sessionLimits.ringingPatienceMs;
     if (!isEarly) return this.#moveAllBut(new Set());
-    return activity.canResume && this.#moveAllBut(this.#awaited(drain.earlyWork, elapsedMs));
+    return activity.canResume() && this.#moveAllBut(this.#awaited(drain.earlyWork, elapsedMs));
   }
 
   /** Returns the keys of the sessions whose work a drain awaits with an open gate. */

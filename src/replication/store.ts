@@ -11,6 +11,8 @@ export interface HeldSession {
   get(name: string): string | undefined;
   /** Returns the names of all entries. */
   names(): Iterable<string>;
+  /** Returns the names with a prefix of two characters, oldest change first, without a scan of a large session. */
+  namesWith(prefix: string): ReadonlySet<string>;
   /** Sets an entry, or removes it if `value` is undefined. Throws a RangeError if a limit would be exceeded. */
   set(name: string, value: string | undefined): void;
 }
@@ -30,7 +32,7 @@ export interface SessionOwner {
 /** The part of an application's state that is not replicated, which stays here when a session moves. */
 export interface SessionActivity {
   /** Whether the application can restart a session's timers at another instance. If not, its sessions stay in a drain. */
-  readonly canResume: boolean;
+  canResume(): boolean;
   /** Lists the ringing calls and the requests in progress, each with the key of its session. */
   work(): Iterable<readonly [key: KeyDigest, work: object]>;
   /** Lists the keys of the sessions whose requests a handler is working on. A call that rings is not among them. */
@@ -92,6 +94,11 @@ export interface SessionStore {
    * may have been declared dead, so it first waits for the replicas to confirm its role, or for a timeout.
    */
   whenSure(session: HeldSession, done: (isHeld: boolean) => void): void;
+  /**
+   * Calls `done` with whether this instance may begin work for a session now. Unlike {@link whenSure}, it always asks the
+   * replicas that respond, and reports false after a timeout or while the session is about to move.
+   */
+  confirmRole(session: HeldSession, done: (isConfirmed: boolean) => void): void;
   /** Ends the session on all instances. */
   release(session: HeldSession): void;
 }

@@ -67,6 +67,8 @@ export interface Envelope {
    * target does not show the context root, because that has a host or the path prefix was replaced.
    */
   readonly contextRoot?: string;
+  /** HTTP only: set if a module has sent the request. It is no header, because an older peer would let a client's copy through. */
+  readonly isInternal?: boolean;
   /** SIP only: the token of the client's new flow, if the client has reconnected during the call. */
   readonly flow?: string;
 }

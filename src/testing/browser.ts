@@ -1,9 +1,13 @@
-import { parseRequestHead, type ReceivedRequest } from '../http/index.ts';
-import type { Browser } from './interface.ts';
+import {
+  receivedRequestOf,
+  type MemoryConnection,
+} from '../http-proxy/exchange/memory-listener.ts';
+import type { Browser, BrowserSocket } from './interface.ts';
 import type { HostedModule } from './module-host.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import type { VirtualTime } from './virtual-time.ts';
 import type { Page, Visit } from './web-entry.ts';
+import { SimulatedWebSocket, type Tunnel } from './web-socket.ts';
 
 /** The time for which a request waits for its response, and a read for the next chunk. */
 const patienceMs = 600_000;
@@ -15,11 +19,17 @@ const bodyMs = 3_000;
 /** The one-way delay between the browser and a peer. */
 const latencyMs = 1;
 
+/** The headers of an opening handshake (RFC 6455 section 4.1). */
+const handshake = {
+  connection: 'Upgrade',
+  upgrade: 'websocket',
+  'sec-websocket-key': Buffer.alloc(16).toString('base64'),
+  'sec-websocket-version': '13',
+};
+
 /** The part of a response that has reached the client so far. */
-interface Download {
+interface Download extends Tunnel {
   head?: Pick<Page, 'status' | 'headers'>;
-  /** The chunks that have not been read yet. */
-  readonly chunks: Buffer[];
   state: 'open' | 'complete' | 'broken';
   disconnect: () => void;
 }
@@ -41,7 +51,7 @@ export class SimulatedBrowser implements Browser {
   async fetch(path: string, init?: RequestInit): Promise<Response> {
     const asked = new Request(new URL(path, 'http://example.com'), init);
     const body = Buffer.from(await asked.arrayBuffer());
-    const download = this.#visit(this.#headOf(asked, body.length), body);
+    const download = this.#visit(asked, body);
     init?.signal?.addEventListener('abort', () => download.disconnect());
     await this.#time.until(
       () => download.head !== undefined || download.state !== 'open',
@@ -66,20 +76,19 @@ export class SimulatedBrowser implements Browser {
     return response;
   }
 
-  #headOf({ method, url, headers }: Request, bytes: number): ReceivedRequest {
-    const { pathname, search, host } = new URL(url);
-    const cookies = [...(this.#cookies ?? [])].map(([name, value]) => `${name}=${value}`);
-    const lines = [
-      `${method} ${pathname}${search} HTTP/1.1`,
-      `Host: ${host}`,
-      ...[...headers].map(([name, value]) => `${name}: ${value}`),
-      ...(cookies.length === 0 ? [] : [`Cookie: ${cookies.join('; ')}`]),
-      ...(bytes === 0 ? [] : [`Content-Length: ${bytes}`]),
-    ];
-    const parsed = parseRequestHead(Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'));
-    if (parsed.kind !== 'head')
-      throw new TypeError(`${method} ${pathname} is not a valid HTTP request`);
-    return parsed.head;
+  async webSocket(path: string, init?: Pick<RequestInit, 'headers'>): Promise<BrowserSocket> {
+    const asked = new Request(new URL(path, 'http://example.com'), init);
+    for (const [name, value] of Object.entries(handshake)) asked.headers.set(name, value);
+    const download = this.#visit(asked, Buffer.alloc(0));
+    await this.#time.until(
+      () => download.head !== undefined || download.state !== 'open',
+      patienceMs,
+    );
+    const { status = 'no response', headers = [] } = download.head ?? {};
+    this.#keep(headers.filter(([name]) => /^set-cookie$/i.test(name)).map(([, value]) => value));
+    if (status === 101) return new SimulatedWebSocket(download, this.#time);
+    download.disconnect();
+    throw new Error(`The WebSocket handshake for ${path} got ${status}`);
   }
 
   /** Returns a stream whose reads advance time. It never reads ahead, so time stands still between reads. */
@@ -98,7 +107,10 @@ export class SimulatedBrowser implements Browser {
     return new ReadableStream({ pull, cancel: () => download.disconnect() }, { highWaterMark: 0 });
   }
 
-  #visit(request: ReceivedRequest, body: Buffer): Download {
+  #visit(asked: Request, body: Buffer): Download {
+    for (const [name, value] of this.#cookies ?? [])
+      asked.headers.append('cookie', `${name}=${value}`);
+    const request = receivedRequestOf(asked, body.length);
     const { clock } = this.#cluster;
     const remote = {
       address: '198.51.100.200',
@@ -107,11 +119,12 @@ export class SimulatedBrowser implements Browser {
       isTrusted: false,
     };
     const later = (action: () => unknown): void => void clock.after(latencyMs, action);
-    let close: (() => void) | undefined;
+    let atPeer: ((action: (connection: MemoryConnection) => void) => void) | undefined;
     const download: Download = {
       chunks: [],
       state: 'open',
-      disconnect: () => later(() => close?.()),
+      disconnect: () => later(() => atPeer?.((it) => it.disconnect())),
+      send: (chunk) => later(() => atPeer?.((it) => it.send(chunk))),
     };
     const visit: Visit = {
       request,
@@ -120,7 +133,11 @@ export class SimulatedBrowser implements Browser {
       answered: (page) => later(() => (download.state = page ? 'complete' : 'broken')),
       reader: {
         head: (head) => later(() => (download.head = head)),
-        data: (chunk) => later(() => download.chunks.push(chunk)),
+        data: (chunk) =>
+          later(() => {
+            download.chunks.push(chunk);
+            download.onChunk?.();
+          }),
       },
     };
     later(() => {
@@ -130,8 +147,9 @@ export class SimulatedBrowser implements Browser {
         return;
       }
       peer.run(() => {
-        const disconnect = peer.application.web.enter(visit);
-        close = () => peer.run(disconnect);
+        const connection = peer.application.web.open(visit);
+        atPeer = (action) => peer.run(() => action(connection));
+        connection.begin();
       });
     });
     return download;

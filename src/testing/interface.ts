@@ -31,7 +31,7 @@ export interface Cluster
     Browser,
     OptionalInStubs<{
       /**
-       * Drains an instance, which keeps running. If the module has a `resumed` handler, the instance hands its sessions over
+       * Drains an instance, which keeps running. If the module uses alarms or has a `resumed` handler, the instance hands its sessions over
        * to other instances as time advances.
        */
       drain(instance: string): void;
@@ -47,8 +47,8 @@ export interface Cluster
   phone(uri: string): Phone;
   /** Creates an HTTP client that stores cookies. The cluster's own `fetch` stores none. */
   browser(): Browser;
-  /** Returns the instance that is the primary of a call's session. */
-  holderOf(call: Call): string;
+  /** Returns the instance that is the primary of the session of a call or of a routing key. */
+  holderOf(callOrKey: Call | string): string;
   /** Kills the process of an instance, like `kill -9`. The other peers declare it dead three seconds later. */
   kill(instance: string): void;
   /** Makes an instance leave the cluster and stop cleanly. */
@@ -62,7 +62,30 @@ export interface Cluster
   start(instance?: string): Promise<string>;
 }
 
-export interface Browser {
+/** The client's end of a WebSocket. It does not reconnect. */
+export interface BrowserSocket {
+  /** All messages that have arrived, oldest first. */
+  readonly messages: readonly (string | Uint8Array)[];
+  /** Undefined while the connection is open. It is 1012 if the session has moved, and 1006 if the connection broke. */
+  readonly closeCode: number | undefined;
+  /** Sends a message. Time does not advance. */
+  send(message: string | Uint8Array): void;
+  /**
+   * Returns the oldest message that it has not returned yet, and advances time until there is one.
+   * @throws {Error} if the connection closes first, or no message arrives within ten minutes
+   */
+  next(): Promise<string | Uint8Array>;
+  /** Closes the connection, and advances time until it has ended. The default code is 1000. */
+  close(code?: number): Promise<void>;
+}
+
+export interface Browser extends OptionalInStubs<{
+  /**
+   * Opens a WebSocket, and advances time until the handshake is complete.
+   * @throws {Error} if the response is not 101; the message has its status
+   */
+  webSocket(path: string, request?: Pick<RequestInit, 'headers'>): Promise<BrowserSocket>;
+}> {
   /**
    * Sends an HTTP request and advances time until the response is complete. For an event stream it resolves with the
    * headers, and for any other body at most 3 s after them. Each read of an unfinished body advances time until the next

@@ -19,6 +19,8 @@ export class LinkExchange {
   #request: RequestReceiver | undefined;
   /** Whether the exchange has completed, been reset or broken. Frames in flight are then ignored. */
   #isOver = false;
+  /** Whether the server has ended only its own direction of a tunnel, so that the client's end must still reach it. */
+  #isHalfClosed = false;
 
   /** @param response the receiver at the requesting end */
   constructor(response: ResponseReceiver, asker: ExchangeEnd, server: ExchangeEnd) {
@@ -47,7 +49,10 @@ export class LinkExchange {
     };
     return {
       data: (chunk) => tell((request) => request.data(Buffer.from(chunk))),
-      end: (trailers) => tell((request) => request.end(trailers)),
+      end: (trailers) =>
+        this.server.carry(() => {
+          if (!this.#isOver || this.#isHalfClosed) this.#request?.end(trailers);
+        }),
       reset: (code) =>
         tell((request) => {
           this.#isOver = true;
@@ -67,6 +72,7 @@ export class LinkExchange {
   }
 
   #answering(): ResponseReceiver {
+    let isTunnel = false;
     const tell = (what: (response: ResponseReceiver) => void, isLast = false): void => {
       this.asker.carry(() => {
         if (this.#isOver) return;
@@ -75,9 +81,15 @@ export class LinkExchange {
       });
     };
     return {
-      head: (head) => tell((response) => response.head(head)),
+      head: (head) => {
+        isTunnel = head.status === 101;
+        tell((response) => response.head(head));
+      },
       data: (chunk) => tell((response) => response.data(Buffer.from(chunk))),
-      end: (trailers) => tell((response) => response.end(trailers), true),
+      end: (trailers) => {
+        this.#isHalfClosed = isTunnel;
+        tell((response) => response.end(trailers), true);
+      },
       reset: (code) => tell((response) => response.reset(code), true),
       pause: () => tell((response) => response.pause()),
       resume: () => tell((response) => response.resume()),

@@ -6,7 +6,7 @@ import { sessionParameter } from '../sip-proxy/module-flow.ts';
 import { uriReader } from '../routing/rule-subjects.ts';
 import { parseUri, viaParameter } from '../sip/index.ts';
 import { SimulatedBrowser } from './browser.ts';
-import type { Browser, Call, Cluster, ClusterOptions, Phone } from './interface.ts';
+import type { Browser, BrowserSocket, Call, Cluster, ClusterOptions, Phone } from './interface.ts';
 import { hostModule, moduleConfig, type HostedModule } from './module-host.ts';
 import { SimulatedPhone } from './phone.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
@@ -107,17 +107,28 @@ export class ModuleCluster implements Cluster {
     return this.#browser.fetch(path, request);
   }
 
+  async webSocket(path: string, request?: Pick<RequestInit, 'headers'>): Promise<BrowserSocket> {
+    return this.#browser.webSocket(path, request);
+  }
+
   browser(): Browser {
     return new SimulatedBrowser(this.#cluster, this.#time, true);
   }
 
-  holderOf({ callId }: Call): string {
-    const key = this.#keyOf(callId);
+  holderOf(callOrKey: Call | string): string {
+    const isKey = typeof callOrKey === 'string';
+    const key = isKey ? this.#digestOf(callOrKey) : this.#keyOf(callOrKey.callId);
     const holder = this.#cluster.running.find(
       ({ name, application }) => application.sessions.whereIs(key) === name,
     );
-    if (holder === undefined) throw new Error(`No instance has a session of the call ${callId}`);
-    return holder.name;
+    if (holder !== undefined) return holder.name;
+    const subject = isKey ? `the routing key "${callOrKey}"` : `the call ${callOrKey.callId}`;
+    throw new Error(`No instance has a session of ${subject}`);
+  }
+
+  #digestOf(routingKey: string): KeyDigest {
+    const keys = this.#cluster.running[0]?.core.keySelector.keys;
+    return keys?.digest(keys.spellingOf(routingKey)) ?? noDigest;
   }
 
   /**

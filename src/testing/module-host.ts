@@ -48,6 +48,7 @@ export function hostModule(
       counters,
       sessions,
       stamper: core.stamper,
+      http: core.http.memoryContext(),
       outlet: {
         legs: core.sip.legs,
         sipResponse: write,

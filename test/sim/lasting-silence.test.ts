@@ -87,7 +87,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
       run(1_000);
       for (const server of servers) server.reply = () => ({ status: server === home ? 200 : 404 });
       home.standStill();
-      const statuses = [];
+      const statuses: number[] = [];
       for (const delayMs of [9_000, 3_000]) {
         bob.send('MESSAGE', 'sip:ann@example.com', {}, (status) => statuses.push(status));
         run(delayMs);

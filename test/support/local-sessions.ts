@@ -90,6 +90,10 @@ export class LocalSessions implements SessionStore {
     done(true);
   }
 
+  confirmRole(_session: HeldSession, done: (isConfirmed: boolean) => void): void {
+    done(true);
+  }
+
   release({ key }: HeldSession): void {
     this.sessions.delete(key);
   }
@@ -129,6 +133,10 @@ class LocalSession implements HeldSession {
 
   get(name: string): string | undefined {
     return this.entries.get(name);
+  }
+
+  namesWith(prefix: string): ReadonlySet<string> {
+    return new Set(this.entries.keys().filter((name) => name.startsWith(prefix)));
   }
 
   names(): Iterable<string> {

@@ -94,6 +94,8 @@ export const clusterCounters: CounterTexts = {
     sip http`,
   module_errors: `Uncaught errors in a peer with an embedded module or a rule plug-in.
     uncaught-exception unhandled-rejection`,
+  module_alarms: `Alarms of a module that were fired, failed, were rejected at the limit or found no handler.
+    fired handler-error timeout limit no-handler`,
   module_log_drops: `Errors of a module or a rule plug-in that were not logged.
     rate-limit`,
   peer_overload: `Events of this peer's own overload: its start, failed readiness, and rejected HTTP requests.

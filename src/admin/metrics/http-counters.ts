@@ -13,8 +13,9 @@ const resets = 'refused broken timeout cancelled limit';
 export const httpCounters: CounterTexts = {
   admin_requests: `Admin requests that drained, undrained or handed over the peer, failed or were rejected.
     accept_failed defect drain undrain handover refused_401 refused_403 refused_413`,
-  application_http: `HTTP requests that an embedded application did not receive or failed to handle.
-    body-limit exchange-limit handler-error websocket-message-limit websocket-protocol websocket-slow-reader`,
+  application_http: `HTTP requests that an embedded application did not receive, failed to handle or could not send.
+    body-limit exchange-limit handler-error internal-body-limit internal-request-limit internal-timeout unsupported-request
+    websocket-message-limit websocket-protocol websocket-slow-reader`,
   http2_goaways: `HTTP/2 connections that were closed because the client misbehaved.
     resets pings settings invalid-frames protocol`,
   http2_resets: `HTTP/2 streams that were reset.

@@ -8,8 +8,10 @@ import {
   type ResetCode,
   type ResponseReceiver,
 } from '../../http/index.ts';
-import { closeUnread, EmbeddedBody } from '../../module/embedded-body.ts';
-import type { EmbeddedHttpRequest, EmbeddedHttpResponse } from '../../module/interface.ts';
+import { closeUnread, EmbeddedBody } from '../../module/web/embedded-body.ts';
+import type { UnscopedRequest } from '../../module/web/http-session-scope.ts';
+import { StreamedBody } from '../../module/web/streamed-body.ts';
+import type { EmbeddedHttpResponse, EmbeddedWebSocket } from '../../module/interface.ts';
 import { kindOpenedBy } from '../../http-proxy/long-connection.ts';
 import { acceptingFields, webSocketKey, WebSocketTunnel } from './embedded-web-socket.ts';
 
@@ -21,7 +23,7 @@ const { STATUS_CODES, validateHeaderName, validateHeaderValue } =
  * member before it calls the module.
  */
 export type HttpHandler = (
-  request: Omit<EmbeddedHttpRequest, 'session'>,
+  request: UnscopedRequest,
 ) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
 
 export interface EmbeddedExchangeEvents {
@@ -29,7 +31,8 @@ export interface EmbeddedExchangeEvents {
   failed(error: unknown): void;
   /** Reports that the client has exceeded a limit or violated a protocol. */
   count(reason: string): void;
-  /** Reports that a listener of a WebSocket goes on asynchronously. */
+  socketOpened(socket: EmbeddedWebSocket): void;
+  /** Reports that a listener of a WebSocket, or other work after the response, goes on asynchronously. */
   listenerRuns(result: Promise<unknown>): void;
   /** Reports the end of the exchange, successful or not. It is called once. */
   ended(): void;
@@ -218,6 +221,7 @@ export class EmbeddedExchange implements RequestReceiver {
       ended: () => this.#finish(new Error('The WebSocket has closed')),
     }));
     this.#response.head({ status: 101, reason: 'Switching Protocols', headers, framing });
+    this.#events.socketOpened(tunnel.socket);
     tunnel.guard(() => opened(tunnel.socket));
     if (this.#mustLeave) tunnel.leave();
   }
@@ -317,7 +321,7 @@ export class EmbeddedExchange implements RequestReceiver {
     return this.#request.method !== 'HEAD' && status !== 204 && status !== 304;
   }
 
-  #moduleRequest(): Omit<EmbeddedHttpRequest, 'session'> {
+  #moduleRequest(): UnscopedRequest {
     const { method, target, framing } = this.#request;
     const isTunnel = framing.kind === 'tunnel';
     const headers = isTunnel
@@ -376,7 +380,8 @@ function framingOf(body: EmbeddedHttpResponse['body']): BodyFraming {
   if (body === undefined || typeof body === 'string' || body instanceof Uint8Array) {
     return { kind: 'length', bytes: Buffer.byteLength(body ?? '') };
   }
-  return { kind: 'chunked' };
+  const bytes = body instanceof StreamedBody ? body.bytes : undefined;
+  return bytes === undefined ? { kind: 'chunked' } : { kind: 'length', bytes };
 }
 
 function chunksOf(

@@ -2,12 +2,10 @@ import { randomFillSync } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { SourceQuota } from '../../base/source-quota.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Counters } from '../../base/counters.ts';
-import { applicationLimits } from '../../module/limits.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../http/index.ts';
-import { lastingKey, type Envelope } from '../../routing/envelope.ts';
+import type { Envelope } from '../../routing/envelope.ts';
 import type { SessionStore } from '../../replication/store.ts';
 import { parseSipMessage } from '../../sip/index.ts';
 import type { Application, ApplicationOutlet } from '../../core/application.ts';
@@ -15,17 +13,19 @@ import { DialogRequests } from '../../module/dialogs/dialog-requests.ts';
 import { DigestAuthenticator } from '../../module/authentication/digest-authenticator.ts';
 import type { Stamper } from '../../routing/stamp.ts';
 import { EmbeddedCalls, type EmbeddedCallsOptions } from '../../module/embedded-calls.ts';
-import { EmbeddedExchange, type HttpHandler } from './embedded-http.ts';
-import { LeavingSockets } from './leaving-sockets.ts';
+import { MemoryListener } from '../../http-proxy/exchange/memory-listener.ts';
+import type { ExchangeContext } from '../../http-proxy/exchange/ports.ts';
+import { Alarms } from '../../module/alarms/alarms.ts';
+import type { KeyedSession } from '../../module/dialogs/stored-dialog.ts';
+import { InternalRequests } from '../../module/web/internal-requests.ts';
+import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
 import { EmbeddedSip } from '../../module/embedded-sip.ts';
 import { lateApplication } from '../../module/late-application.ts';
 import { ModuleErrorLog } from '../../module/module-error-log.ts';
-import { HttpSessionScope } from '../../module/http-session-scope.ts';
 import type {
   ApplicationContext,
   CreateApplication,
   EmbeddedApplication,
-  EmbeddedHttpResponse,
 } from '../../module/interface.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ResponseTarget } from '../../sip-proxy/sip-target.ts';
@@ -38,6 +38,8 @@ export interface EmbeddedApplicationHostOptions {
   /** The path of a module that exports `createApplication`, or that function itself. */
   readonly module: string | CreateApplication;
   readonly outlet: ApplicationOutlet;
+  /** The HTTP proxy, which routes the module's requests to other sessions. */
+  readonly http: ExchangeContext;
   /** The replicated store for the state that must survive this instance. */
   readonly sessions: SessionStore;
   /** Signs digest nonces, so that every peer accepts them. */
@@ -77,14 +79,10 @@ function randomToken(): string {
 /** Runs an embedded module in the peer's process, and handles SIP transactions and HTTP framing for it. */
 export class EmbeddedApplicationHost implements Application {
   readonly #options: EmbeddedApplicationHostOptions;
-  /** The HTTP exchanges in progress, each with the access to its session. */
-  readonly #exchanges = new Map<EmbeddedExchange, HttpSessionScope | undefined>();
-  /** The HTTP requests whose handlers have not returned, and whose clients still wait. */
-  readonly #handling = new Set<HttpSessionScope>();
-  readonly #spareExchanges = new SourceQuota(applicationLimits.httpSpareExchanges);
-  /** The keys of the sessions that have just moved away, whose connections are still to be closed. */
-  readonly #moved = new Set<KeyDigest>();
-  readonly #leavingSockets = new LeavingSockets();
+  readonly #web: EmbeddedWeb;
+  readonly #alarms: Alarms;
+  readonly #listener: MemoryListener;
+  readonly #internalRequests: InternalRequests;
   readonly #errors: ModuleErrorLog;
   #application: EmbeddedApplication | undefined;
   #sip: EmbeddedSip | undefined;
@@ -96,16 +94,37 @@ export class EmbeddedApplicationHost implements Application {
   #isStopped = false;
 
   constructor(options: EmbeddedApplicationHostOptions) {
+    const { counters, schedule, pool = defaultPool } = options;
+    const clock = { schedule, now: () => options.clock.now() };
+    const count = (reason: string): void => counters.count('application_http', reason);
+    const application = (): EmbeddedApplication | undefined => this.#application;
+    const errors = new ModuleErrorLog((line) => options.log('error', line), counters, clock.now);
     this.#options = options;
-    this.#errors = new ModuleErrorLog(
-      (line) => options.log('error', line),
-      options.counters,
-      () => options.clock.now(),
-    );
+    this.#errors = errors;
+    this.#web = new EmbeddedWeb({ ...clock, application, calls: () => this.#calls, errors, count });
+    this.#listener = new MemoryListener(options.http, clock);
+    this.#internalRequests = new InternalRequests({
+      ...clock,
+      listener: this.#listener,
+      pool,
+      whenKept: (session) => this.#whenKept(session as KeyedSession),
+      count,
+    });
+    this.#alarms = new Alarms({
+      ...clock,
+      unixMs: options.unixMs ?? Date.now,
+      store: options.sessions,
+      application: lateApplication(application),
+      sessionOf: (key, fence) => this.#calls!.dialogs.session(key, 'call', fence),
+      settle: (key) => this.#calls!.dialogs.settle(key),
+      newToken: options.newTag ?? randomToken,
+      count: (reason) => counters.count('module_alarms', reason),
+      report: (summary, error) => errors.report(summary, error),
+    });
   }
 
   get exchanges(): number {
-    return this.#exchanges.size;
+    return this.#web.size;
   }
 
   /**
@@ -134,6 +153,7 @@ export class EmbeddedApplicationHost implements Application {
       log,
       call: (call) => use((calls) => calls.call(call)),
       send: (request) => use((calls) => calls.sendOutside(request)),
+      fetch: (...request) => use(() => this.#internalRequests.send(...request)),
     };
     this.#created = (async () => {
       this.#serve(await create(context));
@@ -160,16 +180,16 @@ export class EmbeddedApplicationHost implements Application {
     const dialogs = new DialogRequests(calls, unixMs);
     const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
     sessions.observe({
-      canResume: application.resumed !== undefined,
+      canResume: () => application.resumed !== undefined || this.#alarms.isInUse,
       work: () => this.#work(),
       handlers: () => this.#handlers(),
       ringing: () => this.#sip?.keys(true) ?? [],
       bridging: () => calls.dialogs.bridging(),
       hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
       // The connections of a session follow it later. The others have no reason to stay.
-      drainBegan: () => this.#endConnections((key) => sessions.find(key) === undefined),
-      closeWebSockets: (keys) => this.#closeWebSockets(keys),
-      moved: (key) => this.#sessionMoved(key),
+      drainBegan: () => this.#web.endConnections((key) => sessions.find(key) === undefined),
+      closeWebSockets: (keys) => this.#web.closeWebSockets(keys),
+      moved: (key) => this.#web.sessionMoved(key),
     });
     if (outlet.legs !== undefined)
       outlet.legs.onEnded = (ending) =>
@@ -202,6 +222,8 @@ export class EmbeddedApplicationHost implements Application {
       instance,
       pool: this.#options.pool,
       sessions,
+      alarms: this.#alarms,
+      sockets: this.#web.sockets,
       unixMs,
       newToken: newTag,
       send: (message) => outlet.sipRequest(message),
@@ -240,76 +262,32 @@ export class EmbeddedApplicationHost implements Application {
 
   serveHttp(
     request: RequestHead,
-    envelope: Pick<Envelope, 'keyDigest' | 'reason' | 'pool'>,
+    envelope: HttpEnvelope,
     response: ResponseReceiver,
   ): RequestReceiver {
-    const calls = this.#calls;
-    const { pool = defaultPool } = envelope;
-    const scope =
-      calls &&
-      new HttpSessionScope(lastingKey(envelope), calls.dialogs, () => calls.newTag(), pool);
-    const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
-    const spare = isCrowded ? this.#spareExchanges.reserve(senderOf(request)) : undefined;
-    const exchange: EmbeddedExchange = new EmbeddedExchange(
-      request,
-      response,
-      this.#handler(scope, isCrowded && spare === undefined),
-      {
-        failed: (error) => {
-          this.#failed(request, error);
-        },
-        count: (reason) => {
-          this.#count(reason);
-        },
-        listenerRuns: (result) => {
-          if (scope) this.#leavingSockets.watch(result, scope.key, this.#options.clock.now());
-        },
-        ended: () => {
-          if (scope !== undefined) this.#handling.delete(scope);
-          if (this.#exchanges.delete(exchange) && spare) this.#spareExchanges.release(spare);
-        },
-      },
-    );
-    this.#exchanges.set(exchange, scope);
-    return exchange;
+    return this.#web.serve(request, envelope, response);
   }
 
   *#work(): Generator<readonly [key: KeyDigest, work: object]> {
     yield* this.#sip?.work() ?? [];
     yield* this.#calls?.work() ?? [];
-    for (const [exchange, scope] of this.#exchanges) {
-      if (!exchange.isConnection && scope !== undefined) yield [scope.key, exchange];
-    }
+    yield* this.#web.work();
+    yield* this.#alarms.work();
   }
 
   *#handlers(): Generator<KeyDigest> {
     yield* this.#sip?.keys(false) ?? [];
-    for (const { key } of this.#handling) yield key;
+    yield* this.#web.handlers();
+    for (const [key] of this.#alarms.work()) yield key;
   }
 
-  #closeWebSockets(keys: ReadonlySet<KeyDigest>): ReadonlySet<KeyDigest> {
-    const nowMs = this.#options.clock.now();
-    for (const [{ tunnel }, scope] of this.#exchanges) {
-      if (tunnel !== undefined && scope !== undefined && keys.has(scope.key))
-        this.#leavingSockets.close(tunnel, scope.key, nowMs);
-    }
-    return this.#leavingSockets.poll(nowMs);
-  }
-
-  /** Sessions move by the thousand, so one pass over the exchanges serves all that have moved in this turn. */
-  #sessionMoved(key: KeyDigest): void {
-    const { schedule, clock } = this.#options;
-    if (this.#exchanges.size === 0 || this.#moved.add(key).size > 1) return;
-    schedule(clock.now(), () => {
-      this.#endConnections((each) => this.#moved.has(each));
-      this.#moved.clear();
-    });
-  }
-
-  #endConnections(isSelected: (key: KeyDigest) => boolean): void {
-    for (const [exchange, scope] of this.#exchanges) {
-      if (scope !== undefined && isSelected(scope.key)) exchange.leave();
-    }
+  /** Resolves with whether this instance is a session's primary, once the changes to that session are replicated. */
+  async #whenKept({ key }: KeyedSession): Promise<boolean> {
+    const dialogs = this.#calls?.dialogs;
+    if (dialogs === undefined) return false;
+    const mayAct = await new Promise<boolean>((done) => dialogs.whenEntitled(key, done));
+    if (mayAct) await new Promise<void>((done) => dialogs.whenReplicated(key, done));
+    return mayAct && !this.#options.sessions.hasLeft(key);
   }
 
   /** Stops the module and aborts its remaining HTTP exchanges. A draining peer has already waited for them. */
@@ -321,30 +299,10 @@ export class EmbeddedApplicationHost implements Application {
     this.#sip = undefined;
     this.#calls?.stop();
     this.#calls = undefined;
-    for (const exchange of [...this.#exchanges.keys()]) {
-      exchange.break();
-    }
+    this.#alarms.stop();
+    this.#web.stop();
+    this.#listener.close();
     await application?.stop?.();
-  }
-
-  /** Returns the handler for one request, or undefined while the module is not running. */
-  #handler(scope: HttpSessionScope | undefined, isFull: boolean): HttpHandler | undefined {
-    const application = this.#application;
-    if (application === undefined || scope === undefined) {
-      return undefined;
-    }
-    if (isFull) {
-      this.#count('exchange-limit');
-      return () => plainResponse(503, 'Too many requests at once', [['Retry-After', '1']]);
-    }
-    if (application.http === undefined) {
-      return () => plainResponse(404, 'Not Found');
-    }
-    this.#handling.add(scope);
-    return (request) =>
-      scope
-        .serve(request, (complete) => application.http!(complete))
-        .finally(() => this.#handling.delete(scope));
   }
 
   /** Calls into the module, and logs an exception or a rejection instead of passing it on. */
@@ -360,33 +318,6 @@ export class EmbeddedApplicationHost implements Application {
       failed(error);
     }
   }
-
-  #failed(request: RequestHead, error: unknown): void {
-    this.#count('handler-error');
-    this.#errors.report(`the application failed on HTTP ${request.method}`, error);
-  }
-
-  #count(reason: string): void {
-    this.#options.counters.count('application_http', reason);
-  }
-}
-
-/** Returns the address from which the ingress peer received a request. That peer appends it to X-Forwarded-For. */
-function senderOf({ headers }: RequestHead): string {
-  const addresses = headers.get('x-forwarded-for') ?? '';
-  return addresses.slice(addresses.lastIndexOf(',') + 1).trim();
-}
-
-function plainResponse(
-  status: number,
-  text: string,
-  headers: EmbeddedHttpResponse['headers'] = [],
-): EmbeddedHttpResponse {
-  return {
-    status,
-    headers: [['Content-Type', 'text/plain; charset=utf-8'], ...headers],
-    body: `${text}\n`,
-  };
 }
 
 async function loadModule(path: string): Promise<CreateApplication> {

@@ -418,7 +418,10 @@ function readBlock(reader: WireReader, end: number): HeaderBlock {
  * The rarely used envelope fields. They are added to a decoded envelope only if the frame contains them, so that all
  * envelopes without them share one V8 object shape.
  */
-type RareFields = Pick<Envelope, 'isLastAttempt' | 'client' | 'flow' | 'pool' | 'contextRoot'>;
+type RareFields = Pick<
+  Envelope,
+  'isLastAttempt' | 'client' | 'flow' | 'pool' | 'contextRoot' | 'isInternal'
+>;
 const noRareFields: RareFields = {};
 
 function readRareField(
@@ -433,6 +436,7 @@ function readRareField(
   if (tag === 0x42) return { ...rareFields, flow: reader.shortLatin1(end, flowTokenCharactersMax) };
   if (tag === 0x4a) return { ...rareFields, pool: reader.shortLatin1(end, poolNameLengthMax) };
   if (tag === 0x52) return { ...rareFields, contextRoot: reader.latin1(end) };
+  if (tag === 0x58) return { ...rareFields, isInternal: reader.uint32(end) !== 0 };
   reader.skip(tag, end);
   return rareFields;
 }

@@ -303,6 +303,7 @@ export class BatchEncoder {
       bytesSize(this.#placementBytes.length) +
       bytesSize(envelope.transaction.length) +
       uintSize(envelope.isLastAttempt === true ? 1 : 0) +
+      uintSize(Number(envelope.isInternal === true)) +
       bytesSize(envelope.client?.length ?? 0) +
       bytesSize(envelope.flow?.length ?? 0) +
       (envelope.pool === undefined ? 0 : bytesSize(envelope.pool.length)) +
@@ -322,6 +323,7 @@ export class BatchEncoder {
     if (envelope.flow !== undefined) this.#out.ascii(0x42, envelope.flow);
     if (envelope.pool !== undefined) this.#out.ascii(0x4a, envelope.pool);
     if (envelope.contextRoot !== undefined) this.#out.ascii(0x52, envelope.contextRoot);
+    if (envelope.isInternal === true) this.#out.uint(0x58, 1);
   }
 
   #assignment(fieldTag: number, assignment: Assignment | undefined, size: number): void {

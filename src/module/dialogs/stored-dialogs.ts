@@ -1,12 +1,7 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { applicationLimits } from '../limits.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import {
-  hasRoom,
-  type HeldSession,
-  type SessionOwner,
-  type SessionStore,
-} from '../../replication/store.ts';
+import { hasRoom, type HeldSession, type SessionOwner } from '../../replication/store.ts';
 import {
   dialogName,
   HeaderId,
@@ -28,17 +23,16 @@ import type { Clock } from '../../base/clock.ts';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { RequestFence } from '../request-fence.ts';
 import { expireValues } from '../session-values.ts';
-import { SessionView, type SessionUser } from '../session-view.ts';
+import { SessionView, type SessionParts, type SessionUser } from '../session-view.ts';
 import { Timer } from '../../base/timer.ts';
 
 /**
  * The name prefixes of session entries: dialogs, unacknowledged 2xx responses and recently ended dialogs.
- * `session-values.ts` has those of the module's values.
+ * `session-values.ts` has those of the module's values, and `stored-alarm.ts` that of its alarms.
  */
 const prefixes = { dialog: 'd:', answer: 'a:', ended: 'x:' } as const;
 
-export interface StoredDialogsOptions {
-  readonly store: SessionStore;
+export interface StoredDialogsOptions extends SessionParts {
   readonly application: Pick<EmbeddedApplication, 'ended' | 'refreshed' | 'resumed'>;
   readonly actions: DialogActions;
   /** Runs module code, and catches and logs its errors. */
@@ -54,8 +48,6 @@ export interface StoredDialogsOptions {
    */
   readonly resendAnswer: (invite: Buffer, key: KeyDigest) => void;
   readonly now: () => number;
-  /** Returns Unix time in ms, which is used for timestamps that other instances read. */
-  readonly unixMs: () => number;
   readonly schedule: Clock['schedule'];
 }
 
@@ -119,8 +111,7 @@ export class StoredDialogs implements SessionOwner {
 
   /** Returns the dialogs of a session in the order of their entries, except those that are being hung up. */
   liveDialogs(held: HeldSession): readonly Dialog[] {
-    return [...held.names()]
-      .filter((name) => name.startsWith(prefixes.dialog))
+    return [...held.namesWith(prefixes.dialog)]
       .flatMap((name) => this.#dialogs.get(name.slice(prefixes.dialog.length)) ?? [])
       .filter(({ ending }) => ending === undefined);
   }
@@ -132,6 +123,11 @@ export class StoredDialogs implements SessionOwner {
     const judge = (): void => done(!store.hasLeft(key));
     if (held === undefined) judge();
     else store.whenSure(held, judge);
+  }
+
+  /** Records that a session has a value that expires at a Unix time. {@link settle} must follow. */
+  expiresAt(key: KeyDigest, untilMs: number): void {
+    if (untilMs < (this.#timed.get(key) ?? 0)) this.#timed.set(key, untilMs);
   }
 
   /** Records that a session has a value from outside a call. */
@@ -285,22 +281,23 @@ export class StoredDialogs implements SessionOwner {
 
   /**
    * Updates a session's expiry after the session was used. An empty session is ended at once. A session with values but
-   * no dialogs expires after `sessionIdleMs`, which starts once no value with its own lifetime is left.
+   * no dialogs or alarms expires after `sessionIdleMs`, which starts once no value with its own lifetime is left.
    *
    * @param hasCallEnded whether the use was the end of a dialog, after which `sessionAfterCallMs` may apply instead
    */
   settle(key: KeyDigest, hasCallEnded = false): void {
-    const { store, now, unixMs } = this.#options;
+    const { store, alarms, now, unixMs } = this.#options;
+    const knownExpiryMs = this.#timed.get(key);
     this.#idle.delete(key);
     this.#timed.delete(key);
     const held = store.find(key);
     if (held === undefined) return;
-    const expiryMs = expireValues(held, unixMs());
+    const expiryMs = expireValues(held, unixMs(), knownExpiryMs);
     if (held.size === 0) return store.release(held);
     const { sessionAfterCallMs, sessionIdleMs } = applicationLimits;
     const isShort = hasCallEnded && !this.#outlivingCalls.has(held);
     if (expiryMs !== undefined) this.#timed.set(key, expiryMs);
-    else if (this.#bySession.has(key)) return;
+    else if (this.#bySession.has(key) || alarms.keepsAlive(held)) return;
     else this.#idle.set(key, now() + (isShort ? sessionAfterCallMs : sessionIdleMs));
     this.#sweepLater();
   }
@@ -358,6 +355,7 @@ export class StoredDialogs implements SessionOwner {
   lost(held: HeldSession): void {
     this.#idle.delete(held.key);
     this.#timed.delete(held.key);
+    this.#options.alarms.unload(held.key);
     for (const dialog of this.#dialogsOf(held)) this.#leave(dialog);
   }
 
@@ -375,6 +373,8 @@ export class StoredDialogs implements SessionOwner {
   #load(held: HeldSession): readonly StoredDialog[] {
     // The origin of a value is not replicated, so the values of another primary get the longer life.
     this.outliveCalls(held);
+    this.#timed.delete(held.key);
+    this.#options.alarms.load(held);
     const loaded: StoredDialog[] = [];
     for (const entry of held.names()) {
       const name = entry.slice(prefixes.dialog.length);
@@ -423,7 +423,7 @@ export class StoredDialogs implements SessionOwner {
 
   // --- Expiry and eviction
 
-  /** Evicts a session without dialogs. Sessions with timed values, such as registrations, go last. */
+  /** Evicts a session without dialogs or alarms. Sessions with timed values, such as registrations, go last. */
   makeRoom(): boolean {
     const [oldest = this.#oldestTimed()] = this.#idle.keys();
     if (oldest !== undefined) this.#endIdle(oldest);
@@ -431,13 +431,16 @@ export class StoredDialogs implements SessionOwner {
   }
 
   #oldestTimed(): KeyDigest | undefined {
-    for (const key of this.#timed.keys()) if (!this.#bySession.has(key)) return key;
+    const { store, alarms } = this.#options;
+    for (const key of this.#timed.keys())
+      if (!this.#bySession.has(key) && !alarms.keepsAlive(store.find(key))) return key;
     return undefined;
   }
 
   #endIdle(key: KeyDigest): void {
     this.#idle.delete(key);
     this.#timed.delete(key);
+    this.#options.alarms.unload(key);
     const held = this.#options.store.find(key);
     if (held !== undefined) this.#options.store.release(held);
   }
@@ -477,9 +480,12 @@ export function nameOf({ callId, localTag, remoteTag }: DialogState): string {
 
 /** Makes room in a session for the record of one more ended dialog. */
 function trimEnded(held: HeldSession): void {
-  const ended = [...held.names()].filter((name) => name.startsWith(prefixes.ended));
-  const excess = Math.max(0, ended.length + 1 - applicationLimits.endedPerSessionMax);
-  for (const name of ended.slice(0, excess)) held.set(name, undefined);
+  const ended = held.namesWith(prefixes.ended);
+  let excess = ended.size + 1 - applicationLimits.endedPerSessionMax;
+  for (const name of ended) {
+    if (excess-- <= 0) return;
+    held.set(name, undefined);
+  }
 }
 
 /** Advances the local CSeq, because the failed primary may have sent requests that were not replicated. */

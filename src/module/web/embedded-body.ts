@@ -1,5 +1,5 @@
-import type { EmbeddedHttpResponse } from './interface.ts';
-import { applicationLimits } from './limits.ts';
+import type { EmbeddedHttpResponse } from '../interface.ts';
+import { applicationLimits } from '../limits.ts';
 
 /** The flow control of the connection that supplies a request body. */
 export interface BodySource {

@@ -1,35 +1,44 @@
-import type { KeyDigest } from '../base/key-digest.ts';
-import { applicationCookies } from '../http-proxy/limits.ts';
-import { digestInPool } from '../ring/index.ts';
-import { digestOf } from '../routing/routing-key.ts';
-import type { StoredDialogs } from './dialogs/stored-dialogs.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { applicationCookies } from '../../http-proxy/limits.ts';
+import { digestInPool } from '../../ring/index.ts';
+import { digestOf } from '../../routing/routing-key.ts';
+import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import { closeUnread } from './embedded-body.ts';
-import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from './interface.ts';
-import type { RequestFence } from './request-fence.ts';
+import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from '../interface.ts';
+import type { RequestFence } from '../request-fence.ts';
+import { plainResponse } from './plain-response.ts';
 
 /** The handler has run, so the ingress peer must not repeat the request, as it would after a reset. */
-const moved: EmbeddedHttpResponse = {
-  status: 503,
-  headers: [
-    ['Content-Type', 'text/plain; charset=utf-8'],
-    ['Retry-After', '1'],
-  ],
-  body: 'The session moved to another instance during this request, whose changes may be lost\n',
-};
+const moved = plainResponse(
+  503,
+  'The session moved to another instance during this request, whose changes may be lost',
+  [['Retry-After', '1']],
+);
+
+/** A request without the members that its {@link HttpSessionScope} adds. */
+export type UnscopedRequest = Omit<EmbeddedHttpRequest, 'session' | 'isInternal'>;
+
+interface Routing {
+  /** The digest of the request's routing key, or an empty string if it has none. */
+  readonly key: KeyDigest;
+  readonly pool: string;
+  readonly isInternal: boolean;
+}
 
 /** Gives one HTTP request access to its session, which is opened only if the handler uses it. */
 export class HttpSessionScope {
   readonly #dialogs: StoredDialogs;
   readonly #newToken: () => string;
   readonly #pool: string;
+  readonly #isInternal: boolean;
   readonly #fence: RequestFence;
   #key: KeyDigest;
   /** The new session cookie, if the request had no routing key and the handler used the session. */
   #cookie: string | undefined;
   #session: Session | undefined;
 
-  /** @param key the digest of the request's routing key, or an empty string if it has none */
-  constructor(key: KeyDigest, dialogs: StoredDialogs, newToken: () => string, pool: string) {
+  constructor({ key, pool, isInternal }: Routing, dialogs: StoredDialogs, newToken: () => string) {
+    this.#isInternal = isInternal;
     this.#pool = pool;
     this.#key = key;
     this.#fence = dialogs.fence(key);
@@ -42,14 +51,21 @@ export class HttpSessionScope {
     return this.#key;
   }
 
+  /** Returns the key under which the request's WebSocket is listed. Clients without a routing key must not share one. */
+  socketKey(): KeyDigest {
+    this.#opened();
+    return this.#key;
+  }
+
   /** Runs the handler and delays its response until the session's changes have been replicated. */
   async serve(
-    request: Omit<EmbeddedHttpRequest, 'session'>,
+    request: UnscopedRequest,
     handler: (request: EmbeddedHttpRequest) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>,
   ): Promise<EmbeddedHttpResponse> {
     const openSession = (): Session => this.#opened();
     const response = await handler({
       ...request,
+      isInternal: this.#isInternal,
       get session() {
         return openSession();
       },

@@ -1,0 +1,110 @@
+import type { Clock } from '../../base/clock.ts';
+import {
+  receivedRequestOf,
+  type MemoryListener,
+} from '../../http-proxy/exchange/memory-listener.ts';
+import type { InternalRequestInit, Session } from '../interface.ts';
+import { applicationLimits } from '../limits.ts';
+import { InternalResponse } from './internal-response.ts';
+
+/*
+ * Implements `context.fetch`. The request enters this peer's HTTP pipeline with a fixed routing key, so it finds its
+ * session's primary, waits for a move and fails over like the request of a client.
+ */
+
+export interface InternalRequestsOptions extends Clock {
+  readonly listener: MemoryListener;
+  readonly pool: string;
+  /** Resolves with whether this instance is a session's primary, once the changes to that session are replicated. */
+  readonly whenKept: (session: Session) => Promise<boolean>;
+  readonly count: (reason: string) => void;
+}
+
+/** A module may pass a client's request on, whose headers about its connection and framing then no longer apply. */
+const connectionHeaders = [
+  'connection',
+  'content-length',
+  'expect',
+  'host',
+  'transfer-encoding',
+  'upgrade',
+];
+
+export class InternalRequests {
+  readonly #options: InternalRequestsOptions;
+  /** The number of requests that have not entered the listener yet. */
+  #preparingCount = 0;
+
+  constructor(options: InternalRequestsOptions) {
+    this.#options = options;
+  }
+
+  async send(
+    routingKey: string,
+    input: string | URL | Request,
+    init: InternalRequestInit = {},
+  ): Promise<Response> {
+    if (typeof routingKey !== 'string' || routingKey === '' || (input as unknown) === undefined)
+      throw new TypeError(
+        "context.fetch needs a routing key and a path, as in context.fetch('wallboard', '/state')",
+      );
+    this.#checkRoom();
+    const { listener, pool } = this.#options;
+    const source = input instanceof Request ? input : new URL(input, 'http://localhost');
+    const request = new Request(source, { duplex: 'half', ...init });
+    for (const name of connectionHeaders) request.headers.delete(name);
+    this.#preparingCount++;
+    const body = await this.#prepare(request, init.session).finally(() => this.#preparingCount--);
+    if (body === undefined)
+      return new Response('The sending session has moved to another instance\n', { status: 503 });
+    request.signal.throwIfAborted();
+    const isTls = request.url.startsWith('https:');
+    const remote = {
+      address: '127.0.0.1',
+      port: 0,
+      isTls,
+      isTrusted: false,
+      internal: { routingKey, pool },
+    };
+    const visit = { request: receivedRequestOf(request, body.length), body, remote };
+    const response = new InternalResponse(request, this.#options, (receiver) =>
+      listener.open({ ...visit, ...receiver }),
+    );
+    return response.start(init.signal ? Infinity : applicationLimits.internalResponseMs);
+  }
+
+  #checkRoom(): void {
+    const { listener, count } = this.#options;
+    const { internalRequestsMax } = applicationLimits;
+    if (this.#preparingCount + listener.size < internalRequestsMax) return;
+    count('internal-request-limit');
+    throw new RangeError(
+      `context.fetch has ${internalRequestsMax} open requests at this instance; await or cancel some, and check that no sessions call each other in a loop`,
+    );
+  }
+
+  /** Returns the request's body, or undefined if the sending session has moved away. */
+  async #prepare(request: Request, session: Session | undefined): Promise<Buffer | undefined> {
+    const { schedule, now, whenKept } = this.#options;
+    const body = await this.#bodyOf(request);
+    // A loop of requests between local sessions would otherwise never let the peer read its sockets.
+    await new Promise<void>((resolve) => void schedule(now(), resolve));
+    return session === undefined || (await whenKept(session)) ? body : undefined;
+  }
+
+  async #bodyOf({ body }: Request): Promise<Buffer> {
+    const { internalBodyBytesMax } = applicationLimits;
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of (body ?? []) as AsyncIterable<Uint8Array>) {
+      chunks.push(chunk);
+      bytes += chunk.length;
+      if (bytes <= internalBodyBytesMax) continue;
+      this.#options.count('internal-body-limit');
+      throw new RangeError(
+        `The body for context.fetch exceeds ${internalBodyBytesMax} bytes; split it into several requests`,
+      );
+    }
+    return Buffer.concat(chunks);
+  }
+}
