@@ -102,6 +102,16 @@ describe('the types of the package under `strict`', () => {
         phone.whenRequested = ({ requestUri }) => ({ status: requestUri.length });
         const values: [string, number] = [(await call.send({ method: '' })).reason, call.responses.length];
       }`,
+    'accept a Hono application, and stubs of the session and the context without the later members': `
+      import { Hono } from 'hono';
+      import type { CreateApplication, FetchBindings } from './index.ts';
+      const create: CreateApplication = (context) => ({
+        fetch: new Hono<{ Bindings: FetchBindings }>().get('/', (c) => context.fetch('', c.req.raw, { session: c.env.session })).fetch,
+        alarm: (session, name) => session.setAlarm(name, session.webSockets.length),
+      });
+      const whole: EmbeddedApplication = new Hono();
+      const stub: Session = { key: '', dialogs: [], get: unused, set() {} };
+      create({ instance: '', log() {}, call: unused, send: unused });`,
     'let a wrapper call `ended` with one argument, and a handler rely on two': `
       const wrapper: EmbeddedApplication = { ended: (dialog) => application.ended?.(dialog) };
       const inferred: EmbeddedApplication = { ended: (dialog, end) => application.ended?.(dialog, { ...end, cause: end.cause }) };

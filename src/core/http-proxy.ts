@@ -127,7 +127,7 @@ export class HttpProxy {
     };
   }
 
-  /** Returns the context of a listener without a socket. */
+  /** Returns the context of a listener without a socket, which writes no Date header. */
   memoryContext(): ExchangeContext {
     const { counters, clock, log } = this.#node.world;
     return {
@@ -142,9 +142,7 @@ export class HttpProxy {
       get nowMs() {
         return clock.now();
       },
-      get date() {
-        return new Date(clock.unixMs()).toUTCString();
-      },
+      date: '',
     };
   }
 

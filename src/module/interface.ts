@@ -501,6 +501,9 @@ export interface FetchBindings {
 export interface FetchContext {
   /** Registers work that goes on after the response. A drain gives it 3 s before the session moves, and a rejection is logged. */
   readonly waitUntil: (work: Promise<unknown>) => void;
+  /** This function does nothing, and `props` is empty. The types of Hono require both. */
+  readonly passThroughOnException: () => void;
+  readonly props: object;
 }
 
 /**

@@ -84,7 +84,7 @@ export class SessionView implements Session {
   }
 
   setAlarm(name: string, at: number | Date | undefined): void {
-    const atUnixMs = at instanceof Date ? at.getTime() : at;
+    const atUnixMs = at?.valueOf();
     if (typeof name !== 'string' || (atUnixMs !== undefined && !Number.isFinite(atUnixMs)))
       throw new TypeError(
         `Cannot set the alarm ${JSON.stringify(name)} to ${atUnixMs}; pass a string and a time, as in setAlarm('reminder', Date.now() + 60_000)`,

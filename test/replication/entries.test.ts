@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import fc from 'fast-check';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { Entries } from '../../src/replication/entries.ts';
 
@@ -15,6 +16,33 @@ describe('the entries of a session', () => {
     assert.equal(entries.clock, 102);
     assert.deepEqual(entries.after(101), { since: 101, entries: [['a', 102, null]] });
     assert.deepEqual([entries.names(), entries.size, entries.characters], [['b'], 1, 2]);
+  });
+
+  it('give the same results with their index as with a scan', () => {
+    const step = fc.tuple(
+      fc.constantFrom('v:', 't:'),
+      fc.nat(40),
+      fc.option(fc.string(), { freq: 3 }),
+      fc.boolean(),
+      fc.nat(50),
+    );
+    const property = fc.property(fc.array(step, { minLength: 150, maxLength: 200 }), (steps) => {
+      const entries = new Entries();
+      for (const [prefix, number, text, isMerged, age] of steps) {
+        const clock = Math.max(1, entries.clock - age);
+        if (isMerged) entries.merge([[`${prefix}${number}`, clock, text]]);
+        else entries.set(`${prefix}${number}`, text ?? undefined, 0);
+        assert.deepEqual(
+          entries.after(clock).entries,
+          entries.after(0).entries.filter((it) => it[1] > clock),
+        );
+        assert.deepEqual(
+          [...entries.namesWith(prefix)],
+          entries.names().filter((it) => it.startsWith(prefix)),
+        );
+      }
+    });
+    fc.assert(property, { numRuns: 20 });
   });
 
   it('become one with those of another holder by the time of each change', () => {

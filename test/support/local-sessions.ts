@@ -136,7 +136,7 @@ class LocalSession implements HeldSession {
   }
 
   namesWith(prefix: string): ReadonlySet<string> {
-    return new Set(this.entries.keys().filter((name) => name.startsWith(prefix)));
+    return new Set([...this.entries.keys()].filter((name) => name.startsWith(prefix)));
   }
 
   names(): Iterable<string> {

@@ -158,7 +158,7 @@ export class MemoryConnection implements ExchangeHost, ClientWriter {
     const wasHeld = this.#isHeld;
     this.#isHeld = isHeld;
     // A socket would not deliver its next bytes during this call either.
-    if (wasHeld && !isHeld && this.#isRouted) queueMicrotask(() => this.#sendBody());
+    if (wasHeld && !isHeld && this.#isRouted) void Promise.resolve().then(() => this.#sendBody());
   }
 
   #sendBody(): void {

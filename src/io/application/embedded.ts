@@ -2,6 +2,7 @@ import { randomFillSync } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { isKeyDigest } from '../../ring/index.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../http/index.ts';
@@ -16,7 +17,6 @@ import { EmbeddedCalls, type EmbeddedCallsOptions } from '../../module/embedded-
 import { MemoryListener } from '../../http-proxy/exchange/memory-listener.ts';
 import type { ExchangeContext } from '../../http-proxy/exchange/ports.ts';
 import { Alarms } from '../../module/alarms/alarms.ts';
-import type { KeyedSession } from '../../module/dialogs/stored-dialog.ts';
 import { InternalRequests } from '../../module/web/internal-requests.ts';
 import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
 import { EmbeddedSip } from '../../module/embedded-sip.ts';
@@ -107,7 +107,7 @@ export class EmbeddedApplicationHost implements Application {
       ...clock,
       listener: this.#listener,
       pool,
-      whenKept: (session) => this.#whenKept(session as KeyedSession),
+      whenKept: (session) => this.#whenKept(session.key),
       count,
     });
     this.#alarms = new Alarms({
@@ -282,9 +282,9 @@ export class EmbeddedApplicationHost implements Application {
   }
 
   /** Resolves with whether this instance is a session's primary, once the changes to that session are replicated. */
-  async #whenKept({ key }: KeyedSession): Promise<boolean> {
+  async #whenKept(key: string): Promise<boolean> {
     const dialogs = this.#calls?.dialogs;
-    if (dialogs === undefined) return false;
+    if (dialogs === undefined || !isKeyDigest(key)) return false;
     const mayAct = await new Promise<boolean>((done) => dialogs.whenEntitled(key, done));
     if (mayAct) await new Promise<void>((done) => dialogs.whenReplicated(key, done));
     return mayAct && !this.#options.sessions.hasLeft(key);

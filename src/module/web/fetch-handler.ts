@@ -12,7 +12,7 @@ import { StreamedBody } from './streamed-body.ts';
 
 /* Runs a module's `fetch` handler as an `http` handler, so that both have the same sessions, limits and failover. */
 
-export interface FetchTools extends Clock, FetchContext {
+export interface FetchTools extends Clock, Pick<FetchContext, 'waitUntil'> {
   readonly application: Pick<EmbeddedApplication, 'fetch'>;
   readonly count: (reason: string) => void;
 }
@@ -26,6 +26,9 @@ const forbiddenMethod = /^(?:CONNECT|TRACE|TRACK)$/iu;
 /** A `URL` resolves dot segments and backslashes, so the handler would see another path than the rules that chose the session. */
 const ambiguousPath = /^[^?]*(?:\\|\/(?:\.|%2e){1,2}(?:[/?#]|$))/iu;
 
+/** Keeps each `Request` for as long as its exchange, because its signal stops working once it has been garbage collected. */
+const liveRequests = new WeakMap<AbortSignal, Request>();
+
 export async function serveFetch(
   head: RequestHead,
   embedded: EmbeddedHttpRequest,
@@ -36,10 +39,8 @@ export async function serveFetch(
     tools.count('unsupported-request');
     return request;
   }
+  liveRequests.set(embedded.signal, request);
   let webSocket: EmbeddedHttpResponse['webSocket'];
-  let body: StreamedBody | undefined;
-  // The signal of a `Request` stops working once the object is collected, so this listener also keeps it alive.
-  embedded.signal.addEventListener('abort', () => request.signal.aborted && void body?.return());
   const bindings: FetchBindings = {
     get session() {
       return embedded.session;
@@ -52,12 +53,15 @@ export async function serveFetch(
   };
   const response = await tools.application.fetch!(request, bindings, {
     waitUntil: tools.waitUntil,
+    passThroughOnException: () => undefined,
+    props: {},
   });
   const headers = headersOf(response);
   const { status } = response;
   if (webSocket !== undefined && status === upgradeStatus)
     return { status: 101, headers, webSocket };
-  body = new StreamedBody(response.body, statedLengthOf(headers));
+  const body = new StreamedBody(response.body, statedLengthOf(headers));
+  embedded.signal.addEventListener('abort', () => void body.return());
   const isOmitted = head.method === 'HEAD' && response.body === null;
   return { status, headers, body: isOmitted ? body : await body.wholeIfReady(tools) };
 }

@@ -66,6 +66,26 @@ describe('an HTTP exchange with an embedded application', () => {
     assert.deepEqual(client.calls, ['head', 'data', 'end']);
   });
 
+  it('frames a Response by its length if that is stated or its body is ready', async () => {
+    const pieces = () => ReadableStream.from([Buffer.from('a'), Buffer.from('b')]);
+    const responses = [
+      new Response('grün'),
+      new Response(pieces(), { headers: { 'Content-Length': '2' } }),
+      new Response(pieces()),
+    ];
+    const bench = new HostBench(() => ({ fetch: () => responses.shift()! }));
+    await bench.host.start();
+    const clients = [await bench.fetch('/'), await bench.fetch('/'), await bench.fetch('/')];
+    assert.deepEqual(
+      clients.map(({ heads, text }) => [heads[0]?.framing, text]),
+      [
+        [{ kind: 'length', bytes: 5 }, 'grün'],
+        [{ kind: 'length', bytes: 2 }, 'ab'],
+        [{ kind: 'chunked' }, 'ab'],
+      ],
+    );
+  });
+
   it('lets the module reuse the buffer of a body that it has sent', async () => {
     const buffer = Buffer.alloc(2);
     const bench = await serving(({ target }) => ({ status: 200, body: buffer.fill(target) }));

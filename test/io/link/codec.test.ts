@@ -101,11 +101,13 @@ const envelope: fc.Arbitrary<Envelope> = fc
     flow: fc.oneof(fc.constant(''), fc.stringMatching(/^fl~[\w~.!-]{30,180}$/)),
     pool: fc.oneof(fc.constant(''), fc.stringMatching(/^[a-z0-9._-]{1,128}$/)),
     contextRoot: fc.oneof(fc.constant(''), fc.stringMatching(/^\/[!-~]{0,300}$/)),
+    isInternal: fc.boolean(),
   })
-  .map(({ isLastAttempt, client, flow, pool, contextRoot, ...given }) => ({
+  .map(({ isInternal, isLastAttempt, client, flow, pool, contextRoot, ...given }) => ({
     ...given,
     ...(pool === '' ? {} : { pool }),
     ...(contextRoot === '' ? {} : { contextRoot }),
+    ...(isInternal ? { isInternal } : {}),
     ...(isLastAttempt ? { isLastAttempt } : {}),
     ...(client === '' ? {} : { client }),
     ...(flow === '' ? {} : { flow }),
@@ -282,6 +284,7 @@ function envelopeMessage(given: Envelope): Message {
     flow: given.flow ?? '',
     pool: given.pool ?? '',
     contextRoot: given.contextRoot ?? '',
+    internal: given.isInternal ?? false,
   };
 }
 
