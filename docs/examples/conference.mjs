@@ -14,20 +14,8 @@ function list(session) {
   return JSON.stringify(callers(session).map(({ id, remoteUri }) => ({ id, remoteUri })));
 }
 
-/** The open WebSockets of this instance, by session key. After a failover or a drain, their clients reconnect. */
-const pages = new Map();
-
-function follow(socket, session) {
-  const sockets = pages.get(session.key) ?? new Set();
-  pages.set(session.key, sockets.add(socket));
-  socket.onClose(() => {
-    if (sockets.delete(socket) && sockets.size === 0) pages.delete(session.key);
-  });
-  socket.send(list(session));
-}
-
 function tell(session) {
-  for (const socket of pages.get(session.key) ?? []) socket.send(list(session));
+  for (const socket of session.webSockets) socket.send(list(session));
   const headers = [['Event', 'conference'], json];
   const watchers = session.dialogs.filter(({ method }) => method === 'SUBSCRIBE');
   for (const watcher of watchers)
@@ -56,7 +44,7 @@ export const createApplication = () => ({
   // The module has no timers to restart. Having this handler lets a drain hand the sessions over.
   resumed() {},
   async http({ method, target, session, isWebSocket }) {
-    if (isWebSocket) return { status: 101, webSocket: (socket) => follow(socket, session) };
+    if (isWebSocket) return { status: 101, webSocket: (socket) => socket.send(list(session)) };
     const kicked = new URL(target, 'http://page.invalid').searchParams.get('kick');
     if (method === 'POST')
       await callers(session)

@@ -5,12 +5,6 @@
 const { PHONES = '127.0.0.1:5091', BOXES = '127.0.0.1:5092' } = process.env;
 const lastsMs = 180_000;
 
-/** Starts the hang-up timer. Timers are lost in a failover, so the deadline is stored in the session. */
-function limit(session) {
-  const leftMs = Number(session.get('endsAtMs')) - Date.now();
-  setTimeout(() => session.dialogs.forEach((dialog) => void dialog.end()), leftMs).unref();
-}
-
 /** Escapes the user part of a SIP URI. Unlike `encodeURIComponent`, it keeps the `+` of a phone number. */
 const escapeUser = (user) => encodeURI(user).replace(/[#:@]/g, encodeURIComponent);
 
@@ -25,11 +19,9 @@ export const createApplication = () => ({
     const phone = await request.connect({ uri: `sip:${user}@${PHONES}`, ringMs: 20_000 });
     if (phone.dialog !== undefined || phone.status === 487) return;
     const box = await request.connect({ uri: `sip:${user}@${BOXES}` });
-    if (box.dialog === undefined) return;
-    session.set('endsAtMs', Date.now() + lastsMs);
-    limit(session);
+    if (box.dialog !== undefined) session.setAlarm(box.dialog.id, Date.now() + lastsMs);
   },
-  resumed(session) {
-    if (session.get('endsAtMs') !== undefined) limit(session);
-  },
+  alarm: (session, name) => session.dialogs.find(({ id }) => id === name)?.end(),
+  // Having this handler lets a drain hand the sessions over, even before the first alarm is set.
+  resumed() {},
 });

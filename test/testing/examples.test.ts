@@ -36,6 +36,7 @@ it('the conference tells who takes part and puts them out, also when its instanc
   await cluster.run(5_000);
   const page = '/?ConferenceName=42';
   const participants = (await (await cluster.fetch(page)).json()) as { id: string }[];
+  const socket = await cluster.webSocket(page);
   const kick = encodeURIComponent(participants[0]!.id);
   await cluster.fetch(`${page}&kick=${kick}`, { method: 'POST' });
   await cluster.run(1_000);
@@ -44,6 +45,7 @@ it('the conference tells who takes part and puts them out, also when its instanc
     ['ended', 'established'],
   );
   assert.deepEqual(listed(eve!.requests.at(-1)?.body), [bob!.uri]);
+  assert.deepEqual(listed(socket.messages.at(-1)), [bob!.uri]);
 });
 
 it('the mailbox answers for whom does not, for three minutes, also when its instance dies', async () => {
