@@ -34,7 +34,7 @@ const slowInRealTime = [
   '{e2e,interop}/**/*',
   '**/*{.slow,-without-koffi}',
   'cli/{local-cluster/cluster,reload,start/process-output}',
-  'docs/conference-example',
+  'docs/{conference,queue}-example',
   'peer/tunnel-memory',
   'releases/surface',
 ];

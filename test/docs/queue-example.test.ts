@@ -1,0 +1,12 @@
+/* Runs the tests that ship with the queue example. They import the package by name, but a clone has no built files. */
+import { registerHooks } from 'node:module';
+
+const source = import.meta.resolve('../../src/testing/index.ts');
+const hooks = registerHooks({
+  resolve: (name, context, next) => next(name === 'sailring/testing' ? source : name, context),
+});
+try {
+  await import(import.meta.resolve('../../docs/examples/queue.test.mjs'));
+} finally {
+  hooks.deregister();
+}
