@@ -155,6 +155,13 @@ export class ClientRequests {
     this.#run(this.#transactions.handle({ kind: 'response', message }, this.#options.now()));
   }
 
+  /** Ends a transaction with a response that the peer has made up. A callee could take its ACK for that of a 2xx, so none is sent. */
+  endWith(message: SipMessage): void {
+    if (this.#isStopped) return;
+    const effects = this.#transactions.handle({ kind: 'response', message }, this.#options.now());
+    this.#run(effects.filter(({ kind }) => kind !== 'send'));
+  }
+
   /** Lists the requests that await their final response, each with the key of its session. */
   *work(): Generator<readonly [key: KeyDigest, work: object]> {
     for (const pending of this.#pendingRequests.values()) yield [pending.request.key, pending];

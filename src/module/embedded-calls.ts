@@ -218,7 +218,7 @@ export class EmbeddedCalls implements DialogActions {
     const parsed = parseSipMessage(
       Buffer.from(text.replace(/^(CSeq: \d+) CANCEL/m, '$1 INVITE'), 'latin1'),
     );
-    if (parsed.ok) this.response(parsed.message);
+    if (parsed.ok) this.#requests.endWith(parsed.message);
   }
 
   // --- Out-of-dialog requests

@@ -576,7 +576,7 @@ export interface EmbeddedApplication {
    * Called when this instance has taken over a session from an instance that failed, drained or stopped. The session's dialogs,
    * values and alarms are restored, but timers are not: start them again here.
    *
-   * A drain hands sessions over only if the module uses alarms or has this handler, even an empty one. Otherwise the draining instance
+   * A drain hands sessions over only if the instance has had an alarm or the module has this handler, even an empty one. Otherwise the draining instance
    * keeps its sessions, so that their timers still run, until it is disabled.
    */
   resumed?(session: Session): void;

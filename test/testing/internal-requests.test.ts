@@ -67,6 +67,14 @@ describe('context.fetch', () => {
     assert.deepEqual(await settled(response.json()), ['12', true]);
   });
 
+  it('resolves with 502 if its own peer stops', async () => {
+    const { cluster, time, send } = await site(() => new Promise(() => undefined));
+    const response = send('p1');
+    await time.run(100);
+    cluster.leave('p1');
+    assert.equal((await response).status, 502);
+  });
+
   it('sends nothing for a session that has moved away', async () => {
     const sessions: Session[] = [];
     const { cluster, time, send, primary } = await site(

@@ -2,7 +2,6 @@ import { randomFillSync } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { isKeyDigest } from '../../ring/index.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../http/index.ts';
@@ -107,7 +106,7 @@ export class EmbeddedApplicationHost implements Application {
       ...clock,
       listener: this.#listener,
       pool,
-      whenKept: (session) => this.#whenKept(session.key),
+      store: options.sessions,
       count,
     });
     this.#alarms = new Alarms({
@@ -279,15 +278,6 @@ export class EmbeddedApplicationHost implements Application {
     yield* this.#sip?.keys(false) ?? [];
     yield* this.#web.handlers();
     for (const [key] of this.#alarms.work()) yield key;
-  }
-
-  /** Resolves with whether this instance is a session's primary, once the changes to that session are replicated. */
-  async #whenKept(key: string): Promise<boolean> {
-    const dialogs = this.#calls?.dialogs;
-    if (dialogs === undefined || !isKeyDigest(key)) return false;
-    const mayAct = await new Promise<boolean>((done) => dialogs.whenEntitled(key, done));
-    if (mayAct) await new Promise<void>((done) => dialogs.whenReplicated(key, done));
-    return mayAct && !this.#options.sessions.hasLeft(key);
   }
 
   /** Stops the module and aborts its remaining HTTP exchanges. A draining peer has already waited for them. */

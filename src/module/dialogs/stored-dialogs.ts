@@ -305,21 +305,18 @@ export class StoredDialogs implements SessionOwner {
   // --- Promotion, merging and loss of sessions
 
   resumed(held: HeldSession): void {
-    const { application, guard, actions } = this.#options;
+    const { application, guard } = this.#options;
     const dialogs = this.#load(held);
     guard(() => application.resumed?.(this.session(held.key)));
     for (const dialog of dialogs) {
-      const { partner, isEnding, end } = dialog.record;
-      const isLeft = partner !== undefined && actions.partnerOf(dialog) === undefined;
-      // A dialog that release 0.2.0 was hanging up has no stored cause.
-      if (isEnding === true) actions.terminate(dialog, end ?? { by: 'peer', cause: 'hangup' });
-      else if (isLeft) actions.terminate(dialog, { by: 'peer', cause: 'lost' });
+      this.#completeHangUp(dialog, dialog.record);
+      this.#endIfLeftAlone(dialog);
     }
     this.settle(held.key);
   }
 
   merged(held: HeldSession): void {
-    this.#load(held);
+    const added = this.#load(held);
     for (const dialog of this.#dialogsOf(held)) {
       // The dialog ended at another instance that also acted as the primary, and that instance has already called the
       // module's `ended` handler.
@@ -327,6 +324,7 @@ export class StoredDialogs implements SessionOwner {
       if (text === undefined) this.#leave(dialog);
       else this.#completeHangUp(dialog, JSON.parse(text) as DialogRecord);
     }
+    for (const dialog of added) this.#endIfLeftAlone(dialog);
     for (const { id } of this.session(held.key).dialogs) {
       const isAcknowledged = held.get(prefixes.answer + id) === undefined;
       // The ACK arrived at another instance that also acted as the session's primary.
@@ -338,7 +336,19 @@ export class StoredDialogs implements SessionOwner {
   /** Sends the BYE of a hang-up that another primary began just before it lost the session. */
   #completeHangUp(dialog: StoredDialog, { isEnding, end }: DialogRecord): void {
     if (isEnding !== true || dialog.ending !== undefined) return;
+    // A dialog that release 0.2.0 was hanging up has no stored cause.
     this.#options.actions.terminate(dialog, end ?? { by: 'peer', cause: 'hangup' });
+  }
+
+  /** Hangs up a leg from another primary whose partner has ended, or was never bridged to it. */
+  #endIfLeftAlone(dialog: StoredDialog): void {
+    const { actions, store } = this.#options;
+    const { id, record, session } = dialog;
+    if (record.partner === undefined || dialog.ending !== undefined) return;
+    // After a merge, the partner's entry may be newer than its loaded record.
+    const text = store.find(session.key)?.get(prefixes.dialog + record.partner);
+    if (text === undefined || (JSON.parse(text) as DialogRecord).partner !== id)
+      actions.terminate(dialog, { by: 'peer', cause: 'lost' });
   }
 
   /** Resumes retransmitting a failed primary's unacknowledged 2xx, once the takeover has been replicated. */

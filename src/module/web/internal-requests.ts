@@ -3,6 +3,8 @@ import {
   receivedRequestOf,
   type MemoryListener,
 } from '../../http-proxy/exchange/memory-listener.ts';
+import type { SessionStore } from '../../replication/store.ts';
+import { isKeyDigest } from '../../ring/index.ts';
 import type { InternalRequestInit, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 import { InternalResponse } from './internal-response.ts';
@@ -15,8 +17,7 @@ import { InternalResponse } from './internal-response.ts';
 export interface InternalRequestsOptions extends Clock {
   readonly listener: MemoryListener;
   readonly pool: string;
-  /** Resolves with whether this instance is a session's primary, once the changes to that session are replicated. */
-  readonly whenKept: (session: Session) => Promise<boolean>;
+  readonly store: SessionStore;
   readonly count: (reason: string) => void;
 }
 
@@ -85,11 +86,24 @@ export class InternalRequests {
 
   /** Returns the request's body, or undefined if the sending session has moved away. */
   async #prepare(request: Request, session: Session | undefined): Promise<Buffer | undefined> {
-    const { schedule, now, whenKept } = this.#options;
+    const { schedule, now } = this.#options;
     const body = await this.#bodyOf(request);
     // A loop of requests between local sessions would otherwise never let the peer read its sockets.
     await new Promise<void>((resolve) => void schedule(now(), resolve));
-    return session === undefined || (await whenKept(session)) ? body : undefined;
+    return session === undefined || (await this.#isKept(session)) ? body : undefined;
+  }
+
+  /** Resolves with whether this instance is a session's primary, once the changes to that session are replicated. */
+  async #isKept({ key }: Session): Promise<boolean> {
+    const { store } = this.#options;
+    if (!isKeyDigest(key))
+      throw new TypeError('The session for context.fetch must be one that a handler has received');
+    const held = store.hasLeft(key) ? undefined : store.find(key);
+    if (held !== undefined)
+      await new Promise<void>((done) =>
+        store.whenSure(held, () => store.whenReplicated(held, done)),
+      );
+    return !store.hasLeft(key);
   }
 
   async #bodyOf({ body }: Request): Promise<Buffer> {

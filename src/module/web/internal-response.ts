@@ -89,13 +89,13 @@ export class InternalResponse {
 
   #ended(isComplete: boolean): void {
     this.#timer.stop();
-    if (!isComplete)
-      return this.#fail(
-        new Error(
-          'The response to context.fetch broke off, because its handler failed or a peer stopped',
-        ),
-      );
-    this.#body?.close();
+    if (isComplete) this.#body?.close();
+    else {
+      const text =
+        'The response to context.fetch broke off, because its handler failed or a peer stopped';
+      this.#response.resolve(new Response(`${text}\n`, { status: 502 }));
+      this.#body?.error(new Error(text));
+    }
     this.#body = undefined;
   }
 
