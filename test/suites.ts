@@ -60,6 +60,8 @@ const beforeRelease = [
   'e2e/outliving',
   // `sim/restart` and `sim/web-handover` restart all peers in turn, and `chaos/chaos` restarts peers during calls.
   'e2e/rolling-restart',
+  // `chaos/single-faults` fires alarms and sends requests between sessions while peers crash and restart in turn.
+  'e2e/alarms',
   // `sim/session-handover` drains a module, and `cli/module-check/` and `cli/reload` run the same commands.
   'e2e/containers/module-deployment',
   // `chaos/chaos` checks web sessions while peers join and leave, and `e2e/http-pools-browser` still runs Chromium.
@@ -105,7 +107,7 @@ const needsSource = [
 
 /** These files judge losses under load, so no other test may compete with their peers. */
 const underLoad = [
-  'e2e/{conference,dialogs,faults,faults-crowd,mixed-versions,outliving,rolling-restart,upstream}',
+  'e2e/{alarms,conference,dialogs,faults,faults-crowd,mixed-versions,outliving,rolling-restart,upstream}',
   'e2e/comparison/comparison',
 ];
 

@@ -74,6 +74,14 @@ export type ViolationKind =
   | 'bye-fails'
   | 'ended-missed'
   | 'ended-twice'
+  | 'alarm-missed'
+  | 'alarm-early'
+  | 'alarm-late'
+  | 'alarm-repeated'
+  | 'alarm-at-former-primary'
+  | 'deleted-alarm-fires'
+  | 'wrong-origin'
+  | 'broadcast-missed'
   | MediaViolation['kind']
   | 'defect';
 

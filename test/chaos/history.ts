@@ -34,6 +34,10 @@ export interface History {
     readonly hasResumed: boolean;
     /** If this is set, only web requests begin after this time, and no call lasts. Any drain can then end under load. */
     readonly sipUntilMs?: number;
+    /** If this is set, some appends pass through `context.fetch`, and WebSocket clients follow some lists. */
+    readonly worker?:
+      | { readonly handler: 'http' | 'fetch'; readonly hasAlarms: boolean }
+      | undefined;
   };
   /** The layout of `sailring init`, if the peers run its files. */
   readonly layout?: LayoutName;

@@ -2,7 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { rowNamed } from '../scenarios/options.ts';
 import { bySuite, seedsBySuite } from '../support/suite.ts';
-import { nameOfFault, singleFaultHistory, singleFaults } from './embedded/histories.ts';
+import {
+  nameOfFault,
+  singleFaultHistory,
+  singleFaults,
+  withoutWorker,
+} from './embedded/histories.ts';
 import { excuse } from './exceptions.ts';
 import {
   allKinds,
@@ -130,8 +135,10 @@ describe('one fault loses no write and no call of an embedded module', () => {
     50296, // A BYE reaches a peer whose restart the replicas have not noticed.
     60235, // A peer that has just started finds a primary to which it has no link yet.
   ];
-  for (const seed of [...seedsBySuite({ full: lineCount, release: 6 * lineCount }), ...rareSeeds]) {
-    const history = singleFaultHistory(seed);
+  for (const history of [
+    ...seedsBySuite({ full: lineCount, release: 6 * lineCount }).map(singleFaultHistory),
+    ...rareSeeds.map(singleFaultHistory).map(withoutWorker),
+  ]) {
     it(`${nameOfFault(history.faults[0]!)}, ${describeSite(history)}`, async () => {
       const outcome = await outcomeOf(history);
       assert.equal(outcome.outages.length, 1);

@@ -6,6 +6,7 @@ import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';
 import type { Row } from './options.ts';
 import type { Member, Party } from './rig/deployment.ts';
+import { closeLaterMs } from './rig/module-agent.ts';
 import { Office } from './rig/office.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
 
@@ -878,6 +879,22 @@ scenario('room', async (rig) => {
   }
   await rig.hangUp(calls);
 });
+
+scenario('room-alarm', async (rig) => {
+  const members = await openRooms(rig, several);
+  const homes: (string | undefined)[] = [];
+  for (let room = 0; room < several; room++)
+    homes.push(await rig.browser().visit(`/close-later/${room}`));
+  await rig.drain(rig.servers.find(({ name }) => name === homes[0])!);
+  await rig.pass(spreadMs);
+  const drainedMs = rig.deployment.nowMs;
+  await rig.pass(closeLaterMs);
+  for (const { room, closedAtMs } of members) {
+    const { length } = closedAtMs.filter((atMs) => atMs > drainedMs);
+    rig.expect(length === 1, `the alarm closed a WebSocket of room ${room} ${length} times`);
+  }
+  await expectTogether(rig, members);
+}).without(...sipOnly, { instances: 'sidecar' }, { instances: 'remote' });
 
 scenario('room-drain', async (rig) => {
   const members = await openRooms(rig, 15 * rig.servers.length);

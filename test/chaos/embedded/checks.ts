@@ -1,10 +1,8 @@
-import type { Violation, ViolationKind } from '../evidence.ts';
-import { describeOperation, type Records } from './records.ts';
+import { checkAlarm } from './alarm-checks.ts';
+import { finding, type Finding } from './finding.ts';
+import type { Records } from './records.ts';
+import type { Subscriber } from './subscriber.ts';
 import type { CallOperation, Operation } from './workload.ts';
-
-export interface Finding extends Violation {
-  readonly operation: Operation;
-}
 
 /** The longest time for which the cluster may delay a new request or call. */
 const waitMsMax = 5_000;
@@ -13,8 +11,12 @@ const ringMsMax = 45_000;
 
 /** Returns every deviation from perfect service. `exceptions.ts` decides which of them a fault explains. */
 export function* check(records: Records): Generator<Finding> {
-  const { appends, reads, calls } = records.workload;
-  for (const append of appends) yield* checkList(append, reads);
+  const { appends, reads, calls, subscribers } = records.workload;
+  const readsByKey = Map.groupBy(reads, ({ key }) => key);
+  for (const write of records.writes) yield* checkList(write, readsByKey.get(write.key) ?? []);
+  for (const append of appends) yield* checkOrigin(append, records);
+  for (const alarm of records.alarms) yield* checkAlarm(alarm, records);
+  for (const subscriber of subscribers) yield* checkBroadcasts(subscriber, records);
   for (const request of [...appends, ...reads]) yield* checkResponse(request);
   for (const call of calls) {
     yield* checkSetup(call, records);
@@ -22,18 +24,21 @@ export function* check(records: Records): Generator<Finding> {
   }
 }
 
-function finding(
-  kind: ViolationKind,
-  operation: Operation,
-  text: string,
-  traced = operation.id,
-): Finding {
-  return { kind, operation, text: `${describeOperation(operation)} ${text}`, callId: traced };
+function* checkOrigin(request: Operation, records: Records): Generator<Finding> {
+  if (records.entriesOf(request, 'misjudged').length > 0)
+    yield finding('wrong-origin', request, 'had the wrong value of isInternal');
+}
+
+function* checkBroadcasts({ key, list }: Subscriber, records: Records): Generator<Finding> {
+  const kept = records.lastListOf(key);
+  for (const write of records.writes)
+    if (write.status === 200 && kept.has(write.id) && !list.includes(write.id))
+      yield finding('broadcast-missed', write, 'has not reached the WebSocket client', key);
 }
 
 function checkList(append: Operation, reads: readonly Operation[]): Finding[] {
   const { id, key, status, toMs } = append;
-  for (const read of reads.filter((it) => it.key === key && it.status === 200)) {
+  for (const read of reads.filter((it) => it.status === 200)) {
     const count = read.body!.split(',').filter((it) => it === id).length;
     const text = `got ${status}, and is ${count} times in the list of ${read.id}`;
     if (count > 1) return [finding('write-repeated', append, text)];

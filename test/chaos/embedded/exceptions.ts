@@ -2,7 +2,7 @@ import { linkSilenceMs } from '../../../src/testing/links.ts';
 import type { Hop } from '../../../src/testing/trace.ts';
 import type { ViolationKind } from '../evidence.ts';
 import type { FaultKind, Outage } from '../faults.ts';
-import type { Finding } from './checks.ts';
+import type { Finding } from './finding.ts';
 import { isOnConnection, receiverOf, type Records } from './records.ts';
 import type { Operation } from './workload.ts';
 
@@ -26,6 +26,13 @@ const hangUps: readonly ViolationKind[] = [
   'rings-until-limit',
 ];
 
+const ofTwoPrimaries: readonly ViolationKind[] = [
+  'alarm-repeated',
+  'alarm-at-former-primary',
+  'deleted-alarm-fires',
+  'broadcast-missed',
+];
+
 const exceptions: readonly Exception[] = [
   {
     name: 'in-stopped-process',
@@ -39,11 +46,27 @@ const exceptions: readonly Exception[] = [
     faults: [...deaths, 'pause'],
     kinds: ['write-repeated'],
     covers: (operation, { peers, fromMs }, records) =>
+      operation.action === 'append' &&
       operation.ingress === undefined &&
       operation.toMs > fromMs &&
       records
         .entriesOf(operation, 'wrote')
         .some(({ instance, atMs }) => peers.includes(instance) && atMs <= fromMs),
+  },
+  {
+    /** The new primary repeats an alarm whose end it has not learned of. */
+    name: 'alarm-interrupted',
+    faults: [...deaths, 'pause'],
+    kinds: ['alarm-repeated'],
+    covers: (alarm, { peers, fromMs }, records) =>
+      records
+        .entriesOf(alarm, 'fired')
+        .some(
+          ({ instance, atMs }) =>
+            peers.includes(instance) &&
+            atMs <= fromMs &&
+            fromMs <= atMs + alarm.beforeMs + inFlightMs,
+        ),
   },
   {
     /** The report that a paused peer is dead can reach a replica just after that peer has resumed and begun a request. */
@@ -112,9 +135,7 @@ const exceptions: readonly Exception[] = [
               .entriesOf(append, 'wrote')
               .map(({ instance }) => outage.peers.includes(instance))
           : [];
-      const all = records.workload.appends
-        .filter(({ key }) => key === operation.key)
-        .flatMap(sidesOf);
+      const all = records.writes.filter(({ key }) => key === operation.key).flatMap(sidesOf);
       return sidesOf(operation).some((side) => all.includes(!side));
     },
   },
@@ -125,15 +146,27 @@ const exceptions: readonly Exception[] = [
     kinds: ['write-lost'],
     covers: (operation, outage, records) =>
       operation.fromMs < outage.fromMs &&
-      records.workload.appends
+      records.writes
         .filter((it) => it.key === operation.key && overlaps(it, outage))
         .flatMap((it) => records.entriesOf(it, 'wrote'))
         .some(({ position, atMs }) => position === 1 && atMs > outage.fromMs),
   },
   {
+    /** A side cannot delete an alarm of which it has no copy. */
+    name: 'alarm-on-other-side',
+    faults: ['partition'],
+    kinds: ['deleted-alarm-fires'],
+    covers(operation, outage, records) {
+      const { setter, deleter } = records.alarms.find(({ id }) => id === operation.id)!;
+      const writes = [setter, deleter!].flatMap((it) => records.entriesOf(it, 'wrote'));
+      const sides = new Set(writes.map(({ instance }) => outage.peers.includes(instance)));
+      return overlaps(deleter!, outage) && sides.size === 2;
+    },
+  },
+  {
     name: 'no-path',
     faults: ['partition'],
-    kinds: [...failures, ...delays, 'write-repeated', 'ended-twice', ...hangUps],
+    kinds: [...failures, ...delays, 'write-repeated', 'ended-twice', ...hangUps, ...ofTwoPrimaries],
     covers: (operation, outage, records) =>
       records
         .hopsOf(operation)

@@ -46,6 +46,20 @@ export function nameOfFault({ kind, forMs }: Fault): string {
   return forMs === lastingMs ? `lasting ${kind}` : kind;
 }
 
+/** Alarms make a drain move sessions, so half of the modules without `resumed` have none. */
+function workerOf(seed: number, hasResumed: boolean): NonNullable<History['module']>['worker'] {
+  const dice = new Dice(seed, 'further');
+  return {
+    handler: dice.chance(0.3) ? 'fetch' : 'http',
+    hasAlarms: hasResumed || dice.chance(0.5),
+  };
+}
+
+/** Removes alarms, internal requests and WebSockets, whose messages shift the timing of a seed. */
+export function withoutWorker(history: History): History {
+  return { ...history, module: { ...history.module!, worker: undefined } };
+}
+
 export function singleFaultHistory(seed: number): History {
   const dice = new Dice(seed, 'history');
   const [kind, msMin, msMax] = singleFaults[seed % singleFaults.length]!;
@@ -66,7 +80,11 @@ export function singleFaultHistory(seed: number): History {
     hostCount,
     shutdown: 'drain',
     hasOffice: false,
-    module: { hasResumed, ...(endsSip && { sipUntilMs: atMs + 1_000 }) },
+    module: {
+      hasResumed,
+      worker: workerOf(seed, hasResumed),
+      ...(endsSip && { sipUntilMs: atMs + 1_000 }),
+    },
     busyMs: atMs + (forMs === lastingMs || kind === 'shutdown' ? 12_000 : forMs) + 4_000,
     faults: [{ index: 0, kind, atMs, forMs, ...targetsOf(dice, hostCount), ...clockError }],
   };
@@ -82,5 +100,7 @@ export function overlappingHistory(seed: number): History {
   const faults = history.faults
     .filter((it) => it === sudden || planned.includes(it.kind))
     .slice(0, history.hostCount - 2);
-  return { ...history, faults, hasOffice: false, module: { hasResumed: seed % 2 === 0 } };
+  const hasResumed = seed % 2 === 0;
+  const module = { hasResumed, worker: workerOf(seed, hasResumed) };
+  return { ...history, faults, hasOffice: false, module };
 }

@@ -10,7 +10,7 @@ import { Nemesis } from '../faults.ts';
 import type { History } from '../history.ts';
 import { check } from './checks.ts';
 import { excuse } from './exceptions.ts';
-import { ledger, type Entry } from './ledger.ts';
+import { ledger, plannedFailure, type Entry } from './ledger.ts';
 import { Records } from './records.ts';
 import { LedgerWorkload } from './workload.ts';
 
@@ -32,7 +32,9 @@ export async function simulateEmbedded(history: History): Promise<Outcome> {
   const { seed, row, hostCount, shutdown, busyMs, module } = history;
   const journal: Entry[] = [];
   const plan = planOf(row, { ...simulatedPremises, hostCount });
-  plan.module = ledger(journal, module!.hasResumed);
+  plan.module = ledger(journal, module!, (instance): number =>
+    deployment.site.cluster.peer(instance).core.world.clock.unixMs(),
+  );
   Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });
   const deployment = new SimulatedDeployment(plan, seed, true);
   const rig = rigOf(row, deployment);
@@ -87,6 +89,7 @@ export async function simulateEmbedded(history: History): Promise<Outcome> {
     if (name === undefined) violations.push(finding);
     else excuses.add(name);
   }
-  for (const text of deployment.defects()) violations.push({ kind: 'defect', text });
+  for (const text of deployment.defects())
+    if (!text.includes(plannedFailure)) violations.push({ kind: 'defect', text });
   return outcome;
 }

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
 import { parseRequestHead } from '../../../src/http/index.ts';
 import type { HostedModule } from '../../../src/testing/module-host.ts';
-import type { Page } from '../../../src/testing/web-entry.ts';
+import type { Page, Visit } from '../../../src/testing/web-entry.ts';
 import type { Party } from '../../scenarios/rig/deployment.ts';
 import { userIn } from '../../scenarios/rig/numbers.ts';
 import type { Rig, Target } from '../../scenarios/rig/rig.ts';
 import type { Site } from '../../sim/site/site.ts';
 import type { Call, Dialog } from '../../sim/site/strict-agent.ts';
 import { Dice, type History } from '../history.ts';
-import type { Order } from './ledger.ts';
+import type { AlarmPlan, Order } from './ledger.ts';
+import { handshake, Subscriber } from './subscriber.ts';
 
 /** A request or call, as its client has seen it. */
 export interface Operation extends Order {
@@ -46,6 +47,7 @@ export class LedgerWorkload {
   readonly appends: Operation[] = [];
   readonly reads: Operation[] = [];
   readonly calls: CallOperation[] = [];
+  readonly subscribers: Subscriber[] = [];
   readonly #rig: Rig;
   readonly #site: Site;
   readonly #history: History;
@@ -69,6 +71,10 @@ export class LedgerWorkload {
       this.#planAppend(`a${count}`, this.#dice.next() * busyMs, sipMs);
     for (let count = 0; count < (callsPerSecond * sipMs) / 1_000; count++)
       await this.#planCall(`c${count}`, this.#dice.next() * sipMs, sipMs === busyMs);
+    if (module?.worker === undefined) return;
+    // A WebSocket holds its routing key, so most lists have none.
+    for (const name of ['early0', 'early1', 'late3'])
+      this.#subscribe(`${name}x${this.#history.seed}`);
   }
 
   /** Reads each list through each peer that the sprayer uses. */
@@ -126,15 +132,63 @@ export class LedgerWorkload {
     return { ...this.#rig.addressOf(order.key), headers: [`X-Order: ${JSON.stringify(order)}`] };
   }
 
+  #subscribe(key: string): void {
+    const { cluster } = this.#site;
+    const order: Order = {
+      id: `s${this.subscribers.length}`,
+      key,
+      action: 'subscribe',
+      beforeMs: 0,
+      afterMs: 0,
+    };
+    const dice = new Dice(this.#history.seed, 'further');
+    const subscriber = new Subscriber(key, cluster.clock, () => [
+      cluster.peer(dice.pick(this.#listening)),
+      this.#visitOf(order, handshake),
+    ]);
+    this.subscribers.push(subscriber);
+    subscriber.connect();
+  }
+
+  #anyAlarm(id: string, atMs: number): AlarmPlan {
+    const dice = this.#dice;
+    const { busyMs, faults } = this.#history;
+    // A repetition has a time of the wall clock, so it would wait for minutes after that clock is set back.
+    const mayFail = faults.every(({ aheadMs = 0 }) => aheadMs <= 0);
+    // Half of the alarms that are set before a fault are due around its start.
+    const fault = faults.find((it) => it.atMs > atMs);
+    const dueMs =
+      fault && dice.chance(0.5)
+        ? fault.atMs + dice.between(-200, 50)
+        : atMs + dice.between(0, 6_000);
+    return {
+      id: `${id}-alarm`,
+      dueMs: Math.round(this.#nowMs + Math.min(dueMs, busyMs)),
+      beforeMs: this.#anyWaitMs(),
+      failures: mayFail && dice.chance(0.15) ? 1 : 0,
+    };
+  }
+
+  #anyAppend(id: string, key: string): Order {
+    return { id, key, action: 'append', beforeMs: this.#anyWaitMs(), afterMs: this.#anyWaitMs() };
+  }
+
   #planAppend(id: string, atMs: number, sipMs: number): void {
     const dice = this.#dice;
+    const { worker } = this.#history.module!;
     const order: Order = {
-      id,
-      key: this.#anyKey(atMs),
-      action: 'append',
-      beforeMs: this.#anyWaitMs(),
-      afterMs: this.#anyWaitMs(),
+      ...this.#anyAppend(id, this.#anyKey(atMs)),
+      ...(worker && dice.chance(0.15) && { via: this.#anyKey(atMs) }),
+      ...(worker?.hasAlarms && dice.chance(0.2) && { sets: this.#anyAlarm(id, atMs) }),
     };
+    this.#schedule(order, atMs, sipMs);
+    if (order.sets === undefined || !dice.chance(0.2)) return;
+    const deletion = { ...this.#anyAppend(`${id}-delete`, order.key), deletes: order.sets };
+    this.#schedule(deletion, (atMs + order.sets.dueMs - this.#nowMs) / 2, sipMs);
+  }
+
+  #schedule(order: Order, atMs: number, sipMs: number): void {
+    const dice = this.#dice;
     const [isSip, { agent }, position] = [
       dice.chance(0.3) && atMs < sipMs,
       dice.pick(this.#callers),
@@ -151,10 +205,10 @@ export class LedgerWorkload {
     });
   }
 
-  #fetch(operation: Operation, ingress: string): void {
-    const { id, key, action } = operation;
-    const start = `${action === 'read' ? 'GET' : 'POST'} /${id}?room=${key} HTTP/1.1`;
-    const lines = [start, 'Host: a', `X-Order: ${JSON.stringify(operation)}`, '', ''];
+  #visitOf(order: Order, headers: readonly string[] = []): Omit<Visit, 'answered'> {
+    const { id, key, via, action } = order;
+    const start = `${action === 'append' ? 'POST' : 'GET'} /${id}?room=${via ?? key} HTTP/1.1`;
+    const lines = [start, 'Host: a', `X-Order: ${JSON.stringify(order)}`, ...headers, '', ''];
     const parsed = parseRequestHead(Buffer.from(lines.join('\r\n')));
     assert.equal(parsed.kind, 'head');
     const remote = {
@@ -163,6 +217,11 @@ export class LedgerWorkload {
       isTls: false,
       isTrusted: false,
     };
+    return { request: parsed.head, body: Buffer.alloc(0), remote };
+  }
+
+  #fetch(operation: Operation, ingress: string): void {
+    const visit = this.#visitOf(operation);
     const answered = (page: Page | undefined): void => {
       operation.body = String(page?.body ?? '');
       this.#finish(operation, page?.status ?? 0);
@@ -170,7 +229,7 @@ export class LedgerWorkload {
     const peer = this.#site.cluster.peer(ingress);
     const { web } = peer.application as HostedModule;
     operation.ingress = ingress;
-    peer.run(() => web.enter({ request: parsed.head, body: Buffer.alloc(0), remote, answered }));
+    peer.run(() => web.enter({ ...visit, answered }));
   }
 
   async #planCall(id: string, atMs: number, mayLast: boolean): Promise<void> {

@@ -145,8 +145,16 @@ function* httpLines({ plan, journal, records, browserHost }: Evidence): Iterable
   // A WebSocket is logged when it closes, which its peer cannot do after its death.
   if (journal.deadPeers.size > 0) return;
   const opened = journal.webRequests.filter(({ target }) => !journal.pages.has(target));
+  const isInternal = (path: unknown): boolean =>
+    journal.internalRequests.some(({ target }) => target === path);
+  for (const line of lines.filter(({ path }) => isInternal(path)))
+    yield* compare('the access log line of context.fetch', [line], {
+      ...common,
+      client: '127.0.0.1',
+      status: 200,
+    });
   const logged = lines.filter(
-    ({ path }) => !journal.pages.has(String(path).replace(plan.webPrefix, '')),
+    ({ path }) => !isInternal(path) && !journal.pages.has(String(path).replace(plan.webPrefix, '')),
   );
   for (const line of logged)
     yield* compare('the access log line of a WebSocket', [line], { ...common, status: 101 });

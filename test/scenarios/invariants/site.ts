@@ -84,6 +84,8 @@ function* requestCounts({ journal, metrics }: Evidence): Iterable<string> {
   }
   for (const { target, instance } of journal.webRequests)
     add(seriesOf('GET', journal.pages.has(target) ? '2xx' : '1xx', instance), 'sent', 1);
+  for (const { instance } of journal.internalRequests)
+    add(seriesOf('GET', '2xx', instance), 'sent', 1);
   for (const [series, { counted, sent }] of counts) {
     if (counted !== sent)
       yield `sailring_requests_total has ${counted} instead of ${sent} for ${series}`;

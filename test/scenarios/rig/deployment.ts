@@ -52,7 +52,12 @@ export interface Member {
 
 /** Receives what the applications and the rules of a site see, besides SIP messages. */
 export interface Observer {
-  webRequest(instance: string, target: string, header: (name: string) => string | undefined): void;
+  webRequest(
+    instance: string,
+    target: string,
+    header: (name: string) => string | undefined,
+    isInternal?: boolean,
+  ): void;
   ruleEvaluated(subject: SipSubject): void;
   /** Called when a server dies whose calls the peers are to hang up or recover. */
   callsLost(instance: string, atMs: number): void;

@@ -94,6 +94,8 @@ export class Journal implements Observer {
   readonly ruleInputs: RuleInput[] = [];
   /** The web requests as the servers received them. */
   readonly webRequests: WebRequest[] = [];
+  /** The requests that modules have sent with `context.fetch`. */
+  readonly internalRequests: WebRequest[] = [];
   /** The responses that browsers received, by path. Each request has its own path. */
   readonly pages = new Map<string, Page>();
   /** The time at which each dead peer was killed. */
@@ -193,8 +195,13 @@ export class Journal implements Observer {
       .join('\n');
   }
 
-  webRequest(instance: string, target: string, header: WebRequest['header']): void {
-    this.webRequests.push({ instance, target, header });
+  webRequest(
+    instance: string,
+    target: string,
+    header: WebRequest['header'],
+    isInternal = false,
+  ): void {
+    (isInternal ? this.internalRequests : this.webRequests).push({ instance, target, header });
   }
 
   callsLost(instance: string, atMs: number): void {

@@ -7,6 +7,8 @@ import { TextMessage } from '../../sim/site/text-message.ts';
 import { pageHeaders, type Agent, type Observer } from './deployment.ts';
 import { domain } from './plan.ts';
 
+export const closeLaterMs = 7_000;
+
 /** A call of a module. The agent and the handle change when another instance takes the session over. */
 interface Leg {
   readonly dialog: Dialog;
@@ -56,12 +58,9 @@ export class ModuleAgent implements Agent {
     this.#context = context;
     return {
       sip: (request) => this.#serve(request),
-      http: (request) => {
-        const { instance } = context;
-        this.#observer()?.webRequest(instance, request.target, (name) => request.header(name));
-        const headers = pageHeaders(instance, request.target);
-        if (!request.isWebSocket) return { status: 200, headers };
-        return { status: 101, headers, webSocket: () => undefined };
+      http: (request) => this.#serveWeb(request),
+      async alarm(session, room) {
+        await context.fetch(room, '/close', { session });
       },
       ended: ({ id }) => {
         this.#legs.get(id)!.dialog.state = 'ended';
@@ -164,6 +163,19 @@ export class ModuleAgent implements Agent {
     const leg: Leg = { dialog, handle, agent: this };
     this.#legs.set(handle.id, leg);
     return dialog;
+  }
+
+  /** The page `/close-later/ROOM` sets an alarm, whose request to the room's session closes the WebSockets there. */
+  #serveWeb(request: embedded.EmbeddedHttpRequest): embedded.EmbeddedHttpResponse {
+    const { instance } = this.#context!;
+    const { target, isInternal } = request;
+    this.#observer()?.webRequest(instance, target, (name) => request.header(name), isInternal);
+    const [, page, room] = target.split('/');
+    if (page === 'close-later') request.session.setAlarm(room!, Date.now() + closeLaterMs);
+    if (isInternal) for (const socket of request.session.webSockets) socket.close(1012);
+    const headers = pageHeaders(instance, target);
+    if (!request.isWebSocket) return { status: 200, headers };
+    return { status: 101, headers, webSocket: () => undefined };
   }
 
   #serve(request: embedded.EmbeddedSipRequest): void {
