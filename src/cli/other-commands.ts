@@ -114,6 +114,7 @@ function addCluster(program: Command, out: CliOutput, done: Done): void {
       (text: string) => wholeNumber(text, 1, basePortMax(1)),
     )
     .option('--dcr <file>', 'rule file (default: the conference example)')
+    .addOption(new Option('--rules <file>', 'another name for --dcr').conflicts('dcr'))
     .option('--application <file>', 'application module for all peers (default: the demo)')
     .addOption(
       new Option(

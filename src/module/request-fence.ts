@@ -21,6 +21,9 @@ export class RequestFence {
   /** Whether the request is an open INVITE. Its answer may come after many moves, so each of its writes is watched. */
   awaitsAnswer = false;
 
+  /** Returns whether another instance has completed the same work, so that a write would apply it twice. */
+  isObsolete: (() => boolean) | undefined;
+
   /** Must be called when the request reaches the module. */
   constructor(store: SessionStore, key: KeyDigest) {
     this.#store = store;
@@ -45,6 +48,7 @@ export class RequestFence {
       this.hasLostOwnWrite = true;
       return store.discarded(key);
     }
+    if (this.isObsolete?.() === true) return;
     const mark = store.mark();
     apply();
     const held = this.awaitsAnswer ? store.find(key) : undefined;

@@ -87,7 +87,7 @@ export class SessionView implements Session {
     const atUnixMs = at?.valueOf();
     if (typeof name !== 'string' || (atUnixMs !== undefined && !Number.isFinite(atUnixMs)))
       throw new TypeError(
-        `Cannot set the alarm ${JSON.stringify(name)} to ${atUnixMs}; pass a string and a time, as in setAlarm('reminder', Date.now() + 60_000)`,
+        `Cannot set the alarm ${JSON.stringify(name)} to ${atUnixMs}; pass a name, and a Date or Unix milliseconds, as in setAlarm('reminder', Date.now() + 60_000)`,
       );
     this.#change(atUnixMs === undefined, (held) => this.#parts.alarms.set(held, name, atUnixMs));
   }

@@ -608,6 +608,7 @@ export class ReplicatedStore implements SessionStore {
       }
       return { result: 'held', by: known.holder };
     }
+    if (known.isOver) this.#activity?.beganElsewhere(known.key);
     const isMissing = isSame ? item.since > known.entries.clock : item.since > 0;
     return isMissing ? { result: 'whole' } : this.#storeReplica(known, holder, item);
   }
@@ -621,6 +622,7 @@ export class ReplicatedStore implements SessionStore {
     }
     const record = new SessionRecord(item.key, holder);
     this.#records.set(record.key, record);
+    this.#activity?.beganElsewhere(record.key);
     return this.#storeReplica(record, holder, item);
   }
 

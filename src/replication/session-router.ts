@@ -365,7 +365,8 @@ export class SessionRouter {
    * Whether another peer may have a session that is unknown here. That is possible after this peer has restarted, stalled or
    * given the session up, and after a change of the ring, while the former owner's handlers may still begin it.
    */
-  #mayHaveLost({ keyDigest: key, ringVersion, pool = defaultPool }: Envelope): boolean {
+  #mayHaveLost(envelope: Envelope): boolean {
+    const { keyDigest: key, ringVersion, pool = defaultPool } = envelope;
     const { store } = this;
     const { view } = this.#options.cluster;
     const { instances, convergingUntilMs } = view;
@@ -376,7 +377,7 @@ export class SessionRouter {
     const isSameRing = [view, viewOfPool(view, pool)].some(
       (it) => it?.ring.version === ringVersion,
     );
-    const isMoving = !isSameRing || nowMs < convergingUntilMs || this.#isOwnerAway(key);
+    const isMoving = !isSameRing || nowMs < convergingUntilMs || this.#hasMissedOwner(envelope);
     if (!wasAway && !isMoving && this.#status === 'ready') return false;
     return (
       store.findPrimary({ digest: key }) === undefined &&
@@ -384,12 +385,13 @@ export class SessionRouter {
     );
   }
 
-  /** Whether a request may have failed over. If the failover target was busy too, it has missed the session's replica. */
-  #isOwnerAway(key: KeyDigest): boolean {
+  /** Whether a request may have failed over, or has followed a lease from an outage. Both can lead past the session's replicas. */
+  #hasMissedOwner({ keyDigest: key, reason }: Envelope): boolean {
     const { cluster, links } = this.#options;
     const owner = ownerOf(key, cluster.view) ?? cluster.view.self;
     return (
-      owner !== cluster.view.self && (cluster.view.unavailable.has(owner) || !links().isUp(owner))
+      owner !== cluster.view.self &&
+      (reason === 'claim' || cluster.view.unavailable.has(owner) || !links().isUp(owner))
     );
   }
 

@@ -49,6 +49,8 @@ export interface SessionActivity {
   closeWebSockets(keys: ReadonlySet<KeyDigest>): ReadonlySet<KeyDigest>;
   /** Called when another instance has become the primary of a session, for any reason. */
   moved(key: KeyDigest): void;
+  /** Called when this instance learns that a session has begun at another one. */
+  beganElsewhere(key: KeyDigest): void;
 }
 
 /** The sessions of one instance, as its application sees them. */

@@ -35,6 +35,8 @@ export interface Cluster
        * to other instances as time advances.
        */
       drain(instance: string): void;
+      /** Returns what `Date.now()` would give the module. Virtual time begins in November 2023. */
+      now(): number;
     }> {
   /** The names of the running instances. */
   readonly instances: readonly string[];
@@ -51,7 +53,7 @@ export interface Cluster
   holderOf(callOrKey: Call | string): string;
   /** Kills the process of an instance, like `kill -9`. The other peers declare it dead three seconds later. */
   kill(instance: string): void;
-  /** Makes an instance leave the cluster and stop cleanly. */
+  /** Makes an instance leave the cluster and stop at once. To imitate SIGTERM, drain it and let some time pass first. */
   leave(instance: string): void;
   /** Stalls the process of an instance for the given time, after which it resumes. */
   standStill(instance: string, milliseconds: number): void;

@@ -6,6 +6,7 @@ import { sessionParameter } from '../sip-proxy/module-flow.ts';
 import { uriReader } from '../routing/rule-subjects.ts';
 import { parseUri, viaParameter } from '../sip/index.ts';
 import { SimulatedBrowser } from './browser.ts';
+import { originMs } from './clock.ts';
 import type { Browser, BrowserSocket, Call, Cluster, ClusterOptions, Phone } from './interface.ts';
 import { hostModule, moduleConfig, type HostedModule } from './module-host.ts';
 import { SimulatedPhone } from './phone.ts';
@@ -78,6 +79,10 @@ export class ModuleCluster implements Cluster {
 
   get instances(): readonly string[] {
     return this.#cluster.running.map(({ name }) => name);
+  }
+
+  now(): number {
+    return Math.floor(originMs + this.#cluster.clock.nowMs);
   }
 
   async run(milliseconds: number): Promise<void> {
@@ -176,6 +181,10 @@ function userOf(uri: string): string {
 }
 
 function readRules(text: string): { readonly rules: Rules } {
+  if (!text.includes('<'))
+    throw new TypeError(
+      "rules must be the XML text of a rule file; read it with readFileSync(path, 'utf8')",
+    );
   const tools = { uris: uriReader, numbers: { resolve: (number: string) => number } };
   const loaded = readRulesText(text, 'rules', tools);
   if (!loaded.ok) throw new Error(loaded.errors.map(formatRuleError).join('\n'));

@@ -131,7 +131,10 @@ export class SimulatedCluster<Application> {
 
   peer(name: string): SimulatedPeer<Application> {
     const peer = this.peers.get(name);
-    if (peer === undefined) throw new Error(`no peer ${name}`);
+    if (peer === undefined)
+      throw new Error(
+        `There is no peer ${name}; the peers are ${[...this.peers.keys()].join(', ')}`,
+      );
     return peer;
   }
 

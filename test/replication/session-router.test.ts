@@ -187,7 +187,13 @@ describe('a request that comes to a copy', () => {
     await sides.begin('a');
     const copy = sides.all.get('b')!;
     const ignore = (): void => undefined;
-    const idle = { canResume: () => true, work: () => [], drainBegan: ignore, moved: ignore };
+    const idle = {
+      canResume: () => true,
+      work: () => [],
+      drainBegan: ignore,
+      moved: ignore,
+      beganElsewhere: ignore,
+    };
     copy.store.observe({ ...idle, hasTransaction: (bytes) => bytes === bye.bytes });
     for (const hop of [1, 2] as const)
       assert.ok(copy.sip(bye.bytes, envelopeFor('b', hop), bye, () => true));

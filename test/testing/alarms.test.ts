@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { EmbeddedApplication, Session } from '../../src/module/interface.ts';
 import { applicationLimits } from '../../src/module/limits.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
+import { simulate } from '../../src/testing/index.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { keyedSite } from './keyed-site.ts';
@@ -53,6 +54,22 @@ describe('An alarm', () => {
     );
     assert.ok(runs[2].atMs >= dueMs && runs[2].atMs < dueMs + 10);
     assert.ok(cluster.running.every(({ application }) => application.sessions.status.held === 0));
+  });
+
+  it('fires at a time that a test has taken from the cluster', async () => {
+    const names: string[] = [];
+    const cluster = await simulate(() => ({
+      http({ session, target }) {
+        session.setAlarm('x', Number(target.slice(1)));
+        return { status: 204 };
+      },
+      alarm: (_, name) => void names.push(name),
+    }));
+    await cluster.fetch(`/${cluster.now() + 1_000}`);
+    await cluster.run(900);
+    assert.deepEqual(names, []);
+    await cluster.run(200);
+    assert.deepEqual(names, ['x']);
   });
 
   const faults: Record<string, (cluster: SimulatedCluster<unknown>, name: string) => void> = {

@@ -75,6 +75,14 @@ describe('context.fetch', () => {
     assert.equal((await response).status, 502);
   });
 
+  it('names a missing routing key', async () => {
+    const { contexts } = await site();
+    await assert.rejects(
+      contexts.get('p1').fetch('/path', { method: 'PUT' } as never),
+      /needs a routing key and a path/u,
+    );
+  });
+
   it('sends nothing for a session that has moved away', async () => {
     const sessions: Session[] = [];
     const { cluster, time, send, primary } = await site(

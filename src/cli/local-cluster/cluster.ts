@@ -34,6 +34,7 @@ export interface ClusterOptions {
   readonly peers: number;
   readonly basePort?: number;
   readonly dcr?: string;
+  readonly rules?: string;
   /** The path of an application module. The default is the demo. */
   readonly application?: string;
   readonly sprayer: SprayerMode;
@@ -49,7 +50,7 @@ export async function cluster(options: ClusterOptions, out: CliOutput): Promise<
   bufferProcessOutput(new Counters());
   const ports = clusterPorts(options.peers, options.basePort);
   const { application } = options;
-  const rules = resolve(options.dcr ?? packageFile('dcr-examples/conference.xml'));
+  const rules = resolve(ownRulesOf(options) ?? packageFile('dcr-examples/conference.xml'));
   if ((await dcrCheck(rules, { ...out, out: () => undefined })) !== 0) return 1;
   const files = { rules, module: application === undefined ? 'demo' : resolve(application) };
   const occupied = await findOccupied(wantedPorts(ports), clusterAddress);
@@ -72,12 +73,7 @@ export async function cluster(options: ClusterOptions, out: CliOutput): Promise<
   try {
     const addresses = await Promise.race([running.start(), signal]);
     if (typeof addresses === 'string') return 0;
-    if (options.json === true) out.out(`${JSON.stringify(addresses)}\n`);
-    else {
-      const isDemo = application === undefined;
-      const trial = isDemo ? { rules, home: await homeOf(addresses.http) } : undefined;
-      out.out(clusterText(addresses, options.sprayer, trial));
-    }
+    out.out(await readyText(options, addresses, rules));
     const report = (message: string): void => printError(out, message);
     const allEnded = running.watch(report);
     process.on('SIGUSR2', () => {
@@ -96,6 +92,26 @@ export async function cluster(options: ClusterOptions, out: CliOutput): Promise<
   } finally {
     await running.stop();
   }
+}
+
+function ownRulesOf({ dcr, rules }: ClusterOptions): string | undefined {
+  return dcr ?? rules;
+}
+
+async function readyText(
+  options: ClusterOptions,
+  addresses: ClusterAddresses,
+  rules: string,
+): Promise<string> {
+  const { json, application, sprayer } = options;
+  if (json === true) return `${JSON.stringify(addresses)}\n`;
+  if (application === undefined)
+    return clusterText(addresses, sprayer, { rules, home: await homeOf(addresses.http) });
+  const advice =
+    "The conference example's rules select the sessions. Use --dcr FILE for your own.\n";
+  return (
+    clusterText(addresses, sprayer, undefined) + (ownRulesOf(options) === undefined ? advice : '')
+  );
 }
 
 /** Returns the name of the peer that hosts conference 42 of the demo. */

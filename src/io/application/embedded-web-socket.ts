@@ -152,8 +152,15 @@ export class WebSocketTunnel {
     const webSocket = this.#webSocket;
     if (webSocket.readyState !== webSocket.OPEN) return;
     if (webSocket.bufferedAmount <= applicationLimits.webSocketUnsentBytesMax) {
-      // The bytes are written later, when the module may have reused its buffer.
-      return webSocket.send(copyOf(message));
+      try {
+        // The bytes are written later, when the module may have reused its buffer.
+        return webSocket.send(copyOf(message));
+      } catch (cause) {
+        throw new TypeError(
+          'socket.send takes a string or bytes; convert an object with JSON.stringify',
+          { cause },
+        );
+      }
     }
     this.#events.count('websocket-slow-reader');
     webSocket.terminate();

@@ -1,6 +1,4 @@
 import { randomFillSync } from 'node:crypto';
-import { resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Counters } from '../../base/counters.ts';
@@ -18,6 +16,7 @@ import type { ExchangeContext } from '../../http-proxy/exchange/ports.ts';
 import { Alarms } from '../../module/alarms/alarms.ts';
 import { InternalRequests } from '../../module/web/internal-requests.ts';
 import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
+import { loadModule } from './load-module.ts';
 import { EmbeddedSip } from '../../module/embedded-sip.ts';
 import { lateApplication } from '../../module/late-application.ts';
 import { ModuleErrorLog } from '../../module/module-error-log.ts';
@@ -175,6 +174,11 @@ export class EmbeddedApplicationHost implements Application {
     const { newTag = randomToken, unixMs = Date.now } = this.#options;
     if (this.#isStopped) return this.#guard(() => application.stop?.());
     this.#application = application;
+    if (application.http === undefined && typeof application.fetch === 'object')
+      log(
+        'warn',
+        'the fetch handler is no function, so HTTP requests get 404; return { fetch: app.fetch }',
+      );
     const calls = (this.#calls ??= this.#createCalls(application));
     const dialogs = new DialogRequests(calls, unixMs);
     const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
@@ -188,6 +192,9 @@ export class EmbeddedApplicationHost implements Application {
       // The connections of a session follow it later. The others have no reason to stay.
       drainBegan: () => this.#web.endConnections((key) => sessions.find(key) === undefined),
       closeWebSockets: (keys) => this.#web.closeWebSockets(keys),
+      beganElsewhere: (key) => {
+        if (this.#web.sockets.of(key).length > 0) this.#web.sessionMoved(key);
+      },
       moved: (key) => this.#web.sessionMoved(key),
     });
     if (outlet.legs !== undefined)
@@ -308,23 +315,4 @@ export class EmbeddedApplicationHost implements Application {
       failed(error);
     }
   }
-}
-
-async function loadModule(path: string): Promise<CreateApplication> {
-  const url = pathToFileURL(resolve(path)).href;
-  let loaded: unknown;
-  try {
-    loaded = await import(url);
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new Error(`The application module ${path} cannot be loaded: ${reason}`, { cause });
-  }
-  const create: unknown =
-    typeof loaded === 'object' && loaded !== null && 'createApplication' in loaded
-      ? loaded.createApplication
-      : undefined;
-  if (typeof create !== 'function') {
-    throw new Error(`The application module ${path} exports no function createApplication`);
-  }
-  return create as CreateApplication;
 }

@@ -33,6 +33,8 @@ interface Firing {
   readonly name: string;
   readonly alarm: StoredAlarm;
   readonly fence: RequestFence;
+  /** The ID that this instance has last stored under the name, or undefined if it has deleted the alarm. */
+  storedId: string | undefined;
 }
 
 export class Alarms {
@@ -78,6 +80,8 @@ export class Alarms {
       this.#checkNew(held, name);
       writeAlarm(held, name, { atUnixMs, id: this.#options.newToken(), failures: 0 });
     }
+    const firing = this.#firing.get(held.key + name);
+    if (firing !== undefined) firing.storedId = readAlarm(held, name)?.id;
     this.#arm(held, name);
   }
 
@@ -137,7 +141,13 @@ export class Alarms {
       if (this.#isStopped || !held.isHeld || this.#firing.has(key + name)) return;
       const alarm = readAlarm(held, name);
       if (isConfirmed && alarm !== undefined && alarm.atUnixMs <= unixMs())
-        void this.#fire({ key, name, alarm, fence: new RequestFence(store, key) });
+        void this.#fire({
+          key,
+          name,
+          alarm,
+          storedId: alarm.id,
+          fence: new RequestFence(store, key),
+        });
       else this.#arm(held, name, sessionLimits.gatePollMs);
     });
   }
@@ -147,6 +157,8 @@ export class Alarms {
     const { key, name, alarm, fence } = firing;
     const { id, failures } = alarm;
     this.#firing.set(key + name, firing);
+    // A former primary may resume from a pause and finish its own run first.
+    fence.isObsolete = () => readAlarm(this.#heldOf(key), name)?.id !== firing.storedId;
     count('fired');
     let hasFailed = false;
     try {
@@ -178,7 +190,7 @@ export class Alarms {
 
   #finish({ key, name, alarm, fence }: Firing, mustRepeat: boolean): void {
     const held = this.#heldOf(key);
-    fence.session = undefined;
+    fence.session = fence.isObsolete = undefined;
     if (held === undefined) return;
     if (readAlarm(held, name)?.id !== alarm.id) this.#arm(held, name);
     else if (mustRepeat) this.#repeat(held, name, alarm);

@@ -45,7 +45,8 @@ export class InternalRequests {
     input: string | URL | Request,
     init: InternalRequestInit = {},
   ): Promise<Response> {
-    if (typeof routingKey !== 'string' || routingKey === '' || (input as unknown) === undefined)
+    const isInput = typeof input === 'string' || [URL, Request].some((it) => input instanceof it);
+    if (typeof routingKey !== 'string' || routingKey === '' || !isInput)
       throw new TypeError(
         "context.fetch needs a routing key and a path, as in context.fetch('wallboard', '/state')",
       );
