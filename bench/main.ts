@@ -1,32 +1,34 @@
 /**
- * Measures a peer beside others. Usage: npm run bench -- sip|ring|http|membership|instructions [ROUNDS] [options]
+ * Measures a peer beside others. Usage: npm run bench -- sip|ring|http|cluster|membership|instructions [ROUNDS] [options]
  * See docs/reference/benchmarks.md.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { clusterReport, clusterSubjects } from './cluster/cluster.ts';
 import { httpShape, httpSubjects, httpVersions } from './http.ts';
 import { runInstructions } from './instructions/instructions.ts';
 import { measureMembership, membershipReport } from './membership.ts';
 import { findProgram } from './processes.ts';
 import { machineLine, report } from './report.ts';
-import { runRounds } from './rounds.ts';
+import { runRounds, type Subject } from './rounds.ts';
 import { ringShape, ringSubjects, sipReport, sipShape, sipSubjects, sipVersions } from './sip.ts';
 import { systemCallsReport } from './system-calls.ts';
 
 const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--seconds N] [--window N] [--rate N] [--system-calls] [--markdown]
+       npm run bench -- cluster [ROUNDS] [--only TEXT] [--seconds N] [--rate N] [--checkout DIR] [--markdown]
        npm run bench -- membership [ROUNDS] [--seconds N] [--markdown]
        npm run bench -- instructions [--only TEXT] [--checkout DIR] [--record] [--markdown]
   ROUNDS       rounds, each with every subject in turn; 5. Crashes, and leaves; 20
   --only TEXT  only subjects whose name contains TEXT (may be given again)
   --seconds N  length of one run after its warm-up; 3. Of processor time of idle peers; 30
   --window N   SIP dialogs, or HTTP connections, open at a time; 48
-  --rate N     sip and ring: also measure at N calls per second (may be given again)
+  --rate N     sip and ring: also measure at N calls per second (may be given again). cluster: the only rate; 200
   --system-calls  sip and ring: also count system calls and wake-ups; needs perf and root
   --markdown   a line on machine and versions above the tables
-  --checkout DIR  measure DIR/src/main.ts instead of this checkout; DIR needs its node_modules
+  --checkout DIR  measure DIR/src/main.ts instead of this checkout, or for cluster beside it; DIR needs its node_modules
   --record     save the instruction counts; without it, a count more than 3 % above the saved one exits with 1
-The subjects of instructions are sip-local, sip-remote, sip-relayed, http-local and http-relayed.`;
+The subjects of instructions are sip-local, sip-remote, sip-relayed, http-local, http-relayed, module-call and module-write.`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -45,6 +47,7 @@ const { values, positionals } = parseArgs({
 const [what, roundsText] = positionals;
 const isInstructions = what === 'instructions';
 const isMembership = what === 'membership';
+const isCluster = what === 'cluster';
 const rounds = Number(roundsText ?? (isMembership ? 20 : 5));
 const seconds = Number(values.seconds ?? (isMembership ? 30 : 3));
 const window = Number(values.window ?? 48);
@@ -54,12 +57,13 @@ const rates = [...new Set(values.rate.map(Number))].sort((a, b) => a - b);
 const countsSystemCalls = values['system-calls'];
 const hasWrongSipOption =
   (countsSystemCalls && !isSip) ||
-  rates.some((rate) => !isSip || !Number.isInteger(rate) || rate < 1);
-// Only the instruction count can measure another checkout, and its load is fixed.
+  (isCluster && rates.length > 1) ||
+  rates.some((rate) => !(isSip || isCluster) || !Number.isInteger(rate) || rate < 1);
+// The load of the instruction count is fixed.
 const hasWrongOption = isInstructions
   ? (roundsText ?? values.seconds ?? values.window) !== undefined
-  : values.checkout !== undefined || values.record;
-const isKnown = isSip || what === 'http' || isMembership || isInstructions;
+  : (values.checkout !== undefined && !isCluster) || values.record;
+const isKnown = isSip || what === 'http' || isCluster || isMembership || isInstructions;
 if (values.help || !isUsable || hasWrongOption || hasWrongSipOption || !isKnown) {
   console.error(usage);
   process.exit(values.help ? 0 : 2);
@@ -92,6 +96,17 @@ if (isMembership) {
 }
 
 const measureMs = Math.round(seconds * 1_000);
+const isSelected = ({ name }: Subject): boolean =>
+  values.only.length === 0 || values.only.some((text) => name.includes(text));
+if (isCluster) {
+  const fixed = { rate: rates[0] ?? 200, measureMs, checkout: values.checkout };
+  const selected = clusterSubjects(fixed).filter(isSelected);
+  const figures = await runRounds(selected, rounds, progress);
+  if (values.markdown) console.log(`${machineLine([])}\n`);
+  console.log(clusterReport(selected, figures));
+  process.exit(0);
+}
+
 // Subjects stay warm, and short runs let a busy host affect all of them alike. wrk runs for whole seconds.
 const warmupMs = what === 'http' ? 1_000 : Math.min(2_000, Math.ceil((2 * measureMs) / 3));
 const load = { warmupMs, measureMs, window, rates, countsSystemCalls };
@@ -102,9 +117,7 @@ const measured = {
   http: () => [httpSubjects(load), httpShape, httpVersions()] as const,
 };
 const [all, shape, versions] = measured[what]();
-const subjects = all.filter(
-  (subject) => values.only.length === 0 || values.only.some((text) => subject.name.includes(text)),
-);
+const subjects = all.filter(isSelected);
 const results = await runRounds(subjects, rounds, progress);
 const folder = join(import.meta.dirname, 'results');
 mkdirSync(folder, { recursive: true });

@@ -1,5 +1,5 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { stringify } from 'yaml';
 import { transactionLimits } from '../src/sip/limits.ts';
@@ -14,6 +14,9 @@ export interface PeerFile {
   readonly adminPort: number;
   readonly settings: Readonly<Record<string, unknown>>;
   readonly environment?: Readonly<Record<string, string>>;
+  /** The `src/main.ts` to run. The default is that of this checkout. */
+  readonly program?: string;
+  readonly usesAllCores?: boolean;
 }
 
 const here = import.meta.dirname;
@@ -179,10 +182,28 @@ export function voicemailPeer(name: string, index: number, sipPorts: SipPorts): 
   };
 }
 
+/** Returns the entry point of a checkout, by default of this one. */
+export function programOf(checkout: string | undefined): string {
+  // npm runs scripts in the package's folder and passes the user's folder in INIT_CWD.
+  const program = resolve(
+    process.env['INIT_CWD'] ?? '',
+    checkout ?? join(here, '..'),
+    'src',
+    'main.ts',
+  );
+  if (!existsSync(program)) {
+    throw new Error(
+      `${program} does not exist; set --checkout to the root folder of a Sailring checkout`,
+    );
+  }
+  return program;
+}
+
 function startPeer(file: PeerFile): Started {
-  const program = join(here, '..', 'src', 'main.ts');
+  const program = file.program ?? programOf(undefined);
+  const core = file.usesAllCores === true ? undefined : subjectCore;
   const parameters = [program, 'start', '-c', written(file)];
-  return startProgram(process.execPath, parameters, subjectCore, file.environment);
+  return startProgram(process.execPath, parameters, core, file.environment);
 }
 
 /** Path of the configuration file. */

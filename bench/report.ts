@@ -95,7 +95,7 @@ function grouped(value: number): string {
 }
 
 /** Formats the median, and the lowest and highest of several values. */
-function spread(values: readonly number[], digits = 2): string {
+export function spread(values: readonly number[], digits = 2): string {
   const middle = decimal(median(values), digits);
   if (values.length < 2) return middle;
   return `${middle} (${decimal(Math.min(...values), digits)}–${decimal(Math.max(...values), digits)})`;

@@ -1,11 +1,13 @@
 /** The figures of the instruction count: which exist, how they are read from callgrind, and how they are printed. */
 import { table } from '../report.ts';
 
+/** A second peer relays every message to the owner of its routing key, or shares the calls of the remote servers. */
+export type ProxyLayout = 'local' | 'relayed' | 'remote';
+
 export interface Figure {
   readonly name: string;
   readonly protocol: 'sip' | 'http';
-  /** A second peer relays every message to the owner of its routing key, or shares the calls of the remote servers. */
-  readonly layout: 'local' | 'relayed' | 'remote';
+  readonly layout: ProxyLayout | 'embedded';
 }
 
 export interface Count {
@@ -21,6 +23,8 @@ const figures: readonly Figure[] = [
   { name: 'sip-relayed', protocol: 'sip', layout: 'relayed' },
   { name: 'http-local', protocol: 'http', layout: 'local' },
   { name: 'http-relayed', protocol: 'http', layout: 'relayed' },
+  { name: 'module-call', protocol: 'sip', layout: 'embedded' },
+  { name: 'module-write', protocol: 'http', layout: 'embedded' },
 ];
 
 /** Returns the figures whose names contain one of the texts, or all figures if there is no text. */
@@ -43,6 +47,11 @@ export function instructionsIn(profile: string): number {
   return total;
 }
 
+function unitOf({ protocol, layout }: Figure): string {
+  if (protocol === 'http') return 'request';
+  return layout === 'embedded' ? 'call' : 'packet';
+}
+
 export function instructionsTable(counts: readonly Count[]): string {
   const rows = counts.map(({ figure, messages, instructions }) => {
     const perMessage = (total: number): string =>
@@ -50,10 +59,10 @@ export function instructionsTable(counts: readonly Count[]): string {
     return [
       figure.name,
       perMessage(instructions.reduce((sum, total) => sum + total, 0)),
-      figure.protocol === 'sip' ? 'packet' : 'request',
+      unitOf(figure),
       instructions.length > 1 ? instructions.map(perMessage).join(' + ') : '',
       messages.toLocaleString('en-GB'),
     ];
   });
-  return table(['figure', 'instructions', 'per', 'ingress + second peer', 'messages'], rows);
+  return table(['figure', 'instructions', 'per', 'ingress + other peers', 'messages'], rows);
 }

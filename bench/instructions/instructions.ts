@@ -4,17 +4,19 @@
  * load (lockstep.ts). A run fails if any message is lost, rejected or served by another path (loads.ts).
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { cpuSeconds } from '../cpu.ts';
+import { programOf } from '../peers.ts';
 import { isBound } from '../ports.ts';
 import { findProgram } from '../processes.ts';
 import { instructionsTable, selectFigures } from './figures.ts';
 import type { Count, Figure } from './figures.ts';
-import { httpLoad, sipLoad } from './loads.ts';
+import { httpLoad, sipLoad, type Load } from './loads.ts';
 import { fillCompileCache, LockstepCluster } from './lockstep.ts';
 import type { Setup } from './lockstep.ts';
+import { moduleCallLoad, moduleWriteLoad } from './module-loads.ts';
 import { compareCounts, recordCounts, type Verdict } from './recorded.ts';
 
 const here = import.meta.dirname;
@@ -36,18 +38,7 @@ export async function runInstructions(
   progress: Progress,
 ): Promise<Verdict> {
   const figures = selectFigures(only);
-  // npm runs scripts in the package's folder and passes the user's folder in INIT_CWD.
-  const program = resolve(
-    process.env['INIT_CWD'] ?? '',
-    checkout ?? join(here, '..', '..'),
-    'src',
-    'main.ts',
-  );
-  if (!existsSync(program)) {
-    throw new Error(
-      `${program} does not exist; set --checkout to the root folder of a Sailring checkout`,
-    );
-  }
+  const program = programOf(checkout);
   for (const [name, packages] of [
     ['valgrind', 'valgrind'],
     ['gcc', 'gcc libc6-dev'],
@@ -79,9 +70,15 @@ export async function runInstructions(
   return { text: `${program}\n\n${instructionsTable(counts)}\n\n${text}`, exitCode };
 }
 
+function loadOf({ protocol, layout }: Figure, cluster: LockstepCluster): Load | Promise<Load> {
+  if (layout === 'embedded')
+    return (protocol === 'sip' ? moduleCallLoad : moduleWriteLoad)(cluster);
+  return (protocol === 'sip' ? sipLoad : httpLoad)(cluster, layout);
+}
+
 async function measure(figure: Figure, setup: Setup, progress: Progress): Promise<Count> {
   const cluster = new LockstepCluster();
-  const load = await (figure.protocol === 'sip' ? sipLoad : httpLoad)(cluster, figure.layout);
+  const load = await loadOf(figure, cluster);
   const play = async (batches: number): Promise<void> => {
     for (let batch = 0; batch < batches; batch++) await load.playBatch();
   };

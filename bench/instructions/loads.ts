@@ -11,7 +11,7 @@ import { dialogIdentities, users } from '../keys.ts';
 import { httpPeer, portsOf, remoteSipPeer, sipPeer } from '../peers.ts';
 import type { PeerFile } from '../peers.ts';
 import { ports, sipPorts } from '../ports.ts';
-import type { Figure } from './figures.ts';
+import type { ProxyLayout } from './figures.ts';
 import type { LockstepCluster } from './lockstep.ts';
 import {
   httpLabel,
@@ -27,7 +27,7 @@ import {
 import type { Dialog } from './messages.ts';
 
 export interface Load {
-  /** The peers to start, the ingress peer first. All routing keys belong to the instance `owner`. */
+  /** The peers to start, the ingress peer first. Without a module, all routing keys belong to the instance `owner`. */
   readonly peers: readonly PeerFile[];
   readonly warmupBatches: number;
   readonly countedBatches: number;
@@ -37,7 +37,7 @@ export interface Load {
 }
 
 /** Dialogs or requests in a batch; the other benchmarks keep as many open. */
-const batchSize = 48;
+export const batchSize = 48;
 const callerCount = 16;
 const host = '127.0.0.1';
 
@@ -45,7 +45,7 @@ const host = '127.0.0.1';
 const deliveryWaitMs = 200;
 const deliveryWaitsMax = 50;
 
-class Inbox<Arrival extends { readonly label: string }> {
+export class Inbox<Arrival extends { readonly label: string }> {
   readonly #cluster: LockstepCluster;
   readonly #stepMs: number;
   #arrivals: Arrival[] = [];
@@ -84,7 +84,7 @@ class Inbox<Arrival extends { readonly label: string }> {
 }
 
 /** Each dialog is INVITE, 200, ACK, BYE, 200 over UDP. */
-export async function sipLoad(cluster: LockstepCluster, layout: Figure['layout']): Promise<Load> {
+export async function sipLoad(cluster: LockstepCluster, layout: ProxyLayout): Promise<Load> {
   const [warmupBatches, countedBatches] = [100, 30];
   const own = sipPorts(1);
   const calleePort = own.callees[1];
@@ -165,32 +165,35 @@ export async function sipLoad(cluster: LockstepCluster, layout: Figure['layout']
   };
 }
 
+export interface HttpArrival {
+  readonly label: string;
+  readonly socket: Socket;
+}
+
+/** Adds the HTTP messages of a socket to the inbox, and returns the socket. */
+export function receiveHttp(socket: Socket, place: string, inbox: Inbox<HttpArrival>): Socket {
+  let text = '';
+  socket.setNoDelay().setEncoding('latin1');
+  socket.on('data', (piece: string) => {
+    text += piece;
+    for (let length; (length = httpMessageLength(text)) !== undefined; text = text.slice(length)) {
+      inbox.add({ label: `${httpLabel(text.slice(0, length))} at ${place}`, socket });
+    }
+  });
+  // A broken connection is reported as a missing message.
+  return socket.on('error', () => undefined);
+}
+
 /** Each of the keep-alive connections carries one GET in a batch. */
-export async function httpLoad(cluster: LockstepCluster, layout: Figure['layout']): Promise<Load> {
+export async function httpLoad(cluster: LockstepCluster, layout: ProxyLayout): Promise<Load> {
   const names = users().trimEnd().split('\n');
   // Two steps of 1 ms for 48 requests make 24,000 requests a virtual second.
-  const inbox = new Inbox<{ label: string; socket: Socket }>(cluster, 1);
-  const receive = (socket: Socket, place: string): Socket => {
-    let text = '';
-    socket.setNoDelay().setEncoding('latin1');
-    socket.on('data', (piece: string) => {
-      text += piece;
-      for (
-        let length;
-        (length = httpMessageLength(text)) !== undefined;
-        text = text.slice(length)
-      ) {
-        inbox.add({ label: `${httpLabel(text.slice(0, length))} at ${place}`, socket });
-      }
-    });
-    // A broken connection is reported as a missing message.
-    return socket.on('error', () => undefined);
-  };
+  const inbox = new Inbox<HttpArrival>(cluster, 1);
   const write = (socket: Socket, text: string): Promise<unknown> =>
     new Promise((resolve) => socket.write(text, resolve));
   // Only the owner is configured with the second origin, so a request that arrives there has passed the owner.
   const origins = ports.origins.map((port, index) =>
-    createServer((socket) => receive(socket, `origin ${index}`)).listen(port, host),
+    createServer((socket) => receiveHttp(socket, `origin ${index}`, inbox)).listen(port, host),
   );
   await Promise.all(origins.map((origin) => once(origin, 'listening')));
   const clients: Socket[] = [];
@@ -205,7 +208,9 @@ export async function httpLoad(cluster: LockstepCluster, layout: Figure['layout'
     messagesPerBatch: batchSize,
     playBatch: async () => {
       while (clients.length < batchSize) {
-        clients.push(receive(connect(ports.subjectHttp, host), `client ${clients.length}`));
+        clients.push(
+          receiveHttp(connect(ports.subjectHttp, host), `client ${clients.length}`, inbox),
+        );
       }
       const batch = clients.map(() => names[sent++ % names.length]!);
       for (const [index, user] of batch.entries()) await write(clients[index]!, httpRequest(user));

@@ -47,8 +47,9 @@ export function invite(dialog: Dialog): string {
 export function inDialog(dialog: Dialog, method: 'ACK' | 'BYE', response: string): string {
   const target = valuesOf(response, 'Contact').join().slice(1, -1);
   const routes = valuesOf(response, 'Record-Route').reverse();
+  const toTag = /;tag=[^;]+/.exec(valuesOf(response, 'To').join())?.[0] ?? '';
   return [
-    ...requestHeaders(dialog, method, target, ';tag=callee'),
+    ...requestHeaders(dialog, method, target, toTag),
     ...routes.map((route) => `Route: ${route}`),
     ...withoutBody,
   ].join('\r\n');
