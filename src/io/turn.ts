@@ -1,9 +1,17 @@
 let waiting: (() => void)[] = [];
+const last: (() => void)[] = [];
+let isEnding = false;
 
 function end(): void {
   const all = waiting;
   waiting = [];
-  for (const flush of all) flush();
+  isEnding = true;
+  try {
+    for (const flush of all) flush();
+  } finally {
+    isEnding = false;
+    for (const flush of last.splice(0)) flush();
+  }
 }
 
 /**
@@ -12,4 +20,10 @@ function end(): void {
  */
 export function atTurnEnd(flush: () => void): void {
   if (waiting.push(flush) === 1) setImmediate(end);
+}
+
+/** Like {@link atTurnEnd}, but a call from one of its callbacks needs no further turn of the event loop. */
+export function withinTurn(flush: () => void): void {
+  if (isEnding) last.push(flush);
+  else setImmediate(flush);
 }

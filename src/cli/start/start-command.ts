@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { processLimits } from '../../config/limits.ts';
+import { retainTickShape } from '../../io/node-internals/tick-shape.ts';
 import type { CliOutput, Done } from '../output.ts';
 import { wholeNumber } from '../whole-number.ts';
 import { leave } from './process-output.ts';
@@ -40,6 +41,8 @@ Examples:
     .action(async (options: StartOptions, command: Command) => {
       const misuse = startMisuse(options);
       if (misuse !== undefined) command.error(`error: ${misuse}`);
+      // Loading the peer already causes full garbage collections.
+      retainTickShape();
       const { start } = await import('./start.ts');
       await leave(await start(options, out), done);
     });

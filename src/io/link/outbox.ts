@@ -3,6 +3,7 @@ import type { Counters } from '../../base/counters.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { SipTarget } from '../../sip-proxy/sip-target.ts';
 import type { Assignment } from '../../sip/index.ts';
+import { withinTurn } from '../turn.ts';
 import { BatchEncoder } from './batch-encoder.ts';
 import type { HttpFrame, NoticeFrame } from './frame.ts';
 import type { LinkLimits } from './options.ts';
@@ -248,7 +249,7 @@ export class Outbox {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    setImmediate(this.#endTurn);
+    withinTurn(this.#endTurn);
   }
 
   readonly #endTurn = (): void => {
