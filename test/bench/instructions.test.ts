@@ -27,6 +27,8 @@ describe('the figures of the instruction count', () => {
       'sip-relayed',
       'http-local',
       'http-relayed',
+      'module-call',
+      'module-write',
     ]);
     assert.deepEqual(names('sip', 'local'), [
       'sip-local',
