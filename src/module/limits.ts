@@ -87,8 +87,8 @@ export const applicationLimits = {
   sessionSweepMs: 5_000,
   /** The number of alarms in one session. Above it, `setAlarm` throws. */
   alarmsPerSessionMax: 1_024,
-  /** The number of due alarms that are started in one turn of the event loop. */
-  alarmBatch: 128,
+  /** The number of due alarms, of requests of `context.fetch` or of chunks of one response in one turn of the event loop. */
+  startsPerTurn: 32,
   /** The delay after which an alarm is repeated if its handler has failed. It doubles with each failure, up to the maximum. */
   alarmRetryMs: 1_000,
   alarmRetryMsMax: 300_000,
@@ -96,6 +96,8 @@ export const applicationLimits = {
   alarmHandlerMs: 900_000,
   /** The number of open requests of `context.fetch` at one instance. Further ones are rejected. */
   internalRequestsMax: 4_096,
+  /** The time for which `context.fetch` keeps rejecting after it has reached that limit, so that a loop dies out. */
+  internalBarMs: 3_000,
   /** The largest request body for `context.fetch`. */
   internalBodyBytesMax: 1_048_576,
   /** The time for which `context.fetch` waits for the response headers, and for the module to read a long body. */

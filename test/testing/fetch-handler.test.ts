@@ -90,6 +90,34 @@ describe('A Hono application', () => {
 });
 
 describe('A fetch handler', () => {
+  it('never takes a part of a body for the whole', async () => {
+    const { app, browser, time, logs } = await honoSite();
+    const results: unknown[] = [];
+    app.post('/', (c) => {
+      const read = sleep(50).then(() => c.req.text());
+      c.executionCtx.waitUntil(
+        read
+          .then(
+            (it) => it.length,
+            () => 'failed',
+          )
+          .then((it) => results.push(it)),
+      );
+      return c.body(null, 202);
+    });
+    app.get(
+      '/',
+      () => new Response(ReadableStream.from(['a', 'b']), { headers: { 'Content-Length': '3' } }),
+    );
+    for (const key of 'abc')
+      await browser.fetch(`/?key=${key}`, { method: 'POST', body: 'x'.repeat(500_000) });
+    await time.run(100);
+    assert.equal(results.filter((it) => it === 'failed' || it === 500_000).length, 3);
+
+    await assert.rejects(browser.fetch('/'), /No response/u);
+    assert.match(logs[0], /Content-Length 3, but its body has given 2 bytes/u);
+  });
+
   it('must return a Response, and gives way to an http handler', async () => {
     const application = { fetch: () => ({ status: 200 }), http: undefined };
     const { browser, logs } = await keyedSite(() => application as never, { peers: 1 });

@@ -117,7 +117,7 @@ describe('context.fetch', () => {
         ? new Response(
             new ReadableStream({
               start(body) {
-                body.enqueue(new Uint8Array(200_000));
+                body.enqueue(new Uint8Array(url.includes('full') ? 200_000 : 1));
               },
             }),
           )
@@ -127,24 +127,53 @@ describe('context.fetch', () => {
     const aborted = assert.rejects(send('p1', { signal: abort.signal }), { name: 'AbortError' });
     assert.equal((await send('p1')).status, 504);
     const unread = await send('p1', {}, '/long');
+    (await send('p1', {}, '/full/long')).body.getReader();
     abort.abort();
     await aborted;
     await time.run(3_000);
     await assert.rejects(unread.text(), /was not read for 2 s/u);
     assert.deepEqual(
       signals.map((it) => it.aborted),
-      [true, true, true],
+      [true, true, true, true],
     );
-    assert.equal(count('application_http', 'internal-timeout'), 2);
+    assert.equal(count('application_http', 'internal-timeout'), 3);
   });
 
-  it('ends a loop at its limit, and frees the places of unread short responses', async (t) => {
+  it('ends a loop that branches, and then serves requests whose responses nobody reads', async (t) => {
     lowerLimits(t, applicationLimits, { internalRequestsMax: 5 });
-    const { send, contexts, logs, count } = await site((request) =>
-      contexts.get('p1').fetch('a', request),
-    );
-    for (let round = 0; round < 6; round++) assert.equal((await send('p1')).status, 500);
-    assert.match(logs[0], /has 5 open requests.*in a loop/u);
-    assert.equal(count('application_http', 'internal-request-limit'), 6);
+    let runs = 0;
+    const { send, time, contexts, logs, count } = await site(async ({ url }) => {
+      const keys = url.endsWith('/loop') && ++runs < 100 ? ['a', 'b'] : [];
+      await Promise.all(keys.map((key) => contexts.get('p1').fetch(key, '/loop')));
+      return new Response('short');
+    });
+    await send('p1', {}, '/loop');
+    await time.run(applicationLimits.internalBarMs + 100);
+    assert.deepEqual([runs, count('application_http', 'internal-request-limit')], [5, 6]);
+    assert.match(logs[0], /has reached 5 open requests.*in a loop/u);
+    for (let round = 0; round < 6; round++) assert.equal((await send('p1')).status, 200);
+  });
+
+  it('takes a Request as its options, and stops reading a body at the signal', async () => {
+    const { contexts, send, settled } = await site();
+    const request = new Request('http://a/', { method: 'PUT', body: 'x' });
+    const response = await settled(contexts.get('p1').fetch('a', '/', request));
+    assert.deepEqual(await settled(response.json()), ['x', true]);
+    const stalled = { body: new ReadableStream(), signal: AbortSignal.abort() };
+    await assert.rejects(send('p1', stalled), { name: 'AbortError' });
+  });
+
+  it('lets timers run while it reads a stream that is always ready', async () => {
+    const chunks = Array.from({ length: 200 }, () => Buffer.from('x'));
+    const { cluster, send, settled } = await site(() => new Response(ReadableStream.from(chunks)));
+    for (const from of ['p1', 'p2', 'p3']) {
+      const response = await send(from);
+      let hasRun = false;
+      cluster.clock.after(0, () => (hasRun = true));
+      assert.deepEqual(await settled(response.text().then((it) => [it.length, hasRun])), [
+        200,
+        true,
+      ]);
+    }
   });
 });

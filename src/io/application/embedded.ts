@@ -177,7 +177,7 @@ export class EmbeddedApplicationHost implements Application {
     if (application.http === undefined && typeof application.fetch === 'object')
       log(
         'warn',
-        'the fetch handler is no function, so HTTP requests get 404; return { fetch: app.fetch }',
+        'the fetch handler is not a function, so HTTP requests get 404; return { fetch: app.fetch }',
       );
     const calls = (this.#calls ??= this.#createCalls(application));
     const dialogs = new DialogRequests(calls, unixMs);

@@ -55,7 +55,7 @@ export class AlarmQueue {
   /** Thousands are overdue after a takeover, so the peer handles its messages between two batches. */
   #reportDue(): void {
     const unixMs = this.#clock.unixMs();
-    for (let count = 0; count < applicationLimits.alarmBatch; count++) {
+    for (let count = 0; count < applicationLimits.startsPerTurn; count++) {
       const due = this.#byTime.takeDue(unixMs);
       if (due === undefined) break;
       this.delete(due.key, due.name);

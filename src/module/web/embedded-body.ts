@@ -14,6 +14,8 @@ export interface BodySource {
  * `httpBodyPauseBytes` or `httpBodyPausePieces`, the source is paused until the buffer has drained to half of both.
  */
 export class EmbeddedBody implements AsyncIterable<Uint8Array> {
+  /** Whether a read after the response gets the rest of the body or an error. An `http` handler sees the body end instead. */
+  isStrict = false;
   readonly #source: BodySource;
   readonly #chunks: Uint8Array[] = [];
   #bytesWaiting = 0;
@@ -64,7 +66,13 @@ export class EmbeddedBody implements AsyncIterable<Uint8Array> {
 
   /** Drops buffered and future chunks and resumes the source, so that a request whose body is not read can complete. */
   discard(): void {
-    if (this.#state === 'open' || this.#state === 'ended') {
+    if (this.isStrict) {
+      if (this.#state === 'open')
+        this.fail(
+          new Error('The rest of the request body was discarded; read the body before you respond'),
+        );
+      this.#resumeSource();
+    } else if (this.#state === 'open' || this.#state === 'ended') {
       this.#state = 'discarded';
       this.#drop();
       this.#resumeSource();

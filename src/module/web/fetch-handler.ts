@@ -7,6 +7,7 @@ import type {
   FetchBindings,
   FetchContext,
 } from '../interface.ts';
+import { EmbeddedBody } from './embedded-body.ts';
 import { plainResponse } from './plain-response.ts';
 import { StreamedBody } from './streamed-body.ts';
 
@@ -23,7 +24,7 @@ const upgradeStatus = 204;
 /** The Fetch Standard forbids these methods in a `Request`. */
 const forbiddenMethod = /^(?:CONNECT|TRACE|TRACK)$/iu;
 
-/** A `URL` resolves dot segments and backslashes, so the handler would see another path than the rules that chose the session. */
+/** A `URL` resolves dot segments and backslashes, so the handler would see a different path from the one that chose the session. */
 const ambiguousPath = /^[^?]*(?:\\|\/(?:\.|%2e){1,2}(?:[/?#]|$))/iu;
 
 /** Keeps each `Request` for as long as its exchange, because its signal stops working once it has been garbage collected. */
@@ -39,6 +40,7 @@ export async function serveFetch(
     tools.count('unsupported-request');
     return request;
   }
+  if (embedded.body instanceof EmbeddedBody) embedded.body.isStrict = true;
   liveRequests.set(embedded.signal, request);
   let webSocket: EmbeddedHttpResponse['webSocket'];
   const bindings: FetchBindings = {

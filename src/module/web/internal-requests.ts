@@ -8,6 +8,7 @@ import { isKeyDigest } from '../../ring/index.ts';
 import type { InternalRequestInit, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 import { InternalResponse } from './internal-response.ts';
+import { RequestPacer } from './request-pacer.ts';
 
 /*
  * Implements `context.fetch`. The request enters this peer's HTTP pipeline with a fixed routing key, so it finds its
@@ -21,8 +22,9 @@ export interface InternalRequestsOptions extends Clock {
   readonly count: (reason: string) => void;
 }
 
-/** A module may pass a client's request on, whose headers about its connection and framing then no longer apply. */
+/** A module may pass a client's request on, whose headers about its connection, framing and compression then no longer apply. */
 const connectionHeaders = [
+  'accept-encoding',
   'connection',
   'content-length',
   'expect',
@@ -33,17 +35,19 @@ const connectionHeaders = [
 
 export class InternalRequests {
   readonly #options: InternalRequestsOptions;
+  readonly #pacer: RequestPacer;
   /** The number of requests that have not entered the listener yet. */
   #preparingCount = 0;
 
   constructor(options: InternalRequestsOptions) {
     this.#options = options;
+    this.#pacer = new RequestPacer(options);
   }
 
   async send(
     routingKey: string,
     input: string | URL | Request,
-    init: InternalRequestInit = {},
+    given?: InternalRequestInit | null,
   ): Promise<Response> {
     const isInput = typeof input === 'string' || [URL, Request].some((it) => input instanceof it);
     if (typeof routingKey !== 'string' || routingKey === '' || !isInput)
@@ -52,9 +56,8 @@ export class InternalRequests {
       );
     this.#checkRoom();
     const { listener, pool } = this.#options;
-    const source = input instanceof Request ? input : new URL(input, 'http://localhost');
-    const request = new Request(source, { duplex: 'half', ...init });
-    for (const name of connectionHeaders) request.headers.delete(name);
+    const request = requestOf(input, given ?? {});
+    const init: InternalRequestInit = given instanceof Request ? {} : (given ?? {});
     this.#preparingCount++;
     const body = await this.#prepare(request, init.session).finally(() => this.#preparingCount--);
     if (body === undefined)
@@ -78,20 +81,18 @@ export class InternalRequests {
   #checkRoom(): void {
     const { listener, count } = this.#options;
     const { internalRequestsMax } = applicationLimits;
-    if (this.#preparingCount + listener.size < internalRequestsMax) return;
+    if (this.#pacer.admits(this.#preparingCount + listener.size)) return;
     count('internal-request-limit');
     throw new RangeError(
-      `context.fetch has ${internalRequestsMax} open requests at this instance; await or cancel some, and check that no sessions call each other in a loop`,
+      `context.fetch has reached ${internalRequestsMax} open requests at this instance, and pauses for a few seconds; send fewer at once, and check that no sessions call each other in a loop`,
     );
   }
 
   /** Returns the request's body, or undefined if the sending session has moved away. */
   async #prepare(request: Request, session: Session | undefined): Promise<Buffer | undefined> {
-    const { schedule, now } = this.#options;
     const body = await this.#bodyOf(request);
-    // A loop of requests between local sessions would otherwise never let the peer read its sockets.
-    await new Promise<void>((resolve) => void schedule(now(), resolve));
-    return session === undefined || (await this.#isKept(session)) ? body : undefined;
+    await this.#pacer.turn();
+    return !session || (await this.#isKept(session)) ? body : undefined;
   }
 
   /** Resolves with whether this instance is a session's primary, once the changes to that session are replicated. */
@@ -107,19 +108,28 @@ export class InternalRequests {
     return !store.hasLeft(key);
   }
 
-  async #bodyOf({ body }: Request): Promise<Buffer> {
+  async #bodyOf({ body, signal }: Request): Promise<Buffer> {
     const { internalBodyBytesMax } = applicationLimits;
     const chunks: Uint8Array[] = [];
     let bytes = 0;
-    for await (const chunk of (body ?? []) as AsyncIterable<Uint8Array>) {
+    const write = (chunk: Uint8Array): void => {
       chunks.push(chunk);
       bytes += chunk.length;
-      if (bytes <= internalBodyBytesMax) continue;
+      if (bytes <= internalBodyBytesMax) return;
       this.#options.count('internal-body-limit');
       throw new RangeError(
         `The body for context.fetch exceeds ${internalBodyBytesMax} bytes; split it into several requests`,
       );
-    }
+    };
+    await body?.pipeTo(new WritableStream({ write }), { signal });
     return Buffer.concat(chunks);
   }
+}
+
+/** @param init may be a `Request`, as for the standard `fetch` */
+function requestOf(input: string | URL | Request, init: RequestInit): Request {
+  const source = input instanceof Request ? input : new URL(input, 'http://localhost');
+  const request = new Request(source, init instanceof Request ? init : { duplex: 'half', ...init });
+  for (const name of connectionHeaders) request.headers.delete(name);
+  return request;
 }

@@ -20,7 +20,10 @@ export class InternalResponse {
   readonly #timer: Timer;
   /** Set while the body is open. */
   #body: ReadableStreamDefaultController<Uint8Array> | undefined;
-  #isPaused = false;
+  #stream: ReadableStream<Uint8Array> | undefined;
+  #isFull = false;
+  /** The number of chunks since the response last gave way. A local one would otherwise never end its turn of the event loop. */
+  #chunkCount = 0;
 
   constructor(
     request: Request,
@@ -46,9 +49,10 @@ export class InternalResponse {
 
   #head({ status, headers }: Pick<Page, 'status' | 'headers'>): void {
     const hasBody = this.#request.method !== 'HEAD' && !bodilessStatuses.has(status);
-    this.#timer.set(Infinity);
+    if (hasBody) this.#stream = this.#openBody();
+    this.#awaitRead();
     this.#response.resolve(
-      new Response(hasBody ? this.#openBody() : null, {
+      new Response(this.#stream, {
         status,
         headers: headers.map(([name, value]) => [name, value]),
       }),
@@ -59,7 +63,7 @@ export class InternalResponse {
     return new ReadableStream<Uint8Array>(
       {
         start: (body) => void (this.#body = body),
-        pull: () => this.#pause(false),
+        pull: () => this.#setFull(false),
         cancel: (reason) => this.#fail(reason),
       },
       { highWaterMark: applicationLimits.httpBodyPauseBytes, size: ({ length }) => length },
@@ -68,17 +72,34 @@ export class InternalResponse {
 
   #data(chunk: Buffer): void {
     this.#body?.enqueue(chunk);
-    if ((this.#body?.desiredSize ?? 0) < 0) this.#pause(true);
+    this.#setFull((this.#body?.desiredSize ?? 0) < 0);
+    if (++this.#chunkCount !== applicationLimits.startsPerTurn) return;
+    this.#controlFlow();
+    this.#tools.schedule(this.#tools.now(), () => {
+      this.#chunkCount = 0;
+      this.#controlFlow();
+    });
   }
 
-  #pause(isPaused: boolean): void {
-    if (isPaused === this.#isPaused) return;
-    this.#isPaused = isPaused;
-    this.#timer.set(isPaused ? this.#tools.now() + applicationLimits.internalResponseMs : Infinity);
-    this.#connection.pauseResponse(isPaused);
+  #setFull(isFull: boolean): void {
+    if (isFull === this.#isFull) return;
+    this.#isFull = isFull;
+    if (isFull) this.#awaitRead();
+    this.#controlFlow();
+  }
+
+  #controlFlow(): void {
+    this.#connection.pauseResponse(
+      this.#isFull || this.#chunkCount >= applicationLimits.startsPerTurn,
+    );
+  }
+
+  #awaitRead(): void {
+    this.#timer.set(this.#tools.now() + applicationLimits.internalResponseMs);
   }
 
   #timedOut(): void {
+    if (this.#stream?.locked === true && !this.#isFull) return;
     const seconds = applicationLimits.internalResponseMs / 1_000;
     this.#tools.count('internal-timeout');
     this.#response.resolve(

@@ -8,6 +8,7 @@ export class StreamedBody implements AsyncIterableIterator<Uint8Array> {
   readonly bytes: number | undefined;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array | string> | undefined;
   readonly #readAhead: Read[] = [];
+  #sentBytes = 0;
 
   constructor(stream: Response['body'], bytes: number | undefined) {
     this.bytes = bytes;
@@ -30,8 +31,14 @@ export class StreamedBody implements AsyncIterableIterator<Uint8Array> {
     return this;
   }
 
-  next(): Read {
-    return this.#readAhead.shift() ?? this.#read();
+  async next(): Read {
+    const read = await (this.#readAhead.shift() ?? this.#read());
+    this.#sentBytes += read.value?.length ?? 0;
+    const { bytes = this.#sentBytes } = this;
+    if (read.done === true ? this.#sentBytes === bytes : this.#sentBytes <= bytes) return read;
+    throw new RangeError(
+      `The response has Content-Length ${bytes}, but its body has given ${this.#sentBytes} bytes; correct or omit that header`,
+    );
   }
 
   /** Cancels the stream, which also ends a read that is waiting. */
