@@ -122,7 +122,6 @@ export class EmbeddedCalls implements DialogActions {
     const shared = { count, now, schedule };
     this.dialogs = new StoredDialogs({
       ...shared,
-      instance,
       store,
       application,
       guard,

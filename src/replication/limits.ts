@@ -33,8 +33,6 @@ export const sessionLimits = {
    * When the list is full, the oldest instance is removed.
    */
   homesMax: 8,
-  /** The longest time for which the record of an ACK over UDP waits to share a replication message with other changes. */
-  deferMs: 20,
   /**
    * The maximum number of sessions for which an instance is primary. At this limit the instance starts no new session.
    * The same limit applies separately to the replicas that the instance stores; further replicas go to other instances.

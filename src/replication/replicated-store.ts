@@ -459,8 +459,8 @@ export class ReplicatedStore implements SessionStore {
     record.orphanedMs = undefined;
     this.#tombstones.delete(record);
     this.#held.count(record);
-    const write = (name: string, text: string | undefined, mayDefer = false): void => {
-      if (record.held === held) this.#write(record, name, text, mayDefer);
+    const write = (name: string, text: string | undefined): void => {
+      if (record.held === held) this.#write(record, name, text);
       else this.discarded(record.key);
     };
     const held = new PrimarySession(record, write);
@@ -471,7 +471,7 @@ export class ReplicatedStore implements SessionStore {
     return held;
   }
 
-  #write(record: SessionRecord, name: string, text: string | undefined, mayDefer: boolean): void {
+  #write(record: SessionRecord, name: string, text: string | undefined): void {
     const { entries } = record;
     if (text !== undefined) {
       const fits = this.#held.fits(entries.growth(name, text));
@@ -488,8 +488,7 @@ export class ReplicatedStore implements SessionStore {
     record.blindWrites?.add(name, entries);
     if (!entries.set(name, text, this.roles.stampOf(record))) return;
     this.#held.count(record);
-    if (mayDefer) this.#replicator.defer(record);
-    else this.#replicator.changed(record);
+    this.#replicator.changed(record);
     record.lastWrite = this.#departures.nextWrite();
     // The replica may already have taken the session, without this change.
     if (this.#ports.now() < record.offeredUntilMs)

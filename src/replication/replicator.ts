@@ -1,4 +1,3 @@
-import { sessionLimits } from './limits.ts';
 import { ReplicationQueue, type Item } from './replication-queue.ts';
 import type { Primary, ReplicationReply, PrimaryUpdate } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
@@ -37,8 +36,6 @@ export class Replicator {
   readonly #events: ReplicatorEvents;
   readonly #queues = new Map<string, ReplicationQueue>();
   readonly #changed = new Set<SessionRecord>();
-  /** The sessions whose changes wait for another message, each with the function that cancels its timer. */
-  readonly #deferred = new Map<SessionRecord, () => void>();
   readonly #uncopied = new Set<SessionRecord>();
   /** Increases with every event that can change the placement of replicas, which invalidates cached placements. */
   #version = 0;
@@ -95,17 +92,6 @@ export class Replicator {
     this.#flushSoon();
   }
 
-  /** Replicates a change with the next message to one of the session's replicas, or after `sessionLimits.deferMs`. */
-  defer(record: SessionRecord): void {
-    if (this.#deferred.has(record)) return;
-    this.#uncopied.add(record);
-    const cancel = this.#ports.after(sessionLimits.deferMs, () => {
-      this.#ports.counters.count('sessions', 'sent-alone');
-      this.reconcile(record);
-    });
-    this.#deferred.set(record, cancel);
-  }
-
   /** Returns the responsive instances that should have a session's replicas, starting with its failover target. */
   replicasOf(record: SessionRecord): readonly string[] {
     return this.#placesOf(record).awaited;
@@ -120,7 +106,6 @@ export class Replicator {
 
   /** Releases the callers that wait for a session, because this instance is no longer its primary. */
   lost(record: SessionRecord): void {
-    this.#endDeferral(record);
     this.#uncopied.delete(record);
     const { waits } = record;
     record.waits = [];
@@ -161,12 +146,6 @@ export class Replicator {
    * updates.
    */
   reconcile(record: SessionRecord): void {
-    if (!this.#settle(record)) this.#flushSoon();
-  }
-
-  /** Does the work of {@link reconcile} except for the flush. Returns whether all replicas are up to date. */
-  #settle(record: SessionRecord): boolean {
-    this.#endDeferral(record);
     const { clock } = record.entries;
     const placement = clock === 0 ? noPlacement : this.#placesOf(record);
     const { awaited } = placement;
@@ -178,7 +157,7 @@ export class Replicator {
     else this.#uncopied.add(record);
     this.#scanner.track(record, isSettled);
     this.#endWaits(record, awaited);
-    return isSettled;
+    if (!isSettled) this.#flushSoon();
   }
 
   /**
@@ -256,21 +235,9 @@ export class Replicator {
       this.#isFlushing = false;
       const changed = [...this.#changed];
       this.#changed.clear();
-      for (const record of changed) if (isOurs(record)) this.#settle(record);
-      for (const record of this.#deferred.keys())
-        if (this.#hasMessageDue(record)) this.#settle(record);
+      for (const record of changed) if (isOurs(record)) this.reconcile(record);
       for (const queue of [...this.#queues.values()]) queue.flush();
     });
-  }
-
-  #hasMessageDue({ copies }: SessionRecord): boolean {
-    for (const name of copies.keys()) if (this.#queues.get(name)?.isBehind === true) return true;
-    return false;
-  }
-
-  #endDeferral(record: SessionRecord): void {
-    this.#deferred.get(record)?.();
-    this.#deferred.delete(record);
   }
 
   #queueFor(name: string): ReplicationQueue {

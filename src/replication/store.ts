@@ -13,11 +13,8 @@ export interface HeldSession {
   names(): Iterable<string>;
   /** Returns the names with a prefix of two characters, oldest change first, without a scan of a large session. */
   namesWith(prefix: string): ReadonlySet<string>;
-  /**
-   * Sets an entry, or removes it if `value` is undefined. Throws a RangeError if a limit would be exceeded.
-   * @param mayDefer true if a new primary would recover the change, so that its replication can wait for another message
-   */
-  set(name: string, value: string | undefined, mayDefer?: boolean): void;
+  /** Sets an entry, or removes it if `value` is undefined. Throws a RangeError if a limit would be exceeded. */
+  set(name: string, value: string | undefined): void;
 }
 
 /** The application's callbacks for changes that the store initiates. */

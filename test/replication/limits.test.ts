@@ -325,39 +325,3 @@ describe('a session that is released', () => {
     assert.deepEqual(left, []);
   });
 });
-
-describe('a deferred change', () => {
-  function deferred(): { alone: Alone; session: HeldSession } {
-    const alone = new Alone({ other: kept });
-    const session = alone.keeper.open('call')!;
-    session.set('answer', '1');
-    alone.clock.run(10);
-    alone.sent.length = 0;
-    session.set('answer', undefined, true);
-    return { alone, session };
-  }
-
-  it('is sent alone after deferMs, and counts as uncopied until then', () => {
-    const { alone } = deferred();
-    alone.clock.run(sessionLimits.deferMs - 1);
-    assert.deepEqual([alone.sent.length, alone.keeper.status.uncopied], [0, 1]);
-    alone.clock.run(5);
-    assert.deepEqual([alone.sent.length, alone.keeper.status.uncopied], [1, 0]);
-  });
-
-  it('shares the next message to its replica', () => {
-    const { alone } = deferred();
-    alone.keeper.open('next')!.set('value', '1');
-    alone.clock.run(1_000);
-    assert.deepEqual(alone.sent, [['other', ['next', 'call']]]);
-  });
-
-  it('delays neither an ordinary change nor a caller that waits', () => {
-    const written = deferred();
-    written.session.set('value', '1');
-    written.alone.clock.run(1);
-    assert.equal(written.alone.sent.length, 1);
-    const { alone, session } = deferred();
-    assert.equal(alone.waitedMs(session), 1);
-  });
-});

@@ -1,6 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { applicationLimits } from '../limits.ts';
-import { isRetransmitted, readUnverified } from '../../sip-proxy/rewrite/return-path.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import { hasRoom, type HeldSession, type SessionOwner } from '../../replication/store.ts';
 import {
@@ -38,7 +37,6 @@ export interface StoredDialogsOptions extends SessionParts {
   readonly actions: DialogActions;
   /** Runs module code, and catches and logs its errors. */
   readonly guard: (call: () => unknown) => void;
-  readonly instance: string;
   readonly count: (reason: string) => void;
   /** Called when another instance has taken over the call of a dialog. */
   readonly callTaken: (callId: string) => void;
@@ -191,10 +189,7 @@ export class StoredDialogs implements SessionOwner {
    * @param ack undefined if the ACK never arrived
    */
   acknowledged(dialog: StoredDialog, ack: SipMessage | undefined): void {
-    const mayDefer = ack !== undefined && isRecoverable(ack, this.#options.instance);
-    this.#options.store
-      .find(dialog.session.key)
-      ?.set(prefixes.answer + dialog.id, undefined, mayDefer);
+    this.#options.store.find(dialog.session.key)?.set(prefixes.answer + dialog.id, undefined);
     dialog.acknowledge(ack);
   }
 
@@ -487,16 +482,6 @@ export class StoredDialogs implements SessionOwner {
     for (const [key, untilMs] of this.#idle) if (untilMs <= nowMs) this.#endIdle(key);
     for (const [key, expiryMs] of this.#timed) if (expiryMs <= unixMs) this.settle(key);
   }
-}
-
-/**
- * Whether a new primary would get an ACK again by repeating the 2xx (RFC 3261 section 13.2.2.4), as after a lost
- * datagram. A caller behind NAT may be reachable only through its ingress peer, so that must be another peer.
- */
-function isRecoverable(ack: SipMessage, primary: string): boolean {
-  if (ack.topVia === undefined || ack.body.length > 0 || !isRetransmitted(ack)) return false;
-  const { ingressPeer } = readUnverified(ack.topVia);
-  return ingressPeer !== '' && ingressPeer !== primary;
 }
 
 export function nameOf({ callId, localTag, remoteTag }: DialogState): string {
