@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Core } from '../../src/core/core.ts';
 import { HeaderBlock } from '../../src/http/index.ts';
+import { httpTimeouts } from '../../src/http/limits.ts';
 import { RetryBudget } from '../../src/http-proxy/retry.ts';
 import { HttpWindows } from '../../src/overload/http-windows.ts';
 import type { ServeHttp } from '../../src/http-proxy/exchange/ports.ts';
@@ -62,9 +63,19 @@ function run({ peers = 3, seconds = 30, server, perSecond, target }: Load): Resu
   const entries = Array.from({ length: peers }, () => {
     const windows = new HttpWindows(now, () => view);
     const { pipeline, counters } = journeyOf({ view, windows, routing, rules: roomRules });
-    const forListeners = { pipeline, serve, retries: new RetryBudget(0) };
+    const context = {
+      pipeline,
+      serve,
+      counters,
+      retries: new RetryBudget(0),
+      passed: ignore,
+      timeouts: httpTimeouts,
+      get nowMs() {
+        return now();
+      },
+    };
     return new WebEntry({
-      http: { forListeners },
+      http: { memoryContext: () => context },
       world: { counters, clock: { now, unixMs: now, schedule: () => () => undefined } },
     } as unknown as Core);
   });
