@@ -121,7 +121,7 @@ module.exports = {
           '^src/io/((sprayer|dns|rules)/|sip/listener-names\\.ts$)',
           // `doctor` matches the names of a certificate as a peer does, and recognises a peer's placeholder.
           '^src/io/(sip-server-identity|self-signed)\\.ts$',
-          '^src/io/node-internals/non-blocking\\.ts$',
+          '^src/io/node-internals/(non-blocking|tick-shape)\\.ts$',
           // The log files and `dataDir` report a full disk in the same way.
           '^src/io/write-failure\\.ts$',
           '/limits\\.ts$',
