@@ -77,8 +77,10 @@ class TypeWalk {
     const isOurs = (symbol: ts.Symbol | undefined): boolean =>
       symbol?.declarations?.[0]?.getSourceFile().fileName.startsWith(this.#sourceFolder) === true;
     const symbol = isOurs(type.aliasSymbol) ? type.aliasSymbol : type.getSymbol();
-    const own =
-      symbol && symbol.flags & (SymbolFlags.Interface | SymbolFlags.TypeAlias) ? [symbol] : [];
+    // The members of a foreign class, such as Response, are not ours to keep, and may refer to that class again.
+    const kinds =
+      SymbolFlags.Interface | SymbolFlags.TypeAlias | (isOurs(symbol) ? 0 : SymbolFlags.Class);
+    const own = symbol && symbol.flags & kinds ? [symbol] : [];
     for (const name of own.filter(isOurs)) this.named.add(name);
     const bases = type.isIntersection() ? type.types : isOurs(symbol) ? type.getBaseTypes() : [];
     return [...own, ...(bases ?? []).flatMap((base) => this.#namesOf(base))];
