@@ -36,24 +36,26 @@ export class RegistrationObserver {
     this.#sent.set(nameOf(request), { instance: own(instance), keyDigest: own(keyDigest) });
   }
 
-  /** Observes a 2xx to a REGISTER, which lists all current bindings (RFC 3261 section 10.3 step 8). */
-  accepted(response: SipMessage): void {
+  /** Observes a 2xx to a REGISTER, which lists all current bindings (RFC 3261 section 10.3 step 8), and returns the result. */
+  accepted(response: SipMessage): Registration | undefined {
     const sent = this.#sent?.peek(nameOf(response));
-    if (sent === undefined) return;
+    if (sent === undefined) return undefined;
     const { registrations, unixMs, onRegistration } = this.#parts;
     const digest = sent.keyDigest;
     const lifetimes = bindingSeconds(response);
     const known = registrations.reportOf(digest);
     // A server without bindings says nothing about another one, unless that one's only device has just unregistered.
     const hasLeft = lifetimes.length === 0 && known?.soleClient === clientOf(response);
-    onRegistration({
+    const registration = {
       digest,
       instance: hasLeft ? known.instance : sent.instance,
       // The registration must supersede the known one even if that came from a peer whose clock is ahead.
       atMs: Math.max(Math.round(unixMs()), (known?.atMs ?? 0) + 1),
       expiresSeconds: Math.min(Math.max(0, ...lifetimes), registrationLimits.expiresSecondsMax),
       soleClient: lifetimes.length === 1 ? clientOf(response) : '',
-    });
+    };
+    onRegistration(registration);
+    return registration;
   }
 }
 

@@ -395,8 +395,9 @@ export class SipProxy implements ApplicationOutlet {
       },
       missedBye: (instance, bye) => tracking.missedBye(instance, bye),
       registered: (response) => {
-        if (readReturnPath(response, stamper)?.ingressPeer === config.name)
-          affinity.registrations.accepted(response);
+        if (readReturnPath(response, stamper)?.ingressPeer !== config.name) return;
+        const registration = affinity.registrations.accepted(response);
+        if (registration !== undefined) this.pipeline?.keyMoves.registered(registration);
       },
       otherRingSeen: () => membership.otherRingSeen(),
       requestReturnedBy: (instance) => {

@@ -190,8 +190,9 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual(statusesOf(own, call, registration), [503, 503, 202]);
     });
 
-    it('a phone that registers after a moved call has failed gets its next call', () => {
-      const { run, servers, home, bob, dial, register } = scene(transport);
+    it('a phone that registers after a moved call has failed gets its next calls through any peer', () => {
+      const layout = { peers: 8, publicSpread: 'random' } as const;
+      const { run, servers, home, bob, dial, register } = scene(transport, layout);
       for (const server of servers)
         server.behaviour = () => ({ rejection: server === home ? 503 : 404 });
       const missed = dial(bob, 'ann');
@@ -199,9 +200,9 @@ for (const transport of ['UDP', 'TCP'] as const) {
       register();
       home.behaviour = () => ({ ringMs: 10 });
       run(500);
-      const call = dial(bob, 'ann');
+      const calls = [1, 2, 3, 4].map(() => dial(bob, 'ann'));
       run(500);
-      assert.deepEqual(statusesOf(missed, call), [404, 200]);
+      assert.deepEqual(statusesOf(missed, ...calls), [404, 200, 200, 200, 200]);
     });
 
     for (const isSecondRejected of [true, false])

@@ -1,4 +1,5 @@
 import { leaseLimits } from '../../affinity/limits.ts';
+import type { Registration } from '../../affinity/registrations.ts';
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { KeyMoveQuery } from '../../cluster/messages/index.ts';
@@ -60,17 +61,20 @@ export class KeyMoves {
   homeOf(digest: KeyDigest): string | undefined {
     const moved = this.#moved.peek(digest)?.at(-1);
     if (moved === undefined) return undefined;
-    const { now, presence, keyOverrides, tracked, view } = this.#options;
+    const { now, presence, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) !== undefined) return undefined;
     const isSilent = presence.silenceOf(moved.from) !== 'none';
-    const isUsedAt = (instance: string): boolean =>
-      (tracked.settledKeyStateAt(instance, digest) ?? 'unused') !== 'unused';
-    // The moved call may have failed, and its callee may since have registered at the former instance.
-    if (!isSilent && isUsedAt(moved.from) && !isUsedAt(moved.to)) return undefined;
     const lifeMs = isSilent ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
     return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
       ? moved.to
       : undefined;
+  }
+
+  /** Withdraws the moves that would lead a phone's calls past the instance at which it has just registered. */
+  registered({ digest, instance, expiresSeconds }: Registration): void {
+    if (expiresSeconds === 0 || (this.homeOf(digest) ?? instance) === instance) return;
+    for (const { call, from } of this.#moved.peek(digest) ?? [])
+      this.#withdraw({ digest, instance: from, call, isSilent: false });
   }
 
   /** Whether this peer knows of a use that keeps a routing key at its instance. */
@@ -104,10 +108,14 @@ export class KeyMoves {
     this.#ask({ ...wish, kind: 'move-key', to: '' }, (isUnused) => {
       if (!isUnused) return done(false);
       this.#ask({ ...wish, kind: 'move-key', to }, (isMoved) => {
-        if (!isMoved) this.#ask({ ...wish, kind: 'move-key', to: wish.instance }, () => undefined);
+        if (!isMoved) this.#withdraw(wish);
         done(isMoved);
       });
     });
+  }
+
+  #withdraw(move: KeyMove): void {
+    this.#ask({ ...move, kind: 'move-key', to: move.instance }, () => undefined);
   }
 
   /** Handles a query of any peer, and returns whether this one objects. */
