@@ -36,18 +36,23 @@ function* failedRequests(
   exchanges: readonly Exchange[],
 ): Generator<Violation, void, void> {
   const { callId } = call;
-  const failure = ({ method, atMs, final, sent }: Exchange, result: string): Violation => ({
+  const failure = (
+    { method, atMs, final, sent }: Exchange,
+    result: string,
+    toMs = final?.atMs ?? Infinity,
+  ): Violation => ({
     kind: 'request-fails',
     text: `the ${method} that ${sent!.party.name} sent in ${callId} at ${Math.round(atMs)} ms ${result}`,
-    suspects: [
-      { instance: sent!.party.name, fromMs: atMs, toMs: final?.atMs ?? Infinity, call, method },
-    ],
+    suspects: [{ instance: sent!.party.name, fromMs: atMs, toMs, call, method }],
     callId,
   });
   const { status } = call.call;
   if (status !== 200 && status !== 487) return yield failure(exchanges[0]!, `got ${status}`);
-  if (workload.legsOf(call).some(({ dialog }) => dialog.endedBy === 'missing-ack'))
-    return yield failure(exchanges[0]!, 'was answered, but not acknowledged');
+  const unacknowledged = workload.legsOf(call).find((it) => it.dialog.endedBy === 'missing-ack');
+  if (unacknowledged !== undefined) {
+    const { endedAtMs } = unacknowledged.dialog;
+    return yield failure(exchanges[0]!, 'was answered, but not acknowledged', endedAtMs);
+  }
   for (const exchange of exchanges) {
     const { method, message, sent, final } = exchange;
     if (sent === undefined || method === 'ACK' || message.tag('to') === undefined) continue;
@@ -67,7 +72,19 @@ function expectedStatuses(exchange: Exchange, all: readonly Exchange[]): number[
   return isOvertaken ? [200, 481, 487, 500] : [200, 481, 487];
 }
 
-/** Each caller reaches a server that has the answered calls of its routing key. */
+/** Returns the server that was the last before a given time to accept a REGISTER of a user. */
+function registrarAt(
+  atMs: number,
+  user: string,
+  exchanges: readonly Exchange[],
+): Party | undefined {
+  return exchanges
+    .filter((it) => it.method === 'REGISTER' && it.message.first('to').includes(`:${user}@`))
+    .flatMap(({ replies }) => replies)
+    .findLast((it) => it.message.status === 200 && it.atMs < atMs)?.party;
+}
+
+/** Each caller reaches a server that has the answered calls of its routing key, or at which its callee is registered. */
 function* missedConferences(
   { workload, rig }: Evidence,
   calls: readonly TrackedCall[],
@@ -89,6 +106,7 @@ function* missedConferences(
       .filter((it) => cancelledAtMs(it.call) > atMs)
       .map((it) => it.party);
     if (homes.length === 0 || homes.includes(party)) continue;
+    if (registrarAt(atMs, call.key!, rig.journal.exchanges) === party) continue;
     const text = `${call.callId} reached ${party.name} at ${Math.round(atMs)} ms, while ${call.key} was at ${homes[0]!.name}`;
     const suspects = [{ instance: homes[0]!.name, fromMs: call.atMs, toMs: atMs, call }];
     yield { kind: 'split-conference', text, suspects, callId: call.callId };
