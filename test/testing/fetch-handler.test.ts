@@ -99,7 +99,7 @@ describe('A fetch handler', () => {
         read
           .then(
             (it) => it.length,
-            () => 'failed',
+            (error: Error) => error.message,
           )
           .then((it) => results.push(it)),
       );
@@ -112,7 +112,9 @@ describe('A fetch handler', () => {
     for (const key of 'abc')
       await browser.fetch(`/?key=${key}`, { method: 'POST', body: 'x'.repeat(500_000) });
     await time.run(100);
-    assert.equal(results.filter((it) => it === 'failed' || it === 500_000).length, 3);
+    assert.equal(results.length, 3);
+    for (const it of results)
+      assert.match(String(it), /^500000$|read the body before you respond/u);
 
     await assert.rejects(browser.fetch('/'), /No response/u);
     assert.match(logs[0], /Content-Length 3, but its body has given 2 bytes/u);
@@ -125,6 +127,12 @@ describe('A fetch handler', () => {
     assert.match(logs[0], /must return a Response/u);
     application.http = () => ({ status: 202 });
     assert.equal((await browser.fetch('/')).status, 202);
+  });
+
+  it('is not confused with the standard fetch, which a module keeps for its own requests', async (t) => {
+    const fetch = t.mock.method(globalThis, 'fetch', async () => new Response('outside'));
+    const { browser } = await keyedSite(() => ({ fetch }) as never, { peers: 1 });
+    assert.equal((await browser.fetch('/')).status, 404);
   });
 });
 

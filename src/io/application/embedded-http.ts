@@ -126,6 +126,8 @@ export class EmbeddedExchange implements RequestReceiver {
   }
 
   reset(code: ResetCode): void {
+    // The ingress peer stops an upload whose response is complete, which is not the client's doing.
+    if (this.#isDone() && this.#body.isStrict) this.#body.discard();
     this.#finish(new Error(`The client went away (${code})`));
   }
 

@@ -151,7 +151,9 @@ export class EmbeddedWeb {
     events: EmbeddedExchangeEvents,
   ): NonNullable<EmbeddedApplication['http']> {
     if (application.http !== undefined) return (request) => application.http!(request);
-    if (typeof application.fetch !== 'function') return () => plainResponse(404, 'Not Found');
+    // A module may keep the standard `fetch` for its own requests. As a handler, it would be an open proxy.
+    if (typeof application.fetch !== 'function' || application.fetch === globalThis.fetch)
+      return () => plainResponse(404, 'Not Found');
     const waitUntil = (work: Promise<unknown>): void =>
       events.listenerRuns(Promise.resolve(work).catch((error: unknown) => events.failed(error)));
     return (request) => serveFetch(head, request, { ...this.#options, application, waitUntil });
