@@ -190,20 +190,24 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual(statusesOf(own, call, registration), [503, 503, 202]);
     });
 
-    it('a phone that registers after a moved call has failed gets its next calls through any peer', () => {
-      const layout = { peers: 8, publicSpread: 'random' } as const;
-      const { run, servers, home, bob, dial, register } = scene(transport, layout);
-      for (const server of servers)
-        server.behaviour = () => ({ rejection: server === home ? 503 : 404 });
-      const missed = dial(bob, 'ann');
-      run(2_000);
-      register();
-      home.behaviour = () => ({ ringMs: 10 });
-      run(500);
-      const calls = [1, 2, 3, 4].map(() => dial(bob, 'ann'));
-      run(500);
-      assert.deepEqual(statusesOf(missed, ...calls), [404, 200, 200, 200, 200]);
-    });
+    for (const [status, event] of [
+      [404, 'has failed'],
+      [407, 'was challenged and its callee has registered'],
+    ] as const)
+      it(`all peers use it again after the moved call ${event}`, () => {
+        const layout = { peers: 8, publicSpread: 'random' } as const;
+        const { run, servers, home, bob, dial, register } = scene(transport, layout);
+        for (const server of servers)
+          server.behaviour = () => ({ rejection: server === home ? 503 : status });
+        const missed = dial(bob, 'ann');
+        run(2_000);
+        if (status === 407) register();
+        home.behaviour = () => ({ ringMs: 10 });
+        run(500);
+        const calls = [1, 2, 3, 4].map(() => dial(bob, 'ann'));
+        run(500);
+        assert.deepEqual(statusesOf(missed, ...calls), [status, 200, 200, 200, 200]);
+      });
 
     for (const isSecondRejected of [true, false])
       it(`a second caller that it ${isSecondRejected ? 'rejects meets' : 'accepts is never apart from'} the first`, () => {

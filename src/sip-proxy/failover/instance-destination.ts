@@ -1,5 +1,6 @@
 import type { BoundedCache } from '../../base/bounded-cache.ts';
 import type { FailoverPolicy } from '../../base/failover-policy.ts';
+import { callName } from '../../calls/call-names.ts';
 import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
 import { attemptParameter, isChallenge, type SipMessage } from '../../sip/index.ts';
@@ -120,6 +121,8 @@ export class InstanceDestination implements Destination {
         this.#instance,
         transactions.watchRinging(response),
       );
+    if (status >= 300 && !isChallenge(status) && this.#bond !== undefined)
+      keyMoves.failed(this.#route.located.keyDigest, callName(response.callId), this.#instance);
     if (!this.#isSettled && this.#failover.statuses.length > 0) this.#settle(response);
   }
 

@@ -16,7 +16,8 @@ import type { PipelineOptions } from '../ports.ts';
  * 1. The ingress peer asks all peers whether they know of a use. A call that waits for a silent instance does not count.
  * 2. It asks again, and names the next instance. From then on, a peer that does not object sends the key's new calls
  *    there, and moves its waiting calls there when the former instance responds to them.
- * 3. If a call has rung between the two queries, its ingress peer objects, and the move is withdrawn.
+ * 3. If a call has rung between the two queries, its ingress peer objects, and the move is withdrawn. It is also
+ *    withdrawn if the moved call fails, or if the key's phone registers at another instance.
  */
 
 /** The wish to take a routing key away from an instance. */
@@ -61,9 +62,13 @@ export class KeyMoves {
   homeOf(digest: KeyDigest): string | undefined {
     const moved = this.#moved.peek(digest)?.at(-1);
     if (moved === undefined) return undefined;
-    const { now, presence, keyOverrides, view } = this.#options;
+    const { now, presence, keyOverrides, tracked, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) !== undefined) return undefined;
     const isSilent = presence.silenceOf(moved.from) !== 'none';
+    const isUsedAt = (instance: string): boolean =>
+      (tracked.settledKeyStateAt(instance, digest) ?? 'unused') !== 'unused';
+    // HTTP requests do not follow a move, so a browser may have opened the room after the moved call has ended.
+    if (!isSilent && isUsedAt(moved.from) && !isUsedAt(moved.to)) return undefined;
     const lifeMs = isSilent ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
     return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
       ? moved.to
@@ -75,6 +80,13 @@ export class KeyMoves {
     if (expiresSeconds === 0 || (this.homeOf(digest) ?? instance) === instance) return;
     for (const { call, from } of this.#moved.peek(digest) ?? [])
       this.#withdraw({ digest, instance: from, call, isSilent: false });
+  }
+
+  /** Withdraws the move of a call that has failed at its new instance, so that it leads no further call there. */
+  failed(digest: KeyDigest, call: string, instance: string): void {
+    const moved = this.#moved.peek(digest)?.find((it) => it.call === call && it.to === instance);
+    if (moved !== undefined && this.#options.presence.silenceOf(moved.from) === 'none')
+      this.#withdraw({ digest, instance: moved.from, call, isSilent: false });
   }
 
   /** Whether this peer knows of a use that keeps a routing key at its instance. */
