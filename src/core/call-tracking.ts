@@ -35,8 +35,8 @@ export class CallTracking {
   readonly #timer: Timer;
   /** The instances that were down in the previous view. */
   readonly #down = new Set<string>();
-  /** The instances that were joining in the previous view. */
-  #joining: readonly string[] = [];
+  /** The instances with entries in the tables that were missing or joining in the previous view. */
+  #absent: readonly string[] = [];
   /** The instances whose SIP port is closed, if this peer has recorded that. */
   readonly #closed = new Set<string>();
 
@@ -134,14 +134,14 @@ export class CallTracking {
 
   /** A server that starts together with its peer is adopted, and so gets calls before that peer can record its return. */
   #recordAdoptedReturns(): void {
-    const { tracker, view } = this.#node;
+    const { tables, tracker, view } = this.#node;
     const { instances } = view();
-    for (const name of this.#joining)
+    for (const name of this.#absent)
       if (instances.get(name)?.isServer === true && sharesTables(view()))
         tracker.history.returned(name);
-    this.#joining = [...instances.values()]
-      .filter((it) => it.status === 'joining')
-      .map((it) => it.name);
+    this.#absent = tables
+      .keptInstances()
+      .filter((name) => !instances.has(name) || instances.get(name)!.status === 'joining');
   }
 
   stop(): void {

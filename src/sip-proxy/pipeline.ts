@@ -80,7 +80,10 @@ export class Pipeline {
     const reject = (request: SipRequest, verdict: Verdict): void =>
       this.#end(request, verdict, true);
     const waiting = (this.waiting = new Waiting(options, guard));
-    const relayedKeys = new RelayedKeys((branch) => this.transactions.isSilent(branch));
+    const relayedKeys = new RelayedKeys({
+      isSilent: (branch) => this.transactions.isSilent(branch),
+      ringsAt: (instance, digest) => this.keyMoves.ringsAt(instance, digest),
+    });
     const searcher = (this.searcher = new Searcher(options, waiting, relayedKeys));
     const directory = (this.directory = new Directory(options, searcher));
     const transactions = (this.transactions = new Transactions(options, {

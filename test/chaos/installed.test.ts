@@ -28,6 +28,8 @@ describe('a message that one fault has stranded still arrives', () => {
     [1339, 'a REGISTER in the connection to a server that restarts'],
     [10623, 'a call behind the requests that a server has lost with its power'],
     [30309, 'a call to a conference whose former server restarts with its peer'],
+    [50379, 'a call to a conference whose former server returns before its peer'],
+    [50102, 'the second call of a conference whose first one rang as its peer hung'],
     [10937, 'the second call of a conference that began beyond a broken link'],
   ] as const)
     it(`${message}, seed ${seed}`, async () => {

@@ -93,10 +93,15 @@ export class KeyMoves {
   #isInUse({ digest, instance, call, isSilent }: KeyMove): boolean {
     const { tracked, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) === instance) return true;
-    if (this.#ringingOf(digest).some((it) => it.instance === instance)) return true;
+    if (this.ringsAt(instance, digest)) return true;
     const state = tracked.settledKeyStateAt(instance, digest);
     if (state === undefined) return tracked.keepersOf(instance).includes(view().self);
     return state !== 'unused' || (!isSilent && tracked.hasOtherCall(instance, digest, call));
+  }
+
+  /** Whether a call with a routing key rings at an instance through this peer. */
+  ringsAt(instance: string, digest: KeyDigest): boolean {
+    return this.#ringingOf(digest).some((it) => it.instance === instance);
   }
 
   /** A call that was answered at once counts until the call table has its answer. */

@@ -68,6 +68,15 @@ function exemptionOfDeath(
   if (follows(onlyCopy)) return 'record-lost';
   const { plan } = evidence.rig;
   const ofCall = hops.filter(({ subject }) => subject === callId);
+  const isAtDeadPeer = ofCall[0] !== undefined && receiverOf(ofCall[0].to, '') === death.peers[0];
+  // The response to a REGISTER has no path other than the connection of its request.
+  if (
+    kind === 'register-fails' &&
+    plan.transport !== 'UDP' &&
+    isAtDeadPeer &&
+    suspect.fromMs < death.fromMs
+  )
+    return 'connection-lost';
   if (plan.isLoopback === true && isCutOff(suspect, ofCall, death)) return 'no-inner-address';
   return kind === 'split-conference' ? undefined : exemptionOfStranded(ofCall, death, plan);
 }
