@@ -86,7 +86,7 @@ function registrarAt(
 
 /** Each caller reaches a server that has the answered calls of its routing key, or at which its callee is registered. */
 function* missedConferences(
-  { workload, rig }: Evidence,
+  { workload, rig, nemesis }: Evidence,
   calls: readonly TrackedCall[],
 ): Iterable<Violation> {
   // A caller who has cancelled is no member, even if a paused server answers afterwards.
@@ -106,7 +106,9 @@ function* missedConferences(
       .filter((it) => cancelledAtMs(it.call) > atMs)
       .map((it) => it.party);
     if (homes.length === 0 || homes.includes(party)) continue;
-    if (registrarAt(atMs, call.key!, rig.journal.exchanges) === party) continue;
+    // A REGISTER leaves a silent server, even if its phone has a call there.
+    const wasSilent = nemesis.during(['pause', 'server-pause'], 0, atMs).length > 0;
+    if (wasSilent && registrarAt(atMs, call.key!, rig.journal.exchanges) === party) continue;
     const text = `${call.callId} reached ${party.name} at ${Math.round(atMs)} ms, while ${call.key} was at ${homes[0]!.name}`;
     const suspects = [{ instance: homes[0]!.name, fromMs: call.atMs, toMs: atMs, call }];
     yield { kind: 'split-conference', text, suspects, callId: call.callId };

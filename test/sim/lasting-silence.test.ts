@@ -194,20 +194,38 @@ for (const transport of ['UDP', 'TCP'] as const) {
       [404, 'has failed'],
       [407, 'was challenged and its callee has registered'],
     ] as const)
-      it(`all peers use it again after the moved call ${event}`, () => {
-        const layout = { peers: 8, publicSpread: 'random' } as const;
-        const { run, servers, home, bob, dial, register } = scene(transport, layout);
-        for (const server of servers)
-          server.behaviour = () => ({ rejection: server === home ? 503 : status });
-        const missed = dial(bob, 'ann');
-        run(2_000);
-        if (status === 407) register();
-        home.behaviour = () => ({ ringMs: 10 });
-        run(500);
-        const calls = [1, 2, 3, 4].map(() => dial(bob, 'ann'));
-        run(500);
-        assert.deepEqual(statusesOf(missed, ...calls), [status, 200, 200, 200, 200]);
-      });
+      for (const seed of [1, 2])
+        it(`all peers use it again after the moved call ${event}, seed ${seed}`, () => {
+          const layout = { seed, peers: 8, publicSpread: 'random' } as const;
+          const { run, servers, home, bob, dial, register } = scene(transport, layout);
+          for (const server of servers)
+            server.behaviour = () => ({ rejection: server === home ? 503 : status });
+          const missed = dial(bob, 'ann');
+          run(2_000);
+          if (status === 407) register();
+          home.behaviour = () => ({ ringMs: 10 });
+          run(500);
+          const calls = [1, 2, 3, 4].map(() => dial(bob, 'ann'));
+          run(500);
+          assert.deepEqual(statusesOf(missed, ...calls), [status, 200, 200, 200, 200]);
+        });
+
+    it('the callers that follow a moved call still meet after that one is cancelled', () => {
+      const { run, servers, home, ann, bob, dial, serversOf } = scene(transport);
+      const first = dial(ann, 'ann');
+      for (const server of servers)
+        server.behaviour = (id) =>
+          server === home && id === first.callId ? { rejection: 503 } : { ringMs: 500 };
+      run(60);
+      const second = dial(bob, 'ann');
+      run(20);
+      first.cancel();
+      run(30);
+      const third = dial(bob, 'ann');
+      run(1_000);
+      assert.deepEqual(statusesOf(first, second, third), [487, 200, 200]);
+      assert.equal(new Set([second, third].flatMap(serversOf)).size, 1);
+    });
 
     for (const isSecondRejected of [true, false])
       it(`a second caller that it ${isSecondRejected ? 'rejects meets' : 'accepts is never apart from'} the first`, () => {

@@ -77,16 +77,22 @@ export class KeyMoves {
 
   /** Withdraws the moves that would lead a phone's calls past the instance at which it has just registered. */
   registered({ digest, instance, expiresSeconds }: Registration): void {
-    if (expiresSeconds === 0 || (this.homeOf(digest) ?? instance) === instance) return;
-    for (const { call, from } of this.#moved.peek(digest) ?? [])
+    // Other peers may still follow a move that this peer already disregards.
+    const moves = this.#moved.peek(digest) ?? [];
+    if (expiresSeconds === 0 || moves.at(-1)?.to === instance) return;
+    for (const { call, from } of moves)
       this.#withdraw({ digest, instance: from, call, isSilent: false });
   }
 
   /** Withdraws the move of a call that has failed at its new instance, so that it leads no further call there. */
   failed(digest: KeyDigest, call: string, instance: string): void {
     const moved = this.#moved.peek(digest)?.find((it) => it.call === call && it.to === instance);
-    if (moved !== undefined && this.#options.presence.silenceOf(moved.from) === 'none')
-      this.#withdraw({ digest, instance: moved.from, call, isSilent: false });
+    if (moved === undefined || this.#options.presence.silenceOf(moved.from) !== 'none') return;
+    // A further call may have followed the move, and its lease may not be published yet.
+    const wish = { digest, instance, call, isSilent: false };
+    this.#ask({ ...wish, kind: 'move-key', to: '' }, (isUnused) => {
+      if (isUnused) this.#withdraw({ ...wish, instance: moved.from });
+    });
   }
 
   /** Whether this peer knows of a use that keeps a routing key at its instance. */

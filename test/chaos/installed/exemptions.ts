@@ -68,17 +68,16 @@ function exemptionOfDeath(
   if (follows(onlyCopy)) return 'record-lost';
   const { plan } = evidence.rig;
   const ofCall = hops.filter(({ subject }) => subject === callId);
-  const isAtDeadPeer = ofCall[0] !== undefined && receiverOf(ofCall[0].to, '') === death.peers[0];
-  // The response to a REGISTER has no path other than the connection of its request.
-  if (
-    kind === 'register-fails' &&
-    plan.transport !== 'UDP' &&
-    isAtDeadPeer &&
-    suspect.fromMs < death.fromMs
-  )
+  if (kind === 'register-fails' && wasInConnection(suspect, ofCall, death))
     return 'connection-lost';
   if (plan.isLoopback === true && isCutOff(suspect, ofCall, death)) return 'no-inner-address';
   return kind === 'split-conference' ? undefined : exemptionOfStranded(ofCall, death, plan);
+}
+
+/** Whether a request has entered through a connection to the dead peer, which was the only path for its response. */
+function wasInConnection({ toMs }: Suspect, [first]: readonly Hop[], death: Outage): boolean {
+  if (first === undefined || first.to.includes('(UDP)') || toMs < Infinity) return false;
+  return first.atMs < death.fromMs && receiverOf(first.to, first.from) === death.peers[0];
 }
 
 /** A server on 127.0.0.1 can have no shared address, so it is out of reach if its peer never returns. */
