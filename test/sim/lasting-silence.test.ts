@@ -194,7 +194,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
       [404, 'has failed'],
       [407, 'was challenged and its callee has registered'],
     ] as const)
-      for (const seed of [1, 2])
+      for (const seed of [1, 3])
         it(`all peers use it again after the moved call ${event}, seed ${seed}`, () => {
           const layout = { seed, peers: 8, publicSpread: 'random' } as const;
           const { run, servers, home, bob, dial, register } = scene(transport, layout);

@@ -33,8 +33,17 @@ export function* checkAlarm(alarm: AlarmOperation, records: Records): Generator<
 /** Whether another instance has resumed the session last, or the run has not seen an acknowledged append that was kept. */
 function isAtFormerPrimary(run: Entry, key: string, records: Records): boolean {
   const kept = records.lastListOf(key);
+  const resumption = records.resumptionBefore(run) ?? run;
+  // The primary that wins the merge after a partition has never stopped, and so does not resume the session.
+  const hasWon = records.workload.appends
+    .filter(({ id }) => kept.has(id))
+    .flatMap((it) => records.entriesOf(it, 'wrote'))
+    .some(
+      ({ instance, atMs }) =>
+        instance === run.instance && atMs > resumption.atMs && atMs < run.atMs,
+    );
   return (
-    (records.resumptionBefore(run) ?? run).instance !== run.instance ||
+    (resumption.instance !== run.instance && !hasWon) ||
     records.workload.appends.some(
       ({ id, status, toMs }) =>
         status === 200 && toMs < run.atMs && kept.has(id) && !run.list!.includes(id),
