@@ -94,6 +94,6 @@ export class ErrorList {
   }
 }
 
-function byPosition(a: RuleError, b: RuleError): number {
+export function byPosition(a: RuleError, b: RuleError): number {
   return a.line - b.line || a.column - b.column;
 }

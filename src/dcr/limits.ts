@@ -8,6 +8,8 @@ export const dcrLimits = {
   referencesMax: 10_000,
   /** The maximum number of errors reported for one file. A final message counts the rest. */
   errorsMax: 200,
+  /** The work after which the search for one kind of likely mistake ends. It is enough for about 200 expressions. */
+  warningStepsMax: 100_000,
   /** Longest regular expression. */
   patternCharactersMax: 4_096,
   /** The maximum length of the `with` text of a `replace` element. */

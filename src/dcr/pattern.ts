@@ -18,17 +18,18 @@ export type ParsedPattern =
  * back-references.
  */
 export class Pattern {
-  readonly #expression: RE2JS;
+  readonly expression: RE2JS;
   /** The expression without translation from Java syntax, as peers of version 0.1.0 run it. */
   readonly #writtenExpression: RE2JS;
   readonly prefix: string;
-  readonly #groupNumber: 0 | 1;
+  /** The group that is the value. Group 0 is the whole match. */
+  readonly groupNumber: 0 | 1;
 
   private constructor(expression: RE2JS, writtenExpression: RE2JS, prefix: string) {
-    this.#expression = expression;
+    this.expression = expression;
     this.#writtenExpression = writtenExpression;
     this.prefix = prefix;
-    this.#groupNumber = expression.groupCount() > 0 ? 1 : 0;
+    this.groupNumber = expression.groupCount() > 0 ? 1 : 0;
   }
 
   /**
@@ -64,8 +65,8 @@ export class Pattern {
    * @param written the text as received, tried second for expressions that match literal escapes
    */
   value(uniform: string, written: string = uniform): string | null {
-    let group = this.#groupIn(uniform, this.#expression);
-    if (group === null && uniform !== written) group = this.#groupIn(written, this.#expression);
+    let group = this.#groupIn(uniform, this.expression);
+    if (group === null && uniform !== written) group = this.#groupIn(written, this.expression);
     return group === null ? null : this.prefix + percentDecoded(group);
   }
 
@@ -77,9 +78,7 @@ export class Pattern {
 
   /** Whether the expression occurs in either text. The parameters are those of {@link value}. */
   occursIn(uniform: string, written: string = uniform): boolean {
-    return (
-      this.#expression.test(uniform) || (uniform !== written && this.#expression.test(written))
-    );
+    return this.expression.test(uniform) || (uniform !== written && this.expression.test(written));
   }
 
   /** The source text of the expression. */
@@ -88,13 +87,13 @@ export class Pattern {
   }
 
   get groupCount(): number {
-    return this.#expression.groupCount();
+    return this.expression.groupCount();
   }
 
   /** Replaces all matches in the text. `parts` is the replacement as literal strings and group numbers. */
   replaced(text: string, parts: readonly (string | number)[]): string {
-    if (!this.#expression.test(text)) return text;
-    const matcher = this.#expression.matcher(text);
+    if (!this.expression.test(text)) return text;
+    const matcher = this.expression.matcher(text);
     let result = '';
     let at = 0;
     while (matcher.find()) {
@@ -113,7 +112,7 @@ export class Pattern {
     if (!expression.test(text)) return null;
     const matcher = expression.matcher(text);
     if (!matcher.find()) return null;
-    const group = matcher.group(this.#groupNumber);
+    const group = matcher.group(this.groupNumber);
     return group === null || group === '' ? null : group;
   }
 }

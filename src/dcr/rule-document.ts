@@ -43,6 +43,8 @@ export type RuleNode =
       readonly position: ElementPosition;
       readonly children: readonly RuleNode[];
       readonly change: (value: string) => string;
+      /** Whether the change can leave an empty text, so that the next rule is tried. */
+      readonly mayErase: boolean;
     }
   | {
       readonly kind: 'if';

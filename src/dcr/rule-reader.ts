@@ -1,14 +1,7 @@
 import { isPoolName } from '../base/pool.ts';
 import { constantPools } from './constant-pools.ts';
-import { ErrorList } from './error-list.ts';
+import { byPosition, ErrorList } from './error-list.ts';
 import { isRuleName } from './grammar.ts';
-import {
-  groupMistake,
-  pathMistake,
-  returnMistake,
-  uriMistake,
-  type TestedItem,
-} from './likely-mistakes.ts';
 import { likelyTypoOf, meantVariable } from './suggest-variable.ts';
 import { Pattern } from './pattern.ts';
 import type { ElseNode, ElementPosition, RuleDocument, RuleNode } from './rule-document.ts';
@@ -17,6 +10,7 @@ import { didYouMean, meant, type RuleError } from './rule-error.ts';
 import { sessionCases } from './session-case.ts';
 import { checkStructure } from './structure.ts';
 import { isHeaderName, parseVariable, type Protocol, type Variable } from './variable.ts';
+import { likelyMistakes } from './warnings/warnings.ts';
 import { decodeXml } from './xml-text.ts';
 import { readXml, type XmlElement } from './xml.ts';
 
@@ -63,7 +57,12 @@ export function parseRules(bytes: Uint8Array, fileName: string): ParsedRules {
   };
   if (!report.isEmpty) return { ok: false, errors: report.errors() };
   const document = { file: fileName, ...sections, additions: report.additions() };
-  return { ok: true, document, warnings: [...report.warnings(), ...poolNameWarnings(document)] };
+  const warnings = [
+    ...report.warnings(),
+    ...likelyMistakes(document),
+    ...poolNameWarnings(document),
+  ];
+  return { ok: true, document, warnings: warnings.toSorted(byPosition) };
 }
 
 function readSection(
@@ -156,7 +155,13 @@ class RuleReader {
   #change(element: XmlElement, change: (value: string) => string): RuleNode {
     this.#report.addition(element.offset, element.name, `<${element.name}>`);
     const children = this.rules(element.children);
-    return { kind: 'change', position: this.#position(element), children, change };
+    return {
+      kind: 'change',
+      position: this.#position(element),
+      children,
+      change,
+      mayErase: element.name === 'replace',
+    };
   }
 
   #replace(element: XmlElement): RuleNode | undefined {
@@ -266,7 +271,6 @@ class RuleReader {
     const value = hasReturn ? this.#variable(element, true) : undefined;
     if (pattern === undefined || (hasReturn && value === undefined)) return undefined;
     const isCaptured = value === undefined || value.source.kind === 'match';
-    this.#warnOfMatch(element, match, isCaptured);
     // Released peers treat an empty group as no match, so the syntax that they accept must keep that meaning.
     const isReleasedSyntax = item === undefined && this.#section === 'rules';
     return {
@@ -280,18 +284,6 @@ class RuleReader {
     };
   }
 
-  #warnOfMatch(element: XmlElement, match: XmlElement, isCaptured: boolean): void {
-    const expression = match.text.trim();
-    const isUri = element.name === 'request-uri';
-    const isPath = this.#protocol === 'http' && (isUri || attributeOf(element, 'name') === ':path');
-    const mistake = [
-      isUri && uriMistake(expression, this.#protocol),
-      isPath && pathMistake(expression, isCaptured),
-      isCaptured && groupMistake(expression),
-    ].find((text) => typeof text === 'string');
-    if (mistake !== undefined) this.#report.warn(match.textOffset, 'match', `<match>: ${mistake}`);
-  }
-
   #presence(
     element: XmlElement,
     kind: 'header' | 'cookie' | 'parameter',
@@ -301,11 +293,8 @@ class RuleReader {
     const value = this.#variable(element, false);
     const presence = element.children.find((child) => /^(?:not)?exist$/.test(child.name))?.name;
     if (name === undefined || value === undefined || presence === undefined) return undefined;
-    const item: TestedItem = { kind, name, presence: presence === 'exist' ? 'exist' : 'notexist' };
-    const mistake = returnMistake(item, value);
-    if (mistake !== undefined)
-      this.#report.warn(element.offset, element.name, `<${element.name}>: ${mistake}`);
-    return { ...item, position: this.#position(element, ` ${presence}`), value };
+    const position = this.#position(element, ` ${presence}`);
+    return { kind, name, presence: presence === 'exist' ? 'exist' : 'notexist', position, value };
   }
 
   /** Parses the `return` attribute. Returns undefined if it is missing or invalid. */

@@ -393,9 +393,9 @@ describe('warnings of a rule file', () => {
     ['http', '<cookie name="sid" return="cookie.SID"><exist/></cookie>', '"cookie.sid"'],
     ['sip', '<header name="Room" return="request.room"><notexist/></header>', 'never has a value'],
     ['http', '<cookie name="sid" return="request.sid"><exist/></cookie>', '"cookie.sid"'],
-    ['sip', uri('^(6[0-9][0-9])$'), 'no Request-URI matches'],
-    ['sip', uri('^(?:support|\\+49\\d{3,})@|^\\p{Digit}'), 'no Request-URI matches'],
-    ['sip', uri('^SIP:room'), 'no Request-URI matches'],
+    ['sip', uri('^(6[0-9][0-9])$'), 'no usual request matches'],
+    ['sip', uri('^(?:support|\\+49\\d{3,})@|^\\p{Digit}'), 'no usual request matches'],
+    ['sip', uri('^SIP:room'), 'no usual request matches'],
     ['sip', uri('^sip:+4930([0-9]+)@'), 'write \\+'],
     ['sip', uri('sips?:+([0-9]+)@'), 'write \\+'],
     ['http', uri('/rooms/:id'), '":id" is no placeholder'],
@@ -403,13 +403,13 @@ describe('warnings of a rule file', () => {
     ['http', uri('/rooms/&lt;int:id>'), '"<int:id>" is no placeholder'],
     ['http', uri('/rooms/[roomId]'), '"[roomId]" is no placeholder'],
     ['http', '<header name=":path"><match>/rooms/:id</match></header>', '":id" is no placeholder'],
-    ['http', uri('/rooms/*'), 'only repeats the slash'],
+    ['http', uri('/rooms/*'), 'fixed text'],
     ['http', uri('^/api/*/rooms/([0-9]+)'), 'only repeats the slash'],
-    ['http', uri('^/(rooms|halls)/([0-9]+)'), 'only the first group, (rooms|halls),'],
+    ['http', uri('^/(rooms|halls)/([0-9]+)'), 'only the first group'],
     ['sip', uri('^(sips?):([^@]+)@'), 'only the first group'],
     ['http', '<header name="Host"><match>^(www\\.)?(.+)$</match></header>', 'only the first group'],
-    ['http', uri('^rooms/(.*)'), 'no request matches'],
-    ['http', uri('^https?://example.com/'), 'no request matches'],
+    ['http', uri('^rooms/(.*)'), 'no usual request matches'],
+    ['http', uri('^https?://example.com/'), 'no usual request matches'],
   ] as const) {
     it(`name the mistake in ${rule}`, () => {
       const [warning = '', ...more] = warningsOf(protocol, rule);
@@ -452,7 +452,7 @@ describe('warnings of a rule file', () => {
       ],
     ];
     const rules = [
-      ...expressions.map(uri),
+      ...expressions.map((it) => uri(it).replace('>', ' return="request.uri.user">')),
       '<header name="Room" return="request.room"><exist/></header>',
       '<header name="X-CID" return="request.X-DID"><exist/></header>',
       '<header name="Room" return="parameter.Room"><notexist/></header>',
@@ -608,7 +608,7 @@ describe('guards of a rule file', () => {
 
 describe('the encoding of a rule file', () => {
   const declared = (encoding: string): string =>
-    `<?xml version='1.0' encoding='${encoding}'?>${section('http', '<request-uri><match prefix="é–">a</match></request-uri>')}`;
+    `<?xml version='1.0' encoding='${encoding}'?>${section('http', '<request-uri><match prefix="é–">(a)</match></request-uri>')}`;
   const plain = declared('').replace(/^<.*?>/, '');
 
   /** Byte order mark and text, in the other order of bytes. */
