@@ -177,13 +177,20 @@ function addDcr(program: Command, out: CliOutput, done: Done): void {
       'Shows how the rules evaluate a request, and the resulting routing key and digest. To see which instance gets the request, use "sailring explain".',
     )
     .argument('<file>', 'an XML rule file or a plug-in module')
-    .argument('[message]', 'file with a SIP or HTTP request; - reads standard input', '-')
+    .argument('[message]', 'URL, SIP URI or file with a request; - reads standard input', '-')
     .option('--json', 'print one JSON object')
     .option('--remote <host:port>', 'client address, for client.host and the HTTP fallback key')
     .option('--merge-similar-keys', 'derive routing keys as with rules.mergeSimilarKeys')
     .option('--enum-suffix <domain>', 'resolve telephone numbers with ENUM in this zone')
     .option('--enum-servers <list>', 'name servers as ip:port, separated by commas')
-    .addHelpText('after', '\nExample:\n  sailring dcr explain rules.xml invite.sip')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  sailring dcr explain rules.xml sip:42@example.com
+  sailring dcr explain rules.xml 'https://example.com/conference?room=42'
+  sailring dcr explain rules.xml invite.sip`,
+    )
     .action(async (file: string, message: string, options: ExplainOptions) => {
       const { dcrExplain } = await import('./dcr/dcr-explain.ts');
       done(await dcrExplain(file, message, options, out));
@@ -210,10 +217,8 @@ Cases:
       key: '42'          # or null to expect no key
     - name: a call and its web page
       same:              # all must get the same key
-        - sip: |
-            …
-        - http: |
-            …
+        - sip: sip:42@example.com
+        - http: https://example.com/conference?room=42
 
 Example:
   sailring dcr test rules/*.xml`,

@@ -129,7 +129,7 @@ class CasesReader {
       this.#fault(
         place,
         `is not a valid ${protocol.toUpperCase()} request: ${reason}`,
-        'write the request line and its headers below "|", indented',
+        `write an address such as ${protocol === 'sip' ? 'sip:42@example.com' : 'https://example.com/page'}, or the request line and its headers below "|", indented`,
       );
       return [];
     }

@@ -2,8 +2,7 @@ import { Counters } from '../../base/counters.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { digestInPool } from '../../ring/pool-digest.ts';
 import { poolOf, routingKeyOf, rulesFor } from './evaluate.ts';
-import { readBoundedFile } from '../../config/bounded-file.ts';
-import { cliLimits } from '../limits.ts';
+import { readRequestArgument } from '../explain/request-argument.ts';
 import { enumLimits } from '../../io/dns/limits.ts';
 import { formatRuleError, formatRuleWarning, unresolvedNumbers } from '../../dcr/index.ts';
 import type { KeyResult, Rules, Trace, TraceStep } from '../../dcr/index.ts';
@@ -37,7 +36,7 @@ const lookupsMax = 64;
  * Runs `sailring dcr explain FILE MESSAGE`, which prints how the rules evaluate a SIP or HTTP request, and the
  * resulting pool and routing key, with the key's source and digest.
  *
- * @param messageFile a file name, or `-` for standard input
+ * @param messageFile a file name, a URL, a SIP URI, or `-` for standard input
  * @returns the exit code: 1 if the rules or the request cannot be read, or else 0
  */
 export async function dcrExplain(
@@ -57,13 +56,11 @@ export async function dcrExplain(
   for (const warning of loaded.warnings) out.err(`${formatRuleWarning(warning)}\n`);
   let bytes: Buffer;
   try {
-    bytes =
-      messageFile === '-'
-        ? await out.readStdin()
-        : await readBoundedFile(messageFile, cliLimits.savedRequestBytesMax);
+    bytes = await readRequestArgument(messageFile, out);
   } catch (error) {
     const reason = error instanceof Error ? error.message : 'unknown error';
-    const advice = 'name a file with a SIP or HTTP request, or pass the request on standard input';
+    const advice =
+      'name a file with a SIP or HTTP request, or write an address such as sip:42@example.com or https://example.com/rooms/42';
     out.err(`${messageFile}: error: cannot be read: ${reason}; ${advice}\n`);
     return 1;
   }

@@ -18,7 +18,7 @@ export function addExplain(program: Command, out: CliOutput, done: Done): void {
     .description(
       'Shows where a request would be routed and why, without sending it. A running peer uses its live state. With --config, the route is computed offline from the file and --members.',
     )
-    .argument('[message]', 'file with the request; - reads standard input', '-')
+    .argument('[message]', 'URL, SIP URI or file with the request; - reads standard input', '-')
     .option(
       '--from <host:port>',
       'client address (default: taken from the capture or request)',

@@ -1,8 +1,7 @@
 import { defaultPool } from '../../base/pool.ts';
 import { parseHostPort } from '../../config/address.ts';
-import { readBoundedFile } from '../../config/bounded-file.ts';
+import { readRequestArgument } from './request-argument.ts';
 import { adminLimits } from '../../admin/limits.ts';
-import { cliLimits } from '../limits.ts';
 import { findsOthers, type Config } from '../../config/index.ts';
 import {
   explain,
@@ -39,7 +38,7 @@ export interface ExplainOptions extends SourceOptions {
 /**
  * Runs `sailring explain MESSAGE`.
  *
- * @param file the file with the request, or `-` for standard input
+ * @param file the file with the request, a URL, a SIP URI, or `-` for standard input
  * @returns the exit code, which is 0 if the request was explained
  */
 export async function explainFile(
@@ -49,11 +48,7 @@ export async function explainFile(
 ): Promise<number> {
   let text: string;
   try {
-    text = savedText(
-      file === '-'
-        ? await out.readStdin()
-        : await readBoundedFile(file, cliLimits.savedRequestBytesMax),
-    );
+    text = savedText(await readRequestArgument(file, out));
   } catch (error) {
     printError(out, `${file} cannot be read: ${(error as Error).message}`);
     return 1;

@@ -3,3 +3,4 @@ export type * from './explanation.ts';
 export { locateText } from './key-location.ts';
 export { savedRequest, savedText } from './saved-request.ts';
 export { fateOf, poolText, quoted } from './summary.ts';
+export { plainRequest } from './plain-request.ts';

@@ -6,6 +6,7 @@
  */
 import { unicodeForm } from '../../base/unicode.ts';
 import type { Source } from './explanation.ts';
+import { plainRequest } from './plain-request.ts';
 
 /** A saved request, restored to its form on the wire. */
 export interface SavedRequest {
@@ -98,13 +99,13 @@ export function savedText(saved: Buffer): string {
 }
 
 /**
- * Finds the first request in a text.
+ * Finds the first request in a text, which may also be a plain URL or SIP URI.
  *
  * @returns the request; a string that says why it cannot be read; or undefined if the text contains no request line
  */
 export function savedRequest(text: string): SavedRequest | string | undefined {
   // A text-mode copy on Windows turns CRLF into CR CR LF.
-  const lines = text.replace(/^\uFEFF/, '').split(/\r{0,3}\n|\r/);
+  const lines = (plainRequest(text) ?? text).replace(/^\uFEFF/, '').split(/\r{0,3}\n|\r/);
   const summaries: number[] = [];
   for (let at = 0; at < lines.length && summaries.length < summariesMax; at++) {
     const start = parseRequestLine(lines[at]!);
