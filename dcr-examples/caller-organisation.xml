@@ -1,7 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- Calls from one organisation share an instance, for example to count its trunks. A transferred
      call belongs to the organisation that transferred it. -->
-<user-centric-rules>
+<user-centric-rules xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:noNamespaceSchemaLocation="../docs/sailring-dcr.xsd">
   <sip-rules>
     <if>
       <header name="Referred-By" return="request.Referred-By.uri.host"><exist/></header>

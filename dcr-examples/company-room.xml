@@ -1,7 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- Several companies may each have a room called "lobby". The routing key is company/room in lower
      case, because users type both in any case. Calls that name no room share the key "hall". -->
-<user-centric-rules>
+<user-centric-rules xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:noNamespaceSchemaLocation="../docs/sailring-dcr.xsd">
   <sip-rules>
     <lower>
       <and separator="/">

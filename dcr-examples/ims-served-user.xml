@@ -2,7 +2,7 @@
 <!-- An IMS application server serves one user in each session case: the caller when the call
      originates, the callee when it terminates. All services of that user run on one instance,
      which is also where the user's self-care web session goes. -->
-<user-centric-rules>
+<user-centric-rules xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:noNamespaceSchemaLocation="../docs/sailring-dcr.xsd">
   <sip-rules>
     <session-case>
       <equal>ORIGINATING</equal>

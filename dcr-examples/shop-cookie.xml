@@ -2,7 +2,7 @@
 <!-- A shop that takes calls. Web requests carry the basket ID in a cookie and calls carry it in a
      header, so both reach the instance that holds the basket. First-time visitors are keyed by
      their language, so that the response comes from a warm cache. -->
-<user-centric-rules>
+<user-centric-rules xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:noNamespaceSchemaLocation="../docs/sailring-dcr.xsd">
   <sip-rules>
     <header name="X-Basket" return="request.X-Basket"><exist/></header>
   </sip-rules>

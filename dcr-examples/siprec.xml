@@ -2,7 +2,7 @@
 <!-- A session border controller may record one call in several SIPREC sessions (RFC 7866), for example one for each
      leg. Their Call-IDs differ, so the routing key comes from the metadata in the body (RFC 7865). Capture two
      INVITEs of one call, and keep the rule for the ID that they share. -->
-<user-centric-rules>
+<user-centric-rules xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:noNamespaceSchemaLocation="../docs/sailring-dcr.xsd">
   <sip-rules>
     <and>
       <!-- The bodies of other requests are not searched. -->

@@ -2,7 +2,7 @@
 <!-- Each tenant has its own servers, in a pool that is named after its domain. Calls to Berlin numbers
      go to the pool "berlin". A call and a page of one tenant meet at the server of their room. A
      domain without a pool gets 404. -->
-<user-centric-rules>
+<user-centric-rules xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:noNamespaceSchemaLocation="../docs/sailring-dcr.xsd">
   <sip-pools>
     <request-uri return="constant.berlin"><match>^sips?:\+4930</match></request-uri>
     <header name="To" return="request.uri.host"><exist/></header>

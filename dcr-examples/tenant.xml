@@ -2,7 +2,7 @@
 <!-- Several tenants share the cluster. A tenant is identified by a header that its gateway adds, or
      else by the From domain (SIP) or a query parameter (HTTP). The rules apply only to requests that
      have the X-Gateway header. -->
-<user-centric-rules>
+<user-centric-rules xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:noNamespaceSchemaLocation="../docs/sailring-dcr.xsd">
   <sip-rules>
     <and>
       <header name="X-Gateway" return="request.X-Gateway"><exist/></header>

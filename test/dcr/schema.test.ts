@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { elementNames, grammarOf } from '../../src/dcr/grammar.ts';
+import { parseVariable } from '../../src/dcr/variable.ts';
 
 const docs = join(import.meta.dirname, '../../docs');
 const schema = await readFile(join(docs, 'sailring-dcr.xsd'), 'utf8');
@@ -23,4 +24,22 @@ describe('schema and manual of the rule language', () => {
     const attributes = elementNames.flatMap((name) => grammarOf(name)?.attributes ?? []);
     assert.deepEqual(namesOf('attribute'), [...new Set(attributes)].sort());
   });
+});
+
+it('the schema offers only variables that exist', () => {
+  const offered = [...schema.matchAll(/<xs:enumeration value="([a-z][^"]+)"/g)].map((it) => it[1]!);
+  assert.ok(offered.includes('request.to.uri.user'));
+  for (const text of offered)
+    assert.ok(parseVariable(text, 'sip').ok || parseVariable(text, 'http').ok, text);
+});
+
+it('the examples refer to the schema', async () => {
+  const folder = join(docs, '../dcr-examples');
+  // Compose runs conference.xml in place, so any change would give its peers different rules during an upgrade.
+  // The other file shows a DOCTYPE instead.
+  const exceptions = ['conference.xml', 'documented-header.xml'];
+  for (const name of (await readdir(folder)).filter((it) => it.endsWith('.xml'))) {
+    const text = await readFile(join(folder, name), 'utf8');
+    assert.equal(text.includes('"../docs/sailring-dcr.xsd"'), !exceptions.includes(name), name);
+  }
 });
