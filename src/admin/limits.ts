@@ -8,3 +8,17 @@ export const adminLimits = {
   /** An idle connection is closed after this long. */
   idleTimeoutMs: 5_000,
 } as const;
+
+/** A draft of the rules is tried on the thread that routes calls, and again after each edit. */
+export const trialLimits = {
+  draftBytesMax: 65_536,
+  samplesMax: 2,
+  sampleBytesMax: 16_384,
+  /** The CPU time for compiling and evaluating a draft. It is well below the 500 ms after which SIP retransmits. */
+  cpuMsMax: 100,
+  /** The longest routing key or pool name that a draft may produce. Nested `replace` elements multiply a text. */
+  keyCharactersMax: 16_384,
+  /** The share of the thread's time that all trials together may use. */
+  timeShare: 0.1,
+  queuedMax: 8,
+} as const;

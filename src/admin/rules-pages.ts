@@ -1,4 +1,5 @@
 import type { ClusterRules } from '../cluster/state/index.ts';
+import type { ApiBody } from './openapi/shapes.ts';
 import { json, type AdminRequest, type Answer, type AuditLog, type Route } from './route.ts';
 import { changeAnswer, type ChangeOutcome, type StateVersion } from './state-change.ts';
 import type { RulesStatus } from './status.ts';
@@ -17,6 +18,7 @@ export interface RunningRulesSource {
   status(): RulesStatus;
   /** The source text of the rules, or undefined if the peer has none. */
   readonly text: string | undefined;
+  readonly file?: ApiBody<'Rules'>['file'];
   /**
    * Validates a rule file and returns one line per error.
    *
@@ -48,6 +50,7 @@ export function rulesPages(
           ...running.status(),
           text: shared.rules?.text ?? null,
           running: running.text ?? null,
+          file: running.file,
         }),
     },
     { method: 'PUT', path, serve: (request) => put(shared, running, audit, poolWarnings, request) },

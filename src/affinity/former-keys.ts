@@ -84,6 +84,11 @@ export class FormerKeys {
     return this.#has(scheme, anyDigest);
   }
 
+  /** Returns what {@link use} would return, but renews no entry. */
+  covers(scheme: KeyScheme, digest: KeyDigest): boolean {
+    return this.#has(scheme, endOfDigest(digest)) || this.hasAll(scheme);
+  }
+
   /**
    * Returns whether a digest of a scheme is listed. The entry is then renewed, because a request is using it.
    * @param isLasting whether a digest that only {@link addAll} covers deserves an entry of its own

@@ -63,12 +63,18 @@ export function isActive(rank: Rank): boolean {
  * or that an operator has pinned. All peers route alike, except while a change is in transit.
  */
 export class KeyOverrides {
-  readonly holds: Holds = new Holds();
+  readonly holds: Holds;
   readonly registrations: Registrations;
-  readonly #leases = new Map<KeyDigest, StoredLease>();
+  readonly #leases: Map<KeyDigest, StoredLease>;
   #pins: PinTable = new Map();
 
-  constructor(registrations = new Registrations(() => 0)) {
+  constructor(
+    registrations = new Registrations(() => 0),
+    holds = new Holds(),
+    leases = new Map<KeyDigest, StoredLease>(),
+  ) {
+    this.holds = holds;
+    this.#leases = leases;
     this.registrations = registrations;
   }
 
@@ -79,6 +85,13 @@ export class KeyOverrides {
 
   pin(pins: PinTable): void {
     this.#pins = pins;
+  }
+
+  /** Returns a view of the same holds, registrations and leases with other pins. */
+  withPins(pins: PinTable): KeyOverrides {
+    const overrides = new KeyOverrides(this.registrations, this.holds, this.#leases);
+    overrides.pin(pins);
+    return overrides;
   }
 
   /** Returns the instance that owns a routing key according to pins and the ring, regardless of its use. */

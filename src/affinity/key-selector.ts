@@ -76,6 +76,15 @@ export class KeySelector implements PinTable {
     return this.#selected().pins.get(digest);
   }
 
+  /** Returns the deriver and the pins that the given rules would have if they were active. Using them changes no state. */
+  preview(rules: Rules | undefined): { readonly keys: KeyDeriver; readonly pins: PinTable } {
+    const { formerKeys } = this;
+    return this.#select(new KeyDeriver(rules), {
+      schemes: formerKeys.schemes,
+      use: (scheme, digest) => formerKeys.covers(scheme, digest),
+    });
+  }
+
   setPins(pins: readonly Pin[]): void {
     this.#pins = pins;
     this.#selection = undefined;
@@ -123,18 +132,22 @@ export class KeySelector implements PinTable {
   #selected(): Selection {
     const base = this.#parts.base();
     if (this.#selection?.base === base) return this.#selection;
+    return (this.#selection = this.#select(base, this.formerKeys));
+  }
+
+  #select(base: KeyDeriver, formerKeys: FormerSpellings): Selection {
     const { rules } = base;
     const isCarrying = this.#isCarrying;
     const pins = new PinnedKeys(this.#pins);
     const current = rules && inScheme(rules, this.#scheme);
-    const routed = rules?.inScheme && isCarrying ? this.#carrying(rules, pins) : current;
+    const routed =
+      rules?.inScheme && isCarrying ? this.#carrying(rules, pins, formerKeys) : current;
     const keys = routed === rules ? base : new KeyDeriver(routed);
-    return (this.#selection = { base, isCarrying, keys, pins });
+    return { base, isCarrying, keys, pins };
   }
 
   /** Returns the rules of the current scheme, wrapped so that they honour former spellings and the pins on them. */
-  #carrying(rules: Rules, pins: PinnedKeys): Rules {
-    const { formerKeys } = this;
+  #carrying(rules: Rules, pins: PinnedKeys, formerKeys: FormerSpellings): Rules {
     const current = inScheme(rules, this.#scheme);
     const former = schemesByAge
       .filter((scheme) => scheme !== this.#scheme && formerKeys.schemes.includes(scheme))
@@ -172,6 +185,8 @@ export class KeySelector implements PinTable {
     };
   }
 }
+
+type FormerSpellings = Pick<FormerKeys, 'schemes' | 'use'>;
 
 /** The deriver and the pins that result from one set of rules, one scheme and one list of pins. */
 interface Selection {

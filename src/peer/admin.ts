@@ -20,6 +20,7 @@ import {
 } from '../admin/index.ts';
 import type { CallsSource } from '../admin/call-pages.ts';
 import { overviewPages } from '../admin/overview-pages.ts';
+import { trialPages } from '../admin/trial-pages.ts';
 import { callsSource } from '../status/checks/call-counts.ts';
 import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
 import { overviewSource, ownWarnings } from '../status/cluster-overview.ts';
@@ -38,6 +39,7 @@ import { isUdpBatched } from '../io/udp/index.ts';
 import type { CertificateWatch } from './certificate-watch.ts';
 import type { GossipIo } from './gossip-io.ts';
 import type { Reload } from './reload.ts';
+import { tryDraft } from './rule-trial.ts';
 import type { PeerRules } from './rules.ts';
 
 /** A component of the peer. If it has `notices`, `sailring status` shows them. */
@@ -116,6 +118,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
       ...rulesPages(state, rules, audit, (file) =>
         missingPoolWarnings(rules.document && { ...rules.document, file }, servedPools(view())),
       ),
+      ...trialPages((order) => tryDraft(core, rules, order), counters),
       ...instancesPages(state, instances, audit, core.servers, calls, (name) =>
         core.monitor.forgetStoppedPeer(name),
       ),

@@ -16,6 +16,7 @@ import {
   withPrefixTable,
   type NumberResolver,
   type RuleDocument,
+  type RuleError,
   type Rules,
   type RuleTools,
 } from '../dcr/index.ts';
@@ -61,6 +62,7 @@ interface Runnable {
   readonly digest: string;
   /** The source text, for the admin API; undefined if there are no rules. */
   readonly text?: string;
+  readonly file?: string;
   readonly document?: RuleDocument | undefined;
   /** The errors with which a reload rejects the rules while the cluster protocol level is below `level`. */
   readonly levelErrors?: readonly LevelError[];
@@ -92,13 +94,15 @@ export class PeerRules {
   #read: { readonly text: string; readonly name: string; readonly result: LoadedRules } | undefined;
   /** The {@link announcedDigest} of the cluster-wide rules, if there are any. */
   #clusterDigest: string | undefined;
+  /** During {@link withoutEffects}, this set collects the numbers that would need an ENUM lookup. */
+  #skippedLookups: Set<string> | undefined;
 
   constructor(options: PeerRulesOptions) {
     this.#options = options;
     const { enum: settings } = options.config.rules;
     this.#numbers =
       settings && createEnumResolver(settings, options.counters, options.dnsLookupsMax);
-    const numbers: NumberResolver = this.#numbers ?? { resolve: (number) => number };
+    const numbers: NumberResolver = { resolve: (number) => this.#resolve(number) };
     this.#tools = { uris: uriReader, numbers };
     this.#mismatchTimer = new Timer(systemClock, () => this.#logMismatch());
   }
@@ -121,6 +125,12 @@ export class PeerRules {
   /** The parsed active rules; undefined if there are none or they are a plug-in. */
   get document(): RuleDocument | undefined {
     return this.#running.document;
+  }
+
+  /** The file of the active rules; undefined if there are none or they are cluster-wide. */
+  get file(): { readonly path: string; readonly isPlugin: boolean } | undefined {
+    const path = this.#running.source === 'file' ? this.#own.file : undefined;
+    return path === undefined ? undefined : { path, isPlugin: isPluginFile(path) };
   }
 
   status(): RulesStatus {
@@ -183,6 +193,7 @@ export class PeerRules {
     if (isPluginFile(file)) surviveUncaughtErrors(log, counters);
     const errors = new ModuleErrorLog((line) => log.warn(line), counters, now);
     const loaded = await loadRules(file, this.#tools, ({ protocol, text, isPool = false }) => {
+      if (this.#skippedLookups !== undefined) return;
       counters.count('rule_faults', 'plugin');
       errors.report(
         `the rule plug-in failed; ${isPool ? 'the request was rejected' : 'the fallback key was used'}`,
@@ -191,7 +202,7 @@ export class PeerRules {
     });
     if (!loaded.ok) throw new Error(loaded.errors.map(formatRuleError).join('\n'));
     for (const warning of loaded.warnings) log.warn(formatRuleWarning(warning));
-    return runnable(loaded, 'file');
+    return { ...runnable(loaded, 'file'), file };
   }
 
   /**
@@ -199,11 +210,29 @@ export class PeerRules {
    * @param name the file name to show in errors
    */
   check(text: string, name: string): readonly string[] {
-    const read = this.#readText(text, name);
-    if (!read.ok) return read.errors.map(formatRuleError);
-    const { additions = [] } = read.document ?? {};
-    const level = this.#options.level();
-    return additions.filter(({ feature }) => level < featureLevels[feature]).map(formatRuleError);
+    return this.#errorsOf(this.#readText(text, name)).map(formatRuleError);
+  }
+
+  /** Validates a draft like {@link check}, and compiles it with the prefix table. The text is always read as XML. */
+  readDraft(text: string): LoadedRules {
+    const read = readRulesText(text, 'draft', this.#tools);
+    const errors = this.#errorsOf(read);
+    if (!read.ok || errors.length > 0) return { ok: false, errors };
+    const table = this.#prefixes?.table;
+    return table ? { ...read, rules: withPrefixTable(read.rules, table, uriReader) } : read;
+  }
+
+  /**
+   * Evaluates rules without ENUM lookups, and without counting or logging the errors of a plug-in.
+   * @param skippedLookups receives the numbers that stay unresolved because they are not in the cache
+   */
+  withoutEffects<Result>(skippedLookups: Set<string>, evaluate: () => Result): Result {
+    this.#skippedLookups = skippedLookups;
+    try {
+      return evaluate();
+    } finally {
+      this.#skippedLookups = undefined;
+    }
   }
 
   /**
@@ -252,6 +281,21 @@ export class PeerRules {
   close(): void {
     this.#mismatchTimer.set(Infinity);
     this.#numbers?.close();
+  }
+
+  #resolve(number: string): string | undefined {
+    if (this.#numbers === undefined) return number;
+    if (this.#skippedLookups === undefined) return this.#numbers.resolve(number);
+    const cached = this.#numbers.cached(number);
+    if (cached === undefined) this.#skippedLookups.add(number);
+    return cached ?? number;
+  }
+
+  #errorsOf(read: LoadedRules): readonly RuleError[] {
+    if (!read.ok) return read.errors;
+    const { additions = [] } = read.document ?? {};
+    const level = this.#options.level();
+    return additions.filter(({ feature }) => level < featureLevels[feature]);
   }
 
   #readText(text: string, name: string): LoadedRules {

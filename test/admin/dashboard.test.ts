@@ -97,6 +97,11 @@ async function start(
     undrain: () => undefined,
     routes: [
       { method: 'GET', path: '/overview', serve: async () => json(200, await overview()) },
+      {
+        method: 'GET',
+        path: '/rules',
+        serve: () => json(200, { ...status.rules, running: nasty }),
+      },
       route('GET', '/locate', located),
       { ...route('POST', '/explain', explained), isReading: true },
       route('GET', '/trace', { peers: [{ peer: 'peer-1', silent: nasty }] }),
@@ -266,17 +271,22 @@ describe('the dashboard for whoever may change nothing', () => {
     for (const [path, init] of [
       ['/', {}],
       ['/?part=live', {}],
+      ['/?tab=rules', {}],
       ['/?key=a', {}],
       ['/?went=a', {}],
       ['/', form({ message: 'GET / HTTP/1.1' })],
     ] as const) {
       const answer = await ask({ ...init, headers }, path);
       assert.equal(answer.status, 200);
-      assert.doesNotMatch(await answer.text(), /\?instance=|\?tab=rules|card alert/);
+      assert.doesNotMatch(await answer.text(), /\?instance=|name="apply"|card alert/);
     }
   });
 
-  for (const fields of [{ instance: 'peer-2', status: 'draining' }, { rules: '<x/>' }])
+  for (const fields of [
+    { instance: 'peer-2', status: 'draining' },
+    { rules: '<x/>' },
+    { draft: '<x/>', apply: '' },
+  ])
     it(`refuses ${Object.keys(fields).join(' and ')}`, async (t) => {
       const { ask, given } = await start(t, { token: 'all', readToken: 'read' });
       const text = await (await ask({ ...form(fields), headers })).text();
@@ -340,6 +350,12 @@ describe('what the dashboard is made of', () => {
     const { text } = livePart(overviewWith(), false);
     const series = [...text.matchAll(/values&#34;:(\[.*?\])/g)].map(([, values]) => values);
     assert.deepEqual(series, ['[14,14,14]', '[24,24,24]', '[25,25,25]', '[8,8,null]']);
+  });
+
+  it('spreads a short history over the whole width of a chart', () => {
+    const overview = overviewWith();
+    const times = overview.history!.points.map(({ atUnixMs }) => atUnixMs);
+    assert.ok(livePart(overview, false).text.includes(`range&#34;:[${times[0]},${times.at(-1)}]`));
   });
 
   it('draws each message between the lanes of its sender and its receiver', () => {

@@ -1,5 +1,5 @@
 /** The tables of docs/reference/limits.md. Every value is read from the source, so that the page cannot go stale. */
-import { adminLimits } from '../../src/admin/limits.ts';
+import { adminLimits, trialLimits } from '../../src/admin/limits.ts';
 import {
   connectionLimits,
   formerKeyLimits,
@@ -284,6 +284,9 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Rule file', bytes(dcrLimits.fileBytesMax), 'The file is rejected.'],
     ['Prefix table', `${bytes(dcrLimits.prefixFileBytesMax)}, and ${count(dcrLimits.prefixesMax)} prefixes`, 'The file is rejected.', 'reloads{refused}'],
     ['Request body at the admin server', bytes(adminLimits.bodyBytesMax), 'The request gets 413.', 'admin_requests{refused_413}'],
+    ['Draft that the dashboard checks', `${bytes(trialLimits.draftBytesMax)}, and ${bytes(trialLimits.sampleBytesMax)} for each sample request`, 'The draft is not checked, but can be applied.', 'admin_requests{trial_size}'],
+    ['Work for that check', `${time(trialLimits.cpuMsMax)} of CPU time, and ${count(trialLimits.keyCharactersMax)} characters in a routing key`, 'The check stops.', 'admin_requests{trial_work}'],
+    ['Checks of drafts at one peer', `${trialLimits.timeShare * 100} % of the time, and ${count(trialLimits.queuedMax)} queued`, 'The request gets 429.', 'admin_requests{trial_queue}'],
     ["Wait for a peer's report to `status` and the dashboard", time(overviewLimits.reportTimeoutMs), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],
     ['Size of that report', bytes(overviewLimits.reportBytesMax), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],
     ['History of the overview', `${time(overviewLimits.historyMs)}, and ${count(overviewLimits.eventsMax)} events`, 'The oldest figures and events disappear.'],

@@ -23,16 +23,3 @@ export function instanceForms({ name, pool, state, calls, weight }: InstanceOver
     <p class="soft">A change applies to all peers. <a href="./">Back to the overview</a></p>
   </section>`;
 }
-
-/** Renders the form that replaces the rules. Rejected rules are passed back in, so that the user can correct them. */
-export function rulesForm(rules: string): Html {
-  return markup`<section class="card narrow">
-    <h2><label for="rules">Replace the routing rules</label></h2>
-    <p class="soft">Invalid rules are rejected and change nothing. Active calls stay on their instances.</p>
-    <form method="post">
-      <textarea id="rules" name="rules" rows="18" required placeholder="Paste a Data Centric Rules file (XML)">
-${rules}</textarea>
-      <button>Apply to all peers</button>
-    </form>
-  </section>`;
-}

@@ -3,9 +3,6 @@ import type { HistoryPoint, Overview, Severity } from '../../status/shape.ts';
 import { amount, duration, percent, responseTime } from './format.ts';
 import { markup, type Html } from './html.ts';
 
-/** The period that the charts show. */
-const periodMs = 15 * 60_000;
-
 /** Whether an error ratio is shown in red. A few wrong numbers at a quiet site give a high ratio, but are no problem. */
 export function hasManyErrors(errorRatio: number | null, severity: Severity): boolean {
   return severity !== 'ok' && (errorRatio ?? 0) >= overviewLimits.manyErrorsRatio;
@@ -68,14 +65,17 @@ export function charts(overview: Overview): Html {
 function card(chart: Chart, { history, atUnixMs }: Overview): Html {
   const { title, figure, note, unit, colour, valueOf, isMarked = false } = chart;
   const points = history?.points ?? [];
+  // The axis spans only the recorded history, so that the line of a young cluster fills the width too.
+  const endMs = points.at(-1)?.atUnixMs ?? atUnixMs;
+  const startMs = points.length > 1 ? points[0]!.atUnixMs : endMs - overviewLimits.historyStepMs;
   const series = {
-    range: [atUnixMs - periodMs, atUnixMs],
+    range: [startMs, endMs],
     times: points.map((point) => point.atUnixMs),
     values: points.map(valueOf).map((value) => value && Number(value.toPrecision(4))),
   };
   return markup`<section class="card${isMarked ? ' marked' : ''}">
     <h2>${title}</h2>
     <p class="figure"><strong>${figure}</strong> <span class="soft">${note}</span></p>
-    <div class="chart" role="img" aria-label="${title} in the last 15 minutes" data-unit="${unit}" data-colour="${colour}" data-series="${JSON.stringify(series)}"></div>
+    <div class="chart" role="img" aria-label="${title} in the last ${duration(endMs - startMs)}" data-unit="${unit}" data-colour="${colour}" data-series="${JSON.stringify(series)}"></div>
   </section>`;
 }

@@ -1,20 +1,23 @@
 import type { Explanation, LocatedKey } from '../../diagnostics/explain/index.ts';
 import type { TracedPeer } from '../../diagnostics/trace/index.ts';
+import type { Trial } from '../../diagnostics/trial/shape.ts';
 import { readOnlyError } from '../access.ts';
 import type { Overview } from '../../status/shape.ts';
 import type { AdminRequest, Answer } from '../route.ts';
 import type { AdminSource } from '../status.ts';
-import { instanceForms, rulesForm } from './change-forms.ts';
+import { instanceForms } from './change-forms.ts';
 import { markup, type Html } from './html.ts';
 import { livePart, lostBanner } from './overview-tab.ts';
-import { htmlAnswer, page, scriptElement, type Frame } from './page.ts';
+import { htmlAnswer, page, rulesScriptElement, scriptElement, type Frame } from './page.ts';
 import { RouteClient } from './route-client.ts';
+import { initialFields, rulesTab, type DraftFields, type RulesInForce } from './rules-tab.ts';
+import { trialParts } from './rules-trial.ts';
 import { traceTab, type Queries } from './trace-tab.ts';
 
 /*
  * The dashboard shows the body of `GET /overview` to people, and has forms for trace, explain and runtime overrides.
- * The peer renders every page through the `markup` tag, which escapes all text. Only the charts and the automatic
- * refresh need the browser script. The query string of `/` selects the tab.
+ * The peer renders every page through the `markup` tag, which escapes all text. Only the charts, the automatic
+ * refresh and the check of rules during typing need a browser script. The query string of `/` selects the tab.
  */
 
 /** Serves one request for the dashboard. */
@@ -34,7 +37,7 @@ export class Dashboard {
     const { query, mayChange } = this.#request;
     const [tab, instance] = [query.get('tab'), query.get('instance')];
     if (instance !== undefined) return this.#instance(instance);
-    if (tab === 'rules') return this.#changePage('rules', rulesForm(''));
+    if (tab === 'rules') return this.#rulesPage({});
     if (tab === 'trace' || query.has('went') || query.has('key')) return this.#search();
     const live = livePart(await this.#overview({ history: '1' }), mayChange);
     if (query.get('part') === 'live') return htmlAnswer(200, live);
@@ -44,18 +47,45 @@ export class Dashboard {
   /** Serves `POST /`. A successful change redirects, so that reloading the page does not repeat it. */
   async submit(): Promise<Answer> {
     const form = new Map(new URLSearchParams(await this.#request.body()));
-    const [message, rules] = [form.get('message'), form.get('rules')];
+    const [message, rules, draft] = [form.get('message'), form.get('rules'), form.get('draft')];
     if (message !== undefined) return this.#explain(message);
-    const done = { ...htmlAnswer(303, markup``), headers: { location: '/' } };
-    if (rules !== undefined) {
-      const { isOk, errors } = await this.#api.call('PUT', '/rules', { body: rules });
-      return isOk ? done : this.#changePage('rules', rulesForm(rules), errors);
+    // The tab calls its text `draft`, because an older peer behind the same address applies every field named `rules`.
+    if (rules !== undefined) return this.#apply({ draft: rules }, '/');
+    if (draft !== undefined) {
+      const fields = { ...Object.fromEntries(form), draft };
+      return form.has('apply') ? this.#apply(fields, '?tab=rules') : this.#rulesPage(fields);
     }
     const [rest = '', status] = [form.get('instance'), form.get('status')];
     const weight = Number(form.get('weight'));
     const body = JSON.stringify(status === undefined ? { weight } : { status });
     const { isOk, errors } = await this.#api.call('PUT', '/instances/', { body, rest });
-    return isOk ? done : this.#instance(rest, errors);
+    return isOk ? redirectTo('/') : this.#instance(rest, errors);
+  }
+
+  async #apply(fields: Pick<DraftFields, 'draft'>, next: string): Promise<Answer> {
+    const { isOk, errors } = await this.#api.call('PUT', '/rules', { body: fields.draft });
+    return isOk ? redirectTo(next) : this.#rulesPage(fields, errors);
+  }
+
+  async #rulesPage(posted: Partial<DraftFields>, errors: readonly string[] = []): Promise<Answer> {
+    const { query, mayChange } = this.#request;
+    const inForce = (await this.#api.call('GET', '/rules')).body as RulesInForce;
+    const fields = { ...initialFields(inForce), ...posted };
+    const isPosted = posted.draft !== undefined;
+    const parts = trialParts(
+      isPosted ? await this.#try(fields) : [],
+      fields.base !== inForce.digest,
+    );
+    if (query.get('part') === 'trial')
+      return htmlAnswer(200, markup`${parts.findings}${parts.routes}`);
+    const tab = rulesTab({ inForce, fields, parts, isPosted, mayChange });
+    return this.#page('rules', markup`${tab}${rulesScriptElement}`, errors);
+  }
+
+  async #try({ draft, call, url, from }: DraftFields): Promise<Trial | readonly string[]> {
+    const input = JSON.stringify({ draft, requests: [call, url], from: from.trim() });
+    const { isOk, body, errors } = await this.#api.call('POST', '/rules/try', { body: input });
+    return isOk ? (body as Trial) : errors;
   }
 
   async #overview(query: Readonly<Record<string, string>>): Promise<Overview> {
@@ -115,4 +145,8 @@ export class Dashboard {
       page(frame, markup`${items.length === 0 ? undefined : alert}${content}`),
     );
   }
+}
+
+function redirectTo(location: string): Answer {
+  return { ...htmlAnswer(303, markup``), headers: { location } };
 }

@@ -2,6 +2,8 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Answer } from '../route.ts';
 import { Html, markup } from './html.ts';
+import { rulesScript } from './rules-script.ts';
+import { rulesStyle } from './rules-style.ts';
 import { script } from './script.ts';
 import { style } from './style.ts';
 
@@ -30,20 +32,27 @@ function chartLibrary(file: string): string {
 }
 
 const scripts = `${chartLibrary('uPlot.iife.min.js')};${script}`;
-const styles = new Html(chartLibrary('uPlot.min.css') + style);
+const styles = new Html(chartLibrary('uPlot.min.css') + style + rulesStyle);
 
 /** The element that makes the overview draw its charts and refresh itself. */
 export const scriptElement = markup`<script>${new Html(scripts)}</script>`;
 
+/** The element that makes the Rules tab check its draft while it is typed. */
+export const rulesScriptElement = markup`<script>${new Html(rulesScript)}</script>`;
+
+function hashSource(text: string): string {
+  return `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
+}
+
 /**
- * The Content-Security-Policy allows only the page's own script, because the page shows untrusted text from peers and
+ * The Content-Security-Policy allows only the page's own scripts, because the page shows untrusted text from peers and
  * messages.
  */
 const policy = [
   "default-src 'none'",
   "connect-src 'self'",
   "style-src 'unsafe-inline'",
-  `script-src 'sha256-${createHash('sha256').update(scripts).digest('base64')}'`,
+  `script-src ${hashSource(scripts)} ${hashSource(rulesScript)}`,
   "form-action 'self'",
   "frame-ancestors 'none'",
   "base-uri 'none'",
@@ -56,12 +65,10 @@ export function htmlAnswer(status: number, { text }: Html): Answer {
 }
 
 export function page({ tab, peer, mayChange }: Frame, content: Html): Html {
-  const links = Object.entries(tabs)
-    .filter(([name]) => mayChange || name !== 'rules')
-    .map(
-      ([name, { label, href }]) =>
-        markup`<a href="${href}" aria-current="${name === tab ? 'page' : 'false'}">${label}</a>`,
-    );
+  const links = Object.entries(tabs).map(
+    ([name, { label, href }]) =>
+      markup`<a href="${href}" aria-current="${name === tab ? 'page' : 'false'}">${label}</a>`,
+  );
   return markup`<!doctype html>
     <html lang="en">
       <head>

@@ -10,6 +10,8 @@ const plots = new Map();
 const colour = (name) => getComputedStyle(document.body).getPropertyValue('--' + name).trim();
 const clock = (ms, timeStyle) => new Date(ms).toLocaleTimeString('en-GB', { timeStyle });
 const compact = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
+const tickStepsMs = [5, 10, 15, 30, 60, 120, 300, 600, 900].map((seconds) => seconds * 1000);
+const tickLabels = (plot, ticks, axis, space, stepMs) => ticks.map((ms) => clock(ms, stepMs < 60000 ? 'medium' : 'short'));
 
 function createPlot(box) {
   const { unit } = box.dataset;
@@ -22,14 +24,14 @@ function createPlot(box) {
   const alone = (values) => [...values.keys()].filter((at) => values[at] != null && values[at - 1] == null && values[at + 1] == null);
   const points = { show: false, size: 4, filter: ({ data }) => alone(data[1]) };
   const plot = new uPlot({
-    width: box.clientWidth, height: chartHeight, ms: 1, padding: [8, 14, 0, 0], legend: { show: false },
+    width: box.clientWidth, height: chartHeight, ms: 1, padding: [8, 26, 0, 0], legend: { show: false },
     cursor: { y: false, drag: { x: false }, sync: { key: 'all' } },
     scales: {
       x: { range: () => JSON.parse(box.dataset.series).range },
       y: { range: (_, min, max) => [0, unit === ' %' ? Math.min(100, Math.max(5, max * 1.2)) : Math.max(2, max * 1.2)] },
     },
     axes: [
-      { ...axis, size: 22, gap: 4, space: 55, incrs: [300000, 600000], grid: { show: false }, values: (_, all) => all.map((ms) => clock(ms, 'short')) },
+      { ...axis, size: 22, gap: 4, space: 60, incrs: tickStepsMs, grid: { show: false }, values: tickLabels },
       { ...axis, size: 36, gap: 4, space: 24, grid: { stroke: () => colour('line'), width: 1 }, values: (_, all) => all.map(compact.format) },
     ],
     series: [{}, { stroke: () => colour(box.dataset.colour), fill: () => colour(box.dataset.colour) + '22', width: 2, points }],

@@ -1,6 +1,7 @@
 import { fateOf, type Explanation, type LocatedKey } from '../../diagnostics/explain/index.ts';
 import type { TracedPeer } from '../../diagnostics/trace/index.ts';
 import { markup, type Html } from './html.ts';
+import { ruleSteps } from './rule-steps.ts';
 import { sequenceDiagrams } from './sequence.ts';
 
 /** The input and result of the form that was submitted last. */
@@ -65,15 +66,8 @@ function locatedPart({ instance, owner, successors, digest, home, homeBy }: Loca
 }
 
 function explainedPart({ summary, steps, stamp, key, ifDraining, ifGone }: Explanation): Html {
-  const path = steps.map(({ line, depth, element, variable, value, note }) => {
-    const position = line === 0 ? '' : `line ${line}`.padEnd(10);
-    const read = variable === undefined ? '' : `  [${variable}]`;
-    const why = note === undefined ? '' : ` (${note})`;
-    const text = `${position}${'  '.repeat(depth)}${element}${read} → ${value ?? 'no value'}${why}\n`;
-    return markup`<span class="${value === null ? 'soft' : 'good'}">${text}</span>`;
-  });
   return markup`<p class="answer">${summary}</p>
-    ${path.length === 0 ? undefined : markup`<pre>${path}</pre>`}
+    ${ruleSteps(steps)}
     <dl>
       <dt>stamp</dt>
       <dd>${stamp.state === 'none' ? 'none' : `${stamp.state}, names ${stamp.instance}`}</dd>

@@ -12,7 +12,8 @@ const resets = 'refused broken timeout cancelled limit';
 /** The counters of the HTTP path, from the listeners to the application. */
 export const httpCounters: CounterTexts = {
   admin_requests: `Admin requests that drained, undrained or handed over the peer, failed or were rejected.
-    accept_failed defect drain undrain handover refused_401 refused_403 refused_413`,
+    accept_failed defect drain undrain handover refused_401 refused_403 refused_413
+    trial_size trial_work trial_queue`,
   application_http: `HTTP requests that an embedded application did not receive, failed to handle or could not send.
     body-limit exchange-limit handler-error internal-body-limit internal-request-limit internal-timeout unsupported-request
     websocket-message-limit websocket-protocol websocket-slow-reader`,

@@ -106,6 +106,14 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     summary: 'Remove the cluster-wide rules, so that each peer uses its own rule file',
     answers: { 200: 'RulesChanged', ...rejections },
   },
+  'POST /rules/try': {
+    id: 'tryRules',
+    summary:
+      'Check a draft of the routing rules and route sample requests with it, without applying it',
+    body: 'RulesDraft',
+    answers: { 200: 'RulesTrial', 400: 'Fault', 422: 'Fault', 429: 'Fault' },
+    isReading: true,
+  },
   'GET /instances': {
     id: 'getInstances',
     summary: 'List instances with their runtime overrides',

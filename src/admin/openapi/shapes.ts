@@ -5,6 +5,7 @@ import { logLevels } from '../../base/log-level.ts';
 import { differenceKinds } from '../../cluster/state/index.ts';
 import type { Explanation } from '../../diagnostics/explain/index.ts';
 import { explanation, locatedKey } from '../../diagnostics/explain/shape.ts';
+import { trial, trialInput } from '../../diagnostics/trial/shape.ts';
 import { tracedPeer } from '../../diagnostics/trace/shape.ts';
 import {
   engine,
@@ -304,7 +305,13 @@ export const shapes = {
     ...rules.shape,
     text: text.nullable().describe('the cluster-wide rules, if they were set at run time'),
     running: text.nullable().describe('the rules that this peer uses, from any source'),
+    file: z
+      .object({ path: text, isPlugin: z.boolean() })
+      .exactOptional()
+      .describe('present if `source` is `file`'),
   }),
+  RulesDraft: trialInput,
+  RulesTrial: trial,
   RulesChanged: z.object({
     rules: text.describe('digest of the rules that this peer uses'),
     warnings: texts.exactOptional().describe('pools that the rules name and that have no instance'),

@@ -11,7 +11,7 @@ import { loadRules } from '../../io/rules/index.ts';
 import { uriReader } from '../../routing/rule-subjects.ts';
 import type { CliOutput } from '../output.ts';
 import { visible } from './explanation.ts';
-import { removedHeaderWarnings } from './removed-headers.ts';
+import { removedHeaderWarnings } from '../../diagnostics/removed-headers.ts';
 
 /**
  * Runs `sailring dcr check FILE`, which prints a summary of the rules, or each error as `file:line:column: error:
@@ -47,7 +47,7 @@ function mismatches(document: RuleDocument | undefined, config: Config): string[
   const pools = configuredPools(config);
   return [
     ...(pools === undefined ? [] : missingPoolWarnings(document, pools)),
-    ...removedHeaderWarnings(document, config),
+    ...removedHeaderWarnings(document, config).map(formatRuleWarning),
   ];
 }
 

@@ -53,11 +53,19 @@ export class EnumResolver implements NumberResolver {
     this.#timeoutMs = options.timeoutMs ?? enumLimits.timeoutMs;
   }
 
-  resolve(number: string): string | undefined {
+  /** Resolves a number without a lookup, or returns undefined if it needs one. */
+  cached(number: string): string | undefined {
     // Only global numbers have a name in the DNS (RFC 6116 section 3.2).
     if (!number.startsWith('+') || number.length > enumLimits.digitsMax + 1) return number;
     const known = this.#answers.get(number);
-    if (known !== undefined && this.#options.clock.now() < known.expiresAt) return known.text;
+    return known !== undefined && this.#options.clock.now() < known.expiresAt
+      ? known.text
+      : undefined;
+  }
+
+  resolve(number: string): string | undefined {
+    const cached = this.cached(number);
+    if (cached !== undefined) return cached;
     if (this.#running.has(number)) return undefined;
     if (
       this.#running.size >=
