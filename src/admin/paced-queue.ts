@@ -4,7 +4,7 @@ import { threadCpuMs } from './cpu-budget.ts';
 /** Runs jobs one at a time, and pauses after each, so that they use only a share of the thread's time. */
 export class PacedQueue {
   readonly #timeShare: number;
-  #free: Promise<void> = Promise.resolve();
+  #free: Promise<unknown> = Promise.resolve();
   #length = 0;
 
   constructor(timeShare: number) {
@@ -17,7 +17,7 @@ export class PacedQueue {
 
   async run<Result>(job: () => Promise<Result>): Promise<Result> {
     const turn = this.#free;
-    const { promise, resolve } = Promise.withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<unknown>();
     this.#free = promise;
     this.#length++;
     await turn;

@@ -2,7 +2,7 @@ import { trialLimits } from '../admin/limits.ts';
 import type { TrialOrder } from '../admin/trial-pages.ts';
 import type { Core } from '../core/core.ts';
 import type { RuleError } from '../dcr/index.ts';
-import { explain } from '../diagnostics/explain/index.ts';
+import { explain, savedRequest } from '../diagnostics/explain/index.ts';
 import { missingPools, servedPools } from '../diagnostics/missing-pools.ts';
 import { removedHeaderWarnings } from '../diagnostics/removed-headers.ts';
 import { peerWithRules, type Evaluator } from '../diagnostics/trial/peer-with-rules.ts';
@@ -40,6 +40,11 @@ export async function tryDraft(
   };
 
   const route = async (text: string): Promise<TriedSample> => {
+    if (savedRequest(text) === undefined)
+      return {
+        error:
+          'expected a URI like sip:42@example.com, a URL like https://example.com/, or a whole request',
+      };
     const known = core.explainable();
     if (known === undefined) return { error: 'this peer is still starting; try again in a moment' };
     const before = await explain(text, client, peerWithRules(known, activeKeys, quietly));

@@ -55,7 +55,9 @@ async function start(t: TestContext, name: string, more: object = {}): Promise<P
 
 function written(t: TestContext, name: string, text: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-rules-tab-'));
-  t.after(() => rmSync(folder, { recursive: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true });
+  });
   writeFileSync(join(folder, name), text);
   return join(folder, name);
 }

@@ -76,7 +76,7 @@ ${fields.draft}</textarea>
         ${sampleField('call', 'Call', fields.call)}
         ${sampleField('url', 'URL', fields.url)}
         <label for="from">Client</label>
-        <input id="from" name="from" value="${fields.from}" placeholder="IP address, such as a trunk's (optional)" />
+        <input id="from" name="from" value="${fields.from}" placeholder="IP address (optional)" />
         ${parts.routes}
       </section>
     </form>`;

@@ -80,11 +80,17 @@ function instanceOf({ outcome }: TriedRoute): string | undefined {
   return outcome.kind === 'instance' ? outcome.instance : undefined;
 }
 
+function withoutInstance({ outcome }: TriedRoute): string {
+  return outcome.kind === 'any'
+    ? `any of ${outcome.instances.length}`
+    : `none; the request ${fateOf(outcome)}`;
+}
+
 const comparedFacts: Readonly<Record<string, (route: TriedRoute) => string>> = {
   Pool: ({ pool }) => pool,
   'Routing key': ({ key = 'none', source }) =>
     source === 'fallback' && key !== 'none' ? `${key} (fallback)` : key,
-  Instance: (route) => instanceOf(route) ?? `the request ${fateOf(route.outcome)}`,
+  Instance: (route) => instanceOf(route) ?? withoutInstance(route),
 };
 
 const sourceWords: Readonly<Record<TriedRoute['source'], string>> = {
@@ -125,7 +131,7 @@ function hintFor({ source, protocol, outcome }: TriedRoute): string | undefined 
   if (source !== 'unused') return undefined;
   if (outcome.kind === 'drop' || (outcome.kind === 'answer' && outcome.status === 403))
     return 'If the cluster accepts only known sources, enter one as the client.';
-  return protocol === 'http'
-    ? '<http-rules> apply only to the paths of a converged context root.'
+  return protocol === 'http' && outcome.kind === 'any'
+    ? 'The draft needs <http-rules>, and they apply only within a converged context root.'
     : undefined;
 }
