@@ -46,7 +46,7 @@ describe('sailring check warns about a header that a trunk removes', () => {
 
   it('once for all rules and trunks', async () => {
     const other = { ...removing('X-Tenant'), name: 'other', sources: ['198.51.100.2'] };
-    const rules = sipRules(exists('X-Tenant') + exists('x-tenant'));
+    const rules = sipRules(exists('X-Tenant', 'request.X-A') + exists('x-tenant'));
     const warnings = await warningsOf(rules, [removing('X-Tenant'), other]);
     assert.equal(warnings.length, 1);
     assert.match(warnings[0]!, /from the trunks acme, other,/u);
@@ -68,7 +68,12 @@ describe('sailring check warns about a header that a trunk removes', () => {
       'X-A',
       'X-A',
     ],
-    ['returns it in an else', `<if>${exists('To')}<else return="request.X-A"/></if>`, 'X-A', 'X-A'],
+    [
+      'returns it in an else',
+      `<if>${exists('Room')}<else return="request.X-A"/></if>`,
+      'X-A',
+      'X-A',
+    ],
     ['is nested', `<or><and><lower>${exists('X-A')}</lower></and></or>`, 'X-A', 'X-A'],
     [
       'tests the session case',

@@ -43,13 +43,18 @@ function impossibleMatch(rule: MatchRule, { protocol, examples }: Section): stri
   const wanted = examples.automatonOf(rule);
   // A body has several lines, which the automata do not model.
   if (rule.item?.kind === 'body') return undefined;
-  const text = examples.find({ form: formOf(), wanted });
+  const text = examples.find({ form: formOf(item?.form), wanted });
+  if (text === undefined && item !== undefined)
+    return `no usual request matches, because the expression searches a text such as ${item.example}`;
   if (text === undefined)
     return 'no text matches; check where ^ and $ stand, and that the first group is not empty';
-  const label = rule.item && rule.item.name + (rule.item.kind === 'header' ? ':' : '=');
-  if (label !== undefined && text.toLowerCase().startsWith(label.toLowerCase()))
+  return repeatedName(rule, text);
+}
+
+function repeatedName(rule: MatchRule, text: string): string | undefined {
+  if (rule.item === undefined || rule.item.kind === 'body') return undefined;
+  const label = rule.item.name + (rule.item.kind === 'header' ? ':' : '=');
+  if (text.toLowerCase().startsWith(label.toLowerCase()))
     return `the expression searches only the value, so leave out "${label}"`;
-  if (item === undefined || examples.find({ form: formOf(item.form), wanted }) !== undefined)
-    return undefined;
-  return `no usual request matches, because the expression searches a text such as ${item.example}`;
+  return undefined;
 }

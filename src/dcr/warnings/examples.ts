@@ -26,6 +26,11 @@ export class Examples {
   readonly #automata = new Map<MatchRule, Automaton>();
   #steps = 0;
 
+  /** Grants the full amount of work again, so that one costly kind of search does not prevent the others. */
+  renew(): void {
+    this.#steps = 0;
+  }
+
   /** @throws TooManySteps */
   spend(steps: number): void {
     this.#steps += steps;
@@ -88,10 +93,9 @@ export class Examples {
   }
 }
 
-function common(one: readonly string[], other: readonly string[]): Iterable<string> {
-  return one.length > other.length
-    ? common(other, one)
-    : one.values().filter((it) => other.includes(it));
+function* common(one: readonly string[], other: readonly string[]): Generator<string> {
+  const [few, many] = one.length < other.length ? [one, other] : [other, one];
+  for (const character of few) if (many.includes(character)) yield character;
 }
 
 function isFound({ form, wanted, excluded = [] }: Search, position: Position): boolean {

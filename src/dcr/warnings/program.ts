@@ -9,7 +9,16 @@ interface Instruction {
   matchRune(codePoint: number): boolean;
 }
 
-const operations = { alt: 1, altMatch: 2, capture: 3, assert: 4, fail: 5, match: 6, firstRune: 8 };
+const operations = {
+  alt: 1,
+  altMatch: 2,
+  capture: 3,
+  assert: 4,
+  fail: 5,
+  match: 6,
+  firstRune: 8,
+  literal: 9,
+};
 const assertionMasks = { start: 0b0101, end: 0b1010, word: 0b11_0000 };
 
 /** Stands for all characters outside printable ASCII. */
@@ -51,11 +60,7 @@ export class Program {
   charactersOf(at: number): readonly string[] | undefined {
     const instruction = this.#instructions[at]!;
     if (instruction.op < operations.firstRune) return undefined;
-    return (this.#characters[at] ??= alphabet.filter((character) =>
-      character === otherCharacter
-        ? instruction.runes.some((it) => it < 32 || it > 126)
-        : instruction.matchRune(character.codePointAt(0)!),
-    ));
+    return (this.#characters[at] ??= charactersOf(instruction));
   }
 
   /** Whether an instruction consumes one of several characters that differ in more than their case. */
@@ -94,4 +99,14 @@ export class Program {
     }
     return [...reached];
   }
+}
+
+function charactersOf(instruction: Instruction): readonly string[] {
+  const { op, runes } = instruction;
+  const hasOther = runes.some((it) => it < 32 || it > 126);
+  if (op === operations.literal)
+    return [hasOther ? otherCharacter : String.fromCodePoint(runes[0]!)];
+  return alphabet.filter((it) =>
+    it === otherCharacter ? hasOther : instruction.matchRune(it.codePointAt(0)!),
+  );
 }

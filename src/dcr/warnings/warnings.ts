@@ -28,8 +28,9 @@ export function likelyMistakes(document: RuleDocument): readonly RuleError[] {
     { rules: document.sipPools, protocol: 'sip', result: 'pool' },
     { rules: document.httpPools, protocol: 'http', result: 'pool' },
   ] as const;
+  const examples = new Examples();
   for (const check of [checkConditions, checkResults, checkOrder]) {
-    const examples = new Examples();
+    examples.renew();
     try {
       for (const { rules, ...section } of sections) check(rules, { ...section, examples, warn });
     } catch (error) {
