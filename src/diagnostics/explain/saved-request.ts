@@ -110,18 +110,44 @@ export function savedRequest(text: string): SavedRequest | string | undefined {
   for (let at = 0; at < lines.length && summaries.length < summariesMax; at++) {
     const start = parseRequestLine(lines[at]!);
     if (start === undefined) continue;
-    const isTree = isWiresharkTree(start);
-    const content = isTree ? readTree(start, lines, at) : readText(start, lines, at);
-    if (typeof content === 'string') return content;
-    if (content === undefined) summaries.push(at + 1);
-    else return assemble(start, content, isTree ? treeSource(lines, at) : packetSource(lines, at));
+    const request = readFrom(start, lines, at);
+    if (request !== undefined) return request;
+    summaries.push(at);
   }
-  if (summaries.length > 0)
-    return `line ${summaries[0]!} mentions a request, but no headers follow it; save the whole message, for example with tshark -V or tcpdump -A`;
-  const joined = lines.findIndex((line) => joinedLines.test(line));
-  return joined < 0
-    ? undefined
-    : `line ${joined + 1} contains a request that has lost its line ends; put each header on its own line (ngrep needs -W byline)`;
+  const at = summaries[0] ?? lines.findIndex((line) => joinedLines.test(line));
+  return at < 0 ? undefined : savedRequestAt(lines, at);
+}
+
+/** Returns whether a line starts or mentions a request, so that a capture of many messages can be divided there. */
+export function hasRequestLine(line: string): boolean {
+  return parseRequestLine(line) !== undefined || joinedLines.test(line);
+}
+
+/**
+ * Reads the request at a line for which {@link hasRequestLine} is true.
+ *
+ * @returns the request, or a string that starts with "line N" and says why it cannot be read
+ */
+export function savedRequestAt(lines: readonly string[], at: number): SavedRequest | string {
+  const start = parseRequestLine(lines[at]!);
+  if (start === undefined)
+    return `line ${at + 1} contains a request that has lost its line ends; put each header on its own line (ngrep needs -W byline)`;
+  return (
+    readFrom(start, lines, at) ??
+    `line ${at + 1} mentions a request, but no headers follow it; save the whole message, for example with tshark -V or tcpdump -A`
+  );
+}
+
+/** Returns undefined if the request line is only a mention in other text. */
+function readFrom(
+  start: RequestLine,
+  lines: readonly string[],
+  at: number,
+): SavedRequest | string | undefined {
+  const isTree = isWiresharkTree(start);
+  const content = isTree ? readTree(start, lines, at) : readText(start, lines, at);
+  if (typeof content !== 'object') return content;
+  return assemble(start, content, isTree ? treeSource(lines, at) : packetSource(lines, at));
 }
 
 function parseRequestLine(line: string): RequestLine | undefined {
@@ -129,8 +155,7 @@ function parseRequestLine(line: string): RequestLine | undefined {
   if (end === null) return undefined;
   const before = line.slice(0, end.index);
   const version = end[1]!;
-  const afterText = version.startsWith('SIP') ? sipStartAfterText : httpStartAfterText;
-  const methodAndTarget = startOfOwnLine.exec(before)?.[2] ?? afterText.exec(before)?.[0];
+  const methodAndTarget = methodAndTargetIn(before, version);
   if (methodAndTarget === undefined) return undefined;
   return {
     prefix: before.slice(0, -methodAndTarget.length),
@@ -139,6 +164,14 @@ function parseRequestLine(line: string): RequestLine | undefined {
     lineEnd: end[2] ?? end[3] ?? '',
     rest: line.slice(end.index + end[0].length).trimEnd(),
   };
+}
+
+function methodAndTargetIn(text: string, version: string): string | undefined {
+  const ownLine = startOfOwnLine.exec(text)?.[2];
+  // tcpdump prints the IP header directly before the method, mostly as dots, which a method may contain too.
+  if (ownLine !== undefined && !/^\S*\./.test(ownLine)) return ownLine;
+  const afterText = version.startsWith('SIP') ? sipStartAfterText : httpStartAfterText;
+  return afterText.exec(text)?.[0] ?? ownLine;
 }
 
 /** Wireshark labels the request line of SIP, and ends each line of HTTP and of raw SIP with a literal `\r\n`. */

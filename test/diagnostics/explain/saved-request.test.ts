@@ -90,6 +90,7 @@ describe('a saved SIP request', () => {
       `recv 321 bytes from udp/[198.51.100.9]:5062 at 03:04:05.678901:\n   ------\n${each((line) => `   ${line}`)}\n   ------`,
       source,
     ],
+    ['after packet bytes that look like a method', `E..W....${invite.join('\n')}`, undefined],
     ['with CR CR LF line ends', invite.join('\r\r\n'), undefined],
     ['with doubled LF', invite.join('\n\n'), undefined],
     ['with doubled CRLF', invite.join('\r\n\r\n'), undefined],
