@@ -3,6 +3,7 @@ import { cliLimits } from './limits.ts';
 import type { ClusterOptions } from './local-cluster/cluster.ts';
 import type { ExplainOptions } from './dcr/dcr-explain.ts';
 import type { TestOptions } from './dcr/dcr-test.ts';
+import { addTry } from './dcr/try/try-command.ts';
 import { basePortMax } from './local-cluster/cluster-ports.ts';
 import { addBan } from './commands/ban-command.ts';
 import { addCalls } from './commands/calls-command.ts';
@@ -227,4 +228,5 @@ Example:
       const { dcrTest } = await import('./dcr/dcr-test.ts');
       done(await dcrTest(files, options, out));
     });
+  addTry(dcr, out, done);
 }

@@ -10,6 +10,10 @@ export interface CliOutput {
   readonly clear?: () => void;
   /** Reads standard input to its end. */
   readStdin(): Promise<Buffer>;
+  /** Reads standard input in chunks, without a size limit. */
+  readonly streamStdin?: (() => AsyncIterable<Buffer>) | undefined;
+  /** Replaces the progress line, which an empty text erases. It is undefined unless standard error is a terminal. */
+  readonly progress?: ((text: string) => void) | undefined;
 }
 
 /** Reports a command's exit code. */
@@ -34,6 +38,8 @@ export function printable(output: CliOutput): CliOutput {
     isRead: () => output.isRead?.() ?? true,
     clear: () => output.out('\u001b[H\u001b[2J'),
     readStdin: () => output.readStdin(),
+    streamStdin: output.streamStdin,
+    progress: output.progress && ((text) => output.progress?.(escaped(text))),
   };
 }
 

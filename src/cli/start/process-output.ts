@@ -18,6 +18,8 @@ export function processOutput(): CliOutput {
     isRead: () => isRead,
     readStdin: () =>
       readBoundedStream(process.stdin, 'standard input', cliLimits.savedRequestBytesMax),
+    streamStdin: () => process.stdin,
+    progress: process.stderr.isTTY ? showProgress : undefined,
   };
   for (const stream of [process.stdout, process.stderr])
     stream.on('error', ({ code, message }: NodeJS.ErrnoException) => {
@@ -29,6 +31,11 @@ export function processOutput(): CliOutput {
       process.exit(1);
     });
   return out;
+}
+
+/** Cuts the text to the terminal's width, because a line that has wrapped cannot be overwritten. */
+function showProgress(text: string): void {
+  process.stderr.write(`\r\u001b[K${text.slice(0, (process.stderr.columns || 80) - 1)}`);
 }
 
 const bufferedOutputs: BufferedOutput[] = [];

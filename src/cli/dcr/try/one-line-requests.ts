@@ -1,0 +1,81 @@
+/** Reads the formats that have one request on each line: web access logs, and lists of URLs and SIP URIs. */
+import { isIP } from 'node:net';
+import { plainRequest } from '../../../diagnostics/explain/index.ts';
+import type { Recorded } from './recorded.ts';
+
+const quoted = String.raw`"([^"\\]*(?:\\.[^"\\]*)*)"`;
+/** Matches the time, request line, status and size, and the Referer and User-Agent of the combined format. */
+const logEntry = new RegExp(
+  String.raw` \[\d[^\]]{8,40}\] ${quoted} (?:\d{3}|-) \S+(?: ${quoted} ${quoted})?`,
+  'u',
+);
+const requestLine = /^(\S+) (\S+) HTTP\/\d(?:\.\d)?$/u;
+const virtualHost = /^(?:[a-z\d][\w.-]*|\[[\da-f:]+\])(?::\d+)?$/iu;
+const escapedControls: Readonly<Record<string, string>> = { t: '\t', n: ' ', r: ' ' };
+
+/**
+ * Reads a line in the common, combined or vhost-combined log format.
+ *
+ * @returns the request; a string that says why the entry has none; or undefined if the line is not a log entry
+ */
+export function loggedRequest(line: string): Recorded | string | undefined {
+  const entry = line.includes('] "') ? logEntry.exec(line) : null;
+  if (entry === null) return undefined;
+  const [, request = '', referer, agent] = entry;
+  const [, method, target] = requestLine.exec(request) ?? [];
+  if (target === undefined) return 'the log entry has no valid request line';
+  const { clientHost, host } = addressesOf(line.slice(0, entry.index).trim().split(' '));
+  const targetHost = /^https?:\/\/([^/?]+)/iu.exec(target)?.[1];
+  const fields = Object.entries({ host: targetHost ?? host, referer, 'user-agent': agent });
+  const knownHeaders: string[] = [];
+  let head = `${method!} ${wireText(target)} HTTP/1.1\r\n`;
+  for (const [name, value] of fields) {
+    if (value === undefined) continue;
+    knownHeaders.push(name);
+    if (value !== '-') head += `${name}: ${wireText(value)}\r\n`;
+  }
+  if (!knownHeaders.includes('host')) head += 'host: unknown.invalid\r\n';
+  return {
+    protocol: 'http',
+    bytes: Buffer.from(`${head}\r\n`, 'latin1'),
+    clientHost,
+    knownHeaders,
+  };
+}
+
+/** Reads the fields before the time: any prefix, an optional virtual host, the client, its identity and its user. */
+function addressesOf(fields: readonly string[]): Record<'clientHost' | 'host', string | undefined> {
+  // The client is found by its form, because a user name may contain spaces. Some servers log its host name instead.
+  const addressAt = fields.slice(0, -2).findLastIndex((field) => isIP(field) !== 0);
+  const before = fields[addressAt < 0 ? fields.length - 4 : addressAt - 1] ?? '';
+  return {
+    clientHost: fields[addressAt],
+    // Browsers leave the default ports out of Host.
+    host: virtualHost.test(before) ? before.replace(/:(?:80|443)$/u, '') : undefined,
+  };
+}
+
+/** Undoes the escapes of Apache and nginx, and returns one character for each byte. */
+function wireText(logged: string): string {
+  if (!/[^ -~]|\\/u.test(logged)) return logged;
+  return Buffer.from(logged)
+    .toString('latin1')
+    .replaceAll(/\\(x[\da-f]{2}|.)/giu, (_, code: string) =>
+      code.length === 1
+        ? (escapedControls[code] ?? code)
+        : String.fromCharCode(Number.parseInt(code.slice(1), 16)),
+    );
+}
+
+/** Reads a line that consists of a URL, a path or a SIP URI, with an optional method. */
+export function listedRequest(line: string): Recorded | undefined {
+  const head = plainRequest(line)?.split('\n');
+  if (head === undefined) return undefined;
+  const request = { bytes: Buffer.from(`${head.join('\r\n')}\r\n\r\n`), clientHost: undefined };
+  if (head[0]!.endsWith('SIP/2.0')) {
+    const from = head[0]!.startsWith('REGISTER ') ? ['from', 'f'] : [];
+    return { ...request, protocol: 'sip', knownHeaders: ['to', 't', ...from] };
+  }
+  const hasHost = /^[^/]*:\/\//u.test(line);
+  return { ...request, protocol: 'http', knownHeaders: hasHost ? ['host', 'upgrade'] : [] };
+}

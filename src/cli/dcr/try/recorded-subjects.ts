@@ -1,0 +1,67 @@
+/** Shows the rules only what the input has recorded of a request, and notes what else they read. */
+import type { HttpSubject, SipSubject } from '../../../dcr/index.ts';
+import type { Recorded } from './recorded.ts';
+
+/** The methods are bound functions, because plug-ins may destructure them. */
+class RecordedSubject {
+  /** The parts of the request that the rules have read and that the input does not record. */
+  readonly missing = new Set<string>();
+  readonly method: string;
+  readonly header: SipSubject['header'];
+  readonly headers: SipSubject['headers'];
+  readonly #recorded: Recorded;
+
+  constructor(parsed: SipSubject | HttpSubject, recorded: Recorded) {
+    this.#recorded = recorded;
+    this.method = parsed.method;
+    this.header = (name) => (this.#hasHeader(name) ? parsed.header(name) : undefined);
+    this.headers = (name) => (this.#hasHeader(name) ? parsed.headers(name) : []);
+  }
+
+  get clientHost(): string | undefined {
+    if (this.#recorded.clientHost === undefined) this.missing.add('the client address');
+    return this.#recorded.clientHost;
+  }
+
+  /** Returns whether the input has a part that only captures record. */
+  protected has(part: string): boolean {
+    const isCaptured = this.#recorded.knownHeaders === undefined;
+    if (!isCaptured) this.missing.add(part);
+    return isCaptured;
+  }
+
+  #hasHeader(name: string): boolean {
+    const lowerName = name.toLowerCase();
+    if (this.#recorded.knownHeaders?.includes(lowerName) !== false) return true;
+    const usualName = lowerName === name ? name.charAt(0).toUpperCase() + name.slice(1) : name;
+    return this.has(`the ${usualName} header`);
+  }
+}
+
+export class RecordedSip extends RecordedSubject implements SipSubject {
+  readonly requestUri: string;
+  readonly #parsed: SipSubject;
+
+  constructor(parsed: SipSubject, recorded: Recorded) {
+    super(parsed, recorded);
+    this.requestUri = parsed.requestUri;
+    this.#parsed = parsed;
+  }
+
+  get body(): string | undefined {
+    return this.has('the body') ? this.#parsed.body : undefined;
+  }
+}
+
+export class RecordedHttp extends RecordedSubject implements HttpSubject {
+  readonly target: string;
+  readonly parameter: HttpSubject['parameter'];
+  readonly cookie: HttpSubject['cookie'];
+
+  constructor(parsed: HttpSubject, recorded: Recorded) {
+    super(parsed, recorded);
+    this.target = parsed.target;
+    this.parameter = (name) => parsed.parameter(name);
+    this.cookie = (name) => (this.has(`the cookie ${name}`) ? parsed.cookie(name) : undefined);
+  }
+}

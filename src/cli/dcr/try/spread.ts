@@ -1,0 +1,71 @@
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import { createRing, digestInPool, type Ring } from '../../../ring/index.ts';
+import { tryLimits } from './limits.ts';
+import { shortened } from './shortened.ts';
+
+export interface SpreadSummary {
+  readonly instances: number;
+  readonly evenShare: number;
+  /** The pools in descending order of requests. `busiestShare` is a fraction of the pool's requests. */
+  readonly pools: readonly { pool: string; requests: number; busiestShare: number }[];
+  /** The requests whose pool first occurred after `poolsMax` others. */
+  readonly uncountedRequests: number;
+}
+
+interface PoolLoad {
+  requests: number;
+  withoutDigest: number;
+  readonly byInstance: Uint32Array;
+}
+
+/** Counts the requests that the ring gives to each instance of each pool. */
+export class Spread {
+  readonly #ring: Ring;
+  readonly #indexes: ReadonlyMap<string, number>;
+  readonly #pools = new Map<string, PoolLoad>();
+  #uncountedRequests = 0;
+
+  constructor(instances: number) {
+    const names = Array.from({ length: instances }, (_, at) => `peer-${at + 1}`);
+    this.#ring = createRing(names.map((name) => ({ name, weight: 1 })));
+    this.#indexes = new Map(names.map((name, at) => [name, at]));
+  }
+
+  /** @param digest undefined if the request's fallback key is unknown; such requests count as evenly spread */
+  add(pool: string, digest: KeyDigest | undefined): void {
+    const name = shortened(pool);
+    const load = this.#pools.get(name) ?? this.#addPool(name);
+    if (load === undefined) {
+      this.#uncountedRequests += 1;
+      return;
+    }
+    load.requests += 1;
+    const owner = digest && this.#ring.owner(digestInPool(digest, name));
+    if (owner === undefined) load.withoutDigest += 1;
+    else load.byInstance[this.#indexes.get(owner)!]! += 1;
+  }
+
+  summary(): SpreadSummary {
+    const instances = this.#indexes.size;
+    const pools = [...this.#pools]
+      .map(([pool, { requests, withoutDigest, byInstance }]) => ({
+        pool,
+        requests,
+        busiestShare: (Math.max(...byInstance) + withoutDigest / instances) / requests,
+      }))
+      .toSorted((one, other) => other.requests - one.requests);
+    return {
+      instances,
+      evenShare: 1 / instances,
+      pools,
+      uncountedRequests: this.#uncountedRequests,
+    };
+  }
+
+  #addPool(name: string): PoolLoad | undefined {
+    if (this.#pools.size >= tryLimits.poolsMax) return undefined;
+    const load = { requests: 0, withoutDigest: 0, byInstance: new Uint32Array(this.#indexes.size) };
+    this.#pools.set(name, load);
+    return load;
+  }
+}

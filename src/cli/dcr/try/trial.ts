@@ -1,0 +1,99 @@
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import { digestOf } from '../../../routing/routing-key.ts';
+import { Causes, type Cause } from './causes.ts';
+import { Changes, type ChangeSummary } from './changes.ts';
+import { InitialRequests, type InitialRequest } from './initial-requests.ts';
+import { KeyCounts, type KeySummary } from './key-counts.ts';
+import { RuleCounts, type SectionSummary } from './rule-counts.ts';
+import { Spread, type SpreadSummary } from './spread.ts';
+import { decide, type TriedRules } from './tried-rules.ts';
+
+export type SectionName = `${'sip' | 'http'}-${'rules' | 'pools'}`;
+
+/** The result of `dcr try`. `--json` prints this object. */
+export interface TryReport {
+  readonly rules: string;
+  readonly requests: Readonly<Record<'total' | 'sip' | 'http' | 'withoutKey', number>>;
+  readonly skipped: InitialRequests['skipped'];
+  readonly unreadable: { readonly count: number; readonly causes: readonly Cause[] };
+  readonly sections: readonly (SectionSummary & { readonly name: SectionName })[];
+  readonly keys: KeySummary;
+  readonly spread: SpreadSummary;
+  /** The parts of requests that the rules read and the input does not record. */
+  readonly missing: readonly Cause[];
+  readonly pluginErrors: readonly Cause[];
+  readonly against: (ChangeSummary & { readonly rules: string }) | null;
+}
+
+/** Evaluates a draft for each request, and collects the figures of the report. */
+export class Trial {
+  readonly input = new InitialRequests((request) => this.#add(request));
+  readonly requests = { total: 0, sip: 0, http: 0, withoutKey: 0 };
+  readonly #draft: TriedRules;
+  readonly #other: TriedRules | undefined;
+  readonly #sections = new Map<SectionName, RuleCounts>();
+  readonly #keys = new KeyCounts();
+  readonly #spread: Spread;
+  readonly #changes = new Changes();
+  readonly #missing = new Causes();
+  readonly #pluginErrors = new Causes();
+
+  constructor(draft: TriedRules, other: TriedRules | undefined, instances: number) {
+    this.#draft = draft;
+    this.#other = other;
+    this.#spread = new Spread(instances);
+    const { rules, document } = draft;
+    this.#sections.set('sip-rules', new RuleCounts(document?.sip));
+    this.#sections.set('http-rules', new RuleCounts(document?.http));
+    if (rules.sipPool) this.#sections.set('sip-pools', new RuleCounts(document?.sipPools));
+    if (rules.httpPool) this.#sections.set('http-pools', new RuleCounts(document?.httpPools));
+  }
+
+  report(): TryReport {
+    const causes = this.input.errors.list();
+    return {
+      rules: this.#draft.file,
+      requests: this.requests,
+      skipped: this.input.skipped,
+      unreadable: { count: causes.reduce((sum, { count }) => sum + count, 0), causes },
+      sections: [...this.#sections].map(([name, counts]) => ({ name, ...counts.summary() })),
+      keys: this.#keys.summary(),
+      spread: this.#spread.summary(),
+      missing: this.#missing.list(),
+      pluginErrors: this.#pluginErrors.list(),
+      against: this.#other ? { rules: this.#other.file, ...this.#changes.summary() } : null,
+    };
+  }
+
+  #add(request: InitialRequest): void {
+    const { kind } = request;
+    const decision = decide(this.#draft.rules, request);
+    const { key, pool, poolName } = decision;
+    this.requests.total += 1;
+    this.requests[kind] += 1;
+    this.#sections.get(`${kind}-rules`)?.add(request, key.value, key.last);
+    this.#sections.get(`${kind}-pools`)?.add(request, pool.value, pool.last);
+    if (key.value === null) {
+      this.requests.withoutKey += 1;
+      this.#spread.add(poolName, this.#fallbackDigest(request));
+    } else {
+      const digest = digestOf(key.value);
+      this.#keys.add(key.value, digest, kind);
+      this.#spread.add(poolName, digest);
+    }
+    if (this.#other) this.#changes.add(request, decide(this.#other.rules, request), decision);
+    this.#addProblems(request);
+  }
+
+  /** The fallback key of HTTP contains the client's port, which logs do not record. */
+  #fallbackDigest(request: InitialRequest): KeyDigest | undefined {
+    if (request.kind === 'http' || request.callId === '') return undefined;
+    return digestOf(this.#draft.rules.offlineKey?.(request.callId) ?? request.callId);
+  }
+
+  #addProblems({ subject, place }: InitialRequest): void {
+    for (const part of subject.missing) this.#missing.add(part, place);
+    for (const rules of [this.#draft, this.#other])
+      for (const error of rules?.errors.splice(0) ?? []) this.#pluginErrors.add(error, place);
+  }
+}
