@@ -179,7 +179,7 @@ describe('dcr try reads access logs and lists', () => {
     });
 
   it('and counts the lines that it cannot read', async () => {
-    const report = await tried(rooms, ['junk', logged('/'), '', logged('a b'), 'more junk']);
+    const report = await tried(rooms, ['junk', logged('/'), '', logged('a b'), '/\u0001']);
     assert.deepEqual(unreadableOf(report), ['2 from line 1', '1 from line 4']);
   });
 });

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { OldestFirstMap } from '../../../base/oldest-first-map.ts';
 import { parseRequestHead } from '../../../http/index.ts';
-import { httpSubject, sipSubject } from '../../../routing/rule-subjects.ts';
+import { httpSubject } from '../../../routing/rule-subjects.ts';
 import { parseSipMessage, type SipMessage } from '../../../sip/index.ts';
 import type { ExplainedRequest } from '../../explain/request-file.ts';
 import { Causes } from './causes.ts';
@@ -58,7 +58,7 @@ export class InitialRequests implements TrafficSink {
     else if (message.toTag !== undefined) this.skipped.inDialog += 1;
     else if (isCaptured && this.#isRetransmission(message)) this.skipped.retransmissions += 1;
     else {
-      const subject = new RecordedSip(sipSubject(message), recorded);
+      const subject = new RecordedSip(message, recorded);
       const callId = isCaptured ? message.callId : '';
       this.#take({ kind: 'sip', subject, place, callId, isInDialog: false });
     }

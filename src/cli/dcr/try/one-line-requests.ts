@@ -69,6 +69,8 @@ function wireText(logged: string): string {
 
 /** Reads a line that consists of a URL, a path or a SIP URI, with an optional method. */
 export function listedRequest(line: string): Recorded | undefined {
+  // Binary data has many short lines that start with a slash.
+  if (/[\p{Cc}\uFFFD]/u.test(line.trim())) return undefined;
   const head = plainRequest(line)?.split('\n');
   if (head === undefined) return undefined;
   const request = { bytes: Buffer.from(`${head.join('\r\n')}\r\n\r\n`), clientHost: undefined };

@@ -1,5 +1,7 @@
 /** Shows the rules only what the input has recorded of a request, and notes what else they read. */
 import type { HttpSubject, SipSubject } from '../../../dcr/index.ts';
+import { bodyText } from '../../../routing/rule-subjects.ts';
+import type { SipMessage } from '../../../sip/index.ts';
 import type { Recorded } from './recorded.ts';
 
 /** The methods are bound functions, because plug-ins may destructure them. */
@@ -11,7 +13,7 @@ class RecordedSubject {
   readonly headers: SipSubject['headers'];
   readonly #recorded: Recorded;
 
-  constructor(parsed: SipSubject | HttpSubject, recorded: Recorded) {
+  constructor(parsed: SipMessage | HttpSubject, recorded: Recorded) {
     this.#recorded = recorded;
     this.method = parsed.method;
     this.header = (name) => (this.#hasHeader(name) ? parsed.header(name) : undefined);
@@ -40,16 +42,16 @@ class RecordedSubject {
 
 export class RecordedSip extends RecordedSubject implements SipSubject {
   readonly requestUri: string;
-  readonly #parsed: SipSubject;
+  readonly #parsed: SipMessage;
 
-  constructor(parsed: SipSubject, recorded: Recorded) {
+  constructor(parsed: SipMessage, recorded: Recorded) {
     super(parsed, recorded);
     this.requestUri = parsed.requestUri;
     this.#parsed = parsed;
   }
 
   get body(): string | undefined {
-    return this.has('the body') ? this.#parsed.body : undefined;
+    return this.has('the body') ? bodyText(this.#parsed) : undefined;
   }
 }
 
