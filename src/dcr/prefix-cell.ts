@@ -11,6 +11,12 @@ const asText = 'format the column as text, and enter the prefix again';
 
 export function readCell(cell: string): Cell {
   if (/^\+?[1-9]\d{0,14}$/u.test(cell)) return { prefixes: [comparedDigits(cell)] };
+  const ofRate = /^0\.\d+$/u.test(cell) ? digitsOf(cell) : undefined;
+  if (ofRate !== undefined)
+    return {
+      prefixes: [ofRate],
+      warning: `${cell} looks like a rate, but is read as the prefix ${ofRate}; correct the cell, or remove its dot`,
+    };
   // A spreadsheet writes commas before decimals and between thousands.
   if (/^\d{1,3}(?:,\d{3})+$|^\d+,(?:\d|0+|\d+E.*)$/iu.test(cell)) return prefixProblem(cell);
   const parts = cell.split(/[\r\n,;/]|(?<=[\dx*]) +(?=\+)/iu).filter((it) => it.trim() !== '');

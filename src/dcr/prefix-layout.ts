@@ -1,39 +1,47 @@
 /** Finds the header of a prefix table, and the columns with the numbers and the pools. */
 import type { TextRecord } from '../base/delimited.ts';
 import { digitsOf, shown } from './prefix-cell.ts';
+import { Columns, fullNumber, plus } from './prefix-columns.ts';
 
 /** The columns are counted from 0. `last` has the ends of the ranges that begin in `prefix`. */
-export interface Layout {
+interface Choice {
   readonly prefix: number;
   readonly last?: number;
+  /** The reason why the choice may be wrong, with the remedy. */
+  readonly doubt?: string;
+  /** The reason why the choice cannot be right, with the remedy. */
+  readonly error?: string;
+}
+
+export interface Layout extends Choice {
   readonly pool: number;
   readonly headerLine: number;
-  readonly warning?: string;
+  /** Names the columns with the prefixes in a message. */
+  readonly source: string;
 }
+
+export const titleRemedy = 'give the right column the title "prefix"';
 
 /** The usual titles of the prefix column, the most certain first. */
 const prefixTitles = [/^prefix(?:es)?$/iu, /prefix/iu, /number|\bcodes?\b|\bdids?\b|e\.?164/iu];
 const poolTitles = [/^pools?$/iu, /^(?:\w+[ _-])?pool(?:[ _-]\w+)?$/iu];
-const numberTitle = /prefix|number|nummer|phone|\b(?:tel|codes?|dids?|ddis?|msisdn)\b|e\.?164/iu;
-const otherTitle =
-  /customer|client|account|order|contract|invoice|ticket|serial|kunde|\b(?:ext|extension|id)\b/iu;
 const rangeTitles = [/^(?:from|start|first|begin|von)$/iu, /^(?:to|end|last|bis)$/iu];
 const rangeNouns =
   /number|prefix|range|block|(?:tele)?phone|did|ddi|e\.?164|\b(?:no|of|in)\b|\W/giu;
-const plus = /^\W*\+/u;
-const fullNumber = /^\W*\+|(?:\d\D*){9}/u;
 const dateOrTime = /\d:\d\d|^(?:\d{4}([-./])\d\d?\1\d\d?|\d\d?([-./])\d\d?\2\d\d(?:\d\d)?)$/u;
 
-/** Finds the columns by their titles, or else takes the first two. Titles and other text above the table are skipped. */
-export function layoutOf(head: readonly TextRecord[], pools: ReadonlySet<string>): Layout {
-  // A row with a known pool is never skipped, so that a mistake in the first prefix is reported.
-  const known = head.findIndex(({ cells }) => cells.some((cell) => pools.has(cell.toLowerCase())));
-  const above = known < 0 ? head : head.slice(0, known);
-  const hasNumber = ({ cells }: TextRecord): boolean =>
-    cells.some((it) => /^[+=']*\d/u.test(it) || digitsOf(it) !== undefined);
-  const header =
-    above.find((row) => !hasNumber(row) && row.cells.some((it) => poolTitles[1]!.test(it))) ??
-    above.slice(0, [...above.map(hasNumber), true].indexOf(true)).at(-1);
+/**
+ * Finds the columns by their titles. Without a title, the prefixes are expected beside the pools, or else in the first
+ * column. Other text above the table is skipped.
+ *
+ * @param comment the last row above the table that begins with `#` and has several cells
+ */
+export function layoutOf(
+  head: readonly TextRecord[],
+  pools: ReadonlySet<string>,
+  comment?: TextRecord,
+): Layout {
+  const header = headerOf(head, pools, comment);
   const titles = header?.cells ?? [];
   const find = (patterns: readonly RegExp[]): number | undefined =>
     patterns.map((it) => titles.findIndex((title) => it.test(title))).find((at) => at >= 0);
@@ -41,69 +49,140 @@ export function layoutOf(head: readonly TextRecord[], pools: ReadonlySet<string>
   const pool = find(poolTitles);
   const usual = find(prefixTitles) ?? (pool === undefined ? start : pool + (pool > start ? -1 : 1));
   const headerLine = header?.line ?? 0;
-  const found = numberColumns(
+  const columns = new Columns(
     titles,
     head.filter(({ line }) => line > headerLine),
-    usual,
   );
-  return { ...found, pool: pool ?? (found.last ?? found.prefix) + 1, headerLine };
+  const found = rangeColumns(columns, usual) ?? singleColumn(columns, usual, pool);
+  const source = [found.prefix, found.last ?? []]
+    .flat()
+    .map((at) => columns.name(at))
+    .join(' and ');
+  return { ...found, pool: pool ?? (found.last ?? found.prefix) + 1, headerLine, source };
 }
 
-/** Keeps the usual column, unless it is one end of a range or clearly holds something other than telephone numbers. */
-function numberColumns(
-  titles: readonly string[],
-  rows: readonly TextRecord[],
+function headerOf(
+  head: readonly TextRecord[],
+  pools: ReadonlySet<string>,
+  comment: TextRecord | undefined,
+): TextRecord | undefined {
+  // A row with a known pool is never skipped, so that a mistake in the first prefix is reported.
+  const known = head.findIndex(({ cells }) => cells.some((cell) => pools.has(cell.toLowerCase())));
+  const above = known < 0 ? head : head.slice(0, known);
+  const hasNumber = ({ cells }: TextRecord): boolean =>
+    cells.some((it) => /^[+=']*\d/u.test(it) || digitsOf(it) !== undefined);
+  return (
+    above.find((row) => !hasNumber(row) && row.cells.some((it) => poolTitles[1]!.test(it))) ??
+    commentedHeader(comment, head, pools) ??
+    above.slice(0, [...above.map(hasNumber), true].indexOf(true)).at(-1)
+  );
+}
+
+/** Recognises headers such as `# pool,prefix` and `#,pool,number`, if they fit the next row. */
+function commentedHeader(
+  comment: TextRecord | undefined,
+  head: readonly TextRecord[],
+  pools: ReadonlySet<string>,
+): TextRecord | undefined {
+  const first = comment && head.find(({ line }) => line > comment.line);
+  if (comment === undefined || first === undefined) return undefined;
+  const cells = comment.cells.map((cell) => cell.replace(/^#\s*(?=\S)/u, ''));
+  const below = (title: RegExp): string =>
+    first.cells[cells.findIndex((cell) => title.test(cell))] ?? '';
+  const hasPools = pools.has(below(poolTitles[1]!).toLowerCase());
+  const hasPrefixes = /\d/u.test(below(prefixTitles[0]!));
+  const hasRowNumbers = /^[01]$/u.test(below(/^#$/u));
+  return hasPools && (hasPrefixes || hasRowNumbers) ? { ...comment, cells } : undefined;
+}
+
+/** Keeps the usual column, unless it holds something else or the title of another column is clearer. */
+function prefixColumn(columns: Columns, usual: number, pool: number | undefined): number {
+  if (prefixTitles[0]!.test(columns.title(usual))) return usual;
+  const named = columns.named.filter((at) => columns.misfit(at) === undefined);
+  if (!columns.numeric.includes(usual) || columns.misfit(usual) !== undefined)
+    return named.find((at) => columns.hasNumberTitle(at)) ?? named[0] ?? usual;
+  // Pools without a title are expected after the prefixes, so they would move with them.
+  if (pool === undefined || named.includes(usual) || columns.holds(usual, fullNumber)) return usual;
+  return (
+    named.find(
+      (at) =>
+        columns.hasDialCodeTitle(at) && !columns.hasVagueTitle(at) && !columns.repeats(usual, at),
+    ) ?? usual
+  );
+}
+
+/** Chooses the column, and gives any reason why it cannot or may not be the one that the author means. */
+function singleColumn(columns: Columns, usual: number, pool: number | undefined): Choice {
+  const prefix = prefixColumn(columns, usual, pool);
+  if (!prefixTitles[0]!.test(columns.title(prefix))) {
+    const misfit = columns.misfit(prefix);
+    if (misfit !== undefined) return { prefix, error: `it holds ${misfit}; ${titleRemedy}` };
+    const doubt = doubtAbout(columns, prefix, usual, pool);
+    if (doubt !== undefined) return { prefix, doubt: `${doubt}; ${titleRemedy}` };
+  }
+  const ends = rangeEnds(columns);
+  if (ends === undefined || columns.holds(ends[0], dateOrTime)) return { prefix };
+  const remedy =
+    'write a range in one cell, as in "+442079460100 to 199", or rename these columns if they hold no range';
+  return { prefix, doubt: `${ignored(columns, ends)}; ${remedy}` };
+}
+
+function doubtAbout(
+  columns: Columns,
+  prefix: number,
   usual: number,
-): Omit<Layout, 'pool' | 'headerLine'> {
-  const holds = (at: number, text: RegExp) => rows.some(({ cells }) => text.test(cells[at] ?? ''));
-  const title = (at: number): string => (titles[at] ?? '').replaceAll('_', ' ');
-  const isOther = (at: number): boolean =>
-    otherTitle.test(title(at)) &&
-    !/prefix|phone|\bdid/iu.test(title(at)) &&
-    !holds(at, /^\W*\+|\d{10}/u);
-  const numeric = [...titles.keys()].filter((at) => holds(at, /^[^a-z]*\d/iu) && !isOther(at));
-  const named = numeric.filter((at) => numberTitle.test(title(at)));
-  const range = rangeColumns({ holds, title, numeric, named }, usual);
-  if (range !== undefined) return range;
-  if (/prefix/iu.test(title(usual))) return { prefix: usual };
-  const prefix = numeric.includes(usual) ? usual : (named[0] ?? usual);
-  const rival = numeric.find(
-    (at) => at !== prefix && (named.includes(at) || holds(at, /^\+|^\d{10,15}$/u)),
+  pool = prefix + 1,
+): string | undefined {
+  const { numeric, named } = columns;
+  const others = numeric.filter(
+    (at) => at !== prefix && at !== pool && columns.misfit(at) === undefined,
   );
-  if (rival === undefined && !isOther(prefix)) return { prefix };
-  const cause =
-    rival === undefined
-      ? 'its title suggests other numbers'
-      : `${shown(title(rival))} may have the called numbers`;
-  const warning = `the prefixes are read from the column ${shown(title(prefix))}, but ${cause}; give the right column the title "prefix"`;
-  return { prefix, warning };
+  const rival = others.find(
+    (at) =>
+      columns.hasVagueTitle(prefix) ||
+      at === usual ||
+      named.includes(at) ||
+      columns.holds(at, /^\+|^\d{10,15}$/u),
+  );
+  if (rival !== undefined) return `${columns.name(rival)} may have the called numbers`;
+  if (columns.isOther(prefix)) return 'its title suggests other numbers';
+  if (named.includes(prefix) || columns.holds(prefix, plus)) return undefined;
+  const hasAlternative = others.length > 0 || columns.titleCount > 2;
+  return hasAlternative ? 'that is a guess from its position' : undefined;
 }
 
-/** What is known about the columns. `numeric` lists those with numbers, and `named` those whose title says so too. */
-interface Columns {
-  readonly holds: (at: number, text: RegExp) => boolean;
-  readonly title: (at: number) => string;
-  readonly numeric: readonly number[];
-  readonly named: readonly number[];
+function rangeEnds(columns: Columns): readonly [number, number] | undefined {
+  const [first, last] = rangeTitles.map((it) =>
+    columns.numeric.find((at) => it.test(columns.title(at).replaceAll(rangeNouns, ''))),
+  );
+  return first === undefined || last === undefined ? undefined : [first, last];
+}
+
+function ignored(columns: Columns, ends: readonly number[]): string {
+  return `${ends.map((at) => shown(columns.title(at))).join(' and ')} are ignored`;
 }
 
 /** Decides whether columns such as "From" and "To" hold a range of numbers, or the dates or times of a row. */
-function rangeColumns(
-  { holds, title, numeric, named }: Columns,
-  usual: number,
-): Omit<Layout, 'pool' | 'headerLine'> | undefined {
-  const [first, last] = rangeTitles.map((it) =>
-    numeric.find((at) => it.test(title(at).replaceAll(rangeNouns, ''))),
-  );
-  if (first === undefined || last === undefined) return undefined;
-  const others = numeric.filter((at) => at !== first && at !== last);
-  const withPlus = others.find((at) => holds(at, plus) && !holds(first, fullNumber));
+function rangeColumns(columns: Columns, usual: number): Choice | undefined {
+  const ends = rangeEnds(columns);
+  if (ends === undefined) return undefined;
+  const [first, last] = ends;
+  const others = columns.numeric.filter((at) => !ends.includes(at));
+  const hasFullNumbers = columns.holds(first, fullNumber);
+  const withPlus = others.find((at) => columns.holds(at, plus) && !hasFullNumbers);
   const range =
-    withPlus === undefined && !holds(first, dateOrTime) ? { prefix: first, last } : undefined;
+    withPlus === undefined && !columns.holds(first, dateOrTime)
+      ? { prefix: first, last }
+      : undefined;
   if (others.includes(usual))
-    return !named.includes(usual) && holds(first, fullNumber) ? range : undefined;
-  const prefix = withPlus ?? others[0];
-  if (range !== undefined || prefix === undefined) return range;
-  const warning = `the prefixes are read from the column ${shown(title(prefix))}, and ${shown(title(first))} and ${shown(title(last))} are ignored; give the right column the title "prefix"`;
-  return { prefix, warning };
+    return !columns.hasNumberTitle(usual) && hasFullNumbers ? range : undefined;
+  const candidates = others.filter((at) => columns.misfit(at) === undefined);
+  const prefix = withPlus ?? candidates[0];
+  if (prefix === undefined) return range;
+  if (range === undefined) return { prefix, doubt: `${ignored(columns, ends)}; ${titleRemedy}` };
+  if (hasFullNumbers) return range;
+  return {
+    ...range,
+    doubt: `${columns.name(prefix)} is ignored; write both ends as full numbers with "+", or ${titleRemedy}`,
+  };
 }

@@ -6,7 +6,7 @@ import { recordsOf, type TextRecord } from '../base/delimited.ts';
 import { isPoolName } from '../base/pool.ts';
 import { dcrLimits } from './limits.ts';
 import { hasPlus, readCell, readRange, shown } from './prefix-cell.ts';
-import { layoutOf, type Layout } from './prefix-layout.ts';
+import { layoutOf, titleRemedy, type Layout } from './prefix-layout.ts';
 import { PrefixMap } from './prefix-map.ts';
 import type { PrefixRow, PrefixTable } from './prefix-table.ts';
 import { didYouMean, fileError, type RuleError } from './rule-error.ts';
@@ -15,6 +15,8 @@ export type ReadPrefixes =
   | {
       readonly ok: true;
       readonly table: PrefixTable;
+      /** Names the columns from which the prefixes were read. */
+      readonly source: string;
       readonly warnings: readonly RuleError[];
       /** The input of `nationalWarnings`. */
       readonly withoutPlus: readonly RuleError[];
@@ -23,6 +25,9 @@ export type ReadPrefixes =
 
 /** The separator and the header are searched in this many rows that are not empty. */
 const headRowsMax = 20;
+
+/** A doubtful column with only 0 and 1 in this many rows holds flags. Fewer rows may list the countries that share +1. */
+const flagRowsMin = 30;
 
 /**
  * Reads a table. The generator yields after each row, so that its caller can let other work run.
@@ -38,8 +43,9 @@ export function* readPrefixes(
   if (/^(?:PK\x03\x04|ÐÏ\x11)/u.test(text))
     return failure(file, 'the file is a workbook and not text; save it as CSV');
   const separator = separatorOf(text, pools);
-  const layout = layoutOf(headOf(text, separator), pools);
+  const layout = layoutOf(headOf(text, separator), pools, commentAbove(text, separator, pools));
   const builder = new TableBuilder(file, layout, pools);
+  if (layout.error !== undefined) return builder.wrongColumn(layout.error);
   for (const record of recordsOf(text, separator)) {
     if (record.line > layout.headerLine && isFilled(record) && !builder.add(record)) break;
     yield;
@@ -67,6 +73,23 @@ function headOf(text: string, separator: string): TextRecord[] {
   return head;
 }
 
+/** Returns the last row with several cells that begins with `#` and precedes the first row with a pool. */
+function commentAbove(
+  text: string,
+  separator: string,
+  pools: ReadonlySet<string>,
+): TextRecord | undefined {
+  let comment: TextRecord | undefined;
+  let filledRows = 0;
+  for (const record of recordsOf(text, separator)) {
+    const hasPool = record.cells.some((cell) => pools.has(cell.toLowerCase()));
+    if (isFilled(record)) {
+      if (hasPool || ++filledRows === headRowsMax) break;
+    } else if (!hasPool && record.cells.filter(Boolean).length > 1) comment = record;
+  }
+  return comment;
+}
+
 /** Returns the separator that Excel's `sep=` line names, or else the one that best splits the first rows. */
 function separatorOf(text: string, pools: ReadonlySet<string>): string {
   const declared = /^"?sep=([,;|\t])/iu.exec(text)?.[1];
@@ -90,12 +113,14 @@ class TableBuilder {
   readonly #errors: RuleError[] = [];
   readonly #warnings: RuleError[] = [];
   readonly #withoutPlus: RuleError[] = [];
+  #rowCount = 0;
+  #hasOnlyFlags = true;
 
   constructor(file: string, layout: Layout, pools: ReadonlySet<string>) {
     this.#file = file;
     this.#layout = layout;
     this.#pools = new Map([...pools].map((name) => [name, name]));
-    this.#warn(layout.headerLine, layout.warning);
+    if (layout.doubt !== undefined) this.#warnings.push(this.#aboutColumn(layout.doubt));
   }
 
   /** Adds a row, and returns whether the reader should continue. */
@@ -106,12 +131,18 @@ class TableBuilder {
       from && to ? readRange(from, to) : readCell(from || to),
       this.#pools.get(name),
     ];
+    this.#count(from);
     if (typeof read === 'string') return this.#reject(line, 'prefix', read);
     if (pool === undefined) return this.#rejectPool(line, name);
     this.#warn(line, read.warning);
     const bare = read.prefixes.find((it) => it.startsWith('0') || !hasPlus(from || to));
     if (bare !== undefined) this.#withoutPlus.push(this.#at(line, 'prefix', bare));
     return read.prefixes.every((digits) => this.#addPrefix(line, digits, pool));
+  }
+
+  #count(cell: string): void {
+    this.#rowCount++;
+    this.#hasOnlyFlags &&= cell === '0' || cell === '1';
   }
 
   #addPrefix(line: number, digits: string, pool: string): boolean {
@@ -130,6 +161,12 @@ class TableBuilder {
   }
 
   result(): ReadPrefixes {
+    const { doubt, source, prefix } = this.#layout;
+    if (doubt !== undefined && this.#hasOnlyFlags && this.#rowCount >= flagRowsMin)
+      return this.wrongColumn(`it holds only the flags 0 and 1; ${titleRemedy}`);
+    // A wrong guess is the likely cause of errors in the guessed column, so it is reported before them.
+    if (doubt !== undefined && this.#errors[0]?.column === prefix + 1)
+      this.#errors.unshift(this.#aboutColumn(doubt));
     if (this.#errors.length > 0) return { ok: false, errors: this.#errors };
     if (this.#rows.size === 0)
       return failure(
@@ -139,9 +176,23 @@ class TableBuilder {
     return {
       ok: true,
       table: { file: this.#file, rows: this.#rows },
+      source,
       warnings: this.#warnings,
       withoutPlus: this.#withoutPlus,
     };
+  }
+
+  wrongColumn(reason: string): ReadPrefixes {
+    return { ok: false, errors: [this.#aboutColumn(reason)] };
+  }
+
+  #aboutColumn(reason: string): RuleError {
+    const { headerLine, source } = this.#layout;
+    return this.#at(
+      Math.max(headerLine, 1),
+      'prefix',
+      `the prefixes are read from ${source}, but ${reason}`,
+    );
   }
 
   /** Reports an unknown pool only in its first row, because thousands of rows may name it. */

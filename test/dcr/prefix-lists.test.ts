@@ -111,17 +111,33 @@ describe('the columns of a prefix table', () => {
     ['Destination,Start,End,pool\n4420,1.1.2026,31.12.2026,a', '4420', /"Destination"/],
     ['From,To,Channels,Pool\n442079460100,442079460199,30,a', '4420794601'],
     ['Range,From,To,pool\n+4420,20240101,20241231,a', '4420', /from the column "Range"/],
-    ['From,To,Destination,Pool\n0900,1700,+4420,a', '4420'],
-    ['Start,End,Destination,Pool\n0900,1700,4420,a', '4420'],
-    ['Start,End,Destination,Pool\n09:00,17:00,4420,a', '4420'],
-    ['Pool,Destination,From,To\na,4420,2026-01-01,2026-12-31', '4420'],
+    ['From,To,Destination,Pool\n0900,1700,+4420,a', '4420', /"From" and "To" are ignored/],
+    ['Start,End,Destination,Pool\n0900,1700,4420,a', '4420', /guess/],
+    ['Start,End,Destination,Pool\n09:00,17:00,4420,a', '4420', /guess/],
+    ['Pool,Destination,From,To\na,4420,2026-01-01,2026-12-31', '4420', /guess/],
     ['Main line,From,To,Pool\n+33,+4420,+4421,a', '4420 4421'],
     ['From,To,Forward,Pool\n442079460100,442079460199,+442079460000,a', '4420794601'],
     ['From,To,Channels,Pool\n+4420,+4421,30,a', '4420 4421'],
-    ['From,To,Pool\nanyone,4420,a', '4420'],
+    ['From,To,Pool\nanyone,4420,a', '4420', /guess/],
     ['Customer number,Phone number,Pool\n10045,+4420,a', '4420'],
     ['Order number,Account number,Telephone,Pool\n1,10045678,4420,a', '4420'],
     ['DID,Extension number,Pool\n4420,150,a', '4420'],
+    ['Destination,Dialcode,Rate,pool\nLondon,4420,0.012,a', '4420'],
+    ['Phone,Since,pool\n4420,2026-01-31,a', '4420'],
+    ['Vorwahl;Ort;Zone;pool\n4930;Berlin;7;a', '4930', /"Zone" may have/],
+    ['Number of channels,DID,pool\n30,4420,a', '4420'],
+    ['Vorwahl;International;pool\n030;4930;a', '4930', /"Vorwahl" may have/],
+    ['Tech prefix,Code,pool\n999,4420,a', '999', /"Code" may have/],
+    ['Country code,Area,pool\n44,20,a', '44', /"Area" may have/],
+    ['NPA,NXX,pool\n202,555,a', '555', /the column "NXX", but that is a guess/],
+    ['1,a,4420', '1', /^n\.csv:1:1: warning: .*column 1, but that is a guess/],
+    ['44.20,a,0.012\n1.212,a,0.01', '4420 1212'],
+    ['prefix,pool\n0.012,a', '12', /:2:1: warning: 0.012 looks like a rate/],
+    ['Numbers\n#,pool,prefix\n1,a,+4420\n#2,a,+33', '4420'],
+    ['# pool,prefix\na,4420', '4420'],
+    ['# pool,prefix\n4420,a', '4420'],
+    ['Prefix;From;To;pool\n+4420;100;199;a', '4420', /"From" and "To" are ignored/],
+    ['Vorwahl;Von;Bis;pool\n4930;100;199;a', '1', /"Vorwahl" is ignored/],
     ['Phone,Ext,Pool\n4420,150,a', '4420'],
     ['Customer number,Pool\n+4420,a', '4420'],
     ['Customer number,Pool\n10045,a', '10045', /^n\.csv:1:1: warning: .*"Customer number"/],
@@ -172,4 +188,18 @@ describe('a national number in a prefix table', () => {
 it('warns of a second column with full numbers, whatever its title', () => {
   assert.match(messages('Customer number,Line,Pool\n1234567890,442079460150,a'), /"Line" may have/);
   assert.match(messages('Low,High,Pool\n442079460100,442079460199,a'), /"Low" may have/);
+});
+
+describe('a guessed column that cannot hold the prefixes', () => {
+  for (const [text, error] of [
+    ['X,Y,pool\n4420,0.012,a\n4421,1.5,a', /"Y", but it holds rates/],
+    ['X,Enabled,pool\n4420,1,a', /"Enabled", but it holds .*flags/],
+    ['X,Y,pool\n4420,31.01.2026,a', /"Y", but it holds dates/],
+    [`X,Y,pool\n${'4420,1,a\n'.repeat(30)}`, /"Y", but it holds only the flags/],
+    ['X,Y,pool\n4420,6,a\n4421,6,b', /"Y", but that is a guess.*\n.*has the pool b/],
+  ] as const)
+    it(`is rejected with ${error.source}`, () => {
+      assert.match(messages(text), /^n\.csv:1:2: error: /);
+      assert.match(messages(text), error);
+    });
 });

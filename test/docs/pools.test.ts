@@ -145,6 +145,11 @@ describe('the prefix table of the guide', () => {
     assert.match(out, /line 3 +prefix \+4420 in \S+numbers\.csv -> london/);
   });
 
+  it('is summarised by check', async (t) => {
+    const { out } = await run(['check', '-c', saved(t, 'numbers.yaml', 'numbers.csv')]);
+    assert.match(out, /numbers\.csv: 3 prefixes from the column "prefix"\n/);
+  });
+
   it('is validated by check', async (t) => {
     const config = saved(t, 'numbers.yaml', 'numbers.csv', (it) => it.replace(',london', ',londn'));
     const { exitCode, err } = await run(['check', '-c', config]);

@@ -50,6 +50,17 @@ function printFailureAdvice(file: string, config: Config, out: CliOutput): void 
     );
 }
 
+async function printPrefixes(config: Config, out: CliOutput): Promise<void> {
+  const loaded = await loadPrefixes(config, (warning) =>
+    out.err(`${formatRuleWarning(warning)}\n`),
+  );
+  if (loaded === undefined) return;
+  const { file, rows } = loaded.table;
+  out.out(
+    `${file}: ${rows.size} ${rows.size === 1 ? 'prefix' : 'prefixes'} from ${loaded.source}\n`,
+  );
+}
+
 /** Runs `sailring check`. Returns 0 if the configuration, its rules, its TLS files and its module are valid, or else 1. */
 export async function check(
   file: string,
@@ -62,7 +73,7 @@ export async function check(
   const { application = configuredModule(config), runsTopLevel = true } = options;
   const hasModule = application !== undefined && application !== 'demo';
   if (hasModule && !(await checkModule(file, resolve(application), runsTopLevel, out))) return 1;
-  await loadPrefixes(config, (warning) => out.err(`${formatRuleWarning(warning)}\n`));
+  await printPrefixes(config, out);
   for (const text of outdatedFiles(file, config)) out.err(`${file}: warning: ${text}\n`);
   printFailureAdvice(file, config, out);
   for (const text of emergencySummary(config)) out.out(`${file}: ${text}\n`);

@@ -14,6 +14,8 @@ import { dcrLimits } from '../../dcr/limits.ts';
 
 export interface LoadedPrefixes {
   readonly table: PrefixTable;
+  /** Names the columns from which the prefixes were read. */
+  readonly source: string;
   /** The SHA-256 of the file in base64url. */
   readonly digest: string;
 }
@@ -50,6 +52,6 @@ export async function loadPrefixes(
       const countries = new Set(config.trunks.flatMap(({ numbers }) => numbers?.country ?? []));
       [...value.warnings, ...nationalWarnings(value.withoutPlus, [...countries])].forEach(warn);
     }
-    return { table: value.table, digest };
+    return { table: value.table, source: value.source, digest };
   }
 }
