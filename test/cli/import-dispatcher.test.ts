@@ -248,7 +248,8 @@ describe('sailring import of a dispatcher dump', () => {
         dump,
         Buffer.from(`\ufeff${dump.replaceAll('\n', '\r\n')}`, 'utf16le'),
       ]) {
-        const { config } = await imported(content, '--algorithm', '8');
+        const { config, report } = await imported(content, '--algorithm', '8');
+        assert.doesNotMatch(report, /warning/);
         assert.deepEqual(
           config.instances.list.map(({ name, sip: at, priority }) => [
             name,
@@ -282,4 +283,51 @@ describe('sailring import of a dispatcher dump', () => {
       assert.equal(exitCode, 1);
       assert.match(err, error);
     });
+});
+
+describe('sailring import of an SQL script', () => {
+  const into = 'INSERT INTO dispatcher (setid, destination, description)';
+  const row = (host: string, note = ''): string => `${into} VALUES (1, 'sip:${host}', '${note}');`;
+  const [a, b, old] = [row('a'), row('b'), row('old')];
+  for (const [name, script] of Object.entries({
+    'block comments': `/* 📞 */ ${a} /* it's gone; ${old} */ ${b}`,
+    'line comments': `${a} -- gone; ${old}\n# it's gone; ${old}\n${b}`,
+    'nested comments': `${a}\n/* /* why */\n${old}\n*/\n${b}`,
+    'comments that do not nest': `/* /* why */\n${a}\n/* x */\n${b}`,
+    'executable comments': `${a}\n/*!40000 ${b.slice(0, -1)} */;`,
+    'comments between rows': `${into} VALUES\n(1,'sip:a',''), -- x\n-- (1,'sip:old',''),\n(1,/* y */'sip:b','');`,
+    'comment marks in strings': `${row('a', '/* #1 --')}\n${row('b', "it''s */; DELETE FROM dispatcher")}`,
+    'comment marks in COPY': `COPY x (y) FROM stdin;\n/* '\n\\.\n${a}\n/* x */${b}`,
+    'harmless statements': `TRUNCATE dispatcher;\n${a}${b}\nINSERT INTO version VALUES ('dispatcher', 4);\nALTER TABLE dispatcher OWNER TO k;`,
+  }))
+    it(`reads ${name}`, async () => {
+      const { config, report } = await imported(script);
+      assert.equal(config.instances.list.map((server) => server.sip?.host).join(), 'a,b');
+      assert.doesNotMatch(report, /warning/);
+    });
+
+  for (const statement of [
+    "UPDATE `k`.`dispatcher` SET attrs = 'secret';",
+    'delete\nfrom "dispatcher" where id = 1',
+    'TRUNCATE dispatcher;',
+    'ALTER TABLE other RENAME TO dispatcher;',
+    `${into} SELECT 1, 'sip:b', '';`,
+    "INSERT dispatcher SET destination = 'sip:b';",
+    b.replace('INSERT', 'REPLACE'),
+    b.replace(';', ' ON DUPLICATE KEY UPDATE flags = 4;'),
+    `DO $$ BEGIN IF false THEN\n${b}\nEND IF; END $$;`,
+    `/* open\n${b}`,
+    '\\i more.sql',
+    'ROLLBACK;',
+  ])
+    it(`warns of ${JSON.stringify(statement)}`, async () => {
+      const { report } = await imported(`BEGIN;\n${a}\n${statement}`);
+      assert.match(report, /^d\.list:3: warning: .*\n.*skipped the statements .*: 1/m);
+      assert.doesNotMatch(report, /secret/);
+    });
+
+  it('names the statement if no row can be read', async () => {
+    const { err } = await attempt(`\n${into} SELECT 1, 'sip:b', '';`);
+    assert.match(err, /^d\.list:2: error: this statement cannot be applied/);
+  });
 });

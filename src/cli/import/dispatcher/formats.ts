@@ -2,6 +2,7 @@ import { readDelimited } from './delimited.ts';
 import { readList } from './list.ts';
 import { type Rows, openSipsTable } from './row.ts';
 import { readRpc } from './rpc.ts';
+import { sqlText } from './sql-text.ts';
 import { readSql } from './sql.ts';
 
 /*
@@ -19,6 +20,9 @@ const binaries = [
   [/^(?:\x1f[\x8b‹]|PK\x03\x04)/u, 'a compressed file or a spreadsheet'],
 ] as const;
 
+const sqlStart =
+  /^[ \t]*(?:CREATE TABLE|(?:INSERT|REPLACE)[ A-Z_]* INTO|COPY \S+ \(|-- .* dump)/imu;
+
 /** Reads the destinations from a file in any of Kamailio's formats. Returns undefined if the file is something else. */
 export function readDispatcherFile(name: string, content: string): Rows | undefined {
   const text = content.replaceAll(/\r\n?/gu, '\n');
@@ -34,14 +38,21 @@ export function readDispatcherFile(name: string, content: string): Rows | undefi
 }
 
 function readTable(text: string): Rows | undefined {
-  const isSql =
-    /^[ \t]*(?:CREATE TABLE|(?:INSERT|REPLACE)[ A-Z_]* INTO|COPY \S+ \(|-- .* dump)/imu.test(text);
-  const rows = isSql ? readSql(text) : readDelimited(text);
+  const sql = sqlText(text);
+  const isSql = sqlStart.test(text) || sqlStart.test(sql.code);
+  const rows = isSql ? readSql(sql) : readDelimited(text);
   if (rows?.includes(openSipsTable) === true || /"PARTITIONS":|^PARTITION::/mu.test(text))
     return [openSipsTable];
-  if (rows?.length === 0)
-    return unreadable(`${isSql ? 'an SQL dump' : 'a table'} without rows of the table dispatcher`);
-  return rows;
+  if (rows === undefined || rows.some((row) => !('notice' in row))) return rows;
+  const warning = rows.find(({ line }) => line > 0);
+  if (warning !== undefined)
+    return [
+      {
+        line: warning.line,
+        text: `this statement cannot be applied, and the script has no INSERT with VALUES for the table dispatcher; ${remedy}`,
+      },
+    ];
+  return unreadable(`${isSql ? 'an SQL dump' : 'a table'} without rows of the table dispatcher`);
 }
 
 function unreadable(what: string): Rows {

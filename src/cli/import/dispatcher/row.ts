@@ -11,8 +11,14 @@ export interface Row {
   readonly attrs?: string | undefined;
 }
 
+/** A line of the report about input that was not imported. It does not stop the import. */
+export interface Notice {
+  readonly line: number;
+  readonly notice: string;
+}
+
 /** The rows of a file in the order in which Kamailio loads them, with an error in place of each malformed one. */
-export type Rows = readonly (Row | Remark)[];
+export type Rows = readonly (Row | Remark | Notice)[];
 
 const tableColumns = ['id', 'setid', 'destination', 'flags', 'priority', 'attrs', 'description'];
 

@@ -1,4 +1,6 @@
 import { type Rows, rowOf } from './row.ts';
+import { sqlNotices } from './sql-notices.ts';
+import { lineCounter, type SqlText } from './sql-text.ts';
 
 /** The table's name, with an optional schema and the quotes of any dialect. */
 const table = String.raw`(?:[^\s.]+\.)?[\x60"']?dispatcher[\x60"']?`;
@@ -11,21 +13,17 @@ const statement = new RegExp(
   'gimu',
 );
 
-/** Reads the rows of the table `dispatcher` from a dump of mysqldump, pg_dump or sqlite3, and skips all other tables. */
-export function readSql(text: string): Rows {
+/** Reads the rows of the table `dispatcher` from a dump of mysqldump, pg_dump or sqlite3, and reports all other statements. */
+export function readSql({ text, code, string }: SqlText): Rows {
   const created = namesOf(creation.exec(text)?.[1]?.replaceAll(/\([^()]*\)/gu, ''));
-  let [line, counted] = [1, 0];
-  const lineAt = (offset: number): number => {
-    for (; counted < offset; counted++) if (text[counted] === '\n') line++;
-    return line;
-  };
-  // Only MySQL quotes names with backticks, and only MySQL escapes a quote with a backslash.
-  const string = text.includes('`dispatcher`') ? String.raw`'(?:[^'\\]|\\.)*'` : `'[^']*'`;
+  const lineAt = lineCounter(text);
   const value = String.raw`(?:${string}|"[^"]*"|\((?:${string}|[^'()]|\(\d+\))*\)|[^'"(),])*`;
   const tuple = new RegExp(String.raw`\s*,?\s*\((${value}(?:,${value})*)\)`, 'gsuy');
   const cell = new RegExp(`(${value}),`, 'gsuy');
   const rows: Rows[number][] = [];
+  const imported: number[] = [];
   for (const { 0: head, 1: listed, 2: isCopy, index } of text.matchAll(statement)) {
+    imported.push(index + head.search(/\S/u));
     const names = namesOf(listed) ?? created;
     let end = index + head.length;
     const pattern = isCopy === undefined ? tuple : /(?!\\\.)(.+)\n/guy;
@@ -44,7 +42,7 @@ export function readSql(text: string): Rows {
         text: 'the SQL statement is cut off or malformed; dump the table again',
       });
   }
-  return rows;
+  return [...rows, ...sqlNotices(code, imported)];
 }
 
 /** Returns the first word of each column name or definition in a list. */

@@ -8,7 +8,7 @@ import type { Remark } from '../remark.ts';
 import type { Translation } from '../translation.ts';
 import { type DispatcherAlgorithm, unknownAlgorithm } from './algorithms.ts';
 import { type Destination, destinationOf } from './destination.ts';
-import type { Row } from './row.ts';
+import type { Rows } from './row.ts';
 import { type ImportedPool, type PoolServer, poolsOf } from './sets.ts';
 
 /*
@@ -26,11 +26,12 @@ export interface DispatcherOptions {
 
 /** @param folder the path prefix for the files that the new configuration refers to */
 export function translateDispatcher(
-  rows: readonly (Row | Remark)[],
+  rows: Rows,
   folder: string,
   options: DispatcherOptions,
 ): Translation {
-  const read = rows.map((row) => ('text' in row ? row : destinationOf(row)));
+  const read = rows.map((row) => ('setid' in row ? destinationOf(row) : row));
+  const notices = rows.filter((row) => 'notice' in row);
   const faults = read.filter((one) => 'text' in one);
   const destinations = read.filter((one) => 'set' in one);
   if (faults.length > 0) return { ok: false, faults };
@@ -58,7 +59,11 @@ export function translateDispatcher(
     `algorithm: ${algorithm.note}`,
     `rules: ${rules.name} sends every call to pool ${first.name}${pools.length > 1 ? '; add a rule for each other set that your script selects' : ''}`,
   ];
-  const remarks = [...report, ...assumptions.map((text) => ({ line: 0, text }))];
+  const remarks = [
+    ...report,
+    ...assumptions.map((text) => ({ line: 0, text })),
+    ...notices.map(({ line, notice }) => ({ line, text: notice })),
+  ];
   return { ok: true, file: { lines, rules, needsStampKey }, report: remarks };
 }
 
