@@ -2,7 +2,7 @@ import { dirname, resolve } from 'node:path';
 import { formatHostPort } from '../base/network.ts';
 import { isWildcard } from './address.ts';
 import { machine, readConfigText } from './parse.ts';
-import { valueError, type Problem } from './problem.ts';
+import { valueError, type ConfigError, type Problem } from './problem.ts';
 import { configLimits } from './limits.ts';
 import { type ConfigWorld, Resolver } from './resolve.ts';
 import { admin } from './sections/admin.ts';
@@ -38,7 +38,7 @@ export function parseAdminAccess(
   world: ConfigWorld = machine,
 ): AdminAccess {
   const source = readableSource(text, path);
-  const [broken] = source.yamlProblems();
+  const broken = syntaxProblem(source, text);
   if (broken !== undefined) return { ok: false, problem: broken };
   const content = source.content();
   if (!content.ok) return content;
@@ -49,12 +49,7 @@ export function parseAdminAccess(
     ...(token === undefined ? {} : { token }),
   });
   if (values.errors.length > 0 || !parsed.success || parsed.data.listen.port === 0) {
-    const unusable = valueError(
-      ['admin'],
-      'the admin section is invalid or has no fixed port',
-      'run "sailring check" on this file, or pass --admin',
-    );
-    return { ok: false, problem: source.problems([values.errors[0] ?? unusable])[0]! };
+    return { ok: false, problem: sectionProblem(source, values.errors) };
   }
   const resolver = new Resolver(dirname(resolve(path)), world);
   const { listen: bound, token: secret } = parsed.data;
@@ -67,13 +62,29 @@ export function parseAdminAccess(
   };
 }
 
+function syntaxProblem(source: YamlSource, text: string): Problem | undefined {
+  // Keys that are indented with no-break spaces leave the section empty, and its defaults may name another peer.
+  const isMisindented = /^admin:.*\n[^\P{Zs} ]/mu.test(text);
+  return source.yamlProblems()[0] ?? (isMisindented ? source.pastedCause() : undefined);
+}
+
+function sectionProblem(source: YamlSource, errors: readonly ConfigError[]): Problem {
+  const unusable = valueError(
+    ['admin'],
+    'the admin section is invalid or has no fixed port',
+    'run "sailring check" on this file, or pass --admin',
+  );
+  const problems = source.problems([errors[0] ?? unusable]);
+  return source.pastedIn(problems)[0] ?? problems[0]!;
+}
+
 /** Returns the whole file, or its `admin` section alone if a syntax error elsewhere would keep `sailring status` from naming it. */
 function readableSource(text: string, path: string): YamlSource {
   const parse = (yaml: string): YamlSource =>
     new YamlSource(yaml, path, 'typed', configLimits.yamlTokensMax);
   const whole = parse(text);
   if (whole.yamlProblems().length === 0) return whole;
-  const section = /^admin:.*(?:\r?\n(?:[ #}].*)?$)*/mu.exec(text);
+  const section = /^admin:.*(?:\r?\n(?:[\p{Zs}\t#}].*)?$)*/mu.exec(text);
   // Without such a section, the defaults apply only if the file cannot have one in another form.
   if (section === null) return /^[^#]*\badmin["']?\s*:/mu.test(text) ? whole : parse('admin: {}');
   const alone = parse(text.slice(0, section.index).replaceAll(/[^\n]/gu, '') + section[0]);

@@ -33,12 +33,13 @@ export function pastedCharacters(
   areSyntaxErrors: boolean,
 ): Problem[] {
   if (problems.length === 0) return [];
-  const lines = text.split('\n').map((line) => line.replace(/(?:^|[ \t])#.*/u, ''));
+  const lines = uncommentedLines(text);
   // A line that only looks blank continues the value before it.
   const suspects = new Set(
     problems.flatMap(({ line }) => (lines[line]?.trim() === '' ? [line - 1, line] : line - 1)),
   );
   if (areSyntaxErrors) suspects.add(lines.findIndex((line) => unseen.test(line)));
+  else for (const { line } of problems) suspects.add(unseenInBlock(lines, line));
   // JSON may be indented with tabs.
   const forbidsTabs = areSyntaxErrors && !/^\s*[{[]/u.test(text);
   return lines.flatMap((line, at) => {
@@ -50,6 +51,58 @@ export function pastedCharacters(
     const { offset, message, remedy } = found;
     return { file: problems[0]!.file, line: at + 1, column: offset + 1, message, remedy };
   });
+}
+
+/** Finds the first line of a Markdown code fence. A fence within a block of text is part of that value. */
+export function markdownFence(text: string, file: string): Problem | undefined {
+  const lines = syntaxLines(text);
+  const at = lines.findIndex((line) => /^\s*(?:```|~~~)/u.test(line));
+  if (at < 0) return undefined;
+  const message = 'this line is a Markdown code fence, which is not YAML';
+  const remedy = 'delete the opening and closing fences, and any text outside them';
+  return { file, line: at + 1, column: lines[at]!.search(/\S/u) + 1, message, remedy };
+}
+
+/**
+ * Finds the first special space outside comments, quotes and blocks of text. Such a space often leaves the YAML valid
+ * but changes its structure, so it explains failures that have no line of their own.
+ */
+export function pastedSpace(text: string, file: string): Problem | undefined {
+  const lines = syntaxLines(text).map((line) =>
+    line.replaceAll(/'[^']*'|"[^"]*"/gu, (quoted) => ' '.repeat(quoted.length)),
+  );
+  const at = lines.findIndex((line) => space.test(line));
+  if (at < 0) return undefined;
+  const { 0: character, index } = space.exec(lines[at]!)!;
+  const { message, remedy } = firstPasted(character)!;
+  return { file, line: at + 1, column: index + 1, message, remedy };
+}
+
+function uncommentedLines(text: string): string[] {
+  return text.split('\n').map((line) => line.replace(/(?:^|[ \t])#.*/u, ''));
+}
+
+/** Returns the lines of a file without comments and blocks of text. */
+function syntaxLines(text: string): string[] {
+  const lines = uncommentedLines(text);
+  for (let line = 1; line <= lines.length; line++) lines.fill('', line, blockEnd(lines, line));
+  return lines;
+}
+
+/** Returns the number of the last line of the block of text that a line opens with `|` or `>`, or else `line`. */
+function blockEnd(lines: readonly string[], line: number): number {
+  const opening = lines[line - 1] ?? '';
+  if (!/ [|>][-+\d]* *$/u.test(opening)) return line;
+  const indentation = ' '.repeat(opening.search(/[^ -]|- [|>]/u) + 1);
+  let end = line;
+  while (lines[end]?.startsWith(indentation) === true || lines[end]?.trim() === '') end++;
+  return end;
+}
+
+/** Returns the index of the first line with an unseen character in the block of text that a line opens, or else -1. */
+function unseenInBlock(lines: readonly string[], line: number): number {
+  const at = lines.slice(line, blockEnd(lines, line)).findIndex((text) => unseen.test(text));
+  return at < 0 ? at : line + at;
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { Document, Pair, YAMLMap } from 'yaml';
 import { LineCounter, isMap, isNode, isScalar, isSeq } from 'yaml';
 import { configLimits } from './limits.ts';
-import { pastedCharacters } from './pasted-characters.ts';
+import { markdownFence, pastedCharacters, pastedSpace } from './pasted-characters.ts';
 import type { ConfigError, KeyPath, Problem } from './problem.ts';
 import { parseYaml, type YamlError } from './yaml-document.ts';
 
@@ -35,6 +35,9 @@ export class YamlSource {
 
   yamlProblems(): Problem[] {
     if (this.#errors.length === 0) return [];
+    // A fence makes the parser reject every line after it, so its errors would only hide the cause.
+    const fence = markdownFence(this.#text, this.#file);
+    if (fence !== undefined) return [fence];
     const problems = this.#errors
       .slice(0, configLimits.problemsMax)
       .map(({ offset, message, remedy }) => this.#problem(offset, message, remedy));
@@ -43,7 +46,13 @@ export class YamlSource {
 
   /** Reports the invisible and look-alike characters on the lines of `problems`, which they have probably caused. */
   pastedIn(problems: readonly Problem[]): Problem[] {
-    return pastedCharacters(this.#text, problems, false);
+    const fence = problems.length > 0 ? markdownFence(this.#text, this.#file) : undefined;
+    return fence === undefined ? pastedCharacters(this.#text, problems, false) : [fence];
+  }
+
+  /** Returns the fence or special space that has probably caused a failure whose line is unknown. */
+  pastedCause(): Problem | undefined {
+    return markdownFence(this.#text, this.#file) ?? pastedSpace(this.#text, this.#file);
   }
 
   /** Returns the YAML content as plain JavaScript values. Call this only when there are no {@link yamlProblems}. */

@@ -140,7 +140,9 @@ describe('sailring init --settings', () => {
       /^\S+:1:31: warning: .*has bits.*\n$/u,
     ],
     ['sip:\n\tsourceHeader: X-A\n', false, /--settings is not valid YAML in line 2: .*tab/u],
-    ['sip:\n\u00a0 sourceHeader: X-A\n', false, /U\+00A0[^]*unknown key/u],
+    ['sip:\n\u00a0 sourceHeader: X-A\n', false, /line 2: .*U\+00A0[^]*unknown key/u],
+    ['processes:\u00a02\n', false, /line 1: .*U\+00A0/u],
+    ['```yaml\nprocesses: 2\n```\n', false, /line 1: .*Markdown code fence/u],
   ] as const)
     it(`reports ${expected.source}`, async () => {
       const output = new Output();

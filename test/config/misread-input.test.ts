@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { stringify } from 'yaml';
+import { parseAdminAccess } from '../../src/config/admin-access.ts';
 import { formatProblem, formatWarning, parseConfig } from '../../src/config/index.ts';
 
 const world = { hostname: 'host', env: { NETWORK: '192.0.2.0/2' }, readFile: () => undefined };
@@ -107,6 +108,26 @@ describe('a pasted character', () => {
       assert.doesNotMatch(warning, /hunter2/u);
     }
     assert.equal(warningsOf({ dataDir: 'donn\u00e9es\u00a0\u2013 1' }), '');
+  });
+});
+
+describe('pasted YAML', () => {
+  for (const [text, expected] of [
+    ['```yaml\nname: a\n```\n', /^peer\.yaml:1:1: .*Markdown code fence[^\n]*$/u],
+    ['Use this:\n\n  ~~~\n  name: a\n  ~~~\n', /^peer\.yaml:3:3: .*fence/u],
+    ['name: a\n  ```\n', /^peer\.yaml:2:3: .*fence/u],
+    ['dataDir: |\n  ```\nname: [\n', /^(?![^]*fence).*error/u],
+    ['name: |\n  a\n  b\u00a0c\n', /^peer\.yaml:3:4: .*no-break/u],
+  ] as const)
+    it(`is explained in ${JSON.stringify(text)}`, () =>
+      assert.match(linesOf(text).join('\n'), expected));
+
+  it('does not send commands to the default admin port', () => {
+    for (const indentation of ['\t', '\u00a0 ']) {
+      const access = parseAdminAccess(`admin:\n${indentation}listen: { port: 1 }\n`, 'p', world);
+      assert.ok(!access.ok);
+      assert.match(formatProblem(access.problem), /^p:2:1: .*U\+00(?:09|A0)/u);
+    }
   });
 });
 

@@ -39,7 +39,7 @@ import {
   missingServerWarnings,
   serversOfSettings,
 } from './settings-servers.ts';
-import { settingsWarnings } from './settings-warnings.ts';
+import { namingPastedCause, settingsWarnings } from './settings-warnings.ts';
 import { type ResolvedHost, type Site, type SiteDescription, resolveSite } from './site.ts';
 import { type SiteChange, SitePlan } from './site-plan.ts';
 
@@ -98,7 +98,9 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
   requireLastingAuthority(saved, output);
   const requested = requestedSetUp(texts, options);
   const inputs = readInputs(savedInputs(output), options);
-  const setUp = setUpOf(saved.setUp, requested, inputs, isOverwriting);
+  const setUp = namingPastedCause(inputs.settings, () =>
+    setUpOf(saved.setUp, requested, inputs, isOverwriting),
+  );
   if (before !== undefined && !isOverwriting) rejectNewInputs(before.inputs, inputs);
   const secrets = new Map([
     [hostFiles.gossipKey, saved.gossipKey],
@@ -106,9 +108,8 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
     [hostFiles.adminToken, saved.adminToken],
     [hostFiles.readToken, saved.readToken],
   ]);
-  const after = resolveSite(
-    { setUp, inputs, demoRules },
-    { output, secrets, isKeeping: !isOverwriting },
+  const after = namingPastedCause(inputs.settings, () =>
+    resolveSite({ setUp, inputs, demoRules }, { output, secrets, isKeeping: !isOverwriting }),
   );
   const earlier = before && resolveSite(asGenerated(before), { output, secrets, isKeeping: false });
   const named = requested.hosts.map(({ name }) => name);

@@ -46,3 +46,25 @@ export function keysNotIn(wanted: unknown, written: unknown, path: KeyPath = [])
     keysNotIn(inner, written[key], [...path, key]),
   );
 }
+
+/**
+ * Runs a step that uses the settings. If it fails and the settings have a pasted space or fence, the error names that
+ * line first, because the step sees only the misread keys.
+ */
+export function namingPastedCause<Result>(
+  settings: string | undefined,
+  step: () => Result,
+): Result {
+  try {
+    return step();
+  } catch (error) {
+    const source = new YamlSource(settings ?? '', '');
+    // The message about a syntax error already has its cause and its line.
+    const pasted = source.yamlProblems().length === 0 ? source.pastedCause() : undefined;
+    if (pasted === undefined) throw error;
+    const first = `--settings, line ${pasted.line}: ${pasted.message}; ${pasted.remedy}`;
+    throw new Error(`${first}. It may have caused this error: ${(error as Error).message}`, {
+      cause: error,
+    });
+  }
+}

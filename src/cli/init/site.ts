@@ -132,7 +132,10 @@ function resolveText(
     },
   });
   if (result.ok) return { config: result.config, readPaths };
-  return result.problems.map(({ message, remedy }) => `${message}; ${remedy}`).join('. ');
+  // The lines of a generated text mean nothing to the operator, who has not seen it.
+  return result.problems
+    .map(({ line, message, remedy }) => `${isKept ? `line ${line}: ` : ''}${message}; ${remedy}`)
+    .join('. ');
 }
 
 /** Returns the `host:port` at which other machines reach the admin server of a host or of one of its worker processes. */
