@@ -95,14 +95,7 @@ describe('A fetch handler', () => {
     const results: unknown[] = [];
     app.post('/', (c) => {
       const read = sleep(50).then(() => c.req.text());
-      c.executionCtx.waitUntil(
-        read
-          .then(
-            (it) => it.length,
-            (error: Error) => error.message,
-          )
-          .then((it) => results.push(it)),
-      );
+      c.executionCtx.waitUntil(read.then((it) => it.length, String).then((it) => results.push(it)));
       return c.body(null, 202);
     });
     app.get(
@@ -130,7 +123,9 @@ describe('A fetch handler', () => {
   });
 
   it('is not confused with the standard fetch, which a module keeps for its own requests', async (t) => {
-    const fetch = t.mock.method(globalThis, 'fetch', async () => new Response('outside'));
+    const fetch = t.mock.method(globalThis, 'fetch', () =>
+      Promise.resolve(new Response('outside')),
+    );
     const { browser } = await keyedSite(() => ({ fetch }) as never, { peers: 1 });
     assert.equal((await browser.fetch('/')).status, 404);
   });
