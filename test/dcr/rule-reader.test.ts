@@ -403,7 +403,7 @@ describe('warnings of a rule file', () => {
     ['http', uri('/rooms/&lt;int:id>'), '"<int:id>" is no placeholder'],
     ['http', uri('/rooms/[roomId]'), '"[roomId]" is no placeholder'],
     ['http', '<header name=":path"><match>/rooms/:id</match></header>', '":id" is no placeholder'],
-    ['http', uri('/rooms/*'), 'fixed text'],
+    ['http', uri('/rooms/*'), 'only repeats the slash'],
     ['http', uri('^/api/*/rooms/([0-9]+)'), 'only repeats the slash'],
     ['http', uri('^/(rooms|halls)/([0-9]+)'), 'only the first group'],
     ['sip', uri('^(sips?):([^@]+)@'), 'only the first group'],
@@ -461,7 +461,7 @@ describe('warnings of a rule file', () => {
       '<header name="Rooms" return="request.Room"><notexist/></header>',
     ];
     for (const rule of rules) assert.deepEqual(warningsOf('sip', rule), [], rule);
-    assert.deepEqual(warningsOf('http', uri('^/?rooms/([^/]+)')), []);
+    assert.deepEqual(warningsOf('http', uri('^/?rooms/([^/?]+)')), []);
   });
 
   it('do not suggest a header for a Kamailio pseudo-variable', () => {

@@ -10,8 +10,11 @@ interface Graded {
   readonly breadth: number;
 }
 
-const advice =
-  'the first rule with a value wins, also in <if>, so put the narrower rule first or combine both with <and>';
+function adviceFor(rule: Rule): string {
+  return 'kind' in rule
+    ? 'the first rule with a value wins, so put the narrower rule first'
+    : '<if> has no "then" and returns its first value, so use <and> for a condition with a result';
+}
 
 /**
  * Warns about rules that cannot be reached, because earlier ones take their requests.
@@ -30,7 +33,7 @@ export function checkOrder(
     const cause =
       (broadest && takenByBroader(graded, broadest, section)) ??
       takenBySame(rule, earlier, section);
-    if (cause !== undefined) section.warn(rule.position, `${cause}; ${advice}`);
+    if (cause !== undefined) section.warn(rule.position, `${cause}; ${adviceFor(rule)}`);
     else for (const list of listsOf(rule)) checkOrder(list, section, earlier);
     if (graded.breadth > (broadest?.breadth ?? breadths.some)) broadest = graded;
     for (const leaf of sufficientLeavesOf(rule)) {

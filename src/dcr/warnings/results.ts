@@ -24,7 +24,10 @@ export function checkResults(
     const use = { ...outer, isFallback: outer.isFallback || at > 0 };
     if ('children' in rule) checkChildren(rule, section, use);
     else {
-      const mistake = sameForAll(rule, section, use) ?? excessText(rule, section, use);
+      const mistake =
+        sameForAll(rule, section, use) ??
+        excessText(rule, section, use) ??
+        excessQuery(rule, section, use);
       if (mistake !== undefined) section.warn(rule.position, mistake);
     }
   }
@@ -60,7 +63,7 @@ function sameForAll(rule: LeafRule | ElseNode, section: Section, use: Use): stri
   if (use.isPart) return undefined;
   const part = section.result === 'pool' ? undefined : sharedPartOf(rule, use);
   if (part !== undefined)
-    return `the routing key is the ${part}, so all such requests go to one instance; set "return" to what they should share, as in ${section.protocol === 'sip' ? 'request.from.uri.user' : 'cookie.user'}`;
+    return `the routing key is the ${part}, so all such requests go to one instance; set "return" to what they should share, as in ${section.protocol === 'sip' ? 'request.from.uri.user' : 'cookie.user'}, or make this rule the first in an <and> if it is only a condition`;
   const match = capturing(rule);
   return match && groupMistake(match, section);
 }
@@ -118,4 +121,19 @@ function exampleValueOf(
         wanted: examples.automatonOf(match),
       });
   return match.pattern.value(text ?? '') ?? undefined;
+}
+
+/** Finds a group that is meant for a part of the path, and runs on into the query. */
+function excessQuery(
+  rule: LeafRule | ElseNode,
+  section: Section,
+  { change }: Use,
+): string | undefined {
+  const { protocol, examples, result } = section;
+  const match = capturing(rule);
+  if (protocol !== 'http' || match === undefined || nameOf(match) !== 'uri') return undefined;
+  const path = examples.find({ form: formOf('/[^?&=]*'), wanted: examples.automatonOf(match) });
+  const value = path && change(match.pattern.value(`${path}?page=2`) ?? '');
+  if (value?.endsWith('=2') !== true) return undefined;
+  return `the ${result} contains the query, as in ${value}; end the group earlier, for example with [^/?]+`;
 }

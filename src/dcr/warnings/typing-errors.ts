@@ -26,7 +26,7 @@ export function mistypedReturn(item: Exclude<LeafRule, MatchRule>): string | und
 
 /** Names that differ in a digit or in a short word, as `X-CID` and `X-DID` do, are often different on purpose. */
 function isMistyped(one: string, other: string): boolean {
-  if (one === other) return true;
+  if (one.replaceAll('_', '-') === other.replaceAll('_', '-')) return true;
   if (Math.max(one.length, other.length) > warningLimits.suggestionLengthMax) return false;
   const longWords = (name: string): string => name.match(/[a-z]{4,}/gu)?.join() ?? '';
   return longWords(one) !== longWords(other) && editDistance(one, other) === 1;
@@ -39,6 +39,8 @@ const placeholder =
 /** Finds the punctuation of a URI or of a route pattern that a regular expression reads in another way. */
 export function mistypedExpression(rule: MatchRule, protocol: Protocol): string | undefined {
   const { text } = rule.pattern;
+  if (/^(?:~\*? ?|\/)\^/u.test(text))
+    return 'nothing can come before "^"; write the expression without "~" or enclosing slashes';
   if (protocol === 'http')
     return ['uri', 'header :path'].includes(nameOf(rule)) ? mistypedPath(text) : undefined;
   const sign = /(?:sip|s\?|sips|tel):([+*])[\d[(\\]/u.exec(text)?.[1];
@@ -52,6 +54,8 @@ function mistypedPath(expression: string): string | undefined {
   const name = placeholder.exec(expression)?.[0];
   if (name !== undefined) return `"${name}" is no placeholder in a regular expression; ${advice}`;
   if (expression.includes('/*/')) return `"*" only repeats the slash before it; ${advice}`;
+  if (/^\/[\w/-]+\/\*$/u.test(expression))
+    return `"*" only repeats the slash before it, and the rest matches anywhere; write ^${expression.slice(0, -1)} for all paths that begin so`;
   const path = expression.split(/\\\?|\[[?&]/u)[0]!;
   return /[a-z\d/]\?[a-z][\w-]*=/iu.test(path)
     ? '"?" makes the character before it optional; write \\? for the start of the query'

@@ -61,7 +61,8 @@ function totalsText({ rules, requests, skipped, unreadable }: TryReport): Paragr
 
 function sectionText({ name, rules, unmatched }: TryReport['sections'][number]): Paragraph {
   const total = rules.reduce((sum, { requests }) => sum + requests, unmatched.requests);
-  if (total === 0 && rules.length === 0) return [];
+  if (rules.length === 0)
+    return total === 0 ? [] : [`${name}: the file has none, for ${counted(total, 'request')}`];
   const rowsOf = ({ requests, example }: Taken, label: string, remark = ''): string[][] => {
     const row = [figure(requests), percent(requests / total), label];
     if (example === null) return [row];
@@ -72,7 +73,9 @@ function sectionText({ name, rules, unmatched }: TryReport['sections'][number]):
     rowsOf(
       rule,
       rule.line === 0 ? rule.element : `line ${rule.line}: ${rule.element}`,
-      rule.isConstant ? `, the same for all ${figure(rule.requests)}` : '',
+      rule.isConstant && name.endsWith('rules')
+        ? `, the same for all ${figure(rule.requests)}`
+        : '',
     ),
   );
   return [name, ...figureTable([...rows, ...rowsOf(unmatched, unmatchedLabels[name])])];
@@ -142,7 +145,7 @@ function missingText(missing: readonly Cause[]): Paragraph {
   if (missing.length === 0) return [];
   return [
     ...causesText('Warning: the rules read what the input does not record', missing),
-    '  These parts counted as absent, so real requests may get other keys or pools. Use a capture to try them.',
+    '  These parts counted as absent, so real requests may get other keys or pools. Use a capture, or begin each log line with the host.',
   ];
 }
 
