@@ -303,3 +303,11 @@ describe('dcr try fails', () => {
       assert.match(err, message);
     });
 });
+
+it('the prefix of a Kubernetes container log is not a virtual host', async () => {
+  const hosts = xml(`<http-rules>${header('Host')}</http-rules>`);
+  const lines = ['', 'a.example '].map((host) =>
+    logged('/', `2026-01-02T03:04:05.1Z stdout F ${host}192.0.2.7 - -`),
+  );
+  assert.deepEqual(keysOf(await tried(hosts, lines)), ['a.example=1']);
+});

@@ -10,7 +10,8 @@ const logEntry = new RegExp(
   'u',
 );
 const requestLine = /^(\S+) (\S+) HTTP\/\d(?:\.\d)?$/u;
-const virtualHost = /^(?:[a-z\d][\w.-]*|\[[\da-f:]+\])(?::\d+)?$/iu;
+/** A single letter is not a host, but the flag in the prefix "stdout F" of a Kubernetes container log. */
+const virtualHost = /^(?:[a-z\d][\w.-]+|\[[\da-f:]+\])(?::\d+)?$/iu;
 const escapedControls: Readonly<Record<string, string>> = { t: '\t', n: ' ', r: ' ' };
 
 /**
