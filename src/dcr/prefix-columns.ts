@@ -8,7 +8,8 @@ const numberTitle = /prefix|number|nummer|phone|\b(?:tel|codes?|dids?|ddis?|msis
 const otherTitle =
   /customer|client|account|order|contract|invoice|ticket|serial|kunde|\b(?:ext|extension|id)\b/iu;
 /** These titles name a number or a code, but often not the whole called number. */
-const vagueTitle = /country|landes|zip|post|\b(?:row|line|tech|strip)\b|contact|caller|source/iu;
+const vagueTitle =
+  /country|landes|zip|post|\b(?:row|line|tech|strip|rate|number of)\b|contact|caller|source/iu;
 const quantityTitle =
   /(?:\brate|price|cost|\bfee|preis|increment|interval|priority|weight|channels|length|active|aktiv|enabled|status)(?: ?[(/].*)?$/iu;
 const smallNumber = /^\d{1,2}(?:[.,]\d+)?$/u;
@@ -80,7 +81,9 @@ export class Columns {
     const cells = this.#cells(at);
     if (cells.length === 0) return undefined;
     if (cells.every((cell) => date.test(cell))) return `dates such as ${shown(cells[0]!)}`;
-    const isQuantity = quantityTitle.test(this.title(at)) || this.holds(at, /^0[.,]\d/u);
+    const isTitledSo =
+      quantityTitle.test(this.title(at)) && !/^(?:prefix(?! length)|code)/iu.test(this.title(at));
+    const isQuantity = isTitledSo || this.holds(at, /^0[.,]\d/u);
     if (!isQuantity || !cells.every((cell) => smallNumber.test(cell))) return undefined;
     return `rates, counts or flags such as ${shown(cells[0]!)}`;
   }

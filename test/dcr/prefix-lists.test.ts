@@ -141,6 +141,8 @@ describe('the columns of a prefix table', () => {
     ['Phone,Ext,Pool\n4420,150,a', '4420'],
     ['Customer number,Pool\n+4420,a', '4420'],
     ['Customer number,Pool\n10045,a', '10045', /^n\.csv:1:1: warning: .*"Customer number"/],
+    ['Prefix active,Pool\n44,a', '44'],
+    ['Rate code,Dest,Pool\n101,4420,a', '101', /warning: .*"Rate code".*"Dest"/],
     ['Number,Phone,Pool\n1,+4420,a', '1', /warning: .*"Number".*"Phone".*title "prefix"/],
     ['Customer number,Contact phone,Pool\n+4420,+33,a', '4420', /"Contact phone"/],
   ] as const)

@@ -42,6 +42,20 @@ describe('a valid rule file gets one warning', () => {
     [/fixed text/u, 'http', match('Host', 'www.example.com')],
     [/fixed text/u, 'http', uri('^/(rooms)/\\d+')],
     [/fixed text/u, 'http', uri('^/api(/|$)')],
+    [/only the first group/u, 'http', uri('^/(v1|v2)/rooms/(\\d*)')],
+    [
+      /only the first group/u,
+      'sip',
+      `<and separator="/">${uri('^sip:(8|9)(\\d+)@')}${caller}</and>`,
+    ],
+    [/key is the scheme/u, 'sip', uri('(\\w+)')],
+    [/REGISTER has no user/u, 'sip', match(':method', 'REGISTER', 'return="request.uri.user"')],
+    [
+      /^2: .*takes all/u,
+      'sip',
+      uri('^sip:\\d+@', 'return="request.uri.user"'),
+      uri('^sip:9(\\d+)@'),
+    ],
     [/last repetition/u, 'sip', uri('^sip:([0-9])+@')],
     [/contains a tag/u, 'sip', header('From')],
     [/contains a tag/u, 'sip', `<upper>${header('f')}</upper>`],
@@ -130,6 +144,8 @@ describe('a correct rule file gets no warning', () => {
       match('From', '@([^>;]+)'),
     ],
     ['sip-pools', header('To', 'method')],
+    ['sip', match('Event', ';id=(\\w+)'), match('P-Asserted-Identity', '^tel:(\\+\\d+)')],
+    ['http-pools', pool('^/café'), pool('^/cafè'), uri('^/(api|static)/(.+)')],
     ['http', uri('[?&]meeting=(\\d+)', 'parameter="meeting"'), uri('[?&]rooms?id=(\\d+)')],
     [
       'http',
@@ -165,6 +181,14 @@ describe('the search for mistakes', () => {
   it('ends for an expression with exponentially many states', () => {
     const rule = match('Room', '(a[ab]{40})$');
     assert.deepEqual(warningsOf('sip', [rule, rule]), []);
+  });
+
+  it('ends for replacements that multiply a text', () => {
+    const open = `<replace match="." with="${'x'.repeat(60)}">`;
+    assert.deepEqual(
+      warningsOf('sip', [open.repeat(9) + header('From') + '</replace>'.repeat(9)]),
+      [],
+    );
   });
 
   it('finds an example exactly if the engine has one', () => {

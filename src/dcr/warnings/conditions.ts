@@ -20,9 +20,20 @@ function mistakeOf(rule: LeafRule, section: Section): string | undefined {
   if (rule.kind !== 'match') return mistypedReturn(rule);
   return (
     mistypedExpression(rule, section.protocol) ??
+    userOfRegister(rule) ??
     unreadParameter(rule, section) ??
     impossibleMatch(rule, section)
   );
+}
+
+/** The Request-URI of a REGISTER names only the domain (RFC 3261 section 10.2). */
+function userOfRegister(rule: MatchRule): string | undefined {
+  const { pattern, value } = rule;
+  const isRegister = nameOf(rule) === 'header :method' && pattern.occursIn('REGISTER');
+  const readsUser = value?.source.kind === 'request-uri' && !value.text.endsWith('.host');
+  return isRegister && readsUser
+    ? 'the Request-URI of a REGISTER has no user; return request.to.uri.user'
+    : undefined;
 }
 
 /** An expression that spells out the start of a URI shows that the parameter is meant only as a condition. */

@@ -37,7 +37,10 @@ const items: Readonly<Record<Protocol, Readonly<Record<string, Item>>>> = {
       example: `${exampleAddress};tag=${exampleTag}`,
       ordinary: `${ordinaryAddress};tag=${exampleTag}`,
     },
-    'header p-asserted-identity': { form: address + parameters, example: exampleAddress },
+    'header p-asserted-identity': {
+      form: `${address}${parameters}|${sipUri}`,
+      example: exampleAddress,
+    },
     'header via': mandatory(`SIP/2.0/UDP 192.0.2.1;branch=z9hG4bK${exampleTag}`),
     'header call-id': mandatory('1234@192.0.2.1'),
     'header cseq': mandatory('1 INVITE'),

@@ -37,7 +37,8 @@ export function checkOrder(
     else for (const list of listsOf(rule)) checkOrder(list, section, earlier);
     if (graded.breadth > (broadest?.breadth ?? breadths.some)) broadest = graded;
     for (const leaf of sufficientLeavesOf(rule)) {
-      if (ofResult(leaf, section) === breadths.all) earlier.push(leaf);
+      const needed = nameOf(leaf) === 'uri' ? breadths.calls : breadths.all;
+      if (ofResult(leaf, section) >= needed) earlier.push(leaf);
     }
   }
 }
@@ -114,6 +115,8 @@ function widerExpression(
   if (example === undefined) return undefined;
   return rivals.find((rival) => {
     if (rival.kind !== 'match' || rival.parameter !== undefined) return false;
+    // The automata cannot tell one character outside ASCII from another.
+    if (/[^ -~]/u.test(rival.pattern.text)) return false;
     // One example rules out most rivals at little cost.
     const { pattern, isCondition } = rival;
     if (isCondition ? !pattern.occursIn(example) : pattern.value(example) === null) return false;

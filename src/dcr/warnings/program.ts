@@ -22,7 +22,7 @@ const operations = {
 const assertionMasks = { start: 0b0101, end: 0b1010, word: 0b11_0000 };
 
 /** Stands for all characters outside printable ASCII. */
-const otherCharacter = 'é';
+export const otherCharacter = 'é';
 
 /** The characters of which examples are made, with the plainest first. */
 export const alphabet: readonly string[] = [
@@ -34,7 +34,8 @@ export const alphabet: readonly string[] = [
 export class Program {
   readonly start: number;
   readonly #instructions: readonly Instruction[];
-  readonly #characters: (readonly string[] | undefined)[] = [];
+  /** The repetitions of a character class share its ranges. */
+  readonly #characters = new Map<Int32Array, readonly string[]>();
 
   constructor(expression: RE2JS) {
     const { inst, start } = expression.re2().prog as { inst: Instruction[]; start: number };
@@ -60,7 +61,9 @@ export class Program {
   charactersOf(at: number): readonly string[] | undefined {
     const instruction = this.#instructions[at]!;
     if (instruction.op < operations.firstRune) return undefined;
-    return (this.#characters[at] ??= charactersOf(instruction));
+    const characters = this.#characters.get(instruction.runes) ?? charactersOf(instruction);
+    this.#characters.set(instruction.runes, characters);
+    return characters;
   }
 
   /** Whether an instruction consumes one of several characters that differ in more than their case. */
@@ -103,7 +106,7 @@ export class Program {
 
 function charactersOf(instruction: Instruction): readonly string[] {
   const { op, runes } = instruction;
-  const hasOther = runes.some((it) => it < 32 || it > 126);
+  const hasOther = runes[0]! < 32 || runes.at(-1)! > 126;
   if (op === operations.literal)
     return [hasOther ? otherCharacter : String.fromCodePoint(runes[0]!)];
   return alphabet.filter((it) =>

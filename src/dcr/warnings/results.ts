@@ -1,5 +1,5 @@
 import type { ElseNode, RuleNode } from '../rule-document.ts';
-import { groupMistake } from './groups.ts';
+import { fixedText, wrongGroup } from './groups.ts';
 import { exampleTag, formOf, itemOf, nameOf, type LeafRule, type MatchRule } from './items.ts';
 import type { Section } from './section.ts';
 
@@ -11,6 +11,9 @@ interface Use {
   /** Whether other rules come first, so that the value may be a deliberate default. */
   readonly isFallback: boolean;
 }
+
+/** Nested `replace` elements multiply the length of a text, so each gets only this much of an example. */
+const exampleCharactersMax = 200;
 
 const asResult: Use = { change: (value) => value, isPart: false, isFallback: false };
 
@@ -36,7 +39,10 @@ export function checkResults(
 function checkChildren(rule: Exclude<RuleNode, LeafRule>, section: Section, use: Use): void {
   const { children } = rule;
   if (rule.kind === 'change')
-    checkResults(children, section, { ...use, change: (value) => use.change(rule.change(value)) });
+    checkResults(children, section, {
+      ...use,
+      change: (value) => use.change(rule.change(value.slice(0, exampleCharactersMax))),
+    });
   else if (rule.kind === 'if' && rule.otherwise)
     checkResults([...children, rule.otherwise], section, use);
   else if (rule.kind !== 'and') checkResults(children, section, use);
@@ -60,30 +66,36 @@ function originOf(rule: LeafRule | ElseNode): string {
 }
 
 function sameForAll(rule: LeafRule | ElseNode, section: Section, use: Use): string | undefined {
-  if (use.isPart) return undefined;
-  const part = section.result === 'pool' ? undefined : sharedPartOf(rule, use);
+  const match = capturing(rule);
+  const mistake = match && wrongGroup(match, section);
+  if (mistake !== undefined || use.isPart) return mistake;
+  const part = section.result === 'pool' ? undefined : sharedPartOf(rule, section, use);
   if (part !== undefined)
     return `the routing key is the ${part}, so all such requests go to one instance; set "return" to what they should share, as in ${section.protocol === 'sip' ? 'request.from.uri.user' : 'cookie.user'}, or make this rule the first in an <and> if it is only a condition`;
-  const match = capturing(rule);
-  return match && groupMistake(match, section);
+  return match && fixedText(match, section);
 }
 
 /** Names the part of a request that a rule returns, if nearly all requests have one of a few values there. */
-function sharedPartOf(rule: LeafRule | ElseNode, { isFallback }: Use): string | undefined {
+function sharedPartOf(rule: LeafRule | ElseNode, section: Section, use: Use): string | undefined {
   const [kind, name = ''] = originOf(rule).split(' ');
   if (name === ':method') return 'method';
+  if (capturing(rule))
+    return /^sip:?$/u.test(exampleValueOf(rule, section) ?? '') ? 'scheme' : undefined;
   if (kind === 'header' && uniformHeaders.has(name)) return `value of "${name}"`;
-  const reading = rule.value?.reading;
-  return reading?.kind === 'uri' && reading.part === 'scheme' && !isFallback ? 'scheme' : undefined;
+  const { reading } = rule.value!;
+  if (reading.kind !== 'uri' || use.isFallback) return undefined;
+  return ['scheme', 'port'].find((part) => part === reading.part);
 }
 
 const uniformHeaders: ReadonlySet<string> = new Set([
   'connection',
   'content-type',
+  'cseq',
   'event',
   'expires',
   'max-forwards',
   'upgrade',
+  'user-agent',
 ]);
 
 function excessText(

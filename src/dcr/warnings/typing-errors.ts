@@ -42,18 +42,21 @@ export function mistypedExpression(rule: MatchRule, protocol: Protocol): string 
   if (/^(?:~\*? ?|\/)\^/u.test(text))
     return 'nothing can come before "^"; write the expression without "~" or enclosing slashes';
   if (protocol === 'http')
-    return ['uri', 'header :path'].includes(nameOf(rule)) ? mistypedPath(text) : undefined;
+    return ['uri', 'header :path'].includes(nameOf(rule))
+      ? mistypedPath(text, rule.value === undefined)
+      : undefined;
   const sign = /(?:sip|s\?|sips|tel):([+*])[\d[(\\]/u.exec(text)?.[1];
   return (
     sign && `"${sign}" repeats the colon before it; write \\${sign} for that character of a number`
   );
 }
 
-function mistypedPath(expression: string): string | undefined {
+function mistypedPath(expression: string, isCaptured: boolean): string | undefined {
   const advice = 'write ([^/?]+) for one segment of the path, as in ^/rooms/([^/?]+)';
   const name = placeholder.exec(expression)?.[0];
   if (name !== undefined) return `"${name}" is no placeholder in a regular expression; ${advice}`;
-  if (expression.includes('/*/')) return `"*" only repeats the slash before it; ${advice}`;
+  if (expression.includes('/*/') || (isCaptured && /^[^(]*\w\/\*[^(]*$/u.test(expression)))
+    return `"*" only repeats the slash before it; ${advice}`;
   if (/^\/[\w/-]+\/\*$/u.test(expression))
     return `"*" only repeats the slash before it, and the rest matches anywhere; write ^${expression.slice(0, -1)} for all paths that begin so`;
   const path = expression.split(/\\\?|\[[?&]/u)[0]!;
