@@ -6,6 +6,9 @@ import { Program } from './program.ts';
 /** Ends the search for mistakes in a file that has used up `dcrLimits.warningStepsMax`. */
 export class TooManySteps extends Error {}
 
+/** RE2 takes about this many of its steps in the time of one step of a search. */
+const engineStepsPerStep = 8;
+
 /** A text, and the states to which it leads. An excluded automaton must fail on all paths, so it has a set of states. */
 interface Position {
   readonly text: string;
@@ -55,7 +58,11 @@ export class Examples {
     const first = { text: '', ofForm: initialState, ofWanted: initialState, ofExcluded };
     const positions = new Map<string, Position>([['', first]]);
     for (const position of positions.values()) {
-      if (isFound(search, position)) return position.text;
+      if (isFound(search, position)) {
+        // The caller runs expressions on the text, in a time that grows with both of their sizes.
+        this.spend((position.text.length * search.wanted.program.size) / engineStepsPerStep);
+        return position.text;
+      }
       for (const next of this.#successorsOf(search, position)) {
         const name = `${next.ofForm} ${next.ofWanted} ${next.ofExcluded.join(' ')}`;
         if (!positions.has(name)) positions.set(name, next);

@@ -36,11 +36,12 @@ export function checkOrder(
     if (cause !== undefined) section.warn(rule.position, `${cause}; ${adviceFor(rule)}`);
     else for (const list of listsOf(rule)) checkOrder(list, section, earlier);
     if (graded.breadth > (broadest?.breadth ?? breadths.some)) broadest = graded;
-    for (const leaf of sufficientLeavesOf(rule)) {
-      const needed = nameOf(leaf) === 'uri' ? breadths.calls : breadths.all;
-      if (ofResult(leaf, section) >= needed) earlier.push(leaf);
-    }
+    earlier.push(...sufficientLeavesOf(rule).filter((it) => takesAllItMatches(it, section)));
   }
+}
+
+function takesAllItMatches(rule: LeafRule, section: Section): boolean {
+  return ofResult(rule, section) >= (nameOf(rule) === 'uri' ? breadths.calls : breadths.all);
 }
 
 /** Returns the lists of children in which the first value wins. */
