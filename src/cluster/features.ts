@@ -211,4 +211,10 @@ export const featureLevels = {
   keyMoves: 8,
   /** A resumed peer drops an old INVITE between two connections. An older ingress peer would not send it again. */
   resentInvites: 8,
+  /** The servers that have left DNS are shared. An older peer lacks their table. */
+  unlistedServers: 8,
+  /** `callDurationMs` follows a call to an unlisted host. An older peer would not record the end of that call. */
+  redirectedDuration: 8,
+  /** A resume point may be the body of its NOTIFY. An older peer would let a client send one through a proxy server. */
+  resumeBodies: 8,
 } as const;

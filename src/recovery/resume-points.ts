@@ -7,7 +7,7 @@ import { digestOf } from '../routing/routing-key.ts';
 import type { SipEvents } from '../sip-proxy/events.ts';
 import { resumeHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
 import type { SipStage, Verdict } from '../sip-proxy/stage.ts';
-import { hash64, HeaderId, type SipMessage } from '../sip/index.ts';
+import { hash64, type SipMessage } from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
 import type { RecoveryParts } from './parts.ts';
 import {
@@ -36,6 +36,12 @@ const invalid: Verdict = {
   answer: { status: 400, reason: 'Invalid Resume Point', cause: 'bad-resume-point' },
 };
 
+/** RFC 6665 section 4.1.3 gives this response to a NOTIFY with an unknown event package. */
+const notFromServer: Verdict = {
+  kind: 'answer',
+  answer: { status: 489, reason: 'Bad Event', cause: 'bad-resume-point' },
+};
+
 const invalidMessage = `a server has sent an invalid ${resumeHeader}, so its call will not be recovered; write "none" or DESTINATION/KEY/VALUE in at most ${recoveryLimits.resumeBytesMax} bytes, and percent-encode special characters`;
 
 /** Reads the value of the header. */
@@ -51,22 +57,28 @@ export function readResumePoint(text: string): Resumption['point'] {
   }
 }
 
+/** Reads the point from the header, or else from the body, because FreeSWITCH cannot add a header to a NOTIFY. */
+function pointIn(notify: SipMessage, level: number): Resumption['point'] {
+  const body = level < featureLevels.resumeBodies ? '' : notify.body.toString().trim();
+  const [text = body, ...others] = notify.headers(resumeHeader);
+  // A party may get its server to add headers to a NOTIFY, but not to omit its own.
+  const isAmbiguous = others.length > 0 || notify.headers('event').length > 1;
+  return isAmbiguous ? 'invalid' : readResumePoint(text);
+}
+
 /** Responds to the requests that set a resume point. It runs even without `lostCalls`, so that no client gets one. */
 export function resumeStage(parts: RecoveryParts, events: SipEvents, log: Log<'warn'>): SipStage {
   return {
     name: 'resume-points',
     request: (request) => {
       const { message, sender } = request;
-      if (sender === undefined || message.line(HeaderId.resume) < 0) return request;
-      const packages = message.method === 'NOTIFY' ? message.headers('event') : [];
-      if (message.toTag === undefined || !packages.some((it) => resumeEvent.test(it)))
-        return request;
+      if (message.method !== 'NOTIFY' || message.toTag === undefined) return request;
+      if (!message.headers('event').some((it) => resumeEvent.test(it))) return request;
       // The request ends before the stage that reports it to the access log and the trace.
       events.received(request);
-      // A party may get its server to add headers to a NOTIFY, but not to omit its own.
-      const [text = '', ...others] = message.headers(resumeHeader);
-      const point =
-        others.length === 0 && packages.length === 1 ? readResumePoint(text) : 'invalid';
+      // A proxy server would pass a client's NOTIFY on, and so make it its own.
+      if (sender === undefined) return notFromServer;
+      const point = pointIn(message, parts.view().level);
       save(sender, message, point, parts);
       if (point !== 'invalid') return accepted;
       log.warn({ instance: sender, callId: message.callId }, invalidMessage);

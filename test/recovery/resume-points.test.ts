@@ -207,6 +207,22 @@ describe('a resume point', () => {
     assert.deepEqual(destinationsOf(rig, call), ['room1']);
   });
 
+  it('may be the body of a NOTIFY from the server, but not from the client', () => {
+    const rig = new RecoverySite();
+    const call = rig.conference(1)[0]!;
+    const { name, server, dialog } = rig.legOf(call);
+    const send = server.transactions.request.bind(server.transactions);
+    server.transactions.request = (request, ...rest) =>
+      send({ ...request, body: 'bridge/key\r\n' }, ...rest);
+    const statuses = [dialog, rig.dialogOf(call)].map(
+      (it) => rig.request(it, 'NOTIFY', ['Event: sailring']).status,
+    );
+    assert.deepEqual(statuses, [200, 489]);
+    rig.crash(name);
+    rig.untilAudio([call], 5_000);
+    assert.deepEqual(destinationsOf(rig, call), ['bridge']);
+  });
+
   it('reaches no client, even without lostCalls', () => {
     const rig = new RecoverySite({ lostCalls: 'ignore' });
     const call = rig.conference(1)[0]!;

@@ -27,6 +27,8 @@ export interface Request {
   readonly headers: readonly string[];
   /** The offer of an INVITE, which its CANCEL and ACK leave out. */
   readonly sdp?: string | undefined;
+  /** The body of a request other than INVITE. */
+  readonly body?: string;
   readonly destination: readonly [SipTransport, string];
   /** The local address, if the user agent has two. */
   readonly source?: string;
@@ -100,7 +102,7 @@ export class StrictTransactions {
         ...headers,
         ...this.headers,
       ],
-      method === 'INVITE' ? request.sdp : undefined,
+      method === 'INVITE' ? request.sdp : request.body,
     );
     this.onSend?.(bytes);
     const { pool } = source === this.secondPort?.address ? this.secondPort : this;
