@@ -388,3 +388,15 @@ describe('callDurationMs', () => {
       assert.equal(counters.get('sip_call_duration', reason), 1);
   });
 });
+
+it('a call that has followed a redirection to an unlisted host ends at the limit', () => {
+  const rig = new TimedSite();
+  rig.phone('further', 'UDP', '203.0.113.9:5060');
+  const dial = (to: string) => rig.endsOf(rig.server.call('sip:1@203.0.113.9', undefined, { to }));
+  const [redirected, direct] = ['acme.trunk.invalid', 'example.net'].map((it) =>
+    dial(`sip:1@${it}`),
+  );
+  rig.expectAt(limitMs - 1_000, redirected!, 'established');
+  rig.expectAt(limitMs + 3_000, redirected!, 'ended');
+  rig.expectAt(limitMs + 3_000, direct!, 'established');
+});

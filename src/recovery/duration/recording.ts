@@ -15,6 +15,7 @@ import { partyKey, type Side } from '../saved-calls.ts';
 import { dialogIn, isTargetRefresh, tagsOf } from '../saving.ts';
 import { recoveryLimits } from '../limits.ts';
 import { limitsOf } from '../../sip-proxy/trunks/limits/settings.ts';
+import { timedTrunkOf } from '../../sip-proxy/trunks/limits/timed-trunk.ts';
 import { mergeTimed, type TimedCall, type TimedTables } from './timed-calls.ts';
 
 /** Records the messages of the calls on trunks with `callDurationMs`. timed-calls.ts has the overview. */
@@ -35,8 +36,10 @@ export class Recording {
     // The BYE for the former server of a recovered call does not end the call.
     if (isStandIn && (sender === 'party' || message.method !== 'BYE')) return;
     if (message.toTag !== undefined) return this.inDialog(message, sender, trunk, movedTo);
-    if (trunk !== '' && message.method === 'INVITE')
-      this.#invite(request, trunk, sender === 'party' ? 'incoming' : 'outgoing');
+    const timed =
+      trunk === '' && sender === 'server' ? timedTrunkOf(request, this.#options)?.name : trunk;
+    if (timed && message.method === 'INVITE')
+      this.#invite(request, timed, sender === 'party' ? 'incoming' : 'outgoing');
   }
 
   #invite(request: SipRequest, trunk: string, direction: TrunkDirection): void {
@@ -114,7 +117,8 @@ export class Recording {
 
   #trunkIn(route: string, { callId }: SipMessage, tags: readonly string[]): string | undefined {
     const { stamper } = this.#options;
-    return tags.flatMap((tag) => readFarEnd(route, { callId, tag }, stamper) ?? [])[0]?.trunk;
+    const [farEnd] = tags.flatMap((tag) => readFarEnd(route, { callId, tag }, stamper) ?? []);
+    return farEnd?.trunk ?? farEnd?.border;
   }
 
   #save(message: SipMessage, sender: Side, facts: TimedCall): void {

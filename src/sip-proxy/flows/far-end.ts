@@ -28,7 +28,7 @@ export interface FarEnd {
   readonly trunk?: string | undefined;
   /** Set if the call went to a carrier's address that belongs to no single trunk; see `SipTarget.isCarrier`. */
   readonly isCarrier?: boolean | undefined;
-  /** The trunk whose topology hiding applies, although its other settings do not. */
+  /** The trunk whose topology hiding and `callDurationMs` apply, although its other settings do not. */
   readonly border?: string | undefined;
 }
 

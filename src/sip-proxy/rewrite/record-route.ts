@@ -132,7 +132,7 @@ export function routeOut(
     border,
   }: {
     routeInterface: RouteInterface;
-    border?: { name: string };
+    border?: { name: string } | undefined;
     target?: Partial<SipTarget> | undefined;
   },
   tools: RecordTools,
@@ -193,14 +193,14 @@ function callerParameter(request: SipRequest, { names, stamper }: RecordTools): 
  */
 function calleeParameter(
   target: Partial<SipTarget> | undefined,
-  hidingTrunk: { name: string } | undefined,
+  borderTrunk: { name: string } | undefined,
   { callId }: SipMessage,
   { stamper }: RecordTools,
 ): string {
   const { transport, address, trunk, isCarrier, serverName: name } = target ?? {};
   const isNamed = transport === 'TLS' && name !== address;
   const serverName = isNamed ? name : undefined;
-  const border = trunk === undefined ? hidingTrunk?.name : undefined;
+  const border = trunk === undefined ? borderTrunk?.name : undefined;
   if ((serverName ?? trunk ?? isCarrier ?? border) === undefined) return '';
   return farEndParameter({ serverName, trunk, isCarrier, border }, { callId, tag: '' }, stamper);
 }

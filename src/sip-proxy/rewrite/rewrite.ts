@@ -25,6 +25,7 @@ import { featureLevels } from '../../cluster/features.ts';
 import { tagOfDigest } from '../../ring/index.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
 import { borderParameters, hiddenRequest } from '../trunks/border/border.ts';
+import { timedTrunkOf } from '../trunks/limits/timed-trunk.ts';
 import { hiddenReceiver } from '../trunks/border/receiver.ts';
 
 /** The Max-Forwards value for a request that has none (RFC 3261 section 16.6 step 3). */
@@ -132,7 +133,10 @@ export function rewriteOutgoing(
   tools: RecordTools,
 ): Buffer {
   const hidden = hiddenReceiver(leg, request, tools);
-  const recorded = routeOut(request, stamp, instance, hidden ?? leg, tools);
+  const border =
+    hidden?.border ??
+    (leg.target?.address === undefined ? undefined : timedTrunkOf(request, tools));
+  const recorded = routeOut(request, stamp, instance, { ...leg, border }, tools);
   const contacts = registeredContacts(request, instance, leg.routeInterface, tools);
   const bytes = rewrite(request, stamp, hidden ?? leg, recorded, tools, contacts);
   return hidden === undefined ? bytes : hiddenRequest(bytes, hidden, tools);

@@ -1,0 +1,20 @@
+import { isNewCall } from '../../../calls/trunk-calls.ts';
+import { featureLevels } from '../../../cluster/features.ts';
+import type { PipelineOptions } from '../../ports.ts';
+import { dialledTrunk, trunkInTo, type Dialling } from '../dialled-trunk.ts';
+import type { Trunk } from '../trunks.ts';
+import { limitsOf } from './settings.ts';
+
+/**
+ * Returns the trunk with `callDurationMs` through which a server has dialled a new call. The limit also applies if a
+ * redirection leads the call to a host that belongs to no trunk.
+ */
+export function timedTrunkOf(
+  request: Dialling,
+  { trunks, view }: Pick<PipelineOptions, 'trunks' | 'view'>,
+): Trunk | undefined {
+  if (request.sender === undefined || !isNewCall(request.message)) return undefined;
+  if (view().level < featureLevels.redirectedDuration) return undefined;
+  const trunk = trunks?.named(dialledTrunk(request) ?? trunkInTo(request));
+  return limitsOf(trunk, 'outgoing').callDurationMs === undefined ? undefined : trunk;
+}
