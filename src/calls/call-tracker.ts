@@ -39,6 +39,8 @@ export interface CallTrackerParts {
   readonly onClosedReport: (instance: string) => void;
   /** Called when a call with a trunk has changed, in a shard that this peer keeps. */
   readonly onTrunkCall: (change: TableChange<Call>) => void;
+  /** Called with the final state of such a call. */
+  readonly onTrunkCallEnded: (change: TableChange<Call>) => void;
 }
 
 export class CallTracker {
@@ -70,6 +72,9 @@ export class CallTracker {
       onChange: (change) => {
         if (hasTrunk(change.value ?? change.before)) parts.onTrunkCall(change);
         this.#changed(change);
+      },
+      onEnded: (change) => {
+        if (hasTrunk(change.value)) parts.onTrunkCallEnded(change);
       },
     });
     this.history = new ServerHistory({

@@ -16,7 +16,7 @@ import { at, hasTrunk, isAnswered, type Call } from './call-state.ts';
 import type { CallTracker } from './call-tracker.ts';
 import { legOf, stages, type Stage } from './legs.ts';
 import { callCountLimits, dialogLimits, probeLimits } from './limits.ts';
-import { channelOf, occupiedChannels, splitChannel } from './trunk-legs.ts';
+import { channelOf, channelOfLeg, occupiedChannels, splitChannel } from './trunk-legs.ts';
 
 /*
  * Counts the calls on each trunk for the whole cluster.
@@ -167,12 +167,26 @@ export class TrunkCalls {
   }
 
   /** Updates the counts after a change in the call tracker. */
-  changed({ shard: instance, key: name, value, before }: TableChange<Call>): void {
+  changed(change: TableChange<Call>): void {
+    const { shard: instance, key: name, value, before } = change;
     const [now, earlier] = [channelsOf(value), channelsOf(before)];
     for (const channel of now)
       if (!earlier.includes(channel)) this.#add(channel, instance, name, 1);
     for (const channel of earlier)
       if (!now.includes(channel)) this.#add(channel, instance, name, -1);
+    this.#reportUncounted(change, [...now, ...namedChannelsOf(before)]);
+  }
+
+  ended(change: TableChange<Call>): void {
+    // A trunk leg that has overtaken its INVITE is not live either, but will still be counted.
+    if (change.value?.[at.legs] !== '')
+      this.#reportUncounted(change, namedChannelsOf(change.before));
+  }
+
+  /** A call can leave a channel before the owner learns of it. The report must still name it, so that its reservation ends. */
+  #reportUncounted({ shard, key, value }: TableChange<Call>, reported: readonly string[]): void {
+    for (const channel of namedChannelsOf(value))
+      if (!reported.includes(channel)) this.#add(channel, shard, key, 0);
   }
 
   stop(): void {
@@ -184,7 +198,7 @@ export class TrunkCalls {
     return this.watcher?.callsMaxOf(channel) !== undefined;
   }
 
-  #add(channel: string, instance: string, name: string, change: 1 | -1): void {
+  #add(channel: string, instance: string, name: string, change: 1 | 0 | -1): void {
     const key = keyOf(channel, instance);
     const calls = (this.#kept.get(key) ?? 0) + change;
     if (calls === 0) this.#kept.delete(key);
@@ -193,7 +207,7 @@ export class TrunkCalls {
     if (!this.#hasCallsMax(channel) || !this.#parts.tables.owns(instance)) return;
     const [begun = [], peak = calls - change] = this.#due.get(key) ?? [];
     // A new owner receives all calls of its shard at once, and only recent ones can have a reservation.
-    if (change > 0 && begun.length < callCountLimits.trunkReportNamesMax) begun.push(name);
+    if (change >= 0 && begun.length < callCountLimits.trunkReportNamesMax) begun.push(name);
     this.#due.set(key, [begun, Math.max(peak, calls)]);
     this.#dueTimer.noLaterThan(this.#reportedAtMs + callCountLimits.trunkReportIntervalMs);
   }
@@ -247,6 +261,11 @@ export function isNewCall({ method, toTag }: SipMessage): boolean {
 
 export function channelsOf(call: Call | undefined): string[] {
   return call && hasTrunk(call) ? occupiedChannels(call[at.trunkLegs]!, isAnswered(call)) : [];
+}
+
+/** Returns the channels that a call occupies or has left. */
+function namedChannelsOf(call: Call | undefined): string[] {
+  return call?.[at.trunkLegs]?.map(channelOfLeg) ?? [];
 }
 
 function keyOf(channel: string, instance: string): string {

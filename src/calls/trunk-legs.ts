@@ -15,6 +15,10 @@ export function channelOf(trunk: string, direction: TrunkDirection): string {
   return direction[0]! + trunk;
 }
 
+export function channelOfLeg(trunkLeg: string): string {
+  return trunkLeg[0]! + trunkLeg.slice(legLength);
+}
+
 export function splitChannel(channel: string): [trunk: string, direction: TrunkDirection] {
   return [channel.slice(1), channel.startsWith('i') ? 'incoming' : 'outgoing'];
 }
@@ -24,7 +28,7 @@ export function splitChannel(channel: string): [trunk: string, direction: TrunkD
  * had left this instance for a while.
  */
 export function occupiedChannels(trunkLegs: readonly string[], isAnswered: boolean): string[] {
-  const byChannel = Map.groupBy(trunkLegs, (leg) => leg[0]! + leg.slice(legLength));
+  const byChannel = Map.groupBy(trunkLegs, channelOfLeg);
   return [...byChannel].flatMap(([channel, legs]) => {
     const isOpen = legs.some((leg) => leg[idLength] === stages.trying);
     const isKept = isAnswered ? channel.startsWith('i') : awaitsCredentials(legs);

@@ -43,6 +43,7 @@ import { LifeCycle } from './life-cycle.ts';
 import { Membership } from './membership.ts';
 import { OverloadWatch } from './overload-watch.ts';
 import { RemoteServers } from './remote-servers.ts';
+import { UnlistedServers } from './unlisted-servers.ts';
 import { ServerRampUp } from './server-ramp-up.ts';
 import { SharedState } from './shared-state.ts';
 import type { World } from './world.ts';
@@ -93,6 +94,7 @@ export class ClusterNode {
   /** The other living peers by name. */
   #peers: ReadonlyMap<string, LivingPeer> = new Map();
   #isStopped = false;
+  readonly #unlisted: UnlistedServers;
   readonly #rampUp: ServerRampUp;
   readonly #adoptedWeb: AdoptedWebServers;
 
@@ -184,6 +186,7 @@ export class ClusterNode {
       ...common,
       state: this.state,
       members: () => this.membership.members(),
+      unlisted: () => this.#unlisted,
       hasJoined,
       onChange: (servers) => {
         world.httpServers.setServers(servers);
@@ -251,6 +254,11 @@ export class ClusterNode {
       onCopied: () => this.membership.checkJoin(),
     }));
     const isInCluster = (): boolean => hasJoined() && this.membership.minority === undefined;
+    this.#unlisted = new UnlistedServers({
+      ...common,
+      tables,
+      onChange: () => this.servers.membersChanged(),
+    });
     this.#rampUp = new ServerRampUp({ ...common, tables, isInCluster, onChange: refreshSoon });
     const { dispatcher } = this;
     const affinity = (this.affinity = new Affinity({
@@ -294,6 +302,7 @@ export class ClusterNode {
         this.audit.serverChanged(name);
       },
       onClosedReport: (name) => this.tracking.confirmClosed(name),
+      onTrunkCallEnded: (change) => this.trunkCalls.ended(change),
       onTrunkCall: (change) => this.trunkCalls.changed(change),
     }));
     this.trunkCalls = new TrunkCalls({ ...common, tables, tracker });
@@ -406,7 +415,8 @@ export class ClusterNode {
     this.#adoptedWeb.stop();
     const { affinity, calls, availability, sessions, servers, membership } = this;
     for (const each of [affinity, calls, availability, sessions, servers, membership]) each?.stop();
-    for (const each of [this.keySelector, this.tables, this.tracking, this.legacy]) each.stop();
+    for (const each of [this.keySelector, this.tables, this.tracking, this.legacy, this.#unlisted])
+      each.stop();
     this.#rampUp.timer.stop();
     this.audit.stop();
     this.overload.stop();

@@ -22,6 +22,7 @@ import { HeartbeatSessions } from '../availability/heartbeat-sessions.ts';
 import { heartbeat } from '../availability/heartbeat.ts';
 import { isLiving, type AnnouncedMember, type ClusterView } from '../cluster/view/index.ts';
 import type { SharedState } from './shared-state.ts';
+import type { UnlistedServers } from './unlisted-servers.ts';
 import type { Log } from '../base/log.ts';
 
 export interface RemoteServersOptions {
@@ -37,6 +38,7 @@ export interface RemoteServersOptions {
   /** Returns all members that gossip knows, including dead ones. */
   readonly members: () => readonly AnnouncedMember[];
   readonly view: () => ClusterView;
+  readonly unlisted: () => Pick<UnlistedServers, 'compare' | 'of'>;
   /** Whether this peer has joined its cluster. */
   readonly hasJoined: () => boolean;
   /** Receives the new value of {@link RemoteServers.servers} whenever it changes. */
@@ -86,6 +88,7 @@ export class RemoteServers {
 
   /** Replaces the servers that a DNS name resolves to. */
   discovered(servers: readonly FoundServer[], dnsName = ''): void {
+    this.#options.unlisted().compare(dnsName, this.#found.get(dnsName) ?? [], servers);
     this.#found.set(dnsName, servers);
     this.membersChanged();
   }
@@ -122,12 +125,13 @@ export class RemoteServers {
     );
     const hidesTargets = this.#peerBelow(featureLevels.targetNames) !== undefined;
     // The names are sorted, so that the order in which lookups finish cannot make peers differ.
-    const found = [...this.#found.keys()]
-      .sort()
+    const dnsNames = [...this.#found.keys()].sort();
+    const found = dnsNames
       .flatMap((name) => this.#found.get(name)!)
       .map(({ nameByAddress: name, ...server }) =>
         hidesTargets && name !== undefined ? { ...server, name } : server,
       );
+    const unlisted = dnsNames.flatMap((name) => this.#options.unlisted().of(name));
     // A server that sends heartbeats without a pool must not leave the pool of its DNS name.
     const pooled = found.filter(({ pool }) => pool !== undefined);
     const inPool = new Set(pooled.map(serverAddressText));
@@ -135,7 +139,7 @@ export class RemoteServers {
       one.pool !== undefined || !inPool.has(serverAddressText(one));
     const { servers, above } = this.#roster.update(
       {
-        servers: [...config.instances.list, ...registered.filter(isKept), ...found],
+        servers: [...config.instances.list, ...registered.filter(isKept), ...found, ...unlisted],
         decided: this.#decided,
         peers: new Set(this.#peers().map(({ name }) => name)),
         applications: this.#applications(),

@@ -115,6 +115,22 @@ describe('servers with nameBy: target', () => {
     site.run(5_000);
   }
 
+  it('keep their sessions at a peer that starts after they have left DNS', () => {
+    const site = siteOf([], { ws: {} });
+    discover(site, 1);
+    const cookies = site.sessionAt('pod-2.test_80');
+    const listed = serversAt([pod('pod-1.test', '10.1.1.1')], dns);
+    const [left] = serversAt([pod('pod-2.test', '10.1.1.2')], dns);
+    site.cluster
+      .peer('p1')
+      .core.servers.discovered([...listed, { ...left!, status: 'draining' }], 'default');
+    // A peer that has just started knows only what DNS lists now.
+    site.cluster.peer('p2').core.servers.discovered(listed, 'default');
+    site.run(1_000);
+    assert.equal(site.fetch('p2', '/page', cookies).instance, 'pod-2.test_80');
+    assert.deepEqual(new Set(instancesOf(site, '/page', 'p2')), new Set(['pod-1.test_80']));
+  });
+
   it('keep their routing keys and cookies at new addresses', () => {
     const site = siteOf([], { ws: {} });
     discover(site, 1);

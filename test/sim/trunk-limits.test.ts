@@ -489,3 +489,19 @@ describe('the limits of a trunk', () => {
     );
   });
 });
+
+for (const direction of ['incoming', 'outgoing'] as const)
+  it(`an ${direction} call that is rejected at once frees its channel`, () => {
+    const rig = new Trunked({ callsMax: 3 });
+    for (const party of rig.parties) party.behaviour = () => ({ rejection: 404 });
+    const calls: Call[] = [];
+    // At a busy peer, the start and the end of such a call share one frame, so no other peer sees the call open.
+    rig.site.cluster.peer('p1').environment.links.interceptTables = (_from, _to, text) =>
+      text.includes('aacme"') ? [] : [0];
+    while (calls.length < 30) {
+      calls.push(rig.dial(direction));
+      rig.run(100);
+    }
+    rig.run(1_000);
+    assert.deepEqual(tally(calls), { 404: 30 });
+  });

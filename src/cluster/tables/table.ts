@@ -22,6 +22,8 @@ export interface TableDefinition<Value> {
   readonly hasOneWriter?: boolean;
   /** Called for each change in a shard that this peer keeps. An undefined value stands for no live entry. */
   readonly onChange?: (change: TableChange<Value>) => void;
+  /** Called also with a value whose lifetime is 0. It can hold facts that no live one had, because quick writes are sent as one. */
+  readonly onEnded?: (change: TableChange<Value>) => void;
 }
 
 export interface TableChange<Value> {
@@ -151,6 +153,7 @@ export class SharedTable<Value> {
     entry.acknowledgedAtMs = undefined;
     shard.changed(entry);
     this.#report(entry, isLive ? value : undefined, before);
+    this.#reportEnd(entry, before);
     this.#enforceLimit();
     return entry;
   }
@@ -274,6 +277,11 @@ export class SharedTable<Value> {
   #report({ shard, key }: Entry, value: Value | undefined, before: Value | undefined): void {
     if (shard.keptSinceMs === undefined || (value === undefined && before === undefined)) return;
     this.#definition.onChange?.({ shard: shard.name, key, value, before });
+  }
+
+  #reportEnd({ shard, key, value, isLive }: Entry<Value>, before: Value | undefined): void {
+    if (isLive || value === null || shard.keptSinceMs === undefined) return;
+    this.#definition.onEnded?.({ shard: shard.name, key, value, before });
   }
 
   #enforceLimit(): void {

@@ -268,6 +268,17 @@ function rampUp(seed: number, watch: Watch): void {
   }
 }
 
+function unlistedServers(seed: number, watch: Watch): void {
+  const { cluster } = siteOf(seed, {});
+  watch(cluster);
+  const address = { host: '10.1.0.1', port: 5060 };
+  const sip = { ...address, transport: 'udp' } as const;
+  const server = { name: 'pod', pool: 'web', sip, http: address, weight: 1, priority: 1 };
+  for (const found of [server, { ...server, status: 'draining' as const }])
+    cluster.peer('p1').core.servers.discovered([found], 'pods.example 0');
+  cluster.clock.run(1_000);
+}
+
 function absence(seed: number, watch: Watch): void {
   const { cluster } = siteOf(seed, {});
   watch(cluster);
@@ -335,6 +346,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     trunks,
     web,
     rampUp,
+    unlistedServers,
     absence,
   ])
     script(seed, watch);
