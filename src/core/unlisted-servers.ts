@@ -36,7 +36,7 @@ export class UnlistedServers {
   /** Records the servers that a DNS name has lost between two lookups. */
   compare(dnsName: string, before: readonly FoundServer[], after: readonly FoundServer[]): void {
     const listed = new Set(before.filter((it) => it.status === undefined).map((it) => it.name));
-    for (const { name, pool, sip, http, weight, priority, status } of after) {
+    for (const { name, pool, sip, http, weight, priority = 1, status } of after) {
       if (status === undefined || !listed.has(name)) continue;
       const addresses = { ...(sip && { sip }), ...(http && { http }) };
       const server = { name, weight, priority, ...addresses, ...(pool !== undefined && { pool }) };
