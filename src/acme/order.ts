@@ -37,6 +37,8 @@ const authorizationSchema = z.object({
     .default([]),
 });
 
+type Authorization = z.infer<typeof authorizationSchema>;
+
 export type KeyType = 'ecdsa' | 'rsa';
 
 /** An RSA key takes up to a second, so keys are generated outside the event loop. */
@@ -69,14 +71,7 @@ export async function validatedOrder(
   const response = renewal ?? (await session.post(newOrder, { identifiers }));
   const { authorizations } = contentOf(orderSchema, response);
   for (const url of authorizations) await beginValidation(session, url);
-  for (const url of authorizations) {
-    const { status, identifier, challenges } = await settled(session, url, authorizationSchema);
-    if (status === 'valid') continue;
-    const problem = challenges.find(({ error }) => error)?.error;
-    throw new Error(
-      `the CA could not validate ${identifier.value}, whose port 80 must lead to the peers: ${problem ? problemText(problem) : status}`,
-    );
-  }
+  for (const url of authorizations) await awaitValidation(session, url);
   return locationOf(response);
 }
 
@@ -118,17 +113,46 @@ async function beginValidation(session: Session, url: string): Promise<void> {
   if (challenge.status === 'pending') await session.post(challenge.url, {});
 }
 
+/**
+ * An authorization may stay pending after a failed validation (RFC 8555 section 8.2). The CA tries again by itself only
+ * if the challenge is processing, so the error of any other challenge ends the attempt.
+ */
+async function awaitValidation(session: Session, url: string): Promise<void> {
+  let failure: Error | undefined;
+  const hasFailed = (polled: Authorization): boolean => {
+    const failed = polled.challenges.find(({ error }) => error);
+    failure = failed && validationError(polled);
+    return failed !== undefined && failed.status !== 'processing';
+  };
+  const authorization = await settled(session, url, authorizationSchema, hasFailed).catch(
+    (error: unknown) => {
+      // The challenge's error explains a timeout. A CaError must stay, because it has the CA's Retry-After.
+      throw error instanceof CaError ? error : (failure ?? error);
+    },
+  );
+  if (authorization.status !== 'valid') throw validationError(authorization);
+}
+
+function validationError({ status, identifier, challenges }: Authorization): Error {
+  const problem = challenges.find(({ error }) => error)?.error;
+  return new Error(
+    `the CA could not validate ${identifier.value}, whose port 80 must lead to the peers: ${problem ? problemText(problem) : status}`,
+  );
+}
+
 /** Polls an order or an authorization while the CA works on it. */
 async function settled<Value extends { status: string }>(
   session: Session,
   url: string,
   schema: z.ZodType<Value>,
+  hasFailed: (value: Value) => boolean = () => false,
 ): Promise<Value> {
   const { pollMs, orderMs } = acmeLimits;
   for (let polls = 1; ; polls++) {
     const response = await session.post(url);
     const value = contentOf(schema, response);
     if (value.status !== 'pending' && value.status !== 'processing') return value;
+    if (hasFailed(value)) return value;
     const waitMs = Math.max(pollMs, retryAfterMsOf(response, session.transport) ?? polls * pollMs);
     if (waitMs > orderMs / 2) throw new CaError('the CA needs more time', response.status, waitMs);
     await session.transport.wait(waitMs);

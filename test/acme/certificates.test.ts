@@ -35,6 +35,25 @@ describe('a certificate', () => {
       assert.equal(ca.orders[1]!.replaces, rejectsReplaces ? undefined : id);
     });
 
+  for (const status of ['pending', 'processing'])
+    it(`is renewed after the error of a ${status} challenge has been reported`, async () => {
+      const cluster = await issuedCluster();
+      const error = { type: 'urn:ietf:params:acme:error:connection', detail: 'no route' };
+      const challenges = [{ type: 'http-01', url: 'challenge/1', status, error }];
+      let polls = 0;
+      cluster.ca.intercept = ({ url }) => {
+        if (url !== 'authorization/1') return undefined;
+        if (++polls === 5) throw new Error('the CA has not finished');
+        return json({ status: 'pending', identifier: { value: 'example.com' }, challenges });
+      };
+      cluster.unixMs += 61 * dayMs;
+      await cluster.run(2_000, 1_000);
+      assert.match(cluster.notice, /port 80 .*no route/u);
+      assert.equal(polls, status === 'pending' ? 2 : 5);
+      await cluster.run(60_000);
+      assertServes(cluster, 2);
+    });
+
   it('is renewed before it expires, whatever the CA suggests', async () => {
     const cluster = await issuedCluster();
     cluster.ca.renewalUnixMs = cluster.unixMs + 200 * dayMs;
