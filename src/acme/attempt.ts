@@ -137,7 +137,9 @@ async function begun(
   session: Session,
   { store, settings }: AttemptParts,
 ): Promise<OpenOrder> {
-  const former = store.issued(id)?.certificate;
+  // A CA may fail only the orders that name the former certificate, so every second attempt is a plain order.
+  const isPlain = store.attempts(id).count % 2 === 0;
+  const former = isPlain ? undefined : store.issued(id)?.certificate;
   const url = await validatedOrder(session, names, former && renewalIdOf(former));
   const key = await newKey(settings.keyType);
   await store.changeAttempts(id, { order: { url, key: store.seal(key) } });

@@ -54,6 +54,19 @@ describe('a certificate', () => {
       assertServes(cluster, 2);
     });
 
+  it('is renewed although each order with "replaces" gets 500', async () => {
+    const cluster = await issuedCluster();
+    cluster.ca.renewalUnixMs = cluster.unixMs + dayMs;
+    cluster.ca.intercept = ({ url, body }) => {
+      if (url !== 'new') return undefined;
+      const { payload } = JSON.parse(body!) as { payload: string };
+      const isReplacing = Buffer.from(payload, 'base64url').includes('replaces');
+      return isReplacing ? problem(500, 'serverInternal') : undefined;
+    };
+    await cluster.run(3 * dayMs);
+    assertServes(cluster, 2);
+  });
+
   it('is renewed before it expires, whatever the CA suggests', async () => {
     const cluster = await issuedCluster();
     cluster.ca.renewalUnixMs = cluster.unixMs + 200 * dayMs;
