@@ -97,7 +97,7 @@ export class TlsGate {
       socket.destroy();
       return;
     }
-    const isUntrusted = !socket.authorized && hasCertificate(socket);
+    const isUntrusted = !socket.authorized && hasClientCertificate(socket);
     if (clientCertificates === 'optional' && isUntrusted) {
       failed('tls-client-certificate');
       socket.destroy();
@@ -112,8 +112,17 @@ function addressPairOf(socket: Socket): string {
   return `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;
 }
 
-function hasCertificate(socket: TLSSocket): boolean {
-  return Object.keys(socket.getPeerCertificate()).length > 0;
+/** The extended key usage for TLS client authentication (RFC 5280 section 4.2.1.12). */
+const clientAuth = '1.3.6.1.5.5.7.3.2';
+
+/**
+ * Public CAs issue server-only certificates, which carriers also present when they connect. Such a certificate cannot
+ * identify a client, so it counts as none, whichever CA has signed it.
+ */
+function hasClientCertificate(socket: TLSSocket): boolean {
+  const certificate = socket.getPeerCertificate();
+  if (Object.keys(certificate).length === 0) return false;
+  return certificate.ext_key_usage?.includes(clientAuth) ?? true;
 }
 
 /** Failure reasons by Node or OpenSSL error code. Any other code counts as `tls-other`. */

@@ -150,6 +150,26 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
     assert.equal(rig.counters.get('sip_handshake_failures', 'tls-client-certificate'), 3);
   });
 
+  for (const ca of ['ours', 'theirs'])
+    it(`treats a server-only certificate of ${ca} as none, also in a resumed session`, async (t) => {
+      const carrier = named(made.issue('carrier', ca, 'DNS:c.example', { usage: 'serverAuth' }));
+      const clientCa = made.path('ours.pem');
+      const optional = await bind(t, { clientCa, clientCertificates: 'optional' });
+      const required = await bind(t, { clientCa, clientCertificates: 'required' });
+      for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
+        const first = await joined(t, optional, { ...carrier, maxVersion });
+        const session = first.getSession()!;
+        const second = dial(t, optional, { ...carrier, maxVersion, session });
+        for (const socket of [first, second]) {
+          socket.write(text);
+          assert.equal((await optional.inbox.take()).arrival.clientCertificate, undefined);
+        }
+        assert.ok(second.isSessionReused());
+        await closing(dial(t, required, { ...carrier, maxVersion }));
+      }
+      assert.equal(required.counters.get('sip_handshake_failures', 'tls-client-certificate'), 2);
+    });
+
   it('tells what the certificate of a client says, where it is to', async (t) => {
     const names = 'DNS:phone.example.org,URI:sip:alice@example.org,IP:192.0.2.1';
     const phone = made.issue('phone', 'ours', names, { commonName: 'Alice of example.org' });
