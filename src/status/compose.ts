@@ -5,6 +5,7 @@ import { fileCheck } from './checks/files.ts';
 import { floatingCheck } from './checks/floating.ts';
 import { gossipCheck } from './checks/gossip.ts';
 import { guesserCheck } from './checks/guessers.ts';
+import { handshakeCheck } from './checks/handshakes.ts';
 import { hopCheck } from './checks/hops.ts';
 import { judgeInstances, instanceCheck } from './checks/instances.ts';
 import { moduleCheck } from './checks/modules.ts';
@@ -50,6 +51,7 @@ export const checks: readonly Check[] = [
   moduleCheck,
   repairCheck,
   guesserCheck,
+  handshakeCheck,
 ];
 
 /** Builds the overview, without its history, from this peer's own knowledge and the reports of all processes. */

@@ -33,7 +33,7 @@ import {
   takerLimits,
 } from '../../src/http-proxy/limits.ts';
 import { concurrencyLimits, queueGrowthLimits } from '../../src/overload/http-limits.ts';
-import { acceptLimits } from '../../src/io/accept/limits.ts';
+import { acceptLimits, handshakeLogLimits } from '../../src/io/accept/limits.ts';
 import { hepLimits } from '../../src/io/hep/limits.ts';
 import { http2Limits } from '../../src/io/http/limits.ts';
 import { descriptorLimits } from '../../src/io/limits.ts';
@@ -98,6 +98,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Connections from one source', count(sip.connections.perSourceMax), 'New connections are closed.', 'sip.connections.perSourceMax sip_connections_lost{source-limit}'],
     ['Idle connection', time(sip.connections.idleMs), 'The connection is closed.', 'sip.connections.idleMs sip_connections_lost{idle}'],
     ['PROXY header, TLS handshake and WebSocket upgrade', time(acceptLimits.handshakeTimeoutMs), 'The connection is closed.', 'sip_handshake_failures{tls-timeout}'],
+    ['Logged sources of failed TLS handshakes', `${handshakeLogLimits.sourcesMax} per listener and reason in ${time(handshakeLogLimits.periodMs)}`, 'The failure is only counted.', 'sip_handshake_failures{tls-cipher}'],
     ['Incomplete message on a connection', time(sipSocketLimits.partialMessageMs), 'The connection is closed.', 'sip_connections_lost{partial-message}'],
     ['Unsent data on a connection', bytes(sipSocketLimits.connectionBacklogBytesMax), 'The connection is closed.', 'sip_connections_lost{slow-reader}'],
     ['Calls of the last 24 hours whose client has changed its flow', count(dialogLimits.movedFlowsMax), 'The requests of the oldest call go to its first flow again.', 'shared_tables{flows-full}'],

@@ -1,9 +1,11 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import type { Log } from '../../base/log.ts';
 import type { FileError } from '../../config/certificate-pair.ts';
 import type { ListenAddress, ServerTlsConfig } from '../../config/config.ts';
 import type { acceptLimits } from './limits.ts';
 import { Handshake, type Source } from './handshake.ts';
+import { HandshakeLog } from './handshake-log.ts';
 import { plainAddress } from '../address.ts';
 import type { ConnectionLimit, SourceConnectionLimit } from './connection-limits.ts';
 import { ProxyGate } from './proxy-gate.ts';
@@ -58,6 +60,7 @@ export interface AcceptorOptions {
   readonly connectionLimit: ConnectionLimit;
   readonly sources: Pick<SourceConnectionLimit, 'admit'>;
   readonly limits: AcceptLimits;
+  readonly log: Log<'info'>;
   readonly report: AcceptorReport;
   readonly accepted: (connection: AcceptedConnection) => void;
 }
@@ -85,6 +88,7 @@ export class Acceptor {
   readonly #proxy: ProxyGate | undefined;
   readonly #credentials: TlsCredentials | undefined;
   readonly #handshakes = new Set<Handshake>();
+  readonly #handshakeLog: HandshakeLog;
   #tls: TlsGate | undefined;
   /** Resolves when the port and all accepted connections are closed; undefined while the port is open. */
   #closed: Promise<void> | undefined;
@@ -93,6 +97,7 @@ export class Acceptor {
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
+    this.#handshakeLog = new HandshakeLog(options.log, options.listen);
     const { proxyProtocol, tls, serverCa, report } = options;
     if (proxyProtocol.length > 0) {
       this.#proxy = new ProxyGate(proxyProtocol, {
@@ -145,10 +150,11 @@ export class Acceptor {
   /** Starts the deadline that all handshake stages of a connection share, including a later WebSocket upgrade. */
   begin(socket: Socket, source: Source): Handshake {
     const { limits, report } = this.#options;
-    const handshake = new Handshake(socket, source, limits.handshakeTimeoutMs, {
+    const handshake: Handshake = new Handshake(socket, source, limits.handshakeTimeoutMs, {
       expired: (stage) => {
         if (stage === 'tls') this.#tls?.expire();
-        else report.failed(`${stage === 'first-byte' ? 'tls' : stage}-timeout`);
+        else if (stage === 'first-byte') this.#tlsFailed('tls-timeout', handshake);
+        else report.failed(`${stage}-timeout`);
       },
       over: (one) => this.#handshakes.delete(one),
     });
@@ -173,20 +179,25 @@ export class Acceptor {
   }
 
   async #createTls(credentials: TlsCredentials): Promise<void> {
-    const { limits, report, accepted, tls, protocols } = this.#options;
+    const { limits, accepted, tls, protocols } = this.#options;
     await credentials.refresh();
     this.#tls = new TlsGate({
       credentials,
       clientCertificates: tls?.clientCertificates ?? 'none',
       protocols: protocols ?? [],
       timeoutMs: limits.handshakeTimeoutMs,
-      failed: (reason) => report.failed(reason),
+      failed: (reason, source) => this.#tlsFailed(reason, source),
       passed: (handshake, socket) => {
         const { address, port } = handshake;
         const protocol = socket.alpnProtocol === false ? undefined : socket.alpnProtocol;
         accepted({ socket, address, port, protocol: protocol ?? undefined, handshake });
       },
     });
+  }
+
+  #tlsFailed(reason: string, source: Source | undefined): void {
+    this.#options.report.failed(reason);
+    this.#handshakeLog.failed(reason, source, performance.now());
   }
 
   #accept(socket: Socket): void {

@@ -7,3 +7,6 @@ export const acceptLimits = {
   /** The interval at which TLS files are checked for changes. */
   certificateRefreshMs: 5_000,
 } as const;
+
+/** In each period, a listener logs the failed TLS handshakes of this many sources for each reason. */
+export const handshakeLogLimits = { sourcesMax: 5, periodMs: 60_000 } as const;

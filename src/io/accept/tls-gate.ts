@@ -1,7 +1,8 @@
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { ServerTlsConfig } from '../../config/config.ts';
-import type { Handshake } from './handshake.ts';
+import { tcpSocketUnder } from '../node-internals/tcp-under-tls.ts';
+import type { Handshake, Source } from './handshake.ts';
 import type { TlsCredentials } from './tls-credentials.ts';
 
 export interface TlsGateOptions {
@@ -10,7 +11,7 @@ export interface TlsGateOptions {
   /** The protocols offered by ALPN, in order of preference. If the list is empty, ALPN is not used. */
   readonly protocols: readonly string[];
   readonly timeoutMs: number;
-  readonly failed: (reason: string) => void;
+  readonly failed: (reason: string, source: Source | undefined) => void;
   readonly passed: (handshake: Handshake, secured: TLSSocket) => void;
 }
 
@@ -24,6 +25,8 @@ export class TlsGate {
    * Node's TLS server does not expose the TCP socket under a TLS socket.
    */
   readonly #pending = new Map<string, Handshake>();
+  /** The client of each TCP socket. Some failures are reported only after the connection has closed. */
+  readonly #sources = new WeakMap<Socket, Source>();
   /** The number of timed-out handshakes whose failure the TLS server has not reported yet. */
   #expired = 0;
 
@@ -41,7 +44,7 @@ export class TlsGate {
     });
     this.#server.on('secureConnection', (socket) => this.#secured(socket));
     this.#server.on('tlsClientError', (error, socket) => {
-      failed(this.#reasonOf(error, socket));
+      failed(this.#reasonOf(error, socket), this.#sourceOf(socket));
       socket.destroy();
     });
   }
@@ -61,6 +64,7 @@ export class TlsGate {
     handshake.stage = 'tls';
     const ends = addressPairOf(handshake.socket);
     this.#pending.set(ends, handshake);
+    this.#sources.set(handshake.socket, handshake);
     handshake.socket.once('close', () => {
       if (this.#pending.get(ends) === handshake) this.#pending.delete(ends);
     });
@@ -80,6 +84,11 @@ export class TlsGate {
     this.#server.setSecureContext(this.#options.credentials.server);
   }
 
+  #sourceOf(socket: TLSSocket): Source | undefined {
+    const tcp = tcpSocketUnder(socket);
+    return tcp === undefined ? this.#pending.get(addressPairOf(socket)) : this.#sources.get(tcp);
+  }
+
   #reasonOf(error: Error, socket: TLSSocket): string {
     const reason = failureReason(error, socket);
     if (reason !== 'tls-reset' || this.#expired === 0) return reason;
@@ -93,13 +102,13 @@ export class TlsGate {
     const handshake = this.#pending.get(ends);
     this.#pending.delete(ends);
     if (handshake === undefined) {
-      failed('tls-reset');
+      failed('tls-reset', this.#sourceOf(socket));
       socket.destroy();
       return;
     }
     const isUntrusted = !socket.authorized && hasClientCertificate(socket);
     if (clientCertificates === 'optional' && isUntrusted) {
-      failed('tls-client-certificate');
+      failed('tls-client-certificate', handshake);
       socket.destroy();
       return;
     }

@@ -158,6 +158,7 @@ export class HttpListener {
         options.sources ??
         new SourceConnectionLimit(httpDefaults.connectionsPerSource, this.#trusted),
       limits: this.#limits,
+      log: this.#context.log,
       report: this.#report(),
       accepted: (connection) => this.#accepted(connection),
     });

@@ -68,6 +68,7 @@ export class StreamListener {
           this.#proxies?.has(address) === true || table.sources.admit(socket, address),
       },
       limits,
+      log: context.log,
       report: this.#report(),
       accepted: ({ socket, address, port, handshake }) => {
         const source = { address, port };

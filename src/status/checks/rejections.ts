@@ -2,6 +2,7 @@ import type { Counters } from '../../base/counters.ts';
 import { durationText } from '../../base/time-text.ts';
 import type { JudgedPeer, Check, Recorder } from '../check.ts';
 import { overviewLimits } from '../limits.ts';
+import { RecentCounts } from '../recent-counts.ts';
 import type { Problem } from '../shape.ts';
 import { namesText } from '../words.ts';
 
@@ -34,35 +35,17 @@ export type Rejections = Readonly<Partial<Record<Protection, number>>>;
 
 const protections = Object.keys(protectionCounters) as readonly Protection[];
 
-/** Keeps the recent values of the counters of rejections, so that the overview can show those of its period. */
-export class RejectionLog implements Recorder {
-  readonly #counters: Counters;
-  /** The first sample has the values at the start of the period. */
-  readonly #samples: { readonly atMs: number; readonly counts: readonly number[] }[] = [];
-
+export class RejectionLog extends RecentCounts<Protection> implements Recorder {
   constructor(counters: Counters, nowMs: number) {
-    this.#counters = counters;
-    this.sample(nowMs);
+    const read = (protection: Protection): number => {
+      const [name, reason] = protectionCounters[protection];
+      return counters.get(name, reason);
+    };
+    super(protections, read, nowMs);
   }
 
-  sample(nowMs: number): void {
-    this.#samples.push({ atMs: nowMs, counts: this.#counts() });
-    while (nowMs - this.#samples[0]!.atMs > overviewLimits.longWindowMs) this.#samples.shift();
-  }
-
-  /** Returns the rejections of the last `overviewLimits.longWindowMs`. */
   report(): { rejections: Rejections } {
-    const before = this.#samples[0]?.counts ?? [];
-    const recent = this.#counts().map(
-      (count, at) => [protections[at]!, count - (before[at] ?? 0)] as const,
-    );
-    return { rejections: Object.fromEntries(recent.filter(([, count]) => count > 0)) };
-  }
-
-  #counts(): number[] {
-    return Object.values(protectionCounters).map(([name, reason]) =>
-      this.#counters.get(name, reason),
-    );
+    return { rejections: this.increases() };
   }
 }
 

@@ -100,6 +100,7 @@ const latestReport: Partial<PeerReport> = {
 /** The members that reports have gained since 0.6.0. */
 const moduleReport: Partial<PeerReport> = {
   module: { pool: 'default', running: '3f2a9c01', installed: '7be04d55' },
+  failedHandshakes: { 'tls-cipher': 20 },
 };
 
 const reports = recorded['POST /report'];

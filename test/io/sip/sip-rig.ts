@@ -80,6 +80,8 @@ export class ListenerRig {
   readonly counters: Counters = new Counters();
   readonly mirror: RecordingMirror = new RecordingMirror();
   readonly logged: LoggedLine[] = [];
+  /** The fields of each line at the level info. */
+  readonly infos: Record<string, unknown>[] = [];
   /** The fields of each logged warning. */
   readonly warnings: Record<string, unknown>[] = [];
   readonly listeners: SipListeners;
@@ -96,7 +98,10 @@ export class ListenerRig {
       counters: this.counters,
       now: () => this.nowMs,
       log: {
-        info: (...line: unknown[]) => this.logged.push({ level: 'info', text: String(line[1]) }),
+        info: (...line: unknown[]) => {
+          this.infos.push(line[0] as Record<string, unknown>);
+          this.logged.push({ level: 'info', text: String(line[1]) });
+        },
         warn: (...line: unknown[]) => {
           this.warnings.push(line[0] as Record<string, unknown>);
           this.logged.push({ level: 'warn', text: String(line[1]) });

@@ -228,6 +228,18 @@ describe('SIP over TLS', { skip: withoutOpenssl }, () => {
     assert.equal(rig.counters.get('sip_handshake_failures', 'tls-client-certificate'), 1);
   });
 
+  it('logs the source and the reason of a failed handshake', async (t) => {
+    const rig = await bind(t, { clientCa: made.path('ours.pem'), clientCertificates: 'required' });
+    await closing(dial(t, rig, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }));
+    await closing(dial(t, rig, named(stranger)));
+    connectTcp({ host, port: rig.port() }).end(Buffer.from([0x16, 3]));
+    await rig.counted('sip_handshake_failures', 'tls-reset');
+    assert.deepEqual(
+      rig.infos.map(({ reason, source }) => [reason, String(source).split(':')[0]]),
+      ['tls-cipher', 'tls-client-certificate', 'tls-reset'].map((reason) => [reason, host]),
+    );
+  });
+
   it('counts why handshakes fail', async (t) => {
     const rig = await bind(t);
     const plain = connectTcp({ host, port: rig.port() });
