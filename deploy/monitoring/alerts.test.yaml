@@ -102,6 +102,24 @@ tests:
           - labels: '{alertname="SailringWarns", severity="ticket"}'
             value: 1
 
+  - name: of two certificates that last six days, one has not been renewed
+    interval: 1m
+    input_series:
+      - series: 'sailring_certificate_lifetime_seconds{job="sailring", instance="a", use="sip"}'
+        values: 518400x90
+      - series: 'sailring_certificate_remaining_seconds{job="sailring", instance="a", use="sip"}'
+        values: 180000-60x90
+      - series: 'sailring_certificate_lifetime_seconds{job="sailring", instance="a", use="http"}'
+        values: 518400x90
+      - series: 'sailring_certificate_remaining_seconds{job="sailring", instance="a", use="http"}'
+        values: 120000-60x90
+    promql_expr_test:
+      - expr: count by (alertname, use) (ALERTS{alertstate="firing"})
+        eval_time: 85m
+        exp_samples:
+          - labels: '{alertname="SailringCertificateEnds", use="http"}'
+            value: 1
+
   - name: two peers report that a conference is on two servers
     interval: 1m
     input_series:

@@ -167,7 +167,10 @@ groups:
             sailring_sip_refusals_total and sailring_http_errors_total.
 
       - alert: SailringCertificateEnds
-        expr: sailring_certificate_remaining_seconds < 14 * 86400
+        # A short-lived certificate is overdue only in the last quarter of its lifetime.
+        expr: >-
+          sailring_certificate_remaining_seconds < 14 * 86400
+          unless sailring_certificate_remaining_seconds >= sailring_certificate_lifetime_seconds / 4
         for: 1h
         labels: { severity: ticket }
         annotations:

@@ -82,10 +82,11 @@ export class CertificateWatch {
   }
 
   /** Returns the certificates in use with their expiry dates, for the peer's status. */
-  status(): { use: string; file: string; ends: string }[] {
+  status(): { use: string; file: string; begins: string; ends: string }[] {
     return this.#inUse().map(({ use, file, certificate }) => ({
       use,
       file,
+      begins: certificate.validFromDate.toISOString(),
       ends: certificate.validToDate.toISOString(),
     }));
   }

@@ -88,7 +88,9 @@ const status: PeerStatus = {
   pools: [{ name: 'POOL', instances: ['MEMBER'], ready: 1, available: 1, fallbacks: [] }],
   clusterState: { clock: 0, digest: '' },
   rules: { source: 'none', digest: 'none', odd: [], isOverdue: false },
-  certificates: [{ use: '', file: '', ends: new Date(0).toISOString() }],
+  certificates: [
+    { use: '', file: '', begins: new Date(-90_000).toISOString(), ends: new Date(0).toISOString() },
+  ],
   differences: [],
   warnings: [],
   addresses: {},

@@ -34,7 +34,14 @@ const fresh: PeerStatus = {
   },
   clusterState: { clock: 0, digest: 'A' },
   rules: { source: 'none', digest: 'none', odd: [], isOverdue: false },
-  certificates: [{ use: 'link', file: 'a "quoted" \\ name', ends: new Date(0).toISOString() }],
+  certificates: [
+    {
+      use: 'link',
+      file: 'a "quoted" \\ name',
+      begins: new Date(-90_000).toISOString(),
+      ends: new Date(0).toISOString(),
+    },
+  ],
   differences: [],
   warnings: [],
   addresses: {},

@@ -50,7 +50,14 @@ const status: PeerStatus = {
     odd: ['peer-1'],
     isOverdue: false,
   },
-  certificates: [{ use: 'link', file: '/etc/a.pem', ends: new Date(0).toISOString() }],
+  certificates: [
+    {
+      use: 'link',
+      file: '/etc/a.pem',
+      begins: new Date(-90_000).toISOString(),
+      ends: new Date(0).toISOString(),
+    },
+  ],
   differences: [],
   warnings: ['b has a clock 20 s behind'],
   addresses: { admin: '127.0.0.1:7948' },
@@ -260,6 +267,7 @@ describe('the admin server', () => {
       'sailring_sip_other_total{reason="x"} 1',
       'sailring_ready 1',
       'sailring_certificate_remaining_seconds{use="link",file="/etc/a.pem"} -60',
+      'sailring_certificate_lifetime_seconds{use="link",file="/etc/a.pem"} 90',
       'sailring_members{state="alive"} 1',
       'sailring_members{state="dead"} 1',
       'sailring_gossip_health 3',

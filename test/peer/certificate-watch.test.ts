@@ -46,7 +46,12 @@ it('tells once a day which certificates end, until they are renewed', () => {
     ],
   );
   assert.deepEqual(watch.status(), [
-    { use: 'link', file: 'long', ends: new Date(180 * dayMs).toISOString() },
+    {
+      use: 'link',
+      file: 'long',
+      begins: new Date(0).toISOString(),
+      ends: new Date(180 * dayMs).toISOString(),
+    },
   ]);
 });
 

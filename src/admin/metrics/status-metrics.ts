@@ -99,6 +99,16 @@ function ownMetrics(status: PeerStatus, nowMs: number): string[] {
         value: Math.round((Date.parse(ends) - nowMs) / 1_000),
       })),
     ),
+    metricText(
+      'gauge',
+      'certificate_lifetime_seconds',
+      'Length of the validity period of a certificate in use.',
+      certificates.flatMap(({ use, file, begins, ends }) =>
+        begins === undefined
+          ? []
+          : { labels: { use, file }, value: (Date.parse(ends) - Date.parse(begins)) / 1_000 },
+      ),
+    ),
   ];
 }
 

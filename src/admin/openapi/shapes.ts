@@ -221,7 +221,14 @@ const peerStatus = z.object({
     .exactOptional()
     .describe('the media engines as this process sees them; omitted without media'),
   certificates: z
-    .array(z.object({ use: text, file: text, ends: z.iso.datetime() }))
+    .array(
+      z.object({
+        use: text,
+        file: text,
+        begins: z.iso.datetime().optional(),
+        ends: z.iso.datetime(),
+      }),
+    )
     .exactOptional()
     .describe('purpose, PEM file and expiry time of each certificate in use'),
   differences: z
