@@ -4,6 +4,7 @@ import { env } from 'node:process';
 import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
 import { ineffectiveKeys } from './ineffective-keys.ts';
+import { keyTypeWarnings } from './sections/acme.ts';
 import { missingNumberKeys } from './missing-number-keys.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigError, Problem } from './problem.ts';
@@ -110,6 +111,7 @@ export function parseConfig(
   const warnings = [
     ...values.warnings,
     ...ineffectiveKeys(config, values.content),
+    ...keyTypeWarnings(config, values.content),
     ...missingNumberKeys(config),
   ];
   return { ok: true, config, warnings: source.problems(warnings), locate };

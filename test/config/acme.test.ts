@@ -64,3 +64,17 @@ for (const [keys, text] of [
   it(`reports "${text}"`, () => {
     assert.match(JSON.stringify(parse(keys)), new RegExp(text, 'u'));
   });
+
+it('warns of the default key type only for SIP, and keeps that default', () => {
+  const sip = { listeners: [{ transport: 'tls', tls: { acme: names(1) } }] };
+  const instances = { list: [{ name: 'pbx', sip: '127.0.0.1:5080', http: '127.0.0.1:3000' }] };
+  const outcome = (keys: object, keyType?: string) => {
+    const result = parse({ ...keys, acme: { agreeToTerms: true, keyType } });
+    assert.ok(result.ok);
+    return [result.config.acme?.keyType, JSON.stringify(result.warnings).includes('only RSA')];
+  };
+  assert.deepEqual(outcome({}), ['ecdsa', false]);
+  assert.deepEqual(outcome({ sip, instances }), ['ecdsa', true]);
+  for (const keyType of ['rsa', 'ecdsa'])
+    assert.deepEqual(outcome({ sip, instances }, keyType), [keyType, false]);
+});

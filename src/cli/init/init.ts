@@ -39,6 +39,7 @@ import {
   missingServerWarnings,
   serversOfSettings,
 } from './settings-servers.ts';
+import { choosingKeyType } from './acme-key-type.ts';
 import { namingPastedCause, settingsWarnings } from './settings-warnings.ts';
 import { type ResolvedHost, type Site, type SiteDescription, resolveSite } from './site.ts';
 import { type SiteChange, SitePlan } from './site-plan.ts';
@@ -138,7 +139,10 @@ function setUpOf(
   isOverwriting: boolean,
 ): SetUp {
   const servers = requested.servers ?? serversOfSettings(settings, known?.servers);
-  return extendSetUp(known, { ...requested, servers }, isOverwriting);
+  const setUp = extendSetUp(known, { ...requested, servers }, isOverwriting);
+  return known === undefined
+    ? choosingKeyType(setUp, settings)
+    : { ...setUp, prefersRsa: known.prefersRsa };
 }
 
 function newSettingsWarnings(

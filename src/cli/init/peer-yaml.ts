@@ -3,6 +3,7 @@ import { formatHostPort } from '../../base/network.ts';
 import { isLoopback, parseHostPort } from '../../config/address.ts';
 import { defaultPorts } from '../../config/ports.ts';
 import { type Line, comment, line } from '../import/lines.ts';
+import { withKeyType } from './acme-key-type.ts';
 import { mediaLines } from './engine-files.ts';
 import type { Inputs } from './inputs.ts';
 import {
@@ -75,7 +76,8 @@ export function peerYaml(
     ...adminLines(host, setUp, listen, ports),
   ];
   const yaml = lines.map(({ text }) => `${text}\n`).join('');
-  return inputs.settings === undefined ? yaml : withSettings(yaml, inputs.settings, setUp.hosts);
+  if (inputs.settings === undefined) return yaml;
+  return withKeyType(withSettings(yaml, inputs.settings, setUp.hosts), setUp);
 }
 
 /** 15 s outlasts a restart, and ends just before a request's retransmission at 15.5 s (RFC 3261 section 17.1). */

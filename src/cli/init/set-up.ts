@@ -73,6 +73,8 @@ export interface SetUp extends SiteOptions {
   readonly sendsFromInternal?: boolean | undefined;
   /** Whether the files shorten `health.pauseMs`. It is undefined in an older site, which keeps the default. */
   readonly hasShortPause?: boolean | undefined;
+  /** Whether `acme.keyType` is `rsa` unless the settings choose. Only the first run sets it, because a change replaces all certificates. */
+  readonly prefersRsa?: boolean | undefined;
 }
 
 /**
@@ -111,6 +113,7 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   hasEngines: z.boolean().optional(),
   isAdminOpen: z.boolean().optional(),
   hasBans: z.boolean().optional(),
+  prefersRsa: z.boolean().optional(),
   hasShortPause: z.boolean().optional(),
   sendsFromInternal: z.boolean().optional(),
 });

@@ -30,7 +30,9 @@ export const acme = z.strictObject({
   keyType: z
     .enum(['ecdsa', 'rsa'])
     .default('ecdsa')
-    .describe("Type of the certificates' private keys: P-256, or 2048-bit RSA for old phones."),
+    .describe(
+      "Type of the certificates' private keys: P-256 or 2048-bit RSA. Choose `rsa` for SIP, because some carriers and phones lack ECDSA.",
+    ),
 });
 
 export type AcmeConfig = Parsed<typeof acme>;
@@ -100,6 +102,22 @@ export function acmeWarnings(settings: Related): ConfigError[] {
   const message =
     "the CA's challenge cannot reach an HTTP listener on loopback, unless a sprayer runs on this host";
   return [valueError(['acme'], message, 'add address: 0.0.0.0 to the listeners')];
+}
+
+/**
+ * Warns if SIP clients get an ECDSA certificate that the operator has not chosen.
+ * @param content the valid content of the file, which has no defaults
+ */
+export function keyTypeWarnings({ sip }: WithListeners, content: unknown): ConfigError[] {
+  const written = (content as { acme?: Partial<AcmeConfig> }).acme;
+  if (written?.keyType !== undefined || !sip.listeners.some(({ tls }) => tls?.acme)) return [];
+  return [
+    valueError(
+      ['acme'],
+      'acme.keyType defaults to ecdsa, so carriers and phones that support only RSA cannot connect',
+      'add keyType: rsa to acme on all peers, or keyType: ecdsa if all SIP clients support it',
+    ),
+  ];
 }
 
 export function resolveAcme({ ca, ...rest }: AcmeConfig, resolver: Resolver): AcmeConfig {
