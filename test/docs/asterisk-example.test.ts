@@ -42,6 +42,17 @@ describe('The service asterisk-resume', () => {
     ]);
   });
 
+  it('marks the leg whose partner is on hold', () => {
+    const channels = [
+      leg('alice', { BridgeID: 'a', 'CHANNEL(onhold)': '0' }),
+      leg('bob', { BridgeID: 'a', 'CHANNEL(onhold)': '1' }),
+    ];
+    assert.deepEqual(pointsIn({ channels }), [
+      'call/call-a/phone~alice~~a~holds',
+      'call/call-a/phone-no-transfer~bob~~a',
+    ]);
+  });
+
   it('admits a member to its room with its restrictions, but no caller at the PIN prompt', () => {
     const room = { Application: 'ConfBridge', Data: '642,,guest' };
     const channels = [leg('alice', room), leg('bob', room)];

@@ -20,7 +20,7 @@ export interface Endpoint {
 }
 
 /** The channel variables that a snapshot must have. */
-export const variables = ['NO_RESUME', 'RESUMED_ROOM', 'GROUP(locked)'];
+export const variables = ['NO_RESUME', 'RESUMED_ROOM', 'GROUP(locked)', 'CHANNEL(onhold)'];
 
 /** The time for which a locked room waits for further members after a recovery. ConfBridge's own lock would keep them out. */
 const returnSeconds = 10;
@@ -125,9 +125,11 @@ function applicationOf({ Application: application, Data: data = '' }: Fields): P
 }
 
 /** The ID of a bridge is a UUID, whereas those of channels can be the same at two Asterisks. */
-function callOf(...legs: readonly Fields[]): Place {
-  const [id = ''] = legs.map((it) => it['BridgeID'] ?? '').sort();
-  return { destination: 'call', key: `call-${id}`, details: [id] };
+function callOf(leg: Fields, other: Fields): Place {
+  const [id = ''] = [leg, other].map((it) => it['BridgeID'] ?? '').sort();
+  // Asterisk marks the channel that gets the music, and not the one whose phone holds the call.
+  const details = other['CHANNEL(onhold)'] === '1' ? [id, 'holds'] : [id];
+  return { destination: 'call', key: `call-${id}`, details };
 }
 
 /** The kind selects the endpoint in pjsip-recovered.conf. */
