@@ -30,6 +30,7 @@ import type { Stamp } from '../routing/stamp.ts';
 import { mayFollowCall, poolRejection } from './request-pool.ts';
 import type { Waiting, WaitKind, WaitQueue } from './waiting.ts';
 import { Locator } from './locator.ts';
+import { rejectMovedSubscription } from './moved-subscriptions.ts';
 
 /*
  * Decides which instance gets a SIP request. The first of these steps that applies wins:
@@ -110,8 +111,9 @@ export class Decider {
     // A stamp is checked first, because routing by it needs neither the rules nor the table of known transactions.
     const { stamp } = recognised;
     const stamped = stamp && stampedInstance(request, stamp, this.#options.view());
-    if (stamped !== undefined) {
-      return { kind: 'route', located: stamped, transaction: '', known: undefined };
+    if (stamp !== undefined && stamped !== undefined) {
+      const rejection = rejectMovedSubscription(request, stamp, this.#locator, this.#options);
+      return rejection ?? { kind: 'route', located: stamped, transaction: '', known: undefined };
     }
     const answer = answerOptions(request, this.#options);
     if (answer !== undefined) return { kind: 'answer', answer };

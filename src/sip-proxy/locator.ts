@@ -71,7 +71,18 @@ export class Locator {
       key.reason === 'fallback'
         ? this.#choose(key, message, view)
         : this.#followParted(key, message);
-    if (chosen !== undefined) return chosen;
+    return chosen ?? this.#atHome(request, key, view);
+  }
+
+  /** Locates a new session with the request's routing key. Returns undefined unless a rule yields that key at once. */
+  byRules(request: SipRequest): Located | undefined {
+    const view = this.#options.view();
+    const key = this.#keyOf(request, view, undefined);
+    if (key.kind === 'pending' || key.reason === 'fallback') return undefined;
+    return this.#atHome(request, key, view);
+  }
+
+  #atHome(request: SipRequest, key: Key, view: ClusterView): Located {
     return locateLeased(key, this.homeFor(request, key.digest), view) ?? locateNew(key, view);
   }
 

@@ -23,6 +23,8 @@ export interface PipelineConfig {
     readonly protection: { readonly droppedUserAgents: readonly string[] };
     /** The header in which servers receive the source address of a request from outside. */
     readonly sourceHeader?: string;
+    /** The event packages whose subscriptions get 481 once their routing key has moved. */
+    readonly resubscribeEvents?: readonly string[];
     readonly aliases?: readonly string[];
     readonly country?: NumberPlan['country'];
     readonly emergencyNumbers?: readonly string[];

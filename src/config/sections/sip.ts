@@ -292,6 +292,13 @@ export const sip = z.strictObject({
     .describe(
       'Header, such as `X-Real-IP`, in which your servers receive the source address of each request from outside. The peer removes all other copies of it. Set it on all peers.',
     ),
+  resubscribeEvents: z
+    .array(pattern(/^[\w.+-]+$/u, 'is not an event package; write for example dialog'))
+    .exactOptional()
+    .describe(
+      'Event packages, such as `[dialog, presence]`, whose subscriptions follow their routing key. If it has moved to another instance, a refresh gets 481, so that the phone subscribes anew. Set it on all peers.',
+    )
+    .meta({ reloadable: true }),
   aliases: z
     .array(hostOrHostPort)
     .max(256)
