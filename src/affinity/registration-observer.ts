@@ -15,11 +15,16 @@ export interface RegistrationObserverParts {
   readonly onRegistration: (registration: Registration) => void;
 }
 
+interface SentRegister extends Assignment {
+  /** False for a REGISTER that only removes or queries bindings, so that those in its response may be another device's. */
+  readonly isBinding: boolean;
+}
+
 /** Derives registrations from the REGISTER requests that enter at this peer, and from the registrar's 2xx. */
 export class RegistrationObserver {
   readonly #parts: RegistrationObserverParts;
   /** The instance and routing key of each recent REGISTER, because the response carries neither. */
-  #sent: BoundedCache<Assignment> | undefined;
+  #sent: BoundedCache<SentRegister> | undefined;
 
   constructor(parts: RegistrationObserverParts) {
     this.#parts = parts;
@@ -33,7 +38,11 @@ export class RegistrationObserver {
     const keyDigest = ruleKeyOf(envelope, request);
     if (keyDigest === '') return;
     this.#sent ??= new BoundedCache(registrationLimits.pendingMax);
-    this.#sent.set(nameOf(request), { instance: own(instance), keyDigest: own(keyDigest) });
+    this.#sent.set(nameOf(request), {
+      instance: own(instance),
+      keyDigest: own(keyDigest),
+      isBinding: bindingSeconds(request).length > 0,
+    });
   }
 
   /** Observes a 2xx to a REGISTER, which lists all current bindings (RFC 3261 section 10.3 step 8), and returns the result. */
@@ -52,7 +61,7 @@ export class RegistrationObserver {
       // The registration must supersede the known one even if that came from a peer whose clock is ahead.
       atMs: Math.max(Math.round(unixMs()), (known?.atMs ?? 0) + 1),
       expiresSeconds: Math.min(Math.max(0, ...lifetimes), registrationLimits.expiresSecondsMax),
-      soleClient: lifetimes.length === 1 ? clientOf(response) : '',
+      soleClient: sent.isBinding && lifetimes.length === 1 ? clientOf(response) : '',
     };
     onRegistration(registration);
     return registration;
@@ -66,9 +75,9 @@ function nameOf(message: SipMessage): string {
 }
 
 /** Returns the remaining lifetime of each binding. Some registrars state it only in Expires, or list removed bindings. */
-function bindingSeconds(response: SipMessage): number[] {
-  const common = secondsOf(response.header('expires')) ?? registrationLimits.defaultSeconds;
-  return response
+function bindingSeconds(message: SipMessage): number[] {
+  const common = secondsOf(message.header('expires')) ?? registrationLimits.defaultSeconds;
+  return message
     .headers('contact')
     .flatMap((value) => parseNameAddress(value) ?? [])
     .map(({ parameters }) => parameters.find(([name]) => name.toLowerCase() === 'expires'))

@@ -8,6 +8,7 @@ import { clusterView, parsed } from '../support/pipeline-parts.ts';
 import { sip } from '../support/sip-text.ts';
 
 const unixMs = 1e12;
+const desk = 'Contact: <sip:desk@198.51.100.7>';
 
 /** Returns an observer whose REGISTER requests all have the same Call-ID and CSeq, and the user as routing key. */
 function observing() {
@@ -19,20 +20,20 @@ function observing() {
     isEnabled: () => true,
     onRegistration: (registration) => void registrations.put(registration),
   });
-  const messageOf = (startLine: string, user: string) =>
+  const messageOf = (startLine: string, user: string, contact = [desk]) =>
     parsed(
       sip([
         startLine,
         `To: <sip:${user}@example.com>`,
         'Call-ID: 1',
         'CSeq: 1 REGISTER',
-        'Contact: <sip:desk@198.51.100.7>',
+        ...contact,
       ]),
     );
   return {
     registrations,
-    send: (user: string, instance: string) => {
-      observer.sent(messageOf('REGISTER sip:example.com SIP/2.0', user), {
+    send: (user: string, instance: string, contact?: string[]) => {
+      observer.sent(messageOf('REGISTER sip:example.com SIP/2.0', user, contact), {
         instance,
         keyDigest: digestOf(user),
         reason: 'rule',
@@ -53,6 +54,20 @@ describe('an accepted REGISTER', () => {
     accept('anna');
     assert.deepEqual([instanceOf('anna'), instanceOf('bruno')], ['a', undefined]);
   });
+
+  for (const [name, contact, isSole] of [
+    ['binds a Contact', [desk], true],
+    ['replaces its Contact', ['Contact: <sip:old@192.0.2.1>;expires=0', desk], true],
+    ['unregisters by parameter', ['Contact: <sip:app@192.0.2.1>;expires=0'], false],
+    ['unregisters by header', ['Contact: <sip:app@192.0.2.1>', 'Expires: 0'], false],
+    ['only queries the bindings', [], false],
+  ] as const)
+    it(`${isSole ? 'has' : 'does not have'} the only binding if it ${name}`, () => {
+      const { registrations, send, accept } = observing();
+      send('anna', 'a', [...contact]);
+      accept('anna');
+      assert.equal(registrations.reportOf(digestOf('anna'))?.soleClient !== '', isSole);
+    });
 
   it('supersedes the registration from a peer whose clock is ahead', () => {
     const { registrations, send, accept, instanceOf } = observing();
