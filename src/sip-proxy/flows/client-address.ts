@@ -4,10 +4,11 @@ import {
   readRouteUri,
   splitHostPort,
   uriParameter,
+  type RouteUri,
   type SipMessage,
   type Via,
 } from '../../sip/index.ts';
-import type { Arrival } from '../arrival.ts';
+import { isOwn, type Arrival, type SipNames } from '../arrival.ts';
 import { addressText, readAddress } from './flow-token.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { isClientUdpFlow } from './flow-id.ts';
@@ -89,6 +90,16 @@ export function isNamedElsewhere(message: SipMessage, via: Via, arrival: Arrival
   return ownPort !== listeningPort(via, arrival) && (contact?.port ?? ownPort) === ownPort;
 }
 
+/** Whether a client has written the cluster's name into its Contact, so that requests to that URI would come back. */
+export function hasClusterContact(message: SipMessage, via: Via, names: SipNames): boolean {
+  const uri = ownContact(message, via);
+  return uri !== undefined && isOwn(names, uri);
+}
+
+function ownContact(message: SipMessage, via: Via): RouteUri | undefined {
+  return isFirstHop(message, via) ? readRouteUri(message.header('contact') ?? '') : undefined;
+}
+
 /** Whether the request has a single Via, so that no proxy lies between the client and this peer. */
 export function isFirstHop(message: SipMessage, via: Via): boolean {
   const line = message.line(HeaderId.via);
@@ -105,7 +116,7 @@ function contactOf(
   via: Via,
   address: string,
 ): { host: string; port: number | undefined } | undefined {
-  const uri = isFirstHop(message, via) ? readRouteUri(message.header('contact') ?? '') : undefined;
+  const uri = ownContact(message, via);
   const named = uri && splitHostPort(uri.hostPort);
   if (uri === undefined || named === undefined) return undefined;
   if (named.host !== address && !isAddress(named.host)) return undefined;

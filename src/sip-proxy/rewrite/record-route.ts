@@ -9,7 +9,13 @@ import {
 import type { ClusterView, InstanceView } from '../../cluster/view/index.ts';
 import { addressOf } from '../addressed.ts';
 import type { SipNames } from '../arrival.ts';
-import { flowOf, isFirstHop, isNamedElsewhere, usableVia } from '../flows/client-address.ts';
+import {
+  flowOf,
+  hasClusterContact,
+  isFirstHop,
+  isNamedElsewhere,
+  usableVia,
+} from '../flows/client-address.ts';
 import {
   callerInterface,
   innerInterface,
@@ -209,15 +215,17 @@ function signedDialog(stamp: Stamp, { callId }: SipMessage, { stamper }: RecordT
   return stampParameters(stamp, stamper.signDialog(stamp, callId));
 }
 
-/** Whether the sender of a request is reachable only on its flow, because it uses a connection or is behind NAT. */
-function needsFlow({ message, arrival, sender }: SipRequest): boolean {
+/** Whether the sender of a request is reachable only on its flow, because it uses a connection, is behind NAT or gives no address of its own. */
+function needsFlow({ message, arrival, sender }: SipRequest, names: SipNames): boolean {
   if (sender !== undefined) return false;
-  return arrival.transport !== 'UDP' || isNamedElsewhere(message, usableVia(message), arrival);
+  if (arrival.transport !== 'UDP') return true;
+  const via = usableVia(message);
+  return isNamedElsewhere(message, via, arrival) || hasClusterContact(message, via, names);
 }
 
 /** Returns the flow token for the user part of our Record-Routes, or an empty string if the sender needs none. */
 function clientToken(request: SipRequest, { names, stamper, view }: RecordTools): string {
-  if (!needsFlow(request)) return '';
+  if (!needsFlow(request, names)) return '';
   const { message, arrival } = request;
   return dialogToken(
     names.self,
@@ -236,7 +244,7 @@ function path(request: SipRequest, stamp: Stamp, tools: RecordTools): string {
   if (!isAsked && !config.sip.pathUnasked) return '';
   const via = usableVia(message);
   const isOutbound = supported.includes('outbound');
-  const isNamed = needsFlow(request) || (isOutbound && sender === undefined);
+  const isNamed = needsFlow(request, names) || (isOutbound && sender === undefined);
   const user = isNamed
     ? pathToken(names.self, flowOf(via, arrival, tools.view().level), stamper)
     : '';

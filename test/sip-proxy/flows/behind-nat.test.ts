@@ -82,6 +82,15 @@ describe('a phone behind an address translator', () => {
     assert.deepEqual(peer.answered, []);
   });
 
+  for (const method of ['INVITE', 'REGISTER'])
+    it(`is reached at its source if the Contact of its ${method} names the cluster`, () => {
+      const own = 'sip:bob@sip.example.net';
+      const peer = peerNamed('a');
+      peer.route({ method, extra: [`Contact: <${own}>`] }, phone);
+      peer.hear(back(peer.last.message, { uri: own }), inner);
+      assert.deepEqual(peer.onFlows[0]?.target, { ...outside, serverName: '' });
+    });
+
   it('costs no byte where it says itself where it is', () => {
     const peer = peerNamed('a');
     peer.route({ extra: ['Contact: <sip:bob@198.51.100.7:5070>'] }, phone);
