@@ -128,6 +128,25 @@ describe('a trunk with hideTopology', () => {
     assert.deepEqual(leaksOf(rig), []);
   });
 
+  for (const transport of ['UDP', 'TCP'] as const)
+    it(`gives a transfer or redirection to a server the transport of a ${transport} trunk`, () => {
+      const rig = siteWith(hidden, { transport });
+      const { address } = rig.servers[0]!;
+      const parameter = transport === 'UDP' ? '' : ';transport=tcp';
+      const shown = `sip:2@${publicAddressOf(transport)}${parameter}`;
+      const [, callee] = rig.establish(callIn(rig));
+      rig.send(callee, 'REFER', [`Refer-To: <sip:2@${address};user=phone;transport=tls?a=b>`]);
+      const targets = rig.atCarrier.flatMap((it) => it.all('refer-to'));
+      assert.deepEqual(targets, [`<${shown};user=phone?a=b>`]);
+      const rejectionHeaders = [`Contact: sip:2@${address};q=0.5`];
+      for (const server of rig.servers)
+        server.behaviour = () => ({ rejection: 302, rejectionHeaders });
+      const call = callIn(rig);
+      rig.run(1_000);
+      const contact = transport === 'UDP' ? shown : `<${shown}>`;
+      assert.equal(call.response?.first('contact'), `${contact};q=0.5`);
+    });
+
   it('hides a server that registers, and gives it its own Contact back', () => {
     const rig = siteWith(hidden);
     for (const gateway of rig.gateways)

@@ -16,7 +16,8 @@ import { advertising } from '../advertised-names.ts';
 import { senderFarEnd } from '../trunk-dialogs.ts';
 import { withoutHeaders } from '../trunk-headers.ts';
 import { filtersResponses, type Trunk } from '../trunks.ts';
-import { hideContacts, hideRecordRoutes, hideVias, type PublicAddress } from './hide.ts';
+import type { PublicAddress } from '../translation/advertised-contact.ts';
+import { hideContacts, hideRecordRoutes, hideVias } from './hide.ts';
 import { hideHosts, listsDestinations } from './inside-hosts.ts';
 import { hidesTopology, type BorderTools, type HiddenReceiver } from './receiver.ts';
 import { restored } from './restore.ts';
@@ -136,7 +137,7 @@ function hidden(
   if (message.isRequest) hideVias(edits, message, stamper);
   hideRecordRoutes(edits, message, outsideRouteCount, address, stamper);
   if (!listsDestinations(message)) hideContacts(edits, message, address, tools);
-  hideHosts(edits, message, address.advertised, trunk, tools);
+  hideHosts(edits, message, address, trunk, tools);
   return edits.toBuffer();
 }
 

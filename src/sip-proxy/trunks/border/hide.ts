@@ -10,19 +10,15 @@ import {
   type Edits,
   type SipMessage,
 } from '../../../sip/index.ts';
-import type { ListenerNames } from '../../arrival.ts';
 import { withUri } from '../../flows/registered-contact.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import { routeValue } from '../../rewrite/route-uri.ts';
 import { hasDialogStamp } from '../../recognise.ts';
-import { contactAddress } from '../translation/advertised-contact.ts';
+import { contactAddress, type PublicAddress } from '../translation/advertised-contact.ts';
 import { publicUser } from './inside-hosts.ts';
 import { carrierParameters, seal, sealParameter } from './seals.ts';
 
 /* Seals the inside of a message for a carrier. `border.ts` has the overview, and `restore.ts` reverses these edits. */
-
-/** The address under which a carrier knows the cluster. */
-export type PublicAddress = Pick<ListenerNames, 'advertised' | 'transport'>;
 
 /** The number of characters from a hash of the Call-ID that make the Contacts of one server look different. */
 const saltCharacters = 3;

@@ -5,6 +5,7 @@ import { withoutBrackets } from '../../flows/client-address.ts';
 import { scopeOf } from '../../flows/hidden-client.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import { hostOf } from '../addressed-trunk.ts';
+import { contactAddress, type PublicAddress } from '../translation/advertised-contact.ts';
 import { partyFields } from '../translation/fields.ts';
 import { gatewayNames, type Trunk } from '../trunks.ts';
 
@@ -13,6 +14,12 @@ import { gatewayNames, type Trunk } from '../trunks.ts';
 type Tools = Pick<PipelineOptions, 'view' | 'names' | 'trunks' | 'config'>;
 
 const hostInUri = /(\bsips?:(?:[^@<>\s]{0,256}@)?)([\w.:[\]-]+)/giu;
+/** Also matches the bracket before a URI, and the parameters after its host. */
+const targetUri = new RegExp(
+  String.raw`(<?)${hostInUri.source}((?:;[\w.%+=-]*(?![^;<>?,\s]))*)`,
+  'giu',
+);
+const transportParameter = /;transport=[^;]*/giu;
 /** Matches the `warn-agent` of RFC 3261 section 20.43. */
 const hostInWarning = /(\b\d{3} )[\w.:[\]-]+(?= ")/gu;
 
@@ -51,27 +58,41 @@ export function listsDestinations({ status, cseqMethod, isRequest }: SipMessage)
   return !isRequest && (cseqMethod === 'REGISTER' || (status >= 300 && status < 400));
 }
 
+/** Replaces the site's addresses and transports with those at which the carrier reaches the cluster. */
+function withPublicTargets(value: string, address: PublicAddress, tools: Tools): string {
+  return value.replaceAll(
+    targetUri,
+    (whole, bracket: string, before: string, host: string, parameters: string) => {
+      if (hostOf(host) === hostOf(address.advertised) || !isOfSite(host, tools)) return whole;
+      const uri = before + contactAddress(address);
+      const kept = parameters.replaceAll(transportParameter, '');
+      if (bracket !== '' || address.transport === 'UDP') return bracket + uri + kept;
+      // Without brackets, the transport would be a parameter of the header (RFC 3261 section 20).
+      return `<${uri}>${kept}`;
+    },
+  );
+}
+
 /** Puts the cluster's public address in the place of inside hosts. */
 export function hideHosts(
   edits: Edits,
   message: SipMessage,
-  address: string,
+  address: PublicAddress,
   trunk: Trunk,
   tools: Tools,
 ): void {
-  const inUris = (value: string, isHidden: typeof isInside, shown: string): string =>
+  const publicHost = hostOf(address.advertised);
+  const inParties = (value: string): string =>
     value.replaceAll(hostInUri, (whole, before: string, host: string) =>
-      hostOf(host) !== hostOf(address) && isHidden(host, tools, trunk) ? before + shown : whole,
+      hostOf(host) !== publicHost && isInside(host, tools, trunk) ? before + publicHost : whole,
     );
   const hidden = (name: string, value: string): string => {
     // The carrier sends a request to such a URI, and a private address may be a PBX that it can reach.
     if (name === 'refer-to' || (name === 'contact' && listsDestinations(message)))
-      return inUris(value, isOfSite, address);
+      return withPublicTargets(value, address, tools);
     if (name === 'warning')
-      return value.replaceAll(hostInWarning, (_, code: string) => code + hostOf(address));
-    return name === 'call-info' || Object.hasOwn(partyFields, name)
-      ? inUris(value, isInside, hostOf(address))
-      : value;
+      return value.replaceAll(hostInWarning, (_, code: string) => code + publicHost);
+    return name === 'call-info' || Object.hasOwn(partyFields, name) ? inParties(value) : value;
   };
   for (let line = 0; line < message.lineCount; line++) {
     const value = message.latin1(line);

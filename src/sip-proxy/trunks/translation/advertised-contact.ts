@@ -16,11 +16,11 @@ import { withUri } from '../../flows/registered-contact.ts';
  * and brings it back in the Request-URI of the carrier's in-dialog requests.
  */
 
+/** The address under which a carrier knows the cluster. */
+export type PublicAddress = Pick<ListenerNames, 'advertised' | 'transport'>;
+
 /** Returns the text that follows the user in an advertised Contact. */
-export function contactAddress({
-  advertised,
-  transport,
-}: Pick<ListenerNames, 'advertised' | 'transport'>): string {
+export function contactAddress({ advertised, transport }: PublicAddress): string {
   return transport === 'UDP' ? advertised : `${advertised};transport=${transport.toLowerCase()}`;
 }
 
