@@ -203,6 +203,8 @@ export const featureLevels = {
   acceptedInvites: 7,
   /** A former primary can ask for a session back. This depends only on the level of the session's primary. */
   sessionRecall: 8,
+  /** A request for a closed connection returns to its ingress peer. An older peer would not have stored its original. */
+  returnedFlows: 8,
   /** A trunk with `hideTopology` gets sealed headers, which an older peer could not open. */
   hiddenTopology: 7,
   /** The ringing legs of a dead module are ended. An older peer lacks their tables. */

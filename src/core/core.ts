@@ -12,7 +12,7 @@ import type { LinkHandler } from '../io/link/link.ts';
 import { compareRings } from '../routing/ring-comparison.ts';
 import { transactionLimits } from '../sip/limits.ts';
 import type { Ban } from '../sip-proxy/bans/ban-list.ts';
-import { callTableFlow } from '../sip-proxy/flows/flow-id.ts';
+import { callTableFlow, returnedFlowPrefix } from '../sip-proxy/flows/flow-id.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { HttpProxy } from './http-proxy.ts';
 import { Monitor, checkRecorders } from './monitor.ts';
@@ -75,10 +75,12 @@ export class Core extends ClusterNode {
         const flow = this.detours.passToFlow(named, target, message);
         if (flow === undefined) return;
         if (flow === callTableFlow) sip.observeCopy(message);
+        else if (flow.startsWith(returnedFlowPrefix)) sip.pipeline?.returnedByFlow(message, flow);
         else if (isOldInvite(message, target?.trunk)) counters.count('sip_drops', 'stood-still');
         else if (target?.trunk !== undefined)
           sip.pipeline?.sendToTrunk(message, { ...target, listener: flow });
-        else if (!world.sip.sendOnFlow(flow, target, message)) sip.pipeline?.flowGone(message);
+        else if (!world.sip.sendOnFlow(flow, target, message))
+          sip.pipeline?.flowGone(message, flow);
       },
       note: dispatcher.note,
       tables: this.tables.receive,

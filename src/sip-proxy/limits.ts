@@ -3,6 +3,8 @@ export const pipelineLimits = {
   candidatesMax: 3,
   /** The number of recent requests that are stored as received, so that they can be rerouted if delivery fails. */
   recentRequestsMax: 128,
+  /** The number of in-dialog requests for connections at other peers that are stored in case they are returned. */
+  returnableRequestsMax: 2_048,
   /** The number of times that one request may be returned undelivered before it is rejected. */
   returnsMax: 8,
   /**

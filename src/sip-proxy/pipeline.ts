@@ -12,6 +12,7 @@ import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
 import { acknowledgesOwnAnswer, sendOwnResponse } from './local-response.ts';
 import { moduleArrival } from './module-flow.ts';
+import { ReturnableRequests } from './outgoing/returnable-requests.ts';
 import { TargetHistory } from './outgoing/target-history.ts';
 import { noEngine } from './own-response.ts';
 import type { PipelineOptions, StageServices } from './ports.ts';
@@ -115,6 +116,7 @@ export class Pipeline {
           ),
         transactions,
         history: new TargetHistory(),
+        returnable: new ReturnableRequests(options.now),
       },
     };
     this.#relayed = new RelayedRequests(options, this.#parts, {
@@ -258,8 +260,13 @@ export class Pipeline {
   }
 
   /** See {@link RelayedRequests.flowGone}. */
-  flowGone(bytes: Buffer): void {
-    this.#guard(() => this.#relayed.flowGone(bytes));
+  flowGone(bytes: Buffer, flow: string): void {
+    this.#guard(() => this.#relayed.flowGone(bytes, flow));
+  }
+
+  /** See {@link RelayedRequests.returnedByFlow}. */
+  returnedByFlow(bytes: Buffer, flow: string): void {
+    this.#guard(() => this.#relayed.returnedByFlow(bytes, flow));
   }
 
   /** See {@link RelayedRequests.sendToTrunk}. */

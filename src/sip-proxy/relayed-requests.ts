@@ -6,7 +6,8 @@ import { sipSocketLimits, transactionLimits } from '../sip/limits.ts';
 import type { Arrival } from './arrival.ts';
 import { isForOwnInstance, noInstance } from './deliver.ts';
 import { answerRequest } from './local-response.ts';
-import { flowGone, sendOnNewConnection } from './outgoing/to-flow.ts';
+import { returnedFlowOf } from './outgoing/returnable-requests.ts';
+import { flowGone, mayReconnect, resendReturned, sendOnNewConnection } from './outgoing/to-flow.ts';
 import type { PipelineOptions } from './ports.ts';
 import { isRetransmitted, readReturnPath } from './rewrite/return-path.ts';
 import type { SipTarget } from './sip-target.ts';
@@ -100,8 +101,34 @@ export class RelayedRequests {
     return method === 'INVITE' && toTag === undefined && isRepeated;
   }
 
-  /** Handles a request for a flow that no longer exists: tries a new connection, or responds 430. */
-  flowGone(bytes: Buffer): void {
+  /** Handles a request for a flow that no longer exists. If the client may be reachable otherwise, the ingress peer takes over. */
+  flowGone(bytes: Buffer, flow: string): void {
+    const { view, stamper, names, ports } = this.#options;
+    const parsed = this.#parse(bytes);
+    const mayReturn =
+      parsed.ok &&
+      view().level >= featureLevels.returnedFlows &&
+      mayReconnect(parsed.message, parsed.message.topVia?.transport ?? '');
+    const peer = mayReturn ? readReturnPath(parsed.message, stamper)?.ingressPeer : undefined;
+    const returned = returnedFlowOf(names.self, flow);
+    if (peer === undefined || !ports.relayToFlow(peer, returned, undefined, bytes))
+      this.#reconnect(bytes);
+  }
+
+  /** Handles a request that another peer has returned in {@link flowGone}. */
+  returnedByFlow(bytes: Buffer, flow: string): void {
+    const { outgoing } = this.#parts;
+    const parsed = this.#parse(bytes);
+    if (!parsed.ok) return this.#drop(parsed.fault);
+    const original = outgoing.returnable.originalOf(parsed.message, flow);
+    if (original === 'stale') return this.#drop('stale-relayed');
+    if (original !== undefined) return resendReturned(original, this.#options, outgoing);
+    this.#options.counters.count('sip_outgoing', 'returned-unknown');
+    this.#reconnect(bytes);
+  }
+
+  /** Tries a new connection for a request whose original is not available, or responds 430. */
+  #reconnect(bytes: Buffer): void {
     const failed = (): void => this.#host.guard(() => this.#reject(bytes, flowGone));
     const parsed = this.#parse(bytes);
     const isSent = parsed.ok && sendOnNewConnection(parsed.message, bytes, this.#options, failed);

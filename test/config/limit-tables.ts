@@ -90,6 +90,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Request-URI', bytes(sipLimits.uriBytesMax), 'The request gets 414.', 'sip_refusals{uri-too-long}'],
     ['Request sent over UDP', bytes(pipelineLimits.datagramBytesMax), 'A larger request uses TCP if the next hop accepts it.'],
     ['UDP datagram', bytes(sipSocketLimits.datagramBytesMax), 'A request that can only be forwarded over UDP gets 513.', 'sip_refusals{datagram-too-large}'],
+    ["Stored in-dialog requests for other peers' connections", count(pipelineLimits.returnableRequestsMax), 'If the connection of an older request has closed, only a new one to the Contact is tried.', 'sip_outgoing{returned-unknown}'],
     ["The cluster's own Via headers in a request", count(pipelineLimits.ownViasMax), 'The request gets 482 Loop Detected.', 'sip_refusals{loop}'],
     ["The peer's own response over UDP", `${admissionLimits.amplificationMax} × the request`, 'The response is not sent, which prevents amplification attacks.', 'sip_drops{amplification}'],
   ],

@@ -527,7 +527,7 @@ describe('the whole journey', () => {
     pipeline.receive(request({ ...fromApplication, extra: [`Route: ${path!}`] }), inner);
     const [relayed] = peer.ports.onFlows;
     assert.equal(relayed?.peer, 'b');
-    new Pipeline(holder.options).flowGone(relayed.message);
+    new Pipeline(holder.options).flowGone(relayed.message, relayed.flow);
     assert.equal(holder.ports.relayed[0]?.peer, 'a');
     pipeline.receiveResponse(holder.ports.relayed[0].message);
     const answer = peer.ports.answered.at(-1);

@@ -77,7 +77,7 @@ export const sipCounters: CounterTexts = {
   sip_handshake_failures: `Connections to SIP listeners that failed in the PROXY protocol, TLS or WebSocket handshake.
     ${handshakes} upgrade-malformed upgrade-missing upgrade-reset upgrade-subprotocol upgrade-timeout`,
   sip_outgoing: `Outbound SIP requests from applications, by how their destination was reached.
-    flow redialled resolved next-target next-trunk copy-to-contact cancel-unmatched`,
+    flow redialled resolved next-target next-trunk copy-to-contact cancel-unmatched returned-unknown`,
   sip_progress_timeouts: `New calls that were cancelled after failover.progressMs, and went to the next server or gateway, or were rejected with 408.
     failed-over rejected`,
   sip_received: `SIP messages received by transport, and keep-alives.

@@ -31,6 +31,9 @@ export const applicationUdpFlow: FlowId = 'a0';
 /** The flow that leads to a peer's call table, for copies of its server's messages that passed through another peer. */
 export const callTableFlow: FlowId = 'acalls';
 
+/** Begins the flow name under which a request for a closed connection returns to its ingress peer. */
+export const returnedFlowPrefix = 'returned-';
+
 /** Returns the flow of a TCP connection between a peer and a SIP server. */
 export function applicationTcpFlow(connection: number): FlowId {
   return `a1-${connection}`;

@@ -27,6 +27,7 @@ import { advertising } from '../trunks/advertised-names.ts';
 import { atLevel, isForeign } from '../trunks/trunk-dialogs.ts';
 import type { Trunk } from '../trunks/trunks.ts';
 import { senderView, sentByOf, stampOf } from './leg.ts';
+import type { Returnable } from './returnable-requests.ts';
 import { sendOut, type Outgoing } from './to-target.ts';
 
 /** The rejection of a request for a flow that no longer exists (RFC 5626 section 5.3). */
@@ -55,19 +56,40 @@ export function sendToFlow(
   options: PipelineOptions,
   outgoing: Outgoing,
 ): void {
-  const { transport } = token;
-  const isOutside = request.sender === undefined;
   const final = writeForFlow(token, request, options);
-  if (sendFinal(token, final, options)) {
-    options.counters.count('sip_outgoing', 'flow');
-    outgoing.transactions.track(request, flowDestination(request, token, options, outgoing));
-    const destination = token.target === undefined ? token.peer : hostPortOf(token.target);
-    options.events.sent(request, destination, trunkOf(request, options)?.name);
-    if (!isOutside) copyToContact(request, token, final, options);
-  } else if (!isOutside && mayReconnect(request.message, transport)) {
-    const reject = (): void => waitOrReject(request, token, options, outgoing, true);
-    sendOut(request, options, { ...outgoing, reject });
-  } else waitOrReject(request, token, options, outgoing, false);
+  if (!sendFinal(token, final, options)) {
+    const reject = (hasRedialled: boolean): void =>
+      waitOrReject(request, token, options, outgoing, hasRedialled);
+    if (!mayLeaveFlow(request, token)) return reject(false);
+    return sendOut(request, options, { ...outgoing, reject: () => reject(true) });
+  }
+  options.counters.count('sip_outgoing', 'flow');
+  outgoing.transactions.track(request, flowDestination(request, token, options, outgoing));
+  if (token.peer !== options.names.self && mayLeaveFlow(request, token))
+    outgoing.returnable.keep({ request, token });
+  const receiver = token.target === undefined ? token.peer : hostPortOf(token.target);
+  options.events.sent(request, receiver, trunkOf(request, options)?.name);
+  if (request.sender !== undefined) copyToContact(request, token, final, options);
+}
+
+/** A request from outside the cluster is never sent to a host that it names. */
+function mayLeaveFlow({ message, sender }: SipRequest, { transport }: FlowToken): boolean {
+  return sender !== undefined && mayReconnect(message, transport);
+}
+
+/** Sends a request whose connection has closed at another peer, as if it had closed at this one. */
+export function resendReturned(
+  { request, token }: Returnable,
+  options: PipelineOptions,
+  outgoing: Outgoing,
+): void {
+  const { transactions, reject } = outgoing;
+  // A transaction that answers a trunk's challenges would send the request to the closed connection again.
+  const running = transactions.destinationOf(request);
+  if (running?.pinnedFlow === token.text && !followsAnother(request.message))
+    transactions.forget(nameOf(request.message));
+  options.counters.count('sip_outgoing', 'redialled');
+  sendOut(request, options, { ...outgoing, reject: () => reject(request, flowGone) });
 }
 
 /** @param challenges the challenges of a trunk that the attempt answers */
@@ -93,7 +115,7 @@ function flowDestination(
   if (!answersChallenges(request, trunk)) return sole;
   return {
     ...sole,
-    ...{ id, isPinned: true, failoverStatuses: challengeStatuses },
+    ...{ id, isPinned: true, pinnedFlow: token.text, failoverStatuses: challengeStatuses },
     send: (own) => send({ ...own, attempt: id }),
     failOver: (stored, _cause, response) => {
       const next = response && nextChallenges(challenges, response, trunk, options);
@@ -287,8 +309,9 @@ export function listenerOfFlow(
 }
 
 /**
- * Sends a rewritten request on a new connection, because the connection that it was meant for has closed at this peer.
- * The request must come from another peer's application: a request from outside the cluster is never sent to a host
+ * Sends a rewritten request on a new connection, because the connection that it was meant for has closed. This is the
+ * fallback for {@link resendReturned} if the ingress peer is older, is out of reach or no longer has the original.
+ * The request must come from an application: a request from outside the cluster is never sent to a host
  * that it names.
  *
  * @param bytes the request as it is sent, in which the Vias may be sealed

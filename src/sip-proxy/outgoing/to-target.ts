@@ -31,6 +31,7 @@ import type { Trunk } from '../trunks/trunks.ts';
 import { writeFor, type Hop } from './leg.ts';
 import { namedListener } from './named-listener.ts';
 import { findTargets, hostPortOf, listenerFor } from './next-hop.ts';
+import type { ReturnableRequests } from './returnable-requests.ts';
 import { keyOf, type TargetHistory } from './target-history.ts';
 
 /** Answers a request with the peer's own response, possibly later, after DNS lookups and connections have failed. */
@@ -43,6 +44,7 @@ export interface Outgoing {
   readonly admit: (request: SipRequest, done: (result: SipRequest | Rejection) => void) => void;
   readonly transactions: Transactions;
   readonly history: TargetHistory;
+  readonly returnable: ReturnableRequests;
 }
 
 const notRoutable: Rejection = {

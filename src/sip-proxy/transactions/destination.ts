@@ -12,6 +12,8 @@ export interface Destination {
    * Otherwise they are routed like any request.
    */
   readonly isPinned: boolean;
+  /** The flow token, if the destination is a flow and is pinned. */
+  readonly pinnedFlow?: string;
   /** Whether an earlier destination that was only slow gets the call back until this one rings. */
   readonly isSpare?: boolean;
   /** The time without any response after which the next destination is tried; `Infinity` for never. */

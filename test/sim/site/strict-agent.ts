@@ -126,6 +126,10 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   user: string | undefined;
   /** The account with which it answers a 407 outside a dialog. Its Contact has that user. */
   login: TrunkLogin | undefined;
+  /** The transport in its Contact. By default it is the one on which it sends. */
+  contactTransport: SipTransport | undefined;
+  /** Whether its requests in the calls that it receives go to `proxy`, whatever their first Route is. */
+  usesOutboundProxy = false;
   readonly transactions: StrictTransactions;
   /** The calls that this user agent has received, except those that it ignored or rejected as merged. */
   readonly received: Dialog[] = [];
@@ -337,7 +341,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   }
 
   #contactAt(address = this.address): string {
-    const { transport } = this.#options;
+    const transport = this.contactTransport ?? this.#options.transport;
     return `Contact: <sip:${this.login?.user ?? this.name}@${address};transport=${transport.toLowerCase()}>`;
   }
 
@@ -486,7 +490,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     this.#origins.set(origin, invite);
     const local = `${request.first('to')};tag=${tag}`;
     const bye = inDialog(request, local, request.first('from'), request.all('record-route'));
-    const dialog = this.#createDialog(callId, bye);
+    const toProxy = { ...bye, destination: [this.#options.transport, this.proxy] as const };
+    const dialog = this.#createDialog(callId, this.usesOutboundProxy ? toProxy : bye);
     dialog.localSdp = this.#newSdp(protocolOf(request.body));
     dialog.remoteSdp = request.body;
     dialog.invite = { message: request, atMs: this.#options.clock.nowMs, tag };

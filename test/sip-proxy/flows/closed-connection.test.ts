@@ -84,12 +84,14 @@ describe('a connection that the other end has closed in mid-dialog', () => {
     );
   });
 
-  it('is dialled again by its peer, with the bytes that were meant for it', () => {
+  it('is dialled again by its peer if the request cannot be returned', () => {
     const bye = inDialog();
     peer.hear(bye, inner);
     const [relayed] = peer.onFlows;
     assert.equal(relayed?.peer, 'b');
-    holder.pipeline.flowGone(relayed.message);
+    holder.unreachable.add('a');
+    holder.pipeline.flowGone(relayed.message, relayed.flow);
+    holder.unreachable.clear();
     assert.deepEqual(
       holder.sent.map((sent) => [sent.target, sent.message]),
       [[target, relayed.message]],
@@ -104,7 +106,7 @@ describe('a connection that the other end has closed in mid-dialog', () => {
   it('is not where nobody can be dialled, and not for a request from outside', () => {
     const bye = inDialog('WSS', 'sip:js@abc.invalid');
     peer.hear(bye, inner);
-    holder.pipeline.flowGone(peer.onFlows[0]!.message);
+    holder.pipeline.flowGone(peer.onFlows[0]!.message, 'x1-7');
     assert.equal(parsed(holder.relayed[0]!.message).status, 430);
 
     const extra = ['Supported: path'];
@@ -112,7 +114,9 @@ describe('a connection that the other end has closed in mid-dialog', () => {
     const path = `Route: ${holder.last.message.header('path')!}`;
     peer.hear({ uri: 'sip:victim@203.0.113.66', toTag: 't', extra: [path] });
     const relayed = peer.onFlows.at(-1)!;
-    holder.pipeline.flowGone(relayed.message);
+    holder.pipeline.flowGone(relayed.message, relayed.flow);
+    const [returned] = holder.onFlows;
+    peer.pipeline.returnedByFlow(returned!.message, returned!.flow);
     peer.unreachable.add('b');
     peer.hear({ uri: 'sip:victim@203.0.113.66', toTag: 't', extra: [path], cseq: 2 });
     assert.deepEqual([...holder.sent, ...peer.sent, ...asked], []);

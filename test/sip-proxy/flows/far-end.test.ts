@@ -187,7 +187,11 @@ describe('the BYE of an incoming call', () => {
     b.route({ via }, { ...from('TLS'), flow: 's3-1', clientCertificate });
     const extra = b.last.message.headers('record-route').map((route) => `Route: ${route}`);
     a.serverSends({ ...bye, uri: `sip:${carrier};transport=tls`, extra });
-    b.pipeline.flowGone(a.onFlows[0]!.message);
+    b.pipeline.flowGone(a.onFlows[0]!.message, 's3-1');
+    a.pipeline.returnedByFlow(b.onFlows[0]!.message, b.onFlows[0]!.flow);
+    assert.equal(a.sent[0]?.target.serverName, 'gw.example.org');
+    b.unreachable.add('a');
+    b.pipeline.flowGone(a.onFlows[0]!.message, 's3-1');
     assert.equal(b.sent[0]?.target.serverName, 'gw.example.org');
   });
 });
