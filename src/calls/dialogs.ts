@@ -148,6 +148,12 @@ export class Dialogs {
     return stage !== undefined && stage < stages.rejected;
   }
 
+  /** @param dialog the result of `dialogOf` */
+  hasDialog(name: string, dialog: string): boolean {
+    const call = this.get(name);
+    return call !== undefined && stageOf(call, legOf('d', dialog, stages.answered)) !== undefined;
+  }
+
   /** Selects the current calls, or those that ring, and returns a function that counts how many of them still do. */
   watch(selected: 'active' | 'ringing'): () => number {
     const isSelected = (name: string): boolean =>

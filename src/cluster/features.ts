@@ -205,6 +205,8 @@ export const featureLevels = {
   sessionRecall: 8,
   /** A request for a closed connection returns to its ingress peer. An older peer would not have stored its original. */
   returnedFlows: 8,
+  /** Peers search their call tables for the dialog of a BYE. An older peer does not know the query. */
+  dialogQueries: 8,
   /** A trunk with `hideTopology` gets sealed headers, which an older peer could not open. */
   hiddenTopology: 7,
   /** The ringing legs of a dead module are ended. An older peer lacks their tables. */

@@ -26,6 +26,9 @@ export function subscribePipeline(
   dispatcher.answer('find-invite', ({ call, invite }) =>
     answerOf(pipeline()?.searcher.instanceOfInvite(call, invite)),
   );
+  dispatcher.answer('find-dialog', ({ call, dialog }) =>
+    answerOf(pipeline()?.options.tracked.instanceOfDialog(call, dialog)),
+  );
   dispatcher.answer('find-key', ({ digest }) =>
     answerOf(pipeline()?.searcher.instanceOfKey(digest), digest),
   );

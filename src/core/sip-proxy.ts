@@ -192,6 +192,10 @@ export class SipProxy implements ApplicationOutlet {
           [...node.view().instances.keys()].filter((it) =>
             node.tracker.of(it).hasInvite(call, invite),
           ),
+        instanceOfDialog: (call, dialog) =>
+          [...node.view().instances.keys()].find((it) =>
+            node.tracker.of(it).hasDialog(call, dialog),
+          ),
         holderOf: (digest) => affinity.holderOf(digest),
         keyStateAt: (instance, digest) => affinity.shared.stateAt(instance, digest),
         settledKeyStateAt: (instance, digest) => affinity.shared.settledStateAt(instance, digest),

@@ -143,6 +143,8 @@ export class Decider {
    */
   #assign(request: SipRequest, transaction: string): SipDecision {
     const known = this.#directory.recall(transaction);
+    if (known === undefined && request.rejectionWithoutDialog !== undefined)
+      return this.#findDialog(request, transaction, request.rejectionWithoutDialog);
     const shed = known === undefined ? this.#shed(request, transaction) : undefined;
     if (shed !== undefined) return shed;
     const located =
@@ -305,12 +307,34 @@ export class Decider {
     // round-robin position. Otherwise the next request gets that position.
     if (reason === 'round-robin') this.#locator.roundRobinOf(keyDigest).turn--;
     const search = { transaction, callId, likely: isFreeChoice(reason) ? undefined : instance };
-    this.#searcher.findCall(request, search, (found) => {
-      const proposal = this.#atCall(request, keyDigest, found);
-      const queried = proposal && { known: undefined, proposal };
-      this.#resume(request, { transaction, queried, isCallUnknown: proposal === undefined });
-    });
+    this.#searcher.findCall(request, search, (found) =>
+      this.#resumeAt(request, transaction, this.#atCall(request, keyDigest, found)),
+    );
     return handled;
+  }
+
+  /** Routes a BYE that only its dialog admits. The directory comes first, because an earlier copy may have ended that dialog. */
+  #findDialog(request: SipRequest, transaction: string, answer: Rejection): SipDecision {
+    const { queried, isCallUnknown = false } = request.lookedUp ?? {};
+    if (isCallUnknown)
+      return this.#mayBeElsewhere(request, transaction)
+        ? waitForInstance
+        : { kind: 'answer', answer };
+    if (queried === undefined) return this.#ask(request, transaction, undefined);
+    this.#searcher.findDialog(request, transaction, (found) =>
+      this.#resumeAt(
+        request,
+        transaction,
+        this.#atCall(request, this.#locator.digestOf(request), found),
+      ),
+    );
+    return handled;
+  }
+
+  /** @param proposal the place of the request's call, or undefined if a search has not found it */
+  #resumeAt(request: SipRequest, transaction: string, proposal: Located | undefined): void {
+    const queried = proposal && { known: undefined, proposal };
+    this.#resume(request, { transaction, queried, isCallUnknown: proposal === undefined });
   }
 
   /** Routes a request to the instance at which a search has found its call, unless the request's pool forbids that. */

@@ -191,6 +191,8 @@ export interface TrackedCalls {
   readonly hasCall: (name: string) => boolean;
   /** Returns the instances at which an INVITE is open, among those whose calls this peer keeps. */
   readonly instancesWithInvite: (call: string, invite: string) => readonly string[];
+  /** Returns the instance that has an answered dialog, among those whose calls this peer keeps. */
+  readonly instanceOfDialog: (call: string, dialog: string) => string | undefined;
   /** Returns the instance that has the routing key with this digest in use, as far as this peer knows. */
   readonly holderOf: (digest: KeyDigest) => string | undefined;
   /** Returns how a routing key is used at an instance, or undefined if only `keepersOf` that instance can know. */

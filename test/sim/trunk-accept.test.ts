@@ -32,7 +32,7 @@ const listening = (keys: object): TrunkSiteOptions['keys'] => ({
 });
 const trunksOnly = listening({ trunksOnly: true });
 
-type Fields = Partial<Request> & { from?: string; callId?: string };
+type Fields = Partial<Request> & { from?: string; fromTag?: string; callId?: string };
 
 /** A site with a platform that calls from an address outside the trunk's sources. */
 class Rig extends TrunkSite {
@@ -46,12 +46,16 @@ class Rig extends TrunkSite {
 
   /** Sends one request, and returns its final response. */
   ask(
-    { from = 'agents', callId = 'one', headers = [], ...fields }: Fields = {},
+    { from = 'agents', fromTag = '1', callId = 'one', headers = [], ...fields }: Fields = {},
     agent: StrictAgent = this.platform,
   ): TextMessage {
     const request: Request = {
       ...{ method: 'MESSAGE', uri, to: `<${uri}>`, cseq: ++this.#cseq, ...fields },
-      headers: [`From: <sip:${from}@platform.example>;tag=1`, `Call-ID: ${callId}`, ...headers],
+      headers: [
+        `From: <sip:${from}@platform.example>;tag=${fromTag}`,
+        `Call-ID: ${callId}`,
+        ...headers,
+      ],
       destination: ['UDP', agent.proxy],
     };
     let final: TextMessage | undefined;
@@ -87,6 +91,48 @@ function isStale(response: TextMessage): boolean {
 function invite(cseq = 1): SipMessage {
   return messageOf(serialize([`INVITE ${uri} SIP/2.0`, 'Call-ID: one', `CSeq: ${cseq} INVITE`]));
 }
+
+describe('a request of a trunk with accept that has a To tag but no Route', () => {
+  function start(options: TrunkSiteOptions) {
+    const rig = new Rig({ publicSpread: 'floating', ...options });
+    const call = rig.call();
+    const [, callee] = rig.establish(call);
+    const response = call.response!;
+    const bye = {
+      ...{ method: 'BYE', cseq: 10, callId: call.callId },
+      ...{ to: response.first('to'), fromTag: response.tag('from')! },
+    };
+    return { rig, callee, bye };
+  }
+
+  const layouts: [string, TrunkSiteOptions][] = [
+    ['sidecar peers', { keys: trunksOnly, remoteServers: 0 }],
+    ['hidden remote servers', { trunk: { ...trunk, hideTopology: true }, remoteServers: 2 }],
+  ];
+  for (const [name, options] of layouts)
+    it(`passes another peer only as the BYE of a known dialog, with ${name}`, () => {
+      const { rig, callee, bye } = start(options);
+      rig.site.moveAddresses();
+      const addressed = { callId: 'other', uri: `sip:${rig.servers[0]!.address}` };
+      const others = [{ callId: 'other' }, addressed, { fromTag: 'other' }, { method: 'INVITE' }];
+      // A repetition must not find a directory entry of the first attempt.
+      for (const fields of [...others, ...others])
+        assert.equal(rig.ask({ ...bye, ...fields }).status, 407);
+      assert.deepEqual(rig.seen, ['INVITE acme', 'ACK acme']);
+      assert.equal(rig.ask(bye).status, 200);
+      assert.equal(callee.bye?.first('x-sailring-trunk'), 'acme');
+    });
+
+  it("passes in a large cluster that has lost the INVITE's ingress peer", () => {
+    const { rig, bye } = start({ keys: trunksOnly, peers: 9, remoteServers: 1 });
+    const { site } = rig;
+    site.cluster.leave('p1');
+    rig.run(3_000);
+    const keepers = site.cluster.peer('p2').core.tables.keepersOf('s1');
+    while (['p1', ...keepers].includes(site.reached[0]!)) site.moveAddresses();
+    assert.equal(rig.ask(bye).status, 200);
+  });
+});
 
 describe('a trunk with accept', () => {
   it('has its name, numbers and limits in a call, whose credentials no server sees', () => {

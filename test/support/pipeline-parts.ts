@@ -357,6 +357,7 @@ export function pipelineOptions(
     tracked: {
       hasCall: () => false,
       instancesWithInvite: () => [],
+      instanceOfDialog: () => undefined,
       holderOf: ignore,
       keyStateAt: () => 'unused',
       settledKeyStateAt: () => 'unused',

@@ -294,6 +294,14 @@ export interface InviteQuery {
   readonly invite: string;
 }
 
+/** Queries the call table for the instance that has a dialog. */
+export interface DialogQuery {
+  readonly kind: 'find-dialog';
+  readonly call: string;
+  /** The result of `dialogOf`. */
+  readonly dialog: string;
+}
+
 /** Queries which instance has a routing key in use. */
 export interface RoutingKeyQuery {
   readonly kind: 'find-key';
@@ -404,6 +412,7 @@ export type Query =
   | TransactionQuery
   | CallQuery
   | InviteQuery
+  | DialogQuery
   | RoutingKeyQuery
   | KeyUseQuery
   | RelayedKeyQuery

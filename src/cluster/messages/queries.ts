@@ -36,6 +36,15 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
       return { kind: 'find-invite', call: text.slice(0, 13), invite: text.slice(13) };
     },
   },
+  'find-dialog': {
+    prefix: 'e',
+    level: featureLevels.dialogQueries,
+    encode: ({ call, dialog }) => bare(call + dialog),
+    decode(text) {
+      if (!/^[0-9a-v]{26}$/.test(text)) return undefined;
+      return { kind: 'find-dialog', call: text.slice(0, 13), dialog: text.slice(13) };
+    },
+  },
   'find-key': {
     prefix: 'k',
     level: featureLevels.leases,

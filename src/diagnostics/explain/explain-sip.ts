@@ -229,7 +229,12 @@ function isRemembered({ outcome }: TracedRun): boolean {
 
 function withoutMemory(options: SilentOptions): SilentOptions {
   const callsAtServers = new ReadOnlyCalls(undefined);
-  const tracked = { ...options.tracked, hasCall: () => false, instancesWithInvite: () => [] };
+  const tracked = {
+    ...options.tracked,
+    hasCall: () => false,
+    instancesWithInvite: () => [],
+    instanceOfDialog: () => undefined,
+  };
   return { ...options, memory: new TransactionMemory(), callsAtServers, tracked };
 }
 

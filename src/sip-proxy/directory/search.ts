@@ -12,7 +12,7 @@ import { keyStateAnswer, keyStateOf, type Query } from '../../cluster/messages/i
 import { featureLevels } from '../../cluster/features.ts';
 import { hostOf } from '../../cluster/tables/index.ts';
 import { digestAt } from '../../routing/instance-pool.ts';
-import { callName, callOf, inviteOf } from '../../calls/call-names.ts';
+import { callName, callOf, dialogOf, inviteOf } from '../../calls/call-names.ts';
 import type { RelayedKeys } from './relayed-keys.ts';
 import { SharedRateLimiter } from '../../base/rate-limiter.ts';
 
@@ -121,6 +121,32 @@ export class Searcher {
       if (known !== undefined) settle(known);
       else queryOthers(slow);
     });
+  }
+
+  /**
+   * Finds the instance of a request's dialog in the call table. Unlike {@link findCall}, it compares the tags, and does not
+   * count a call that was rejected or has ended.
+   *
+   * @param found Called exactly once, and synchronously if no query is sent.
+   */
+  findDialog(
+    request: SipRequest,
+    transaction: string,
+    found: (instance: string | undefined) => void,
+  ): void {
+    const { message, arrival } = request;
+    const { tracked, view } = this.#options;
+    const [call, dialog] = [callOf(message), dialogOf(message)];
+    const holder = tracked.instanceOfDialog(call, dialog);
+    if (holder !== undefined) return found(holder);
+    const settle = this.hold(request, transaction, (known) => found(known?.instance));
+    if (settle === undefined) return;
+    const others = peersOf(view()).filter((peer) => peer !== view().self);
+    const done: SearchDone = (known, slow = []) => {
+      this.unanswered.record(transaction, known === undefined ? slow : []);
+      settle(known);
+    };
+    this.search(others, { kind: 'find-dialog', call, dialog }, done, arrival.address);
   }
 
   /**

@@ -321,6 +321,10 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
     { kind: 'find-invite', call: '0123456789abc', invite: 'defghijklmnop' },
     '0a215a1f0801121b6a303132333435363738396162636465666768696a6b6c6d6e6f70',
   ],
+  [
+    { kind: 'find-dialog', call: '0123456789abc', dialog: 'defghijklmnop' },
+    '0a215a1f0801121b65303132333435363738396162636465666768696a6b6c6d6e6f70',
+  ],
   [{ kind: 'read-clock' }, '0a075a050801120177'],
   [{ kind: 'find-offer', offer: '0123456789abc' }, '0a145a120801120e6f30313233343536373839616263'],
   [

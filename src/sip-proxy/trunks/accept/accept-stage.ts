@@ -26,6 +26,9 @@ import { isValidNonce, newNonce } from './nonce.ts';
  * A new request is challenged only if it seems to come from such a trunk (claimed-trunk.ts), so phones still log in at the
  * servers. In a dialog, the signed `fe` parameter of our Route names the trunk. A CANCEL or ACK cannot be challenged
  * (section 22.1), and gets the trunk of its INVITE. The stage comes after the bans, which must also stop a right guess.
+ *
+ * A BYE without our Route passes if the cluster knows its dialog. Other methods must log in, because the call table does
+ * not prove that the dialog is the trunk's.
  */
 
 const realm = 'sailring-trunk';
@@ -76,9 +79,23 @@ function identify(request: SipRequest, hasLogin: boolean, parts: Parts): SipRequ
   if (message.toTag !== undefined && recognised.stamp !== undefined && !isRegister)
     return followDialog(request, parts);
   if (followsAnother(message)) return followInvite(request, parts);
-  const isClaimed = hasLogin || (parts.claimed.of(request) ?? parts.claimed.ofContact(request));
+  const trunk = parts.claimed.of(request) ?? parts.claimed.ofContact(request);
+  const isClaimed = hasLogin || trunk !== undefined;
   if (!isClaimed || answerOptions(request, parts) !== undefined) return request;
-  return isRegister ? noRegistrar : authenticate(request, parts);
+  return isRegister ? noRegistrar : admit(request, trunk, parts);
+}
+
+/** Authenticates a request. The challenge of a BYE is put off until the search for its dialog has failed. */
+function admit(request: SipRequest, trunk: Trunk | undefined, parts: Parts): SipRequest | Verdict {
+  const result = authenticate(request, parts);
+  const answer = 'answer' in result ? result.answer : undefined;
+  if (answer?.status !== 407 || trunk === undefined || !isByeForInstance(request)) return result;
+  return onTrunk({ ...request, rejectionWithoutDialog: answer }, trunk, parts);
+}
+
+/** A flow token would lead the BYE to a client, without a search for its dialog. */
+function isByeForInstance({ message, recognised }: SipRequest): boolean {
+  return message.method === 'BYE' && message.toTag !== undefined && recognised.flow === undefined;
 }
 
 function authenticate(request: SipRequest, parts: Parts): SipRequest | Verdict {
