@@ -207,6 +207,8 @@ export const featureLevels = {
   returnedFlows: 8,
   /** Peers search their call tables for the dialog of a BYE. An older peer does not know the query. */
   dialogQueries: 8,
+  /** Peers share the TCP and TLS connections on which phones have registered. An older peer lacks their tables. */
+  phoneFlows: 8,
   /** A trunk with `hideTopology` gets sealed headers, which an older peer could not open. */
   hiddenTopology: 7,
   /** The ringing legs of a dead module are ended. An older peer lacks their tables. */

@@ -119,9 +119,10 @@ export class SipProxy implements ApplicationOutlet {
     const count = (reason: string): void => world.counters.count('sessions', reason);
     this.#stored = values && new StoredValueMessages({ values, stamper, count, pool: config.pool });
     const movedFlows = new MovedFlows({ tables: node.tables, clock, counters });
+    const lineRegistry = new SharedFlows({ tables: node.tables, clock, counters }, 'lines');
     this.services = this.features.reduce<StageServices>(
       (all, { services }) => ({ ...all, ...services }),
-      { sessionValues: this.#stored, flowRegistry: flowRegistryOf(node), movedFlows },
+      { sessionValues: this.#stored, flowRegistry: flowRegistryOf(node), lineRegistry, movedFlows },
     );
   }
 

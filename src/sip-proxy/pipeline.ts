@@ -8,6 +8,7 @@ import { mayHaveCopies } from './directory/rejections.ts';
 import { RelayedKeys } from './directory/relayed-keys.ts';
 import { Searcher } from './directory/search.ts';
 import { KeyMoves } from './failover/key-moves.ts';
+import { PhoneFlows } from './flows/phone-flows.ts';
 import { RegisteredFlows } from './flows/registered-flows.ts';
 import { InstanceRouter } from './instance-router.ts';
 import { acknowledgesOwnAnswer, sendOwnResponse } from './local-response.ts';
@@ -116,6 +117,7 @@ export class Pipeline {
           ),
         transactions,
         history: new TargetHistory(),
+        phoneFlows: new PhoneFlows(options, services.lineRegistry),
         returnable: new ReturnableRequests(options.now),
       },
     };

@@ -39,7 +39,7 @@ export interface SessionValues {
   store(message: SipMessage, instance: string, replicated: () => void): void;
 }
 
-/** The WebSockets on which clients have registered, by their `flowNameOf`. */
+/** The connections on which clients have registered, by their `flowNameOf`. */
 export interface FlowRegistry {
   /** @param client the hash of the address of record and the Contact */
   registered(client: string, flow: string): void;
@@ -168,6 +168,7 @@ export interface StageServices {
     learn(request: SipMessage, token?: string): void;
   };
   readonly flowRegistry?: FlowRegistry | undefined;
+  readonly lineRegistry?: FlowRegistry | undefined;
   readonly resumePoints?: (options: PipelineOptions) => SipStage;
   readonly recovery?: (options: PipelineOptions) => RecoveryStages | undefined;
 }

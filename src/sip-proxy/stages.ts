@@ -52,6 +52,7 @@ export function listStages(
   parts: StageParts,
 ): (SipStage | undefined)[] {
   const { directory, transactions, movedFlows, registeredFlows, router } = parts;
+  const { phoneFlows } = parts.outgoing;
   const { diverted, strayCancels } = transactions;
   const { windows, events, media } = options;
   const recovery = services.recovery?.(options);
@@ -107,6 +108,7 @@ export function listStages(
         directory.refreshRinging(message);
         if (message.status >= 200 && message.status < 300 && message.cseqMethod === 'REGISTER') {
           registeredFlows.observe(message);
+          phoneFlows.accepted(message);
           events.registered(message);
         }
         return response;
@@ -138,7 +140,10 @@ export function listStages(
     // These stages send a message on.
     {
       name: forwardingStage,
-      request: (request) => registeredFlows.follow(movedFlows?.follow(request, options) ?? request),
+      request: (request) => {
+        if (request.message.method === 'REGISTER') phoneFlows.sent(request);
+        return registeredFlows.follow(movedFlows?.follow(request, options) ?? request);
+      },
     },
     recovery?.route,
     {

@@ -103,6 +103,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Incomplete message on a connection', time(sipSocketLimits.partialMessageMs), 'The connection is closed.', 'sip_connections_lost{partial-message}'],
     ['Unsent data on a connection', bytes(sipSocketLimits.connectionBacklogBytesMax), 'The connection is closed.', 'sip_connections_lost{slow-reader}'],
     ['Calls of the last 24 hours whose client has changed its flow', count(dialogLimits.movedFlowsMax), 'The requests of the oldest call go to its first flow again.', 'shared_tables{flows-full}'],
+    ['Registered TCP and TLS phones that a peer keeps; one without `+sip.instance` counts twice', count(dialogLimits.registeredFlowsMax), 'The dialogs of the oldest phone no longer follow it to a new connection.', 'shared_tables{flows-full}'],
     ['Registered WebSocket clients that a peer keeps for the cluster', count(dialogLimits.registeredFlowsMax), 'The calls of the oldest client no longer follow it to a new connection.', 'shared_tables{flows-full}'],
     ['Wait for a WebSocket pong', time(sipSocketLimits.webSocketPongMs), `The connection is closed. The ping is sent after ${time(sipSocketLimits.webSocketPingMs)} of silence.`, 'sip_connections_lost{no-pong}'],
     ['Idle TCP or TLS connection that has carried a call', time(sipSocketLimits.callIdleMs), 'The connection is closed.', 'sip_connections_lost{idle}'],

@@ -14,7 +14,7 @@ import { readReturnPath } from '../rewrite/return-path.ts';
 import { flowTransports, type FlowId } from './flow-id.ts';
 import { dialogToken, readFlowToken } from './flow-token.ts';
 
-type Flow = Pick<RegisteredFlow, 'peer' | 'flow'>;
+export type Flow = Pick<RegisteredFlow, 'peer' | 'flow'>;
 
 /**
  * Moves the calls of a browser to the WebSocket on which it last registered. After a reconnect, JsSIP and SIP.js send a
@@ -95,13 +95,13 @@ export class RegisteredFlows {
  * Whether the registrar lists a binding for a Contact (RFC 3261 section 10.3 step 8). Only the user part is compared,
  * because Asterisk may replace the host.
  */
-function hasBinding(response: SipMessage, contact: string): boolean {
+export function hasBinding(response: SipMessage, contact: string): boolean {
   const user = readUri(contact)?.user;
   if (user === undefined) return false;
   return response.headers('contact').some((value) => readUri(uriOf(value))?.user === user);
 }
 
-function uriOf(value = ''): string {
+export function uriOf(value = ''): string {
   return parseNameAddress(value)?.uri ?? '';
 }
 

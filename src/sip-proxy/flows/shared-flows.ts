@@ -17,6 +17,9 @@ type Detailed = readonly [...Dated, detail?: string];
 /** The position of each member of a {@link Dated}. */
 const at = { name: 0, atUnixMs: 1 } as const;
 
+/** The level of each set of tables: `flows` serves `registered-flows.ts`, and `lines` serves `phone-flows.ts`. */
+const levels = { flows: featureLevels.sharedTables, lines: featureLevels.phoneFlows };
+
 export interface SharedFlowsParts {
   readonly tables: SharedTables;
   readonly clock: { readonly unixMs: () => number };
@@ -24,7 +27,7 @@ export interface SharedFlowsParts {
 }
 
 /**
- * Keeps the WebSockets on which clients have registered in the shared tables.
+ * Keeps the connections on which clients have registered in the shared tables.
  *
  * A registration goes only to the shard that the client's hash selects. When a client has registered on a second flow,
  * the keepers of that shard publish both flows to all peers, because any peer may serve the client's calls.
@@ -37,9 +40,9 @@ export class SharedFlows implements FlowRegistry {
   readonly #replaced: SharedTable<Dated>;
   readonly #latest: SharedTable<Dated>;
 
-  constructor({ tables, clock, counters }: SharedFlowsParts) {
+  constructor({ tables, clock, counters }: SharedFlowsParts, kind: keyof typeof levels = 'flows') {
     const common = {
-      level: featureLevels.sharedTables,
+      level: levels[kind],
       entriesMax: dialogLimits.registeredFlowsMax,
       onEvicted: (): void => counters.count('shared_tables', 'flows-full'),
       lifeMs: () => dialogLimits.confirmedMs,
@@ -47,10 +50,10 @@ export class SharedFlows implements FlowRegistry {
     const merge = (known: Dated, other: Dated): Dated =>
       newestFirst(other, known) < 0 ? other : known;
     this.#clock = clock;
-    this.#replaced = tables.define<Dated>({ name: 'replaced-flows', ...common, merge });
-    this.#latest = tables.define<Dated>({ name: 'latest-flows', ...common, merge });
+    this.#replaced = tables.define<Dated>({ name: `replaced-${kind}` as const, ...common, merge });
+    this.#latest = tables.define<Dated>({ name: `latest-${kind}` as const, ...common, merge });
     this.#recent = tables.define<readonly Dated[]>({
-      name: 'registered-flows',
+      name: `registered-${kind}` as const,
       ...common,
       merge: (known, other) => mergeLatest(known, other, dialogLimits.clientFlowsMax),
       onChange: ({ key, value = [], before = [] }) => {

@@ -20,7 +20,7 @@ import { sendOut, type Outgoing } from './to-target.ts';
  * tried in order. A request from outside is never sent to a host that it names, so the cluster is not an open relay.
  *
  * The sender gets 430 if the flow is gone, and 500 if no target is reachable. For an application's in-dialog request
- * over TCP or TLS, a new connection is tried before the 430.
+ * over TCP or TLS, the connection of the phone's latest REGISTER and then the Contact are tried before the 430.
  */
 
 /**

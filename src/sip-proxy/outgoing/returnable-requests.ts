@@ -12,6 +12,8 @@ import { branchOf } from '../rewrite/branch.ts';
 export interface Returnable {
   readonly request: SipRequest;
   readonly token: FlowToken;
+  /** The closed connections that the request has tried before. */
+  readonly tried: readonly FlowToken[];
 }
 
 /** Returns the flow name under which a peer returns the requests for a connection that has closed. */
@@ -35,10 +37,10 @@ export class ReturnableRequests {
     this.#now = now;
   }
 
-  keep({ request, token }: Returnable): void {
+  keep({ request, token, tried }: Returnable): void {
     const { message } = request;
     const name = returnedFlowOf(token.peer, token.flow) + branchOf(message) + message.method;
-    this.#stored.set(name, { request: detached(request), token, atMs: this.#now() });
+    this.#stored.set(name, { request: detached(request), token, tried, atMs: this.#now() });
   }
 
   /**

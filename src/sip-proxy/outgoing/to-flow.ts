@@ -55,18 +55,22 @@ export function sendToFlow(
   token: FlowToken,
   options: PipelineOptions,
   outgoing: Outgoing,
+  tried: readonly FlowToken[] = [],
 ): void {
   const final = writeForFlow(token, request, options);
   if (!sendFinal(token, final, options)) {
     const reject = (hasRedialled: boolean): void =>
       waitOrReject(request, token, options, outgoing, hasRedialled);
     if (!mayLeaveFlow(request, token)) return reject(false);
+    // A connection at a peer that is only out of reach has not failed.
+    const isClosed = options.presence.ofFlows(token.peer) === 'gone';
+    if (isClosed && sendToSuccessor(request, [...tried, token], options, outgoing)) return;
     return sendOut(request, options, { ...outgoing, reject: () => reject(true) });
   }
   options.counters.count('sip_outgoing', 'flow');
   outgoing.transactions.track(request, flowDestination(request, token, options, outgoing));
   if (token.peer !== options.names.self && mayLeaveFlow(request, token))
-    outgoing.returnable.keep({ request, token });
+    outgoing.returnable.keep({ request, token, tried });
   const receiver = token.target === undefined ? token.peer : hostPortOf(token.target);
   options.events.sent(request, receiver, trunkOf(request, options)?.name);
   if (request.sender !== undefined) copyToContact(request, token, final, options);
@@ -77,9 +81,21 @@ function mayLeaveFlow({ message, sender }: SipRequest, { transport }: FlowToken)
   return sender !== undefined && mayReconnect(message, transport);
 }
 
+/** Sends a request on the connection on which its receiver has registered again. Returns false if there is none. */
+function sendToSuccessor(
+  request: SipRequest,
+  failed: readonly FlowToken[],
+  options: PipelineOptions,
+  outgoing: Outgoing,
+): boolean {
+  const token = outgoing.phoneFlows.successorOf(request.message, failed);
+  if (token !== undefined) sendToFlow(request, token, options, outgoing, failed);
+  return token !== undefined;
+}
+
 /** Sends a request whose connection has closed at another peer, as if it had closed at this one. */
 export function resendReturned(
-  { request, token }: Returnable,
+  { request, token, tried }: Returnable,
   options: PipelineOptions,
   outgoing: Outgoing,
 ): void {
@@ -88,6 +104,7 @@ export function resendReturned(
   const running = transactions.destinationOf(request);
   if (running?.pinnedFlow === token.text && !followsAnother(request.message))
     transactions.forget(nameOf(request.message));
+  if (sendToSuccessor(request, [...tried, token], options, outgoing)) return;
   options.counters.count('sip_outgoing', 'redialled');
   sendOut(request, options, { ...outgoing, reject: () => reject(request, flowGone) });
 }

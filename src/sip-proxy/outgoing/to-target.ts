@@ -3,6 +3,7 @@ import { hash64, isChallenge, type Rejection, type SipMessage } from '../../sip/
 import type { SipNames } from '../arrival.ts';
 import { followsAnother } from '../classify.ts';
 import { dialsEmergency } from '../emergency-call.ts';
+import type { PhoneFlows } from '../flows/phone-flows.ts';
 import { forwardingLimits, pipelineLimits, waitLimits } from '../limits.ts';
 import { cancelAccepted, terminated } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
@@ -44,6 +45,7 @@ export interface Outgoing {
   readonly admit: (request: SipRequest, done: (result: SipRequest | Rejection) => void) => void;
   readonly transactions: Transactions;
   readonly history: TargetHistory;
+  readonly phoneFlows: PhoneFlows;
   readonly returnable: ReturnableRequests;
 }
 

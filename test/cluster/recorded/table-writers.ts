@@ -141,17 +141,21 @@ function trunkLogin(seed: number, watch: Watch): void {
   rig.establish(rig.gateways[0]!.call('sip:100@example.com'));
 }
 
-function registrations(seed: number, watch: Watch): void {
+function registrations(seed: number, watch: Watch, transport: 'WS' | 'TCP' = 'WS'): void {
   const site = siteOf(seed, { rules });
   watch(site.cluster);
   for (const server of site.servers.values()) server.reply = grant;
-  const browser = site.client('ann', 'WS');
+  const client = site.client('ann', transport);
   for (let connection = 0; connection < 2; connection++) {
     site.moveAddresses();
-    browser.transactions.pool.clear();
-    browser.register('ann', () => undefined);
+    client.transactions.pool.clear();
+    client.register('ann', () => undefined);
     site.cluster.clock.run(2_000);
   }
+}
+
+function phoneRegistrations(seed: number, watch: Watch): void {
+  registrations(seed, watch, 'TCP');
 }
 
 function movedFlow(seed: number, watch: Watch): void {
@@ -340,6 +344,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     largeSequences,
     trunkLogin,
     registrations,
+    phoneRegistrations,
     movedFlow,
     displacedKeys,
     bans,
