@@ -4,8 +4,10 @@ import { featureLevels } from '../../src/cluster/features.ts';
 import { pipelineLimits } from '../../src/sip-proxy/limits.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { announceLevel } from './announce-level.ts';
+import { account } from './site/account-carrier.ts';
 import { Site } from './site/site.ts';
 import type { StrictAgent } from './site/strict-agent.ts';
+import { TrunkSite } from './site/trunk-site.ts';
 
 interface Binding {
   readonly user?: string;
@@ -96,6 +98,20 @@ describe("a server's request for a closed connection", () => {
     rig.disconnect();
     rig.site.wire.close('TCP', rig.phone.address);
     assert.deepEqual(rig.send('BYE'), [430]);
+  });
+
+  it('reaches a hidden trunk whose challenges the peer answers', () => {
+    const rig = new TrunkSite({
+      ...{ transport: 'TCP', trunk: { credentials: account, hideTopology: true } },
+      ...{ remoteServers: 1, publicSpread: 'floating', serverSpread: 'fixed' },
+    });
+    const { site, gateways, servers } = rig;
+    servers[0]!.usesOutboundProxy = true;
+    site.moveAddresses();
+    const [, callee] = rig.establish(gateways[0]!.call('sip:42@example.com'));
+    site.wire.disconnect(gateways[0]!);
+    assert.equal(rig.send(callee, 'BYE')?.status, 200);
+    assert.equal(site.cluster.peer('p1').core.world.counters.get('sip_outgoing', 'redialled'), 1);
   });
 
   it('is not returned while the cluster has an older peer', () => {
