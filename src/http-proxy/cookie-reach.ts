@@ -28,14 +28,15 @@ export function ownReach(isHttps: boolean): CookieReach {
 }
 
 /**
- * Returns the attributes of a Set-Cookie that decide when a browser sends the cookie.
+ * Returns the scope that the stamp cookies need to accompany an application's cookie.
  * @param host the host of the request; a Domain that does not cover it is ignored, since browsers would reject it
  */
 export function reachOf(cookie: SetCookie, host: string, now: number): CookieReach {
   const { sameSite, domain, maxAge, expires, isSecure, isPartitioned } = cookie;
   const isAbove = domain !== undefined && (host === domain || host.endsWith(`.${domain}`));
   return {
-    sameSite,
+    // A link from another site would arrive without Strict stamps, and its response would replace them in every tab.
+    sameSite: sameSite === 'Strict' ? 'Lax' : sameSite,
     domain: isAbove ? domain : undefined,
     until: maxAge === undefined ? expires : now + maxAge,
     isSecure,

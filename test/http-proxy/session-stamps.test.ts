@@ -109,7 +109,7 @@ describe('the attributes of the stamps', () => {
   const clock = new Date((epochSeconds + 60) * 1_000).toUTCString();
   const rows: readonly (readonly [cookies: readonly string[], attributes: string])[] = [
     [['s=1'], 'Path=/; HttpOnly'],
-    [['s=1; Path=/a; SameSite=Strict'], 'Path=/; HttpOnly; SameSite=Strict'],
+    [['s=1; Path=/a; SameSite=Strict'], 'Path=/; HttpOnly; SameSite=Lax'],
     [['s=1; SameSite=None; Secure'], 'Path=/; HttpOnly; SameSite=None; Secure'],
     [
       ['s=1; SameSite=None; Secure; Partitioned'],

@@ -98,7 +98,9 @@ const cookies = z.strictObject({
   sameSite: z
     .enum(['Lax', 'Strict', 'None'])
     .exactOptional()
-    .describe("SameSite attribute. Defaults to that of the application's session cookie."),
+    .describe(
+      "SameSite attribute. Defaults to that of the application's session cookie, but to `Lax` instead of `Strict`.",
+    ),
   maxAgeSeconds: z
     .exactOptional(z.int().min(1).max(34_560_000))
     .describe("Max-Age attribute. Defaults to the lifetime of the application's session cookie."),
