@@ -42,14 +42,19 @@ export class ResponseStats {
   count(status: number, tookMs?: number, ownCause?: string): void {
     this.counts[Math.min(Math.trunc(status / 100), this.#highest)]!++;
     if (status >= 400) {
-      this.rejections ??= new Map();
-      this.rejections.set(status, (this.rejections.get(status) ?? 0) + 1);
+      this.countRejection(status);
       if (ownCause !== undefined) {
         const key = `${status} ${ownCause}`;
         (this.own ??= new Map<string, number>()).set(key, (this.own.get(key) ?? 0) + 1);
       }
     }
     if (tookMs !== undefined) this.times.add(tookMs / 1_000);
+  }
+
+  /** Counts an error status without a request. A gRPC error needs this, because its request counts under 200. */
+  countRejection(status: number): void {
+    this.rejections ??= new Map();
+    this.rejections.set(status, (this.rejections.get(status) ?? 0) + 1);
   }
 }
 

@@ -24,7 +24,7 @@ export function withinBound(
     view.priorities?.find(({ members }) => members.some(({ name }) => name === preferred)) ??
     view.ring;
   const members = ring.members.filter(
-    ({ name }) => name === preferred || takesExcess(name, view, windows),
+    ({ name }) => name === preferred || takesExcess(name, preferred, view, windows),
   );
   // The total includes the new request, so at least one instance is below its bound.
   const total = members.reduce((sum, { name }) => sum + windows.of(name).connections, 1);
@@ -38,8 +38,14 @@ export function withinBound(
 }
 
 /** An instance that fails its requests at once looks idle, so it gets only an occasional request until one succeeds. */
-function takesExcess(instance: string, view: ClusterView, windows: HttpWindows): boolean {
-  const { isFailing, sentAtMs } = windows.of(instance);
-  if (isFailing && windows.now() - sentAtMs < httpSteeringLimits.probeMs) return false;
+function takesExcess(
+  instance: string,
+  preferred: string,
+  view: ClusterView,
+  windows: HttpWindows,
+): boolean {
+  const window = windows.of(instance);
+  const isFailing = window.failsBeside(windows.of(preferred));
+  if (isFailing && windows.now() - window.sentAtMs < httpSteeringLimits.probeMs) return false;
   return view.instances.get(instance)?.status === 'ready' && acceptsNewSessions(view, instance);
 }

@@ -36,8 +36,10 @@ export function leastConnected(
   const loads = loadsBeside(proposed, view, windows);
   let best = loads.find(({ name }) => name === proposed);
   if (best === undefined) return proposed;
+  const ofProposed = windows.of(proposed);
   for (const load of loads) {
-    if (load.perWeight < best.perWeight && !windows.of(load.name).isFailing) best = load;
+    if (load.perWeight < best.perWeight && !windows.of(load.name).failsBeside(ofProposed))
+      best = load;
   }
   const share = slowStartShare(best, loads, turn, windows.now());
   if (share >= 1) return best.name;

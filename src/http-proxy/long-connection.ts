@@ -3,6 +3,8 @@ import { connectionLimits } from '../affinity/limits.ts';
 import type { Connection, OpenConnections } from '../affinity/open-connections.ts';
 import {
   elementNames,
+  grpcUnavailable,
+  hasGrpcType,
   type HeaderList,
   type RequestHead,
   type ResponseHead,
@@ -34,21 +36,15 @@ export interface ConnectionClient {
 /** A Close frame with status 1012, Service Restart, which invites the client to reconnect (IANA close code registry). */
 const closeFrame = Buffer.from([0x88, 0x02, 0x03, 0xf4]);
 
-/** gRPC clients may retry a call that ends with status 14, UNAVAILABLE. */
-const grpcUnavailable: HeaderList = [
-  ['grpc-status', '14'],
-  ['grpc-message', 'the stream must move to another server; call again'],
-];
-
-const grpcType = /^application\/grpc(?:$|[+;])/i;
+const grpcMoved = grpcUnavailable('the stream must move to another server; call again');
 
 /** Whether the value of an Accept or Content-Type header names the media type of event streams. */
 export function namesEventStream(types = ''): boolean {
   return elementNames(types).includes('text/event-stream');
 }
 
-export function isGrpc({ method, headers }: RequestHead): boolean {
-  return method === 'POST' && grpcType.test(headers.get('content-type') ?? '');
+export function isGrpc(request: RequestHead): boolean {
+  return request.method === 'POST' && hasGrpcType(request);
 }
 
 /** Returns whether a request shows that it may open a long-lived connection. */
@@ -149,6 +145,6 @@ export class LongConnection implements Connection {
       if (!frames.hasClosed) this.#client.write(closeFrame);
       if (isServerDown) this.#client.end([]);
     } else if (this.#kind === 'tunnel' || !this.#client.hasResponse()) this.#client.cut();
-    else this.#client.end(this.#kind === 'grpc' ? grpcUnavailable : []);
+    else this.#client.end(this.#kind === 'grpc' ? grpcMoved : []);
   }
 }

@@ -33,6 +33,7 @@ export {
 } from './framing.ts';
 export { GatheredOutput } from './gathered-output.ts';
 export { addressedTo, expectationOf, type ReceivedRequest, type ReceivedResponse } from './head.ts';
+export * from './grpc.ts';
 export * from './head-parser.ts';
 export * from './lenient-response-parser.ts';
 export { fieldLines, HeaderBlock } from './header-block.ts';

@@ -6,6 +6,11 @@ export const httpSteeringLimits = {
   waitingMin: 2,
   /** A slow instance gets its next new session after at most this time, so that its recovery is noticed. */
   probeMs: 2_000,
+  /** The number of recent responses over which the error rate of an instance is averaged. */
+  errorSamples: 64,
+  /** Two error rates differ if they are further apart than this, plus `errorDeviations` standard deviations. */
+  errorTolerance: 0.03,
+  errorDeviations: 3,
 } as const;
 
 /**

@@ -1,3 +1,6 @@
+import type { ResponseClass } from '../base/response-class.ts';
+import { httpSteeringLimits as limits } from './http-limits.ts';
+
 /**
  * The HTTP requests that wait at one instance, as one ingress peer sees them.
  *
@@ -19,6 +22,10 @@ export class HttpWindow {
   #progressAtMs = 0;
   /** The response time of that response. */
   #delayMs = 0;
+  /** The moving average of the share of responses that were no success, and the number of responses in it. */
+  #errorRate = 0;
+  #samples = 0;
+  #isLatestError = false;
 
   /** The number of requests that have neither ended nor been overtaken. */
   get waiting(): number {
@@ -49,6 +56,26 @@ export class HttpWindow {
     this.#cleared = sequence;
     this.#progressAtMs = nowMs;
     this.#delayMs = nowMs - sentAtMs;
+  }
+
+  /** Records the class of a final response. */
+  responded(result: ResponseClass): void {
+    this.isFailing = result === 'failed';
+    this.#isLatestError = result !== 'success';
+    this.#samples = Math.min(this.#samples + 1, limits.errorSamples);
+    this.#errorRate += (Number(this.#isLatestError) - this.#errorRate) / this.#samples;
+  }
+
+  /** Returns whether the error rate is clearly above that of another instance. Errors that both send cancel out. */
+  hasMoreErrorsThan(other: HttpWindow): boolean {
+    const rate = other.#errorRate;
+    const deviation = Math.sqrt((rate * (1 - rate)) / limits.errorSamples);
+    return this.#errorRate > rate + limits.errorTolerance + limits.errorDeviations * deviation;
+  }
+
+  /** Returns whether the instance may look less loaded than another only because it fails. One success ends that. */
+  failsBeside(other: HttpWindow): boolean {
+    return this.isFailing || (this.#isLatestError && this.hasMoreErrorsThan(other));
   }
 
   /** Estimates how long a new request would wait for its response. */

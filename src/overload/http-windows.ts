@@ -31,8 +31,8 @@ export interface HttpWindowStatus {
 }
 
 /**
- * Keeps a window for each instance, and decides from them where a new HTTP session may start. Spilling over costs
- * nothing if it is a mistake, so it begins as soon as an instance is clearly slower than another.
+ * Keeps a window for each instance, and decides from them where a new HTTP session may start. Spilling over
+ * begins as soon as an instance is clearly slower than another that sends no more errors.
  */
 export class HttpWindows {
   readonly now: () => number;
@@ -77,7 +77,7 @@ export class HttpWindows {
     const rings = view.priorities ?? [view.ring];
     if (this.#isFull(instance)) {
       for (const ring of rings) {
-        const other = this.#leastLoaded(ring, view, () => true);
+        const other = this.#leastLoaded(ring, view, (it) => !it.failsBeside(this.of(instance)));
         if (other !== undefined) return { kind: 'full', instance: other };
       }
       return undefined;
@@ -90,7 +90,7 @@ export class HttpWindows {
     // Slowness alone does not bring a standby instance into use, so only the same priority is searched.
     const ring = rings.find(({ members }) => members.some(({ name }) => name === instance));
     const isFaster = (it: HttpWindow): boolean =>
-      it.waiting < window.waiting && it.lagMs(nowMs) < fasterMs;
+      it.waiting < window.waiting && it.lagMs(nowMs) < fasterMs && !it.hasMoreErrorsThan(window);
     const other = ring && this.#leastLoaded(ring, view, isFaster);
     return other === undefined ? undefined : { kind: 'slow', instance: other };
   }

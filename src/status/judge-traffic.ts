@@ -116,7 +116,8 @@ export function slownessOf(load: JudgedLoad, pool: JudgedLoad): string | undefin
   for (const kind of ['sip', 'http', 'calls'] as const) {
     const { timed, slow, totalMs, meanMs = 0 } = load.tallies[kind];
     if (timed < judgedResponsesMin || slow * 2 <= timed) continue;
-    const others = pool.tallies[kind].timed - timed;
+    const ignored = kind === 'http' ? excessErrors(load.tallies.http, pool.tallies.http) : 0;
+    const others = pool.tallies[kind].timed - timed - ignored;
     const othersMs = Math.max(0, pool.tallies[kind].totalMs - totalMs) / others;
     const text = `its ${responses[kind]} take ${responseTimeText(meanMs)}`;
     if (others >= judgedResponsesMin && meanMs >= othersMs * overviewLimits.slowFactor)
@@ -124,4 +125,17 @@ export function slownessOf(load: JudgedLoad, pool: JudgedLoad): string | undefin
     if (kind === 'sip' && meanMs >= overviewLimits.slowSipMs) return text;
   }
   return load.isThrottled ? 'it responds late, so overload control limits its requests' : undefined;
+}
+
+/**
+ * Returns how many more error responses the rest of a pool has sent than the instance's own error rate explains. They
+ * are no measure of speed, because a server that fails at once would make every healthy one look slow.
+ */
+function excessErrors(own: Tally, pool: Tally): number {
+  const expected = (errorResponses(own) / own.timed) * pool.timed;
+  return Math.max(0, errorResponses(pool) - expected);
+}
+
+function errorResponses({ statuses }: Tally): number {
+  return [...statuses].reduce((sum, [status, count]) => (status === 0 ? sum : sum + count), 0);
 }

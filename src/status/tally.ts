@@ -1,4 +1,5 @@
 import { secondsBounds, type Histogram } from '../base/histogram.ts';
+import { responseClass } from '../base/response-class.ts';
 import type { InstanceStats, ResponseStats } from '../base/response-stats.ts';
 import { overviewLimits } from './limits.ts';
 
@@ -39,7 +40,8 @@ const callOutcomes: Readonly<Record<number, Outcome>> = {
 };
 
 export function outcomeOf(kind: RequestKind, status: number): Outcome {
-  if (status === 0 || (status >= 500 && status < 600)) return 'failed';
+  // SIP shares the classes of HTTP, except that a 6xx is the decision of a callee.
+  if (status < 600 && responseClass(status) === 'failed') return 'failed';
   return kind === 'calls' ? (callOutcomes[status] ?? 'rejected') : 'normal';
 }
 

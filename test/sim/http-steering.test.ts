@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Core } from '../../src/core/core.ts';
-import { HeaderBlock } from '../../src/http/index.ts';
+import { HeaderBlock, type HeaderList } from '../../src/http/index.ts';
 import { httpTimeouts } from '../../src/http/limits.ts';
 import { RetryBudget } from '../../src/http-proxy/retry.ts';
 import { HttpWindows } from '../../src/overload/http-windows.ts';
@@ -24,7 +24,15 @@ function limitedTo(perSecond: number): Server {
   };
 }
 
+interface Reply {
+  readonly status?: number;
+  readonly headers?: HeaderList;
+  readonly trailers?: HeaderList;
+  readonly afterMs?: number;
+}
+
 interface Load {
+  readonly reply?: (instance: string, random: () => number) => Reply;
   readonly peers?: number;
   readonly seconds?: number;
   readonly server: (instance: string) => Server;
@@ -41,7 +49,7 @@ interface Result {
 }
 
 /** Sends Poisson traffic through the exchanges and pipelines of several peers to three instances. */
-function run({ peers = 3, seconds = 30, server, perSecond, target }: Load): Result[] {
+function run({ peers = 3, seconds = 30, server, perSecond, target, reply }: Load): Result[] {
   const clock = new Clock();
   const random = seededRandom(1);
   const startMs = clock.now();
@@ -50,11 +58,17 @@ function run({ peers = 3, seconds = 30, server, perSecond, target }: Load): Resu
   const servers = new Map(['a', 'b', 'c'].map((name) => [name, server(name)]));
   const ignore = (): void => undefined;
   const serve: ServeHttp = (instance, _head, _envelope, response) => {
-    const headers = HeaderBlock.of([['Server', instance]]);
+    const {
+      status = 200,
+      headers: more = [],
+      trailers = [],
+      afterMs,
+    } = reply?.(instance, random) ?? {};
+    const headers = HeaderBlock.of([['Server', instance], ...more]);
     const end = (): void => {
-      clock.after(servers.get(instance)!(now(), random), () => {
-        response.head({ status: 200, reason: 'OK', headers, framing: { kind: 'none' } });
-        response.end([]);
+      clock.after(afterMs ?? servers.get(instance)!(now(), random), () => {
+        response.head({ status, reason: 'OK', headers, framing: { kind: 'none' } });
+        response.end(trailers);
       });
     };
     return { end, data: ignore, reset: ignore, pause: ignore, resume: ignore };
@@ -135,4 +149,39 @@ describe('HTTP steering', () => {
       assert.equal(new Set(bound.flatMap(({ instance }) => instance ?? [])).size, 1);
     }
   });
+});
+
+describe('error responses', () => {
+  const load = { peers: 1, seconds: 15, perSecond: () => 40 };
+  const shareOfA = (results: readonly Result[]): number =>
+    results.filter(({ instance }) => instance === 'a').length / results.length;
+  const unavailable: HeaderList = [['grpc-status', '14']];
+
+  for (const error of [
+    { status: 404 },
+    { status: 429 },
+    { status: 500 },
+    { headers: unavailable },
+    { trailers: unavailable },
+  ])
+    for (const rate of [1, 0.3])
+      it(`attract no requests: ${JSON.stringify(error)} at a rate of ${rate}`, () => {
+        const results = run({
+          ...load,
+          server: () => () => 1_000,
+          reply: (instance, random) =>
+            instance === 'a' && random() < rate ? { ...error, afterMs: 1 } : {},
+        });
+        assert.ok(shareOfA(results) < 0.35, String(shareOfA(results)));
+      });
+
+  for (const rate of [1, 0.5])
+    it(`keep no requests at a slow server if all servers send them at a rate of ${rate}`, () => {
+      const results = run({
+        ...load,
+        server: (instance) => () => (instance === 'a' ? 1_000 : 10),
+        reply: (_, random) => (random() < rate ? { status: 404 } : {}),
+      });
+      assert.ok(shareOfA(results) < 0.12, String(shareOfA(results)));
+    });
 });

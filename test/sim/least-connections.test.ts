@@ -13,7 +13,7 @@ const ignore = (): void => undefined;
 /** Three peers, whose servers keep `/stream` open as an event stream and respond to any other path at once. */
 class Site {
   readonly cluster: SimulatedCluster<WebEntry>;
-  readonly failing = new Set<string>();
+  readonly failing = new Map<string, number>();
   readonly #streams = new Map<string, ResponseReceiver[]>();
   #served: string[] = [];
 
@@ -34,9 +34,9 @@ class Site {
 
   #respond(name: string, target: string, response: ResponseReceiver): void {
     this.#served.push(name);
-    const status = this.failing.has(name) ? 500 : 200;
+    const status = this.failing.get(name) ?? (target === '/missing' ? 404 : 200);
     response.head({ status, reason: '', headers: HeaderBlock.empty, framing: { kind: 'chunked' } });
-    if (target !== '/stream' || status === 500) response.end([]);
+    if (target !== '/stream' || status !== 200) response.end([]);
     else this.#streams.set(name, [...(this.#streams.get(name) ?? []), response]);
   }
 
@@ -94,11 +94,20 @@ describe('least connections through three ingress peers', () => {
     assert.deepEqual(site.send('/stream', 10), [0, 10, 0]);
   });
 
-  it('gives a failing instance only its round-robin share', () => {
+  it('refills an instance although all instances send many 404 responses', () => {
     const site = new Site('least-connections');
-    site.failing.add('p2');
-    assertNear(site.send('/stream', 90), [30, 30, 30], 5);
+    site.send('/stream', 90);
+    site.send('/missing', 300);
+    site.close('p2');
+    assertNear(site.send('/missing', 15), [0, 15, 0]);
   });
+
+  for (const status of [404, 429, 500])
+    it(`gives an instance that fails with ${status} only its round-robin share`, () => {
+      const site = new Site('least-connections');
+      site.failing.set('p2', status);
+      assertNear(site.send('/stream', 90), [30, 30, 30], 5);
+    });
 
   it('starts a restarted server slowly, and then lets it catch up', () => {
     const site = new Site('least-connections');

@@ -2,6 +2,7 @@ import { isOptionalPool } from '../../cluster/view/index.ts';
 import {
   asksForConnectionLogin,
   endToEndTrailers,
+  grpcStatusIn,
   HeaderBlock,
   type HeaderList,
   type ReceivedRequest,
@@ -243,7 +244,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     if (head.status < 200 && head.status !== 101) return this.#writer.interim(head);
     const { pipeline, date } = this.#host.context;
     this.#deferred?.release();
-    this.#observer.responseReceived(head.status);
+    this.#observer.responseReceived(head.status, head.headers.get('grpc-status'));
     if (head.status >= 400) this.#delivery.poll?.ended(false);
     this.#decidePersistence(asksForConnectionLogin(head.status, head.headers));
     const { attempts } = this.#delivery;
@@ -299,6 +300,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   end(trailers: HeaderList): void {
     if (this.isOver) return;
     if (this.#idReaders !== undefined) for (const reader of this.#idReaders) reader.end();
+    if (trailers.length > 0) this.#observer.trailersReceived(grpcStatusIn(trailers));
     this.#delivery.connection?.ended();
     if (!this.#writer.isStarted || !this.#writer.end(trailers)) return this.fail(502, 'broken');
     if (this.isTunnel) {

@@ -1,4 +1,6 @@
 import type { Counters } from '../../base/counters.ts';
+import { effectiveStatus, responseClass } from '../../base/response-class.ts';
+import type { ResponseStats } from '../../base/response-stats.ts';
 import type {
   HttpAccessLog,
   HttpEnd,
@@ -9,6 +11,7 @@ import type { HttpTraceBuffer } from '../../diagnostics/trace/http-trace-buffer.
 import { type ReceivedRequest, upgradedRequest } from '../../http/index.ts';
 import type { HttpRemote } from '../forward.ts';
 import type { HttpRoute } from '../route.ts';
+import { httpSteeringLimits } from '../../overload/http-limits.ts';
 import type { HttpWindow } from '../../overload/http-window.ts';
 import type { HttpWindows } from '../../overload/http-windows.ts';
 
@@ -129,17 +132,32 @@ export class ExchangeObserver {
   }
 
   /** Records the final response of the current attempt, before its headers are written to the client. */
-  responseReceived(status: number): void {
+  responseReceived(status: number, grpcStatus?: string): void {
     this.#respondedMs = this.#parts.windows.now();
     const window = this.#window;
-    if (window !== undefined) window.isFailing = status >= 500;
+    const effective = this.#classify(status, grpcStatus);
     if (window !== undefined && this.#sequence !== 0) {
       window.leave();
       // A 503 does not show that the instance did the work.
-      if (status !== 503) window.served(this.#sequence, this.#enteredMs, this.#respondedMs);
+      if (effective !== 503) window.served(this.#sequence, this.#enteredMs, this.#respondedMs);
       this.#sequence = 0;
     }
     if (this.#traceId !== undefined) this.#parts.traceBuffer?.responded(this.#traceId, status);
+  }
+
+  /** Records the status in the trailers of a gRPC call. It counts only if the call has failed at once. */
+  trailersReceived(grpcStatus: string | undefined): void {
+    if (grpcStatus === undefined || grpcStatus === '0' || this.#window === undefined) return;
+    const tookMs = this.#parts.windows.now() - this.#respondedMs;
+    if (tookMs < httpSteeringLimits.toleranceMs) this.#classify(200, grpcStatus);
+  }
+
+  /** Records the class of a response, and returns its effective status. */
+  #classify(status: number, grpcStatus: string | undefined): number {
+    const effective = effectiveStatus(status, grpcStatus);
+    this.#window?.responded(responseClass(effective));
+    if (effective !== status) this.#stats()?.countRejection(effective);
+    return effective;
   }
 
   /**
@@ -198,9 +216,12 @@ export class ExchangeObserver {
 
   /** @param status 0 if the client disconnected before the response */
   #count(status: number, latencyMs: number | undefined, ownCause?: string): void {
-    if (!this.isCounted) return;
+    this.#stats()?.count(status, latencyMs, ownCause);
+  }
+
+  #stats(): ResponseStats | undefined {
+    if (!this.isCounted) return undefined;
     const { requests } = this.#parts.counters;
-    const answers = requests.answers('http', this.#instance ?? 'none', this.#request.method);
-    answers.count(status, latencyMs, ownCause);
+    return requests.answers('http', this.#instance ?? 'none', this.#request.method);
   }
 }

@@ -6,6 +6,7 @@ import type { Counters } from '../../base/counters.ts';
 import type { Health, HealthState, ProbeResult } from '../../base/health.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { LimitWarning } from '../../base/limit-warning.ts';
+import { effectiveStatus, responseClass } from '../../base/response-class.ts';
 import type { HealthConfig, UpstreamHttpConfig } from '../../config/config.ts';
 import { httpLimits, httpTimeouts } from '../../http/limits.ts';
 import {
@@ -103,9 +104,6 @@ const limitMessages = {
   'tunnels-full':
     'Upstream HTTP server has reached the limit of WebSocket connections, so upgrades are rejected; raise http.connections.max, or add servers or worker processes',
 } as const;
-
-/** The gRPC status codes that correspond to 429 or 5xx. They arrive with the HTTP status 200. */
-const grpcFailures: ReadonlySet<string> = new Set(['2', '4', '8', '12', '13', '14', '15']);
 
 /** One connection to the server, in either HTTP version. */
 export interface PooledConnection {
@@ -389,10 +387,11 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   }
 
   /** Records the final response to a request, whereas the passive health check takes the first, even a 1xx. */
-  responded({ envelope }: UpstreamExchange, status: number, grpcStatus = ''): void {
+  responded({ envelope }: UpstreamExchange, status: number, grpcStatus?: string): void {
     // A server may pass its probes while it fails every request.
     if (envelope === emptyEnvelope) return;
-    this.#countFailures(status === 429 || status >= 500 || grpcFailures.has(grpcStatus));
+    const result = responseClass(effectiveStatus(status, grpcStatus));
+    this.#countFailures(result === 'throttled' || result === 'failed');
   }
 
   /** Opens the socket of a new connection, and counts it against the file descriptor limit. */
@@ -780,6 +779,6 @@ function isLongLived(request: RequestHead): boolean {
 /** Returns what the end of a request, or the start of its response, shows about the load of the server. */
 function outcomeOf(exchange: UpstreamExchange, verdict: Verdict, status: number): Outcome {
   if (!exchange.wasSent || !exchange.isRequestComplete || exchange.asksForTunnel) return 'failed';
-  if (status > 0) return status < 500 ? 'served' : 'failed';
+  if (status > 0) return responseClass(status) === 'failed' ? 'failed' : 'served';
   return exchange.isCancelled || verdict === 'silent' ? 'abandoned' : 'failed';
 }
