@@ -3,6 +3,8 @@ import {
   asksForConnectionLogin,
   endToEndTrailers,
   grpcStatusIn,
+  grpcUnavailable,
+  hasGrpcType,
   HeaderBlock,
   type HeaderList,
   type ReceivedRequest,
@@ -75,6 +77,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   #deadlineMs: number;
   /** Whether the server has closed its direction of the tunnel. */
   #hasResponseEnded = false;
+  #isGrpcResponse = false;
   /** The readers that search the response body for session IDs. */
   #idReaders: readonly BodyReader[] | undefined;
   /** The number of body bytes that the client may still send; undefined if there is no limit. */
@@ -272,6 +275,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   /** Opens the tunnel or event stream that follows the response headers, if there is one. */
   #beginBody(head: ResponseHead, isTunnel: boolean): void {
     if (isTunnel) this.#beginTunnel();
+    this.#isGrpcResponse = this.request.method === 'POST' && hasGrpcType(head);
     const kind = kindOpenedBy(head, this.request.method);
     if (kind !== undefined) this.#delivery.openConnection(kind, head);
     if (isTunnel) this.#releaseRequest();
@@ -403,9 +407,16 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
       this.#respond(errorResponse(status, context.pipeline.retryAfterSeconds), code);
       return;
     }
+    // A gRPC client reports a reset as INTERNAL, which it does not retry.
+    const hasLostGrpcServer = this.#isGrpcResponse && this.#delivery.serving === undefined;
     this.#finish('broken');
     this.#delivery.release(code);
-    this.#host.broken();
+    if (
+      hasLostGrpcServer &&
+      this.#writer.end(grpcUnavailable('the server did not complete the call'))
+    )
+      this.#host.answered(this.#writer.isPersistent);
+    else this.#host.broken();
   }
 
   #deny({ reason, retryAfterSeconds = 0 }: HttpDenial): void {

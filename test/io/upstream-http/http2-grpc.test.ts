@@ -51,6 +51,7 @@ const failure = { code: status.FAILED_PRECONDITION, details: 'no: 100 %' };
 
 interface Path {
   readonly client: Client;
+  readonly server: Server;
   readonly rig: Http2Rig;
   /** Calls that the server leaves without an answer. */
   readonly waiting: readonly object[];
@@ -115,7 +116,7 @@ async function startPath(t: TestContext, options: ServerOptions = {}): Promise<P
   t.after(() => {
     client.close();
   });
-  return { client, rig, waiting, cancelled };
+  return { client, server, rig, waiting, cancelled };
 }
 
 interface Outcome {
@@ -225,6 +226,16 @@ describe('gRPC through a peer', () => {
     call.write(Buffer.from('fail'));
     const [error] = (await once(call, 'error')) as [ServiceError];
     assert.deepEqual([error.code, error.details], [failure.code, failure.details]);
+  });
+
+  it('ends a stream with UNAVAILABLE when its server crashes', async (t) => {
+    const { client, server } = await startPath(t);
+    const call = client.makeBidiStreamRequest<Buffer, Buffer>(echo.each.path, asIs, asIs);
+    call.write(Buffer.from('hello'));
+    await once(call, 'data');
+    server.forceShutdown();
+    const [error] = (await once(call, 'error')) as [ServiceError];
+    assert.equal(error.code, status.UNAVAILABLE);
   });
 
   it('tells the server that the client has no more time', async (t) => {
