@@ -115,6 +115,15 @@ export class HttpHealth {
     return counts && statuses.includes(status) ? 'status' : 'answered';
   }
 
+  /**
+   * Judges the result of a gRPC health call, given as an HTTP status. SERVING (200) passes and NOT_SERVING (503) fails
+   * whatever the lists of statuses contain, unless they make it a drain.
+   */
+  verdictOfGrpcProbe(status: number): Verdict {
+    if (status === 200 || this.meansDrain(status)) return 'answered';
+    return status === 503 ? 'status' : this.verdictOf(status, true);
+  }
+
   /** Records a good response to a client's request. */
   served(admission: Admission, nowMs: number): void {
     this.#servedAtMs = nowMs;

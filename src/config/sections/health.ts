@@ -76,7 +76,7 @@ export const health = z.strictObject({
   path: absolutePath
     .exactOptional()
     .describe(
-      'Path that a probe requests from an HTTP server. Set it together with `probeUp` for active checks.',
+      'Path that a probe requests from an HTTP server. Set it together with `probeUp` for active checks. `/grpc.health.v1.Health/Check` sends the standard gRPC health call to an HTTP/2 server.',
     )
     .meta({ default: defaultProbePath }),
   host: hostOrHostPort

@@ -7,11 +7,17 @@ import { withoutUrlSecrets } from '../../base/secret-text.ts';
 import type { UpstreamHttpConfig } from '../../config/config.ts';
 import { defaultProbePath } from '../../config/sections/health.ts';
 import { httpTimeouts } from '../../http/limits.ts';
-import { HeaderBlock, type RequestHead, type ResponseReceiver } from '../../http/index.ts';
+import {
+  hasGrpcType,
+  HeaderBlock,
+  type RequestHead,
+  type ResponseReceiver,
+} from '../../http/index.ts';
 import { emptyEnvelope } from '../../routing/envelope.ts';
 import type { Admission, Ejection } from '../../availability/ejection.ts';
 import type { HttpHealth, Verdict } from '../../availability/http-health.ts';
 import { UpstreamExchange, verdictOfReset } from './exchange.ts';
+import { grpcHealthPath, grpcHealthRequest, GrpcHealthResponse } from './grpc-health.ts';
 
 export interface UpstreamHttpProbeOptions {
   readonly config: Pick<UpstreamHttpConfig, 'host' | 'port' | 'protocol' | 'timeouts'>;
@@ -96,7 +102,7 @@ export class UpstreamHttpProbe {
     return this.#options.ejection.admit(this.#nowMs, true) ?? 'last';
   }
 
-  #request(port: number): RequestHead {
+  #request(port: number, isGrpc: boolean): RequestHead {
     const { config, health } = this.#options;
     const { path = defaultProbePath, host = formatHostPort(config.host, port) } = health.rules;
     const headers = HeaderBlock.of([
@@ -104,6 +110,14 @@ export class UpstreamHttpProbe {
       ['User-Agent', 'sailring-health-check'],
       ['Accept', '*/*'],
     ]);
+    if (isGrpc) {
+      return {
+        method: 'POST',
+        target: grpcHealthPath,
+        headers: headers.followedBy('Content-Type: application/grpc\r\nTE: trailers\r\n'),
+        framing: { kind: 'chunked' },
+      };
+    }
     return {
       method: 'GET',
       target: path,
@@ -114,24 +128,24 @@ export class UpstreamHttpProbe {
   }
 
   #sendProbe(): void {
-    const { config, health, count, dispatch, instance, log } = this.#options;
-    const { port = config.port, timeoutMs } = health.rules;
-    const request = this.#request(port);
+    const { config, health, count, dispatch } = this.#options;
+    const { port = config.port, path = defaultProbePath, timeoutMs } = health.rules;
+    const grpcBody = config.protocol === 'http2' ? grpcHealthRequest(path) : undefined;
+    const request = this.#request(port, grpcBody !== undefined);
+    let grpcResponse: GrpcHealthResponse | undefined;
     // A response that never ends would otherwise hold one more connection for each probe.
     this.#latest?.reset('cancelled');
     const response: ResponseReceiver = {
-      head: ({ status }) => {
-        if (status < 200) return;
-        const verdict = health.verdictOf(status, true);
-        this.#warning = undefined;
-        if (health.meansDrain(status)) {
-          if (!health.isDraining) log.warn({ instance, host: config.host, status }, drainMessage);
-        } else if (status >= 400 && verdict === 'answered' && health.lacksExpectedStatuses)
-          this.#warnOfError(status, withoutUrlSecrets(request.target), port);
-        this.#ends(running, verdict, status);
+      head: (head) => {
+        if (grpcBody !== undefined && head.status === 200 && hasGrpcType(head))
+          grpcResponse = new GrpcHealthResponse(head);
+        else if (head.status >= 200) this.#responded(running, head.status, port, false);
       },
-      data: () => undefined,
-      end: () => undefined,
+      data: (chunk) => grpcResponse?.data(chunk),
+      end: (trailers) => {
+        if (grpcResponse !== undefined)
+          this.#responded(running, grpcResponse.end(trailers), port, true);
+      },
       reset: (code) => {
         const wasQueued = code === 'refused' && exchange.hasMetFullServer === true;
         const isUnsent = code === 'limit' || wasQueued || (code === 'timeout' && !exchange.wasSent);
@@ -151,17 +165,27 @@ export class UpstreamHttpProbe {
     this.#latest = exchange;
     count('probe');
     dispatch(exchange, port);
+    if (grpcBody !== undefined) exchange.data(grpcBody);
     exchange.end([]);
   }
 
+  #responded(running: Running, status: number, port: number, isGrpc: boolean): void {
+    const { config, health, instance, log } = this.#options;
+    const verdict = isGrpc ? health.verdictOfGrpcProbe(status) : health.verdictOf(status, true);
+    this.#warning = undefined;
+    if (health.meansDrain(status)) {
+      if (!health.isDraining) log.warn({ instance, host: config.host, status }, drainMessage);
+    } else if (status >= 400 && verdict === 'answered' && health.lacksExpectedStatuses) {
+      const path = withoutUrlSecrets(running.exchange.request.target);
+      this.#warnOfError(status, path, port, remedyFor(status, isGrpc));
+    }
+    this.#ends(running, verdict, status);
+  }
+
   /** An error usually shows that the probe misses the health endpoint, so that it would not detect a failure there. */
-  #warnOfError(status: number, path: string, port: number): void {
+  #warnOfError(status: number, path: string, port: number, remedy: string): void {
     const { instance, config } = this.#options;
     const { host } = config;
-    const remedy =
-      status >= 500
-        ? 'set health.expectedStatuses, for example to 200-399, so that this status ejects the server'
-        : 'set health.host to a name that the server accepts, or correct health.path or health.port, and list the healthy statuses in health.expectedStatuses';
     this.#limitWarning.warn({ instance, host, port, path, status, remedy }, errorPassesMessage);
     this.#warning = `the health check of ${instance ?? host} gets status ${status} from ${formatHostPort(host, port)}${path}, which counts as passed; ${remedy}`;
   }
@@ -173,4 +197,13 @@ export class UpstreamHttpProbe {
     if (verdict !== 'answered' && verdict !== 'unjudged') this.#options.count('probe-failed');
     this.#options.health.probed(running.admission, verdict, this.#nowMs, status);
   }
+}
+
+function remedyFor(status: number, isGrpc: boolean): string {
+  if (isGrpc)
+    return 'let the server offer the gRPC health service without credentials, or correct the service name in health.path';
+  if (status === 415) return `for a gRPC server, set health.path to ${grpcHealthPath}`;
+  return status >= 500
+    ? 'set health.expectedStatuses, for example to 200-399, so that this status ejects the server'
+    : 'set health.host to a name that the server accepts, or correct health.path or health.port, and list the healthy statuses in health.expectedStatuses';
 }

@@ -247,3 +247,50 @@ describe('sessions with an HTTP/2 server', () => {
     }
   });
 });
+
+describe('the gRPC health check', () => {
+  for (const [name, message, code, rules, expected] of [
+    ['SERVING', [8, 1], 0, {}, [200, 'up', false]],
+    [
+      'SERVING with other expected statuses',
+      [8, 1],
+      0,
+      { expectedStatuses: 415 },
+      [200, 'up', false],
+    ],
+    ['NOT_SERVING', [8, 2], 0, { statuses: [500] }, [503, 'avoided', false]],
+    ['NOT_SERVING as a drain', [8, 2], 0, { drainStatuses: 503 }, [503, 'up', true]],
+    ['UNKNOWN', [], 0, {}, [503, 'avoided', false]],
+    ['a missing health service', undefined, 12, {}, [501, 'up', false]],
+  ] as const)
+    it(`reads ${name}`, async (t) => {
+      const calls = new Inbox<unknown>();
+      const origin = await startHttp2Origin(t, (stream, headers) => {
+        stream.once('data', (body: Buffer) => {
+          calls.put([headers[':method'], headers[':path'], headers['te'], String(body)]);
+          const [type, status] = [{ 'content-type': 'application/grpc' }, { 'grpc-status': code }];
+          if (message === undefined)
+            return stream.respond({ ...type, ...status }, { endStream: true });
+          stream.respond(type, { waitForTrailers: true });
+          stream.once('wantTrailers', () => stream.sendTrailers(status));
+          stream.end(Buffer.of(0, 0, 0, 0, message.length, ...message));
+        });
+      });
+      const path = '/grpc.health.v1.Health/Check';
+      const upstream = createUpstreamHttp({
+        config: upstreamConfig(origin.port, { protocol: 'http2' }),
+        health: { ...healthDefaults, probeUp: true, path: `${path}?service=mill`, ...rules },
+        counters: new Counters(),
+        log: { warn: () => undefined },
+        sweepIntervalMs: 1,
+      });
+      t.after(() => upstream.stop());
+      assert.deepEqual(await calls.take(), ['POST', path, 'trailers', '\0\0\0\0\x06\n\x04mill']);
+      await until(() => upstream.lastProbe !== undefined);
+      assert.deepEqual(
+        [upstream.lastProbe?.status, upstream.health, upstream.isDraining],
+        expected,
+      );
+      assert.match(upstream.warning ?? '', code === 0 ? /^$/ : /gRPC health service/);
+    });
+});
