@@ -60,6 +60,7 @@ export interface AffinityOptions extends Pick<
   readonly dispatcher: Pick<MessageDispatcher, 'on' | 'answer'>;
   readonly followsRegistrations: () => boolean;
   readonly isShuttingDown: () => boolean;
+  readonly isRetiring: (instance: string) => boolean;
   readonly mayServeHttp: OpenConnectionsParts['mayServeHttp'];
 }
 

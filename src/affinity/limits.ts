@@ -91,6 +91,8 @@ export const connectionLimits = {
   drainDelayMs: 1_000,
   /** The time over which a drain closes the rooms. A short `drainQuietMs` or `drainTimeoutMs` reduces it. */
   drainSpreadMs: 20_000,
+  /** The default of `drainStreamsMs`. It equals the time that a server has for its response by default. */
+  drainStreamsMs: 60_000,
   /** The time over which the rooms of a disabled or dead instance are closed. */
   disabledSpreadMs: 2_000,
   /** The shortest time over which rooms are closed. */

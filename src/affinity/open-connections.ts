@@ -15,6 +15,8 @@ export interface Connection {
   readonly digest: KeyDigest;
   /** Whether only a session led the connection to its instance, so that a reconnect would return there in a drain. */
   readonly isSessionBound: boolean;
+  /** Whether the connection may deliver the result of running work, which a reconnect would lose. */
+  readonly mayCarryResult?: boolean;
   /** Set for long polls, whose clients do not notice {@link close}. */
   readonly isPolled?: true;
   /** The instance that was tried first and did not accept the connection, if any. */
@@ -56,8 +58,14 @@ export interface OpenConnectionsParts {
   readonly view: () => ClusterView;
   readonly clock: Clock;
   readonly counters: Counters;
-  readonly config: { readonly drainQuietMs: number; readonly drainTimeoutMs: number };
+  readonly config: {
+    readonly drainQuietMs: number;
+    readonly drainTimeoutMs: number;
+    readonly drainStreamsMs: number;
+  };
   readonly isShuttingDown: () => boolean;
+  /** Returns whether an instance is disabled only because its peer shuts down, which waits for running requests. */
+  readonly isRetiring?: (instance: string) => boolean;
   /** Returns false for an instance that is known to have no HTTP server. */
   readonly mayServeHttp: (instance: string) => boolean;
   /** Called with the time at which a room opened, or with undefined when it has closed. */
@@ -82,6 +90,11 @@ export class OpenConnections {
   readonly #displaced = new Map<
     Room,
     { connection: Connection; home: string; hasFailed: boolean }
+  >();
+  /** The rooms that were due to close, but may finish their work until the given time. */
+  readonly #finishing = new Map<
+    Room,
+    { id: KeyDigest | Connection; cause: ExitCause; untilMs: number }
   >();
   readonly #timer: Timer;
   #keyless = 0;
@@ -214,10 +227,20 @@ export class OpenConnections {
     }
   }
 
+  /** Closes the rooms whose time to finish is over, and keeps those whose drain was cancelled. */
+  #reviewFinishing(): void {
+    for (const [room, { id, cause }] of this.#finishing) {
+      const isCancelled = cause !== 'shutdown' && this.#exitCauseOf(room.instance) === undefined;
+      if (isCancelled) this.#finishing.delete(room);
+      else this.#closeInTurn(room, id, cause);
+    }
+  }
+
   #tick(): void {
     const nowMs = this.#parts.clock.now();
     this.#expire(nowMs);
     this.#returnToSessions();
+    this.#reviewFinishing();
     for (const [instance, known] of this.#instances) {
       // The requests have all moved at once, so a room that waited for its turn would be split meanwhile.
       if (this.isFailingOver(instance))
@@ -265,12 +288,35 @@ export class OpenConnections {
 
   #closeInTurn(room: Room, id: KeyDigest | Connection, cause: ExitCause): void {
     const { instance, digest } = room;
-    const { view, isShuttingDown, roomMoving, roomEmptied } = this.#parts;
+    const { view, clock, counters, isShuttingDown, roomMoving, roomEmptied } = this.#parts;
     const isMoving = cause === 'drain' && !this.#mustStay(room);
     const isRelayEnding = isShuttingDown() && instance !== view().instance;
     if (cause === 'drain' && !isMoving && !isRelayEnding) return;
+    const finishMs = this.#finishMs(room, cause);
+    if (finishMs > 0) {
+      const finishing = this.#finishing.get(room) ?? { id, cause, untilMs: clock.now() + finishMs };
+      this.#finishing.set(room, finishing);
+      if (clock.now() < finishing.untilMs) return;
+      counters.count('http_reconnects', 'unfinished');
+    }
     if (digest !== '') (isMoving ? roomMoving : roomEmptied)(instance, digest);
     this.#close(room, id, cause);
+  }
+
+  /** Returns the time that a room gets to finish its work. It is bounded, because an endless stream looks the same. */
+  #finishMs({ instance, digest, connections }: Room, cause: ExitCause): number {
+    const { config, isRetiring } = this.#parts;
+    const all = [...connections];
+    if (!all.every(({ mayCarryResult }) => mayCarryResult === true)) return 0;
+    if (cause === 'disabled') {
+      // The routing keys and sessions of a disabled instance have moved, and their streams must follow.
+      const hasMoved = digest !== '' || all.some(({ isSessionBound }) => isSessionBound);
+      if (hasMoved || isRetiring?.(instance) !== true) return 0;
+    }
+    // The last room must still close in good order before a shutdown times out.
+    const { drainDelayMs, closeMs } = connectionLimits;
+    const spareMs = config.drainTimeoutMs - drainDelayMs - this.#spreadMs('drain') - closeMs;
+    return Math.min(config.drainStreamsMs, spareMs);
   }
 
   /** Returns the time over which rooms are closed. It ends before a peer that shuts down disables its instance. */
@@ -304,6 +350,7 @@ export class OpenConnections {
     this.#instances.get(instance)?.rooms.delete(id);
     this.#failedOver.delete(room);
     this.#displaced.delete(room);
+    this.#finishing.delete(room);
     if (digest !== '') this.#parts.roomChanged(instance, digest, undefined);
   }
 }

@@ -275,6 +275,12 @@ export class ClusterNode {
         view().instances.get(name)?.isServer !== true ||
         world.httpServers.poolOf(name) !== undefined,
       isShuttingDown: () => this.life.leftMs > 0,
+      isRetiring: (name) => {
+        const { status, isServer = false } = view().instances.get(name) ?? {};
+        return (
+          status === 'disabled' && !isServer && this.state.instance(name)?.status !== 'disabled'
+        );
+      },
     }));
     this.keySelector = new KeySelector({
       ...{ ...common, tables },

@@ -20,7 +20,7 @@ import {
 export type ConnectionKind = 'websocket' | 'tunnel' | 'events' | 'grpc';
 
 /** The routing facts of a connection. */
-export type ConnectionPlace = Omit<Connection, 'close' | 'cut'>;
+export type ConnectionPlace = Omit<Connection, 'close' | 'cut' | 'mayCarryResult'>;
 
 /** The response to the client of a connection. */
 export interface ConnectionClient {
@@ -94,6 +94,12 @@ export class LongConnection implements Connection {
     this.#kind = kind;
     this.#client = client;
     this.#connections = connections;
+  }
+
+  /** A stream whose request has a routing key is the member of a room, once its server has responded. */
+  get mayCarryResult(): boolean {
+    if (this.#kind !== 'grpc' && this.#kind !== 'events') return false;
+    return this.digest === '' || this.isSessionBound || !this.#client.hasResponse();
   }
 
   /**

@@ -33,7 +33,7 @@ function drain(view: ClusterView, mayServeHttp = true): number[] {
     view: () => view,
     clock,
     counters: new Counters(),
-    config: { drainQuietMs: 60_000, drainTimeoutMs: 600_000 },
+    config: { drainStreamsMs: 0, drainQuietMs: 60_000, drainTimeoutMs: 600_000 },
     isShuttingDown: () => false,
     mayServeHttp: () => mayServeHttp,
     roomChanged: ignore,
@@ -77,7 +77,7 @@ describe('A connection that has failed over', () => {
       ...{ clock, keyOverrides: new KeyOverrides(), counters: new Counters(), view: () => view },
       ...{ isShuttingDown: () => false, mayServeHttp: () => true },
       ...{ roomChanged: ignore, roomEmptied: ignore, roomMoving: ignore },
-      config: { drainQuietMs: 0, drainTimeoutMs: 0 },
+      config: { drainStreamsMs: 0, drainQuietMs: 0, drainTimeoutMs: 0 },
     });
     const closed: boolean[] = [];
     const place = { instance: 'b', digest: noDigest, failedOverFrom: 'a', cut: ignore };
@@ -109,7 +109,7 @@ describe('A connection that has failed over', () => {
       ...{ clock, keyOverrides, counters: new Counters(), view: () => view },
       ...{ isShuttingDown: () => false, mayServeHttp: () => true },
       ...{ roomChanged: ignore, roomEmptied: ignore, roomMoving: ignore },
-      config: { drainQuietMs: 0, drainTimeoutMs: 0 },
+      config: { drainStreamsMs: 0, drainQuietMs: 0, drainTimeoutMs: 0 },
     });
     const hold = { reporter: 'other', instance: 'a', basis: 'connections', sinceMs: 0 } as const;
     keyOverrides.holds.put(digest, hold, 0);

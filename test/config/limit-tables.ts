@@ -187,6 +187,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Absent peers that are remembered', count(tableLimits.absentPeersMax), 'The peer that has been absent longest may revive ended calls.', 'shared_tables{absences-full}'],
     ['Deleted entries that are remembered for absent peers', 'the size limit of each table', 'A returning peer may revive the oldest ones.', 'shared_tables{tombstones-full}'],
     ['Wait of a new or returning peer for the shared tables', time(tableLimits.copyMsMax), 'The peer becomes ready, and may split conferences until the rest has arrived.', 'shared_tables{copy-timeout}'],
+    ['Finishing a gRPC call or event stream in a drain', time(connectionLimits.drainStreamsMs), 'The stream is closed.', 'drainStreamsMs http_reconnects{unfinished}'],
     ['Closing a WebSocket or stream that has to move', time(connectionLimits.closeMs), 'The connection is reset.', 'http_reconnects{cut}'],
     ['Rooms of long-polling clients at one peer', count(pollLimits.roomsMax), 'Further rooms have only an affinity lease, so a drain may split them.', 'http_overlooked{polled-room}'],
     ['Pause between two polls of a room', time(pollLimits.lingerMs), 'The routing key is no longer active, and has only an affinity lease.'],

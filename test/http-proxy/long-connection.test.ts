@@ -2,13 +2,15 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { connectionLimits } from '../../src/affinity/limits.ts';
-import { OpenConnections } from '../../src/affinity/open-connections.ts';
+import { OpenConnections, type OpenConnectionsParts } from '../../src/affinity/open-connections.ts';
 import { Counters } from '../../src/base/counters.ts';
 import {
   asksForConnection,
   LongConnection,
   type ConnectionKind,
+  type ConnectionPlace,
 } from '../../src/http-proxy/long-connection.ts';
+import { digestOf } from '../../src/routing/routing-key.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { httpRequest } from '../support/http-journeys.ts';
 import { clusterView } from '../support/pipeline-parts.ts';
@@ -16,8 +18,16 @@ import { clusterView } from '../support/pipeline-parts.ts';
 const ignore = (): undefined => undefined;
 const view = clusterView('a', { a: 'ready', b: 'disabled' });
 
-/** Opens a connection to a disabled instance, and records what its client receives. */
-function opened(kind: ConnectionKind): {
+interface Setup extends Partial<OpenConnectionsParts> {
+  readonly place?: Partial<ConnectionPlace>;
+  readonly hasResponse?: boolean;
+}
+
+/** Opens a connection, by default to a disabled instance, and records what its client receives. */
+function opened(
+  kind: ConnectionKind,
+  { place, hasResponse = true, ...parts }: Setup = {},
+): {
   connection: LongConnection;
   clock: Clock;
   counters: Counters;
@@ -29,14 +39,15 @@ function opened(kind: ConnectionKind): {
     ...{ clock, counters, keyOverrides: new KeyOverrides(), view: () => view },
     ...{ isShuttingDown: () => false, mayServeHttp: () => true },
     ...{ roomChanged: ignore, roomEmptied: ignore, roomMoving: ignore },
-    config: { drainQuietMs: 0, drainTimeoutMs: 0 },
+    config: { drainQuietMs: 0, drainTimeoutMs: 0, drainStreamsMs: 0 },
+    ...parts,
   });
   let text = '';
   const connection = new LongConnection(
     kind,
-    { instance: 'b', digest: '', isSessionBound: false, failedOverFrom: undefined },
+    { instance: 'b', digest: '', isSessionBound: false, failedOverFrom: undefined, ...place },
     {
-      hasResponse: () => true,
+      hasResponse: () => hasResponse,
       write: (chunk) => void (text += Buffer.from(chunk).toString('latin1')),
       end: (trailers) => void (text += `<end ${trailers[0]?.[1] ?? ''}>`),
       cut: () => void (text += '<cut>'),
@@ -129,3 +140,62 @@ for (const [accept, isStream] of [
   it(`Accept: ${accept} asks for ${isStream ? 'an' : 'no'} event stream`, () => {
     assert.equal(asksForConnection(httpRequest('/', `Accept: ${accept}\r\n`)), isStream);
   });
+
+describe('running work', () => {
+  const config = { drainQuietMs: 32_000, drainTimeoutMs: 600_000, drainStreamsMs: 60_000 };
+  const ready = clusterView('a', { a: 'ready', b: 'ready' });
+  const draining = clusterView('a', { a: 'ready', b: 'draining' });
+  const drain = { config, view: () => draining };
+  const shutdown = { config, view: () => ready, isShuttingDown: () => true };
+  const retiring = { config, isRetiring: () => true };
+  const room = { digest: digestOf('room') };
+  const session = { isSessionBound: true };
+
+  for (const [name, kind, setup, mayFinish] of [
+    ['a gRPC call in a drain', 'grpc', drain, true],
+    ['an event stream in a drain', 'events', drain, true],
+    [
+      'a unary call with a routing key',
+      'grpc',
+      { ...drain, place: room, hasResponse: false },
+      true,
+    ],
+    ["a session's stream in a shutdown", 'events', { ...shutdown, place: session }, true],
+    ['a gRPC call at a sidecar that shuts down', 'grpc', retiring, true],
+    ['a WebSocket', 'websocket', drain, false],
+    ['the stream of a room', 'grpc', { ...drain, place: room }, false],
+    ['the stream of a session that has moved', 'events', { ...retiring, place: session }, false],
+    ['a gRPC call at a disabled instance', 'grpc', { config }, false],
+  ] as const)
+    it(`${mayFinish ? 'gets a bounded' : 'gets no'} time to finish: ${name}`, () => {
+      const { clock, counters, received } = opened(kind, setup);
+      clock.run(config.drainStreamsMs);
+      assert.equal(received() === '', mayFinish);
+      clock.run(25_000);
+      assert.notEqual(received(), '');
+      assert.equal(counters.get('http_reconnects', 'unfinished'), Number(mayFinish));
+    });
+
+  it('is closed before a shutdown times out', () => {
+    const { clock, received } = opened('events', {
+      ...shutdown,
+      config: { ...config, drainTimeoutMs: 30_000 },
+    });
+    clock.run(29_000);
+    assert.match(received(), /^<end/);
+  });
+
+  it('stays if the drain is cancelled, and ends if the instance is disabled', () => {
+    let current = draining;
+    const { clock, received } = opened('events', { config, view: () => current });
+    clock.run(30_000);
+    current = ready;
+    clock.run(120_000);
+    current = draining;
+    clock.run(30_000);
+    assert.equal(received(), '');
+    current = view;
+    clock.run(4_000);
+    assert.match(received(), /^<end/);
+  });
+});

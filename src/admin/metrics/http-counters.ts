@@ -64,8 +64,8 @@ export const httpCounters: CounterTexts = {
     slow full bounded-load`,
   http_timeouts: `HTTP connections and requests that timed out, by phase.
     idle head body response write tunnel linger request`,
-  http_reconnects: `WebSockets, event streams and gRPC streams that the peer closed so that their clients reconnect, by cause. Those that did not close in time also count as cut.
-    moved drain disabled ejected shutdown cut`,
+  http_reconnects: `WebSockets, event streams and gRPC streams that the peer closed so that their clients reconnect, by cause. Those that did not close in time also count as cut, and those that outlasted drainStreamsMs as unfinished.
+    moved drain disabled ejected shutdown cut unfinished`,
   http_slow_links: `HTTP requests with affinity that found no link to their instance's peer: those that waited, took a detour, were passed on for another peer, or reached a limit on waiting.
     waited detour passed-on timeout full`,
   http_tunnels: `Upgraded connections, such as WebSocket, that were opened or ended.

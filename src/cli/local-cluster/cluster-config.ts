@@ -50,6 +50,7 @@ export function clusterPeerYaml(
     admin: { listen: listen(peer.admin) },
     // Loopback loses no packets, so a drain need not wait for retransmissions.
     drainQuietMs: 1_000,
+    drainStreamsMs: 0,
     log: { level: 'warn' },
   });
 }

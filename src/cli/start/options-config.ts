@@ -66,6 +66,7 @@ export async function configFromOptions(options: ServerOptions): Promise<Options
     instances: instancesSection(instances),
     // No other peer takes over the traffic, so waiting for it to move would only delay Ctrl-C.
     drainQuietMs: 1_000,
+    drainStreamsMs: 0,
   });
   return {
     load: () => validate(text, originsOf(instances, rules)),

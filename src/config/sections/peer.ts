@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { connectionLimits } from '../../affinity/limits.ts';
 import { logLevels } from '../../base/log-level.ts';
 import { serverLimits } from '../../cluster/state/limits.ts';
 import { processLimits } from '../limits.ts';
@@ -124,6 +125,15 @@ export const drainKeys = {
     .default(32_000) // A drain's default quiet period is 64*T1, a SIP transaction's lifetime (RFC 3261 section 17).
     .describe(
       "Quiet period of a drain: it lasts at least this long, and this long after the instance's last call and SIP request.",
+    )
+    .meta({ reloadable: true }),
+  drainStreamsMs: z
+    .int()
+    .min(0)
+    .max(86_400_000)
+    .default(connectionLimits.drainStreamsMs)
+    .describe(
+      'Additional time that a drain or shutdown gives gRPC calls and event streams outside rooms to finish, before it closes them. It ends before `drainTimeoutMs`.',
     )
     .meta({ reloadable: true }),
   shutdown: z
