@@ -11,6 +11,8 @@ export const httpSteeringLimits = {
   /** Two error rates differ if they are further apart than this, plus `errorDeviations` standard deviations. */
   errorTolerance: 0.03,
   errorDeviations: 3,
+  /** The number of consecutive errors after which an instance with more errors takes no waiting request from another. */
+  errorsInRowMax: 5,
 } as const;
 
 /**

@@ -25,7 +25,7 @@ export class HttpWindow {
   /** The moving average of the share of responses that were no success, and the number of responses in it. */
   #errorRate = 0;
   #samples = 0;
-  #isLatestError = false;
+  #errorsInRow = 0;
 
   /** The number of requests that have neither ended nor been overtaken. */
   get waiting(): number {
@@ -61,9 +61,10 @@ export class HttpWindow {
   /** Records the class of a final response. */
   responded(result: ResponseClass): void {
     this.isFailing = result === 'failed';
-    this.#isLatestError = result !== 'success';
+    const isError = result !== 'success';
+    this.#errorsInRow = isError ? this.#errorsInRow + 1 : 0;
     this.#samples = Math.min(this.#samples + 1, limits.errorSamples);
-    this.#errorRate += (Number(this.#isLatestError) - this.#errorRate) / this.#samples;
+    this.#errorRate += (Number(isError) - this.#errorRate) / this.#samples;
   }
 
   /** Returns whether the error rate is clearly above that of another instance. Errors that both send cancel out. */
@@ -75,7 +76,12 @@ export class HttpWindow {
 
   /** Returns whether the instance may look less loaded than another only because it fails. One success ends that. */
   failsBeside(other: HttpWindow): boolean {
-    return this.isFailing || (this.#isLatestError && this.hasMoreErrorsThan(other));
+    return this.isFailing || (this.#errorsInRow > 0 && this.hasMoreErrorsThan(other));
+  }
+
+  /** Returns whether the instance sends only errors, unlike another. A waiting request then rather goes on waiting. */
+  keepsFailingBeside(other: HttpWindow): boolean {
+    return this.#errorsInRow >= limits.errorsInRowMax && this.hasMoreErrorsThan(other);
   }
 
   /** Estimates how long a new request would wait for its response. */

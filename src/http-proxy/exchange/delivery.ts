@@ -94,8 +94,13 @@ export class Delivery implements MovableRequest {
     return this.#host.context.pipeline.takersFrom(instance, this.pool);
   }
 
-  hasTried(instance: string): boolean {
-    return this.attempts!.hasTried(instance);
+  excludes(instance: string): boolean {
+    const attempts = this.attempts!;
+    const { windows } = this.#host.context.pipeline;
+    return (
+      attempts.hasTried(instance) ||
+      windows.of(instance).keepsFailingBeside(windows.of(attempts.instance))
+    );
   }
 
   movedTo(instance: string): Envelope {

@@ -23,8 +23,8 @@ export interface MovableRequest {
   readonly pool: string;
   /** Returns the instances that may serve the request at present; see `../takers.ts`. */
   takers(isUrgent?: boolean): ReadonlySet<string>;
-  /** Returns whether the current attempt or an earlier one has gone to an instance. */
-  hasTried(instance: string): boolean;
+  /** Returns whether the request has already gone to an instance, or would probably get an error there. */
+  excludes(instance: string): boolean;
   /** Records that the current attempt has moved, and returns its new envelope. */
   movedTo(instance: string): Envelope;
 }

@@ -101,7 +101,7 @@ export class SharedQueue {
   }
 
   #takerOf(exchange: UpstreamExchange, instance: string): SharingServer | undefined {
-    const server = exchange.movable!.hasTried(instance) ? undefined : this.serverOf(instance);
+    const server = exchange.movable!.excludes(instance) ? undefined : this.serverOf(instance);
     return server?.accepts(exchange) === true ? server : undefined;
   }
 }

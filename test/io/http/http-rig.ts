@@ -22,6 +22,7 @@ import {
 import { KeyDeriver } from '../../../src/routing/routing-key.ts';
 import { Stamper } from '../../../src/routing/stamp.ts';
 import type { HttpTraceBuffer } from '../../../src/diagnostics/trace/index.ts';
+import { HttpWindows } from '../../../src/overload/http-windows.ts';
 import type { ClusterView } from '../../../src/cluster/view/index.ts';
 import { clusterView } from '../../support/pipeline-parts.ts';
 
@@ -118,6 +119,7 @@ export async function startRig(t: TestContext, options: RigOptions): Promise<Rig
     pipeline: new HttpPipeline({
       ...withoutExtras(),
       view: options.view ?? (() => view),
+      windows: new HttpWindows(() => 0, options.view ?? (() => view)),
       keys: () => keys,
       stamper: new Stamper([{ id: 'a', secret: Buffer.alloc(32, 7) }]),
       counters,

@@ -73,6 +73,13 @@ describe('A request without affinity at a full server', () => {
     assert.equal(counters.entries().has('http_retries'), false);
   });
 
+  it('does not go to the only server that keeps responding with 404', async (t) => {
+    const { send, next } = await busyServers(t);
+    for (let job = 1; job <= 8; job++) await send(`/${job}`);
+    for (const path of ['/1', '/2', '/3', '/4', '/6']) assert.equal(await next('b', 404), path);
+    assert.equal(await next('b'), '/5');
+  });
+
   it('does not wait while another server is free', async (t) => {
     const { send, end, atB, jobs } = await busyServers(t, { queueMax: 0 });
     end('b');
