@@ -75,7 +75,7 @@ export const httpCounters: CounterTexts = {
   http_upstream: `Connection, error and health check events of upstream HTTP servers.
     connect unreachable not-http2 stale unasked goaway session-error refused-stream reset-stream unwritable
     soft-limit-reached soft-limit-raised soft-limit-held overload-limited overload-ended overload-lifted
-    connections-full queue-full queue-timeout queue-moved queue-withheld tunnels-full turned-away wrong-pool timeout-connect timeout-response timeout-body timeout-tunnel
+    connections-full streams-full queue-full queue-timeout queue-moved queue-withheld tunnels-full turned-away wrong-pool timeout-connect timeout-response timeout-body timeout-tunnel
     timeout-idle timeout-login timeout-rest timeout-ping truncated HTTP_UPGRADE_UNASKED ${badHeads} probe ejected
     probe-failed trial returned`,
 };

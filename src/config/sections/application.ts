@@ -98,6 +98,14 @@ export const upstreamHttp = z.strictObject({
       'Maximum number of connections to the server. Over HTTP/1.1, each event stream or long poll occupies one. Unless the file sets this key, requests also wait while the server rejects new connections.',
     )
     .meta({ default: httpLimits.upstreamConnectionsMax, reloadable: true }),
+  streamsMax: z
+    .int()
+    .min(1)
+    .max(1_000_000)
+    .exactOptional()
+    .describe(
+      'Maximum number of concurrent requests to an HTTP/2 or gRPC server, over all connections. Further requests wait as at `connectionsMax`. Defaults to no limit.',
+    ),
   queueMax: z
     .int()
     .min(0)

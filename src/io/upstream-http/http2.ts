@@ -70,6 +70,7 @@ export class UpstreamHttp2 extends UpstreamHttpPool<UpstreamHttp2Session> {
   protected override connectionWithRoom(
     serverName: string | undefined,
   ): UpstreamHttp2Session | undefined {
+    if (this.isAtStreamsMax()) return undefined;
     let opening: UpstreamHttp2Session | undefined;
     for (const session of this.open) {
       if (session.serverName !== serverName || !session.hasRoom) continue;
@@ -82,12 +83,24 @@ export class UpstreamHttp2 extends UpstreamHttpPool<UpstreamHttp2Session> {
       : undefined;
   }
 
+  protected override mayConnect(): boolean {
+    return !this.isAtStreamsMax() && super.mayConnect();
+  }
+
+  protected override isAtStreamsMax(): boolean {
+    const { streamsMax } = this.options.config;
+    if (streamsMax === undefined || this.isProbing) return false;
+    const sessions = [...this.open, ...this.leaving];
+    return sessions.reduce((sum, { exchanges }) => sum + exchanges, 0) >= streamsMax;
+  }
+
   protected override overtake(queue: UpstreamQueue<UpstreamExchange>): void {
     if (!this.followsHost) return;
     const free = [...this.open].filter(({ hasRoom }) => hasRoom);
     if (free.length === 0) return;
     const byName = new Map(free.map((session) => [session.serverName, session]));
     for (const exchange of queue.items()) {
+      if (this.isAtStreamsMax()) return;
       const session = byName.get(exchange.serverName);
       if (session?.hasRoom !== true || exchange.waiting === undefined) continue;
       exchange.waiting.leave();

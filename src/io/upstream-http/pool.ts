@@ -95,6 +95,8 @@ export interface UpstreamHttpOptions {
 const limitMessages = {
   'connections-full':
     'Upstream HTTP server has reached connectionsMax, so requests wait in a queue; raise it in application.http or instances.defaults.http',
+  'streams-full':
+    'Upstream HTTP server has reached streamsMax, so requests wait in a queue; raise it, or add servers',
   'queue-full':
     'The queue of an upstream HTTP server has reached queueMax, so requests are rejected; raise connectionsMax or add servers',
   'soft-limit-held':
@@ -543,19 +545,29 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /** Returns whether requests wait only for other handshakes. They then stay, so that a burst follows the weights. */
   protected isPacing?(): boolean;
 
+  /** Returns whether an HTTP/2 server has as many requests as `streamsMax` allows. A probe may exceed that. */
+  protected isAtStreamsMax?(): boolean;
+
   /** Queues a request for which no connection is free, or rejects it if the queue is full. */
   protected enqueue(exchange: UpstreamExchange): void {
-    const { descriptors, sharedQueue } = this.options;
+    const { sharedQueue } = this.options;
     if (this.isPacing?.() === true) exchange.movable = undefined;
     if (sharedQueue?.divert(exchange) === true) return;
     // A request that only the soft limit holds back takes one of the unused places of `connectionsMax`.
     const extraPlaces = this.mayConnect() ? this.#connectionsMax - this.open.size : 0;
     if (extraPlaces > 0) this.count('soft-limit-reached');
-    else if (this.#hasDescriptor()) this.limitReached('connections-full', this.#connectionsMax);
-    else descriptors?.reached('outgoing');
+    else this.#reportHardLimit();
     exchange.queuedAtMs ??= this.#nowMs;
     if (this.#queue.push(exchange, this.#nowMs, extraPlaces)) return sharedQueue?.add(exchange);
     this.#overflow(exchange);
+  }
+
+  /** Counts and logs the limit that makes a request wait. */
+  #reportHardLimit(): void {
+    const { config, descriptors } = this.options;
+    if (this.isAtStreamsMax?.() === true) this.limitReached('streams-full', config.streamsMax!);
+    else if (this.#hasDescriptor()) this.limitReached('connections-full', this.#connectionsMax);
+    else descriptors?.reached('outgoing');
   }
 
   /** Rejects a request for which the queue has no room, unless a light server is free. */

@@ -64,6 +64,20 @@ describe('an HTTP/2 server that kept failing', () => {
 });
 
 describe('sessions with an HTTP/2 server', () => {
+  it('carry no more than streamsMax requests at once', async (t) => {
+    const streams = new Inbox<ServerHttp2Stream>();
+    const origin = await startHttp2Origin(t, (stream) => streams.put(stream));
+    const rig = new Http2Rig(t, origin.port, { streamsMax: 1 });
+    const outcomes = load(rig, 3, 3);
+    for (const waiting of [2, 1, 0]) {
+      const stream = await streams.take();
+      assert.equal(rig.upstream.waiting, waiting);
+      answer(stream);
+    }
+    assert.deepEqual([...(await outcomes)], [['ok', 3]]);
+    assert.equal(rig.count('streams-full'), 2);
+  });
+
   it('are few, although they carry 2,000 requests', async (t) => {
     const origin = await startHttp2Origin(t, answer);
     const rig = new Http2Rig(t, origin.port);
