@@ -31,12 +31,18 @@ export function hasEmergencyMark(message: SipMessage): boolean {
 
 /** Tests only the Request-URI, which a CANCEL repeats. */
 export function dialsEmergency(request: PossibleEmergency): boolean {
-  const { message, emergencyNumbers = universalNumbers } = request;
-  return sosService.test(message.requestUri) || emergencyNumbers.has(dialledNumber(message));
+  return isEmergencyUri(request.message.requestUri, request.emergencyNumbers);
+}
+
+export function isEmergencyUri(
+  uri: string,
+  numbers: ReadonlySet<string> = universalNumbers,
+): boolean {
+  return sosService.test(uri) || numbers.has(dialledNumber({ requestUri: uri }));
 }
 
 /** Returns the digits of the number in the Request-URI with their `+`, or an empty string for a name. */
-export function dialledNumber({ requestUri }: SipMessage): string {
+export function dialledNumber({ requestUri }: Pick<SipMessage, 'requestUri'>): string {
   const user = /^(?:sips?:(?=.*@)|tel:)((?:\+|%2B)?[\d().-]+)(?:[@;]|$)/iu.exec(requestUri)?.[1];
   return user?.replace(/^%2B/iu, '+').replaceAll(/[().-]/gu, '') ?? '';
 }

@@ -400,3 +400,11 @@ it('a call that has followed a redirection to an unlisted host ends at the limit
   rig.expectAt(limitMs + 3_000, redirected!, 'ended');
   rig.expectAt(limitMs + 3_000, direct!, 'established');
 });
+
+it('an emergency call that has followed a redirection to an unlisted host has no limit', () => {
+  const rig = new TimedSite();
+  rig.phone('further', 'UDP', '203.0.113.9:5060');
+  const to = 'sip:911@acme.trunk.invalid';
+  const ends = rig.endsOf(rig.server.call('sip:psap@203.0.113.9', undefined, { to }));
+  rig.expectAt(limitMs + 3_000, ends, 'established');
+});

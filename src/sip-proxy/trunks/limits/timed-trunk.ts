@@ -1,5 +1,7 @@
 import { isNewCall } from '../../../calls/trunk-calls.ts';
 import { featureLevels } from '../../../cluster/features.ts';
+import { parseNameAddress } from '../../../sip/index.ts';
+import { isEmergencyUri, type PossibleEmergency } from '../../emergency-call.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import { dialledTrunk, trunkInTo, type Dialling } from '../dialled-trunk.ts';
 import type { Trunk } from '../trunks.ts';
@@ -10,11 +12,14 @@ import { limitsOf } from './settings.ts';
  * redirection leads the call to a host that belongs to no trunk.
  */
 export function timedTrunkOf(
-  request: Dialling,
+  request: Dialling & PossibleEmergency,
   { trunks, view }: Pick<PipelineOptions, 'trunks' | 'view'>,
 ): Trunk | undefined {
   if (request.sender === undefined || !isNewCall(request.message)) return undefined;
   if (view().level < featureLevels.redirectedDuration) return undefined;
   const trunk = trunks?.named(dialledTrunk(request) ?? trunkInTo(request));
-  return limitsOf(trunk, 'outgoing').callDurationMs === undefined ? undefined : trunk;
+  if (limitsOf(trunk, 'outgoing').callDurationMs === undefined) return undefined;
+  // After a redirection, only the To header shows that an emergency number was dialled.
+  const dialled = parseNameAddress(request.message.header('to') ?? '')?.uri ?? '';
+  return isEmergencyUri(dialled, request.emergencyNumbers) ? undefined : trunk;
 }
