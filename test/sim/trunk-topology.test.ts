@@ -147,6 +147,18 @@ describe('a trunk with hideTopology', () => {
       assert.equal(call.response?.first('contact'), `${contact};q=0.5`);
     });
 
+  it('hides a URI within the target of a transfer without adding brackets', () => {
+    const rig = siteWith(hidden, { transport: 'TCP' });
+    const [{ address }, shown] = [rig.servers[0]!, publicAddressOf('TCP')];
+    const [, callee] = rig.establish(callIn(rig));
+    const target = `<sip:vm@${address};target=sip:2@${address};transport=udp;cause=486>`;
+    rig.send(callee, 'REFER', [`Refer-To: ${target}`]);
+    assert.deepEqual(
+      rig.atCarrier.flatMap((it) => it.all('refer-to')),
+      [`<sip:vm@${shown};transport=tcp;target=sip:2@${shown};cause=486>`],
+    );
+  });
+
   it('hides a server that registers, and gives it its own Contact back', () => {
     const rig = siteWith(hidden);
     for (const gateway of rig.gateways)

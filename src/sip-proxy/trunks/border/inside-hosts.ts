@@ -14,9 +14,9 @@ import { gatewayNames, type Trunk } from '../trunks.ts';
 type Tools = Pick<PipelineOptions, 'view' | 'names' | 'trunks' | 'config'>;
 
 const hostInUri = /(\bsips?:(?:[^@<>\s]{0,256}@)?)([\w.:[\]-]+)/giu;
-/** Also matches the bracket before a URI, and the parameters after its host. */
+/** Also matches the bracket or equals sign before a URI, and the parameters after its host. */
 const targetUri = new RegExp(
-  String.raw`(<?)${hostInUri.source}((?:;[\w.%+=-]*(?![^;<>?,\s]))*)`,
+  String.raw`([<=]?)${hostInUri.source}((?:;[\w.%+=-]*(?![^;<>?,\s]))*)`,
   'giu',
 );
 const transportParameter = /;transport=[^;]*/giu;
@@ -62,11 +62,13 @@ export function listsDestinations({ status, cseqMethod, isRequest }: SipMessage)
 function withPublicTargets(value: string, address: PublicAddress, tools: Tools): string {
   return value.replaceAll(
     targetUri,
-    (whole, bracket: string, before: string, host: string, parameters: string) => {
+    (whole, opener: string, before: string, host: string, parameters: string) => {
       if (hostOf(host) === hostOf(address.advertised) || !isOfSite(host, tools)) return whole;
       const uri = before + contactAddress(address);
       const kept = parameters.replaceAll(transportParameter, '');
-      if (bracket !== '' || address.transport === 'UDP') return bracket + uri + kept;
+      // A URI within a parameter of another one (RFC 4458) can have neither brackets nor parameters of its own.
+      if (opener === '=') return opener + before + address.advertised + kept;
+      if (opener === '<' || address.transport === 'UDP') return opener + uri + kept;
       // Without brackets, the transport would be a parameter of the header (RFC 3261 section 20).
       return `<${uri}>${kept}`;
     },
