@@ -5,7 +5,7 @@ import { featureLevels } from '../cluster/features.ts';
 import { digestInPool } from '../ring/index.ts';
 import { digestOf } from '../routing/routing-key.ts';
 import type { SipEvents } from '../sip-proxy/events.ts';
-import { resumeHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
+import { isResumeNotify, resumeHeader } from '../sip-proxy/rewrite/trusted-headers.ts';
 import type { SipStage, Verdict } from '../sip-proxy/stage.ts';
 import { hash64, type SipMessage } from '../sip/index.ts';
 import { recoveryLimits } from './limits.ts';
@@ -24,8 +24,6 @@ import {
 /** `DESTINATION/KEY/VALUE`. The destination becomes the user of a URI, and the value a token (RFC 3261 section 25.1). */
 const pointPattern = /^((?:[\w.!~*'+-]|%[\dA-Fa-f]{2})+)(?:\/([^/]*)(?:\/([\w.!%*+`'~-]*))?)?$/u;
 
-const resumeEvent = /^sailring\s*(?:;|$)/iu;
-
 const accepted: Verdict = {
   kind: 'answer',
   answer: { status: 200, reason: 'OK', cause: 'resume-point' },
@@ -34,12 +32,6 @@ const accepted: Verdict = {
 const invalid: Verdict = {
   kind: 'answer',
   answer: { status: 400, reason: 'Invalid Resume Point', cause: 'bad-resume-point' },
-};
-
-/** RFC 6665 section 4.1.3 gives this response to a NOTIFY with an unknown event package. */
-const notFromServer: Verdict = {
-  kind: 'answer',
-  answer: { status: 489, reason: 'Bad Event', cause: 'bad-resume-point' },
 };
 
 const invalidMessage = `a server has sent an invalid ${resumeHeader}, so its call will not be recovered; write "none" or DESTINATION/KEY/VALUE in at most ${recoveryLimits.resumeBytesMax} bytes, and percent-encode special characters`;
@@ -72,12 +64,9 @@ export function resumeStage(parts: RecoveryParts, events: SipEvents, log: Log<'w
     name: 'resume-points',
     request: (request) => {
       const { message, sender } = request;
-      if (message.method !== 'NOTIFY' || message.toTag === undefined) return request;
-      if (!message.headers('event').some((it) => resumeEvent.test(it))) return request;
+      if (sender === undefined || !isResumeNotify(message)) return request;
       // The request ends before the stage that reports it to the access log and the trace.
       events.received(request);
-      // A proxy server would pass a client's NOTIFY on, and so make it its own.
-      if (sender === undefined) return notFromServer;
       const point = pointIn(message, parts.view().level);
       save(sender, message, point, parts);
       if (point !== 'invalid') return accepted;

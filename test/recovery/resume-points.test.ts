@@ -223,6 +223,17 @@ describe('a resume point', () => {
     assert.deepEqual(destinationsOf(rig, call), ['bridge']);
   });
 
+  it('gets no response if it comes from a scanner', () => {
+    const sip = { protection: { droppedUserAgents: ['scanner'] } };
+    const rig = new RecoverySite({ keys: { sip } });
+    const statuses: number[] = [];
+    rig
+      .dialogOf(rig.conference(1)[0]!)
+      .send('NOTIFY', ['Event: sailring', 'User-Agent: scanner'], (it) => statuses.push(it));
+    rig.run(400);
+    assert.deepEqual(statuses, []);
+  });
+
   it('reaches no client, even without lostCalls', () => {
     const rig = new RecoverySite({ lostCalls: 'ignore' });
     const call = rig.conference(1)[0]!;

@@ -1,6 +1,6 @@
 import { HeaderId, isHeaderNamed, type Edits, type SipMessage } from '../../sip/index.ts';
 import type { PipelineOptions } from '../ports.ts';
-import type { SipStage } from '../stage.ts';
+import type { SipStage, Verdict } from '../stage.ts';
 
 /*
  * Trusted headers state what only the ingress peer can know about a request: its source address, its trunk and the
@@ -18,9 +18,26 @@ export const recoveredHeader = 'X-Sailring-Recovered';
 /** The header with which a server sets a resume point. A server might relay a client's copy into its other leg. */
 export const resumeHeader = 'X-Sailring-Resume';
 
+const resumeEvent = /^sailring\s*(?:;|$)/iu;
+
+/** RFC 6665 section 4.1.3 gives this response to a NOTIFY with an unknown event package. */
+const notFromServer: Verdict = {
+  kind: 'answer',
+  answer: { status: 489, reason: 'Bad Event', cause: 'bad-resume-point' },
+};
+
+/** Whether a request sets a resume point, which may be its header or its body. */
+export function isResumeNotify(message: SipMessage): boolean {
+  if (message.method !== 'NOTIFY' || message.toTag === undefined) return false;
+  return message.headers('event').some((it) => resumeEvent.test(it));
+}
+
 /** Writes the headers for the client certificate and the trunk. It runs even if neither is configured. */
 export const trustedHeaderStage: SipStage = {
   name: 'trusted-headers',
+  // A proxy server would pass a client's NOTIFY on, and so make it its own.
+  request: (request) =>
+    request.sender === undefined && isResumeNotify(request.message) ? notFromServer : request,
   edit: (edits, { message, arrival, trunk }, outside) => {
     const certificate = outside ? undefined : arrival.clientCertificate;
     if (certificate !== undefined || message.line(HeaderId.clientCertificate) >= 0)
