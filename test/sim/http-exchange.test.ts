@@ -18,7 +18,13 @@ interface Delivery {
 function send(headers = '') {
   const deliveries: Delivery[] = [];
   const config = () => ({ log: { access: 'stdout' } });
-  const options = { seed: 1, sprayer: 'per-packet', peers: 3, config } as const;
+  const options = {
+    seed: 1,
+    sprayer: 'per-packet',
+    peers: 3,
+    config,
+    countsRequests: true,
+  } as const;
   const cluster = new SimulatedCluster(options, ({ core }): Hosted<WebEntry> => ({
     application: new WebEntry(core),
     take: () => true,
