@@ -34,7 +34,7 @@ const invalid: Verdict = {
   answer: { status: 400, reason: 'Invalid Resume Point', cause: 'bad-resume-point' },
 };
 
-const invalidMessage = `a server has sent an invalid ${resumeHeader}, so its call will not be recovered; write "none" or DESTINATION/KEY/VALUE in at most ${recoveryLimits.resumeBytesMax} bytes, and percent-encode special characters`;
+const invalidMessage = `a server has sent an invalid ${resumeHeader}, so its call will not be recovered; write "none" or DESTINATION/KEY/VALUE in at most ${recoveryLimits.resumeBytesMax} bytes, and percent-encode special characters; a point in the body counts only once all peers are upgraded`;
 
 /** Reads the value of the header. */
 export function readResumePoint(text: string): Resumption['point'] {

@@ -321,13 +321,11 @@ export class Decider {
         ? waitForInstance
         : { kind: 'answer', answer };
     if (queried === undefined) return this.#ask(request, transaction, undefined);
-    this.#searcher.findDialog(request, transaction, (found) =>
-      this.#resumeAt(
-        request,
-        transaction,
-        this.#atCall(request, this.#locator.digestOf(request), found),
-      ),
-    );
+    this.#searcher.findDialog(request, transaction, (found) => {
+      const located = this.#atCall(request, this.#locator.digestOf(request), found);
+      if (located) this.#options.media?.request({ ...request, rejectionWithoutDialog: undefined });
+      this.#resumeAt(request, transaction, located);
+    });
     return handled;
   }
 

@@ -100,7 +100,7 @@ export interface SipRequest extends RequestContext {
   /** Set on a CANCEL or ACK from a former or unproven trunk. The request gets this response unless the cluster knows its INVITE. */
   readonly rejectionIfUnknown?: Rejection;
   /** Set on a BYE without a stamp from an unproven trunk. The request gets this response unless the cluster knows its dialog. */
-  readonly rejectionWithoutDialog?: Rejection;
+  readonly rejectionWithoutDialog?: Rejection | undefined;
   /** Set on a server's CANCEL or ACK whose INVITE may have taken a route. It takes over unless an instance has that INVITE. */
   readonly leaveIfUnknown?: () => void;
   /** The replacement for a Route header that names an instance which is out of service. */

@@ -120,8 +120,21 @@ describe('a request of a trunk with accept that has a To tag but no Route', () =
         assert.equal(rig.ask({ ...bye, ...fields }).status, 407);
       assert.deepEqual(rig.seen, ['INVITE acme', 'ACK acme']);
       assert.equal(rig.ask(bye).status, 200);
-      assert.equal(callee.bye?.first('x-sailring-trunk'), 'acme');
+      assert.equal(callee.bye?.first('x-sailring-trunk'), '');
     });
+
+  it('gets no header that proves the trunk, and ends the media only of a known dialog', () => {
+    const incomingHeaders = { set: { 'X-Tenant': 'acme' } };
+    const { rig, callee, bye } = start({ trunk: { ...trunk, incomingHeaders }, engines: 1 });
+    const openAfter = (fields: Fields) => {
+      rig.ask({ ...bye, ...fields });
+      rig.run(5_000);
+      return rig.site.engines[0]!.sessions.length;
+    };
+    assert.equal(openAfter({ fromTag: 'other' }), 1);
+    assert.equal(openAfter({ headers: ['X-Tenant: forged'] }), 0);
+    assert.deepEqual(callee.bye?.all('x-tenant'), []);
+  });
 
   it("passes in a large cluster that has lost the INVITE's ingress peer", () => {
     const { rig, bye } = start({ keys: trunksOnly, peers: 9, remoteServers: 1 });

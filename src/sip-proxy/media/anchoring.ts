@@ -74,6 +74,8 @@ export class Anchoring implements MediaAnchoring {
   }
 
   request(request: SipRequest): Outcome<SipRequest> {
+    // Such a BYE comes here again once its dialog has been found.
+    if (request.rejectionWithoutDialog !== undefined) return request;
     const { message } = request;
     const anchorer = this.#anchorerOf(request);
     if (anchorer === undefined) return this.#pass(request);

@@ -38,11 +38,11 @@ export const trustedHeaderStage: SipStage = {
   // A proxy server would pass a client's NOTIFY on, and so make it its own.
   request: (request) =>
     request.sender === undefined && isResumeNotify(request.message) ? notFromServer : request,
-  edit: (edits, { message, arrival, trunk }, outside) => {
+  edit: (edits, { message, arrival, trunk, rejectionWithoutDialog }, outside) => {
     const certificate = outside ? undefined : arrival.clientCertificate;
     if (certificate !== undefined || message.line(HeaderId.clientCertificate) >= 0)
       setHeader(edits, message, 'X-Client-Certificate', certificate);
-    const name = outside ? undefined : trunk?.name;
+    const name = outside || rejectionWithoutDialog ? undefined : trunk?.name;
     if (name !== undefined || message.line(HeaderId.trunk) >= 0)
       setHeader(edits, message, trunkHeader, name);
     if (message.line(HeaderId.recovered) >= 0)

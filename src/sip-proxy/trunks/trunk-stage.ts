@@ -9,6 +9,7 @@ import { carrierHost } from './gateways.ts';
 import { routeOf } from './outbound-routes.ts';
 import { markRedirections } from './redirections.ts';
 import { applyHeaderChanges } from './trunk-headers.ts';
+import type { HeaderChanges } from './trunks.ts';
 
 const notATrunk: Rejection = { status: 403, reason: 'Forbidden', cause: 'not-a-trunk' };
 
@@ -41,7 +42,7 @@ export function trunkStage(
       return trunks === undefined ? response : markRedirections(response, trunks, stamper);
     },
     edit: (edits, request, outside) => {
-      const changes = outside ? outside.trunk?.outgoingHeaders : request.trunk?.incomingHeaders;
+      const changes = outside ? outside.trunk?.outgoingHeaders : incomingChangesOf(request);
       if (changes !== undefined) applyHeaderChanges(edits, request.message, changes);
       if (outside?.trunk === undefined || outside.gateway === undefined) return;
       const uri = carrierRequestUri(
@@ -70,4 +71,14 @@ function screenStranger(request: SipRequest, options: PipelineOptions): SipReque
   if (trunk === undefined)
     return { kind: 'answer', answer: answerOptions(request, options) ?? notATrunk };
   return isStamped ? { ...request, trunk } : { ...request, trunk, rejectionIfUnknown: notATrunk };
+}
+
+/** A server trusts the headers that a trunk sets, so they are only removed from a request whose trunk is unproven. */
+function incomingChangesOf({
+  trunk,
+  rejectionWithoutDialog,
+}: SipRequest): HeaderChanges | undefined {
+  if (trunk === undefined || rejectionWithoutDialog === undefined) return trunk?.incomingHeaders;
+  const { set, remove } = trunk.incomingHeaders;
+  return { set: {}, remove: [...remove, ...Object.keys(set)] };
 }
