@@ -69,7 +69,9 @@ export class HttpWindow {
 
   /** Returns whether the error rate is clearly above that of another instance. Errors that both send cancel out. */
   hasMoreErrorsThan(other: HttpWindow): boolean {
-    const rate = other.#errorRate;
+    // A few responses without an error do not prove a rate of zero (Laplace's rule of succession).
+    const rateMin = other.#samples < limits.errorSamples ? 1 / (other.#samples + 2) : 0;
+    const rate = Math.max(other.#errorRate, rateMin);
     const deviation = Math.sqrt((rate * (1 - rate)) / limits.errorSamples);
     return this.#errorRate > rate + limits.errorTolerance + limits.errorDeviations * deviation;
   }

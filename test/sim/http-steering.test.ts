@@ -184,4 +184,13 @@ describe('error responses', () => {
       });
       assert.ok(shareOfA(results) < 0.12, String(shareOfA(results)));
     });
+
+  it('keep no requests at a server that has never responded', () => {
+    const results = run({
+      ...load,
+      server: (instance) => () => (instance === 'a' ? 20_000 : 10),
+      reply: (_, random) => (random() < 0.2 ? { status: 404 } : {}),
+    });
+    assert.ok(shareOfA(results) < 0.12, String(shareOfA(results)));
+  });
 });
