@@ -1,6 +1,5 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 import { acceptsNewSessions, type ClusterView } from '../cluster/view/index.ts';
-import { httpSteeringLimits } from '../overload/http-limits.ts';
 import type { HttpWindows } from '../overload/http-windows.ts';
 
 /**
@@ -44,8 +43,6 @@ function takesExcess(
   view: ClusterView,
   windows: HttpWindows,
 ): boolean {
-  const window = windows.of(instance);
-  const isFailing = window.failsBeside(windows.of(preferred));
-  if (isFailing && windows.now() - window.sentAtMs < httpSteeringLimits.probeMs) return false;
+  if (!windows.of(instance).takesExcessOf(windows.of(preferred), windows.now())) return false;
   return view.instances.get(instance)?.status === 'ready' && acceptsNewSessions(view, instance);
 }

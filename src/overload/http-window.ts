@@ -81,6 +81,14 @@ export class HttpWindow {
     return this.isFailing || (this.#errorsInRow > 0 && this.hasMoreErrorsThan(other));
   }
 
+  /**
+   * Returns whether the instance may take what another has no room for. A failing one gets an occasional request,
+   * because a standby instance has no other traffic that could show its recovery.
+   */
+  takesExcessOf(other: HttpWindow, nowMs: number): boolean {
+    return !this.failsBeside(other) || nowMs - this.#sentAtMs >= limits.probeMs;
+  }
+
   /** Returns whether the instance sends only errors, unlike another. A waiting request then rather goes on waiting. */
   keepsFailingBeside(other: HttpWindow): boolean {
     return this.#errorsInRow >= limits.errorsInRowMax && this.hasMoreErrorsThan(other);

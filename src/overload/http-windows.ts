@@ -77,7 +77,9 @@ export class HttpWindows {
     const rings = view.priorities ?? [view.ring];
     if (this.#isFull(instance)) {
       for (const ring of rings) {
-        const other = this.#leastLoaded(ring, view, (it) => !it.failsBeside(this.of(instance)));
+        const other = this.#leastLoaded(ring, view, (it) =>
+          it.takesExcessOf(this.of(instance), this.now()),
+        );
         if (other !== undefined) return { kind: 'full', instance: other };
       }
       return undefined;
@@ -90,7 +92,10 @@ export class HttpWindows {
     // Slowness alone does not bring a standby instance into use, so only the same priority is searched.
     const ring = rings.find(({ members }) => members.some(({ name }) => name === instance));
     const isFaster = (it: HttpWindow): boolean =>
-      it.waiting < window.waiting && it.lagMs(nowMs) < fasterMs && !it.hasMoreErrorsThan(window);
+      it.waiting < window.waiting &&
+      it.lagMs(nowMs) < fasterMs &&
+      !it.isFailing &&
+      !it.hasMoreErrorsThan(window);
     const other = ring && this.#leastLoaded(ring, view, isFaster);
     return other === undefined ? undefined : { kind: 'slow', instance: other };
   }
@@ -109,7 +114,7 @@ export class HttpWindows {
     for (const { name } of ring.members) {
       if (view.instances.get(name)?.status !== 'ready' || !acceptsNewSessions(view, name)) continue;
       const window = this.of(name);
-      if (window.isFailing || !isSuitable(window) || this.#isFull(name)) continue;
+      if (!isSuitable(window) || this.#isFull(name)) continue;
       if (best === undefined || isLessLoaded(window, best.window)) best = { name, window };
     }
     return best?.name;

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { httpSteeringLimits } from '../../src/overload/http-limits.ts';
 import { type HttpSteering, HttpWindows } from '../../src/overload/http-windows.ts';
 import { httpRequest, journeyOf, routed } from '../support/http-journeys.ts';
 import { HttpTraceBuffer } from '../../src/diagnostics/trace/index.ts';
@@ -70,3 +71,24 @@ describe('a new HTTP session whose instance is at its concurrency limit', () => 
     assert.equal(routed(waitingFor(0, limiting('a', 'b')).pipeline, '/').candidates[0], 'a');
   });
 });
+
+for (const result of ['rejected', 'failed'] as const)
+  it(`the excess of a full instance returns to an idle one whose last request was ${result}`, () => {
+    const view = clusterView('a', { a: 'ready', b: 'ready' });
+    let nowMs = 0;
+    const windows = new HttpWindows(
+      () => nowMs,
+      () => view,
+      {
+        isSteering: true,
+        limitOf: (instance) => (instance === 'a' ? { size: 1, waiting: 1 } : undefined),
+      },
+    );
+    const idle = windows.of('b');
+    idle.enter(nowMs);
+    idle.leave();
+    idle.responded(result);
+    assert.equal(windows.spill('a', view), undefined);
+    nowMs += httpSteeringLimits.probeMs;
+    assert.equal(windows.spill('a', view)?.instance, 'b');
+  });
