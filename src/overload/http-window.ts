@@ -58,9 +58,13 @@ export class HttpWindow {
     this.#delayMs = nowMs - sentAtMs;
   }
 
-  /** Records the class of a final response. */
-  responded(result: ResponseClass): void {
+  /**
+   * Records the class of a final response.
+   * @param isBound the request has affinity, so its error may be that of one client which no other instance sees
+   */
+  responded(result: ResponseClass, isBound = false): void {
     this.isFailing = result === 'failed';
+    if (isBound) return;
     const isError = result !== 'success';
     this.#errorsInRow = isError ? this.#errorsInRow + 1 : 0;
     this.#samples = Math.min(this.#samples + 1, limits.errorSamples);

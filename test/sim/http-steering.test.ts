@@ -32,7 +32,7 @@ interface Reply {
 }
 
 interface Load {
-  readonly reply?: (instance: string, random: () => number) => Reply;
+  readonly reply?: (instance: string, random: () => number, target: string) => Reply;
   readonly peers?: number;
   readonly seconds?: number;
   readonly server: (instance: string) => Server;
@@ -57,13 +57,13 @@ function run({ peers = 3, seconds = 30, server, perSecond, target, reply }: Load
   const view = clusterView('a', { a: 'ready', b: 'ready', c: 'ready' });
   const servers = new Map(['a', 'b', 'c'].map((name) => [name, server(name)]));
   const ignore = (): void => undefined;
-  const serve: ServeHttp = (instance, _head, _envelope, response) => {
+  const serve: ServeHttp = (instance, head, _envelope, response) => {
     const {
       status = 200,
       headers: more = [],
       trailers = [],
       afterMs,
-    } = reply?.(instance, random) ?? {};
+    } = reply?.(instance, random, head.target) ?? {};
     const headers = HeaderBlock.of([['Server', instance], ...more]);
     const end = (): void => {
       clock.after(afterMs ?? servers.get(instance)!(now(), random), () => {
@@ -191,6 +191,16 @@ describe('error responses', () => {
       server: (instance) => () => (instance === 'a' ? 20_000 : 10),
       reply: (_, random) => (random() < 0.2 ? { status: 404 } : {}),
     });
+    assert.ok(shareOfA(results) < 0.12, String(shareOfA(results)));
+  });
+
+  it('keep no requests at a slow server if they go to the bound clients of the others', () => {
+    const results = run({
+      ...load,
+      server: (instance) => () => (instance === 'a' ? 1_000 : 10),
+      target: (random) => (random() < 0.3 ? `/?room=${Math.floor(random() * 30)}` : '/'),
+      reply: (instance, _, target) => (instance !== 'a' && target !== '/' ? { status: 429 } : {}),
+    }).filter(({ target }) => target === '/');
     assert.ok(shareOfA(results) < 0.12, String(shareOfA(results)));
   });
 });

@@ -155,7 +155,7 @@ export class ExchangeObserver {
   /** Records the class of a response, and returns its effective status. */
   #classify(status: number, grpcStatus: string | undefined): number {
     const effective = effectiveStatus(status, grpcStatus);
-    this.#window?.responded(responseClass(effective));
+    this.#window?.responded(responseClass(effective), this.#route?.isBound);
     if (effective !== status) this.#stats()?.countRejection(effective);
     return effective;
   }
