@@ -98,6 +98,8 @@ export class OpenConnections {
   >();
   readonly #timer: Timer;
   #keyless = 0;
+  /** The time at which this peer first had a connection while shutting down. */
+  #shutdownSinceMs = Infinity;
 
   constructor(parts: OpenConnectionsParts) {
     this.#parts = parts;
@@ -228,7 +230,9 @@ export class OpenConnections {
   }
 
   /** Closes the rooms whose time to finish is over, and keeps those whose drain was cancelled. */
-  #reviewFinishing(): void {
+  #reviewFinishing(nowMs: number): void {
+    if (this.#parts.isShuttingDown())
+      this.#shutdownSinceMs = Math.min(this.#shutdownSinceMs, nowMs);
     for (const [room, { id, cause }] of this.#finishing) {
       const isCancelled = cause !== 'shutdown' && this.#exitCauseOf(room.instance) === undefined;
       if (isCancelled) this.#finishing.delete(room);
@@ -240,7 +244,7 @@ export class OpenConnections {
     const nowMs = this.#parts.clock.now();
     this.#expire(nowMs);
     this.#returnToSessions();
-    this.#reviewFinishing();
+    this.#reviewFinishing(nowMs);
     for (const [instance, known] of this.#instances) {
       // The requests have all moved at once, so a room that waited for its turn would be split meanwhile.
       if (this.isFailingOver(instance))
@@ -294,7 +298,11 @@ export class OpenConnections {
     if (cause === 'drain' && !isMoving && !isRelayEnding) return;
     const finishMs = this.#finishMs(room, cause);
     if (finishMs > 0) {
-      const finishing = this.#finishing.get(room) ?? { id, cause, untilMs: clock.now() + finishMs };
+      // A shutdown waits only once, although the clients of endless streams may reconnect to this peer.
+      const lastTurnMs =
+        this.#shutdownSinceMs + connectionLimits.drainDelayMs + this.#spreadMs('drain');
+      const untilMs = Math.min(clock.now(), lastTurnMs) + finishMs;
+      const finishing = this.#finishing.get(room) ?? { id, cause, untilMs };
       this.#finishing.set(room, finishing);
       if (clock.now() < finishing.untilMs) return;
       counters.count('http_reconnects', 'unfinished');

@@ -29,6 +29,7 @@ function opened(
   { place, hasResponse = true, ...parts }: Setup = {},
 ): {
   connection: LongConnection;
+  connections: OpenConnections;
   clock: Clock;
   counters: Counters;
   received: () => string;
@@ -55,7 +56,7 @@ function opened(
     connections,
   );
   connection.open();
-  return { connection, clock, counters, received: () => text };
+  return { connection, connections, clock, counters, received: () => text };
 }
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
@@ -197,5 +198,22 @@ describe('running work', () => {
     current = view;
     clock.run(4_000);
     assert.match(received(), /^<end/);
+  });
+
+  it('does not prolong a shutdown when its client reconnects', () => {
+    const { clock, connections } = opened('events', shutdown);
+    clock.run(80_000);
+    let isClosed = false;
+    connections.opened({
+      instance: 'b',
+      digest: '',
+      isSessionBound: false,
+      failedOverFrom: undefined,
+      mayCarryResult: true,
+      close: () => void (isClosed = true),
+      cut: ignore,
+    });
+    clock.run(22_000);
+    assert.ok(isClosed);
   });
 });
