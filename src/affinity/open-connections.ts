@@ -17,6 +17,7 @@ export interface Connection {
   readonly isSessionBound: boolean;
   /** Whether the connection may deliver the result of running work, which a reconnect would lose. */
   readonly mayCarryResult?: boolean;
+  readonly isEventStream?: boolean;
   /** Set for long polls, whose clients do not notice {@link close}. */
   readonly isPolled?: true;
   /** The instance that was tried first and did not accept the connection, if any. */
@@ -61,10 +62,10 @@ export interface OpenConnectionsParts {
   readonly config: {
     readonly drainQuietMs: number;
     readonly drainTimeoutMs: number;
-    readonly drainStreamsMs: number;
+    readonly drainStreamsMs?: number;
   };
   readonly isShuttingDown: () => boolean;
-  /** Returns whether an instance is disabled only because its peer shuts down, which waits for running requests. */
+  /** Returns whether an instance drains or is disabled only because its peer shuts down, which waits for running requests. */
   readonly isRetiring?: (instance: string) => boolean;
   /** Returns false for an instance that is known to have no HTTP server. */
   readonly mayServeHttp: (instance: string) => boolean;
@@ -324,7 +325,15 @@ export class OpenConnections {
     // The last room must still close in good order before a shutdown times out.
     const { drainDelayMs, closeMs } = connectionLimits;
     const spareMs = config.drainTimeoutMs - drainDelayMs - this.#spreadMs('drain') - closeMs;
-    return Math.min(config.drainStreamsMs, spareMs);
+    return Math.min(config.drainStreamsMs ?? this.#defaultFinishMs(instance, all), spareMs);
+  }
+
+  /** Most event streams never end, and a supervisor may kill a peer whose shutdown waits for them. */
+  #defaultFinishMs(instance: string, connections: readonly Connection[]): number {
+    const { isShuttingDown, isRetiring } = this.#parts;
+    const delaysShutdown = isShuttingDown() || isRetiring?.(instance) === true;
+    const isEndless = connections.some(({ isEventStream }) => isEventStream === true);
+    return delaysShutdown && isEndless ? 0 : connectionLimits.drainStreamsMs;
   }
 
   /** Returns the time over which rooms are closed. It ends before a peer that shuts down disables its instance. */

@@ -276,10 +276,10 @@ export class ClusterNode {
         world.httpServers.poolOf(name) !== undefined,
       isShuttingDown: () => this.life.leftMs > 0,
       isRetiring: (name) => {
-        const { status, isServer = false } = view().instances.get(name) ?? {};
-        return (
-          status === 'disabled' && !isServer && this.state.instance(name)?.status !== 'disabled'
-        );
+        const { status, health, isServer = false } = view().instances.get(name) ?? {};
+        const isLeaving = status === 'draining' || status === 'disabled';
+        const isOrdered = this.state.instance(name)?.status === status;
+        return isLeaving && !isOrdered && !isServer && health !== 'gone';
       },
     }));
     this.keySelector = new KeySelector({

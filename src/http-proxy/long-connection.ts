@@ -20,7 +20,10 @@ import {
 export type ConnectionKind = 'websocket' | 'tunnel' | 'events' | 'grpc';
 
 /** The routing facts of a connection. */
-export type ConnectionPlace = Omit<Connection, 'close' | 'cut' | 'mayCarryResult'>;
+export type ConnectionPlace = Omit<
+  Connection,
+  'close' | 'cut' | 'mayCarryResult' | 'isEventStream'
+>;
 
 /** The response to the client of a connection. */
 export interface ConnectionClient {
@@ -94,6 +97,10 @@ export class LongConnection implements Connection {
     this.#kind = kind;
     this.#client = client;
     this.#connections = connections;
+  }
+
+  get isEventStream(): boolean {
+    return this.#kind === 'events';
   }
 
   /** A stream whose request has a routing key is the member of a room, once its server has responded. */

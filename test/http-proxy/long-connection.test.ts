@@ -149,6 +149,7 @@ describe('running work', () => {
   const drain = { config, view: () => draining };
   const shutdown = { config, view: () => ready, isShuttingDown: () => true };
   const retiring = { config, isRetiring: () => true };
+  const unset = { config: { drainQuietMs: 32_000, drainTimeoutMs: 600_000 } };
   const room = { digest: digestOf('room') };
   const session = { isSessionBound: true };
 
@@ -163,6 +164,15 @@ describe('running work', () => {
     ],
     ["a session's stream in a shutdown", 'events', { ...shutdown, place: session }, true],
     ['a gRPC call at a sidecar that shuts down', 'grpc', retiring, true],
+    ['by default, an event stream in a drain', 'events', { ...drain, ...unset }, true],
+    ['by default, a gRPC call in a shutdown', 'grpc', { ...shutdown, ...unset }, true],
+    ['by default, an event stream in a shutdown', 'events', { ...shutdown, ...unset }, false],
+    [
+      'by default, an event stream at a sidecar that stops',
+      'events',
+      { ...retiring, ...drain, ...unset },
+      false,
+    ],
     ['a WebSocket', 'websocket', drain, false],
     ['the stream of a room', 'grpc', { ...drain, place: room }, false],
     ['the stream of a session that has moved', 'events', { ...retiring, place: session }, false],

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { connectionLimits } from '../../affinity/limits.ts';
 import { logLevels } from '../../base/log-level.ts';
 import { serverLimits } from '../../cluster/state/limits.ts';
 import { processLimits } from '../limits.ts';
@@ -131,9 +130,9 @@ export const drainKeys = {
     .int()
     .min(0)
     .max(86_400_000)
-    .default(connectionLimits.drainStreamsMs)
+    .exactOptional()
     .describe(
-      'Additional time that a drain or shutdown gives gRPC calls and event streams outside rooms to finish, before it closes them. It ends before `drainTimeoutMs`.',
+      'Additional time that a drain or shutdown gives gRPC calls and event streams outside rooms to finish, before it closes them. It ends before `drainTimeoutMs`. Defaults to 1m, except that the shutdown of a peer does not wait for event streams.',
     )
     .meta({ reloadable: true }),
   shutdown: z

@@ -156,7 +156,8 @@ export class ExchangeObserver {
   #classify(status: number, grpcStatus: string | undefined): number {
     const effective = effectiveStatus(status, grpcStatus);
     this.#window?.responded(responseClass(effective), this.#route?.isBound);
-    if (effective !== status) this.#stats()?.countRejection(effective);
+    // Healthy applications use the other gRPC errors too, so only UNAVAILABLE makes `status` report a failure.
+    if (effective !== status) this.#stats()?.countRejection(effective === 503 ? 503 : 400);
     return effective;
   }
 
