@@ -65,7 +65,7 @@ export interface OpenConnectionsParts {
     readonly drainStreamsMs?: number;
   };
   readonly isShuttingDown: () => boolean;
-  /** Returns whether an instance drains or is disabled only because its peer shuts down, which waits for running requests. */
+  /** Returns whether an instance drains or is disabled by the decision of its own peer, as in a shutdown. */
   readonly isRetiring?: (instance: string) => boolean;
   /** Returns false for an instance that is known to have no HTTP server. */
   readonly mayServeHttp: (instance: string) => boolean;
@@ -325,13 +325,14 @@ export class OpenConnections {
     // The last room must still close in good order before a shutdown times out.
     const { drainDelayMs, closeMs } = connectionLimits;
     const spareMs = config.drainTimeoutMs - drainDelayMs - this.#spreadMs('drain') - closeMs;
-    return Math.min(config.drainStreamsMs ?? this.#defaultFinishMs(instance, all), spareMs);
+    return Math.min(config.drainStreamsMs ?? this.#defaultFinishMs(instance, cause, all), spareMs);
   }
 
   /** Most event streams never end, and a supervisor may kill a peer whose shutdown waits for them. */
-  #defaultFinishMs(instance: string, connections: readonly Connection[]): number {
+  #defaultFinishMs(instance: string, cause: ExitCause, connections: readonly Connection[]): number {
     const { isShuttingDown, isRetiring } = this.#parts;
-    const delaysShutdown = isShuttingDown() || isRetiring?.(instance) === true;
+    const delaysShutdown =
+      cause === 'shutdown' || isShuttingDown() || isRetiring?.(instance) === true;
     const isEndless = connections.some(({ isEventStream }) => isEventStream === true);
     return delaysShutdown && isEndless ? 0 : connectionLimits.drainStreamsMs;
   }

@@ -71,20 +71,24 @@ describe('an HTTP request in the simulator', () => {
     assert.equal(Math.floor(Number(peer.records[0]!['durationMs']) / 1_000), 2);
   });
 
-  it('counts a gRPC error for the status, and keeps its HTTP status in the metrics', () => {
-    const { clock, peer, deliveries } = send();
-    const { instance, response } = deliveries[0]!;
-    const headers = HeaderBlock.of([['grpc-status', '14']]);
-    response.head({ status: 200, reason: '', headers, framing: { kind: 'none' } });
-    response.end([]);
-    clock.run(1_000);
-    const { counts, rejections } = peer.core.http.options.counters.requests.answers(
-      'http',
-      instance,
-      'GET',
-    );
-    assert.deepEqual([counts[2], counts[5], rejections], [1, 0, new Map([[503, 1]])]);
-  });
+  for (const [code, status] of [
+    ['14', 503],
+    ['2', 400],
+  ] as const)
+    it(`counts the gRPC error ${code} as ${status} for the status, and as 200 in the metrics`, () => {
+      const { clock, peer, deliveries } = send();
+      const { instance, response } = deliveries[0]!;
+      const headers = HeaderBlock.of([['grpc-status', code]]);
+      response.head({ status: 200, reason: '', headers, framing: { kind: 'none' } });
+      response.end([]);
+      clock.run(1_000);
+      const { counts, rejections } = peer.core.http.options.counters.requests.answers(
+        'http',
+        instance,
+        'GET',
+      );
+      assert.deepEqual([counts[2], counts[5], rejections], [1, 0, new Map([[status, 1]])]);
+    });
 
   it('leaves its window when the client disconnects', () => {
     const { peer, disconnect, load } = send();
