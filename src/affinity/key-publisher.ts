@@ -81,7 +81,7 @@ export class KeyPublisher {
     if (!use.answered && registrar !== undefined && registrar.instance !== instance)
       return undefined;
     // Answered calls from before an outage may be gone too. They rank like ringing ones until their server has confirmed
-    // them. If it cannot be asked, they only rank behind those that began elsewhere during the outage.
+    // them or the time for that is over, and always behind those that were answered elsewhere during the outage.
     const sinceMs = Math.max(this.#unixMsOf(use.sinceMs), returnedUnixMs(instance));
     return { basis: 'calls', sinceMs, isRinging: !use.answered || isUnverified(instance) };
   }

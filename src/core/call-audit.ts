@@ -95,13 +95,15 @@ export class CallAudit {
   /** Whether the calls of an instance may have been lost in an outage of its server, and have not been confirmed since. */
   isUnverified(instance: string): boolean {
     const audit = this.of(instance);
-    if (audit?.isEnabled !== true) return false;
+    if (audit === undefined) return false;
     const { view, servers, tracker } = this.#node;
+    const hasJustReturned = tracker.history.sinceReturnMs(instance) <= probeLimits.doubtMs;
+    if (!audit.isEnabled) return hasJustReturned;
     const { health = 'up' } = view().instances.get(instance) ?? { health: 'gone' };
     if (health === 'gone' || audit.isVerified) return health === 'gone';
     // Every peer records the return of a remote server, so a new owner need not doubt one that has had no outage lately.
     const isRemote = servers.servers.some(({ name }) => name === instance);
-    return !isRemote || tracker.history.sinceReturnMs(instance) <= probeLimits.doubtMs;
+    return !isRemote || hasJustReturned;
   }
 
   /** Must be called when a server's port was found closed, or when the server has returned. */

@@ -5,7 +5,7 @@ import { featureLevels, ownLevel } from '../features.ts';
 import { Absences } from './absences.ts';
 import { tableLimits } from './limits.ts';
 import { globalShard, isInstanceShard, Placement, type TablePeer } from './placement.ts';
-import { Shard } from './shard.ts';
+import { Shard, type Entry } from './shard.ts';
 import { SharedTable, type TableDefinition, type TableHost } from './table.ts';
 import { TableCopy } from './table-copy.ts';
 import { TableSync, type TableSyncParts, type WireEntry } from './table-sync.ts';
@@ -17,10 +17,10 @@ import { TableSync, type TableSyncParts, type WireEntry } from './table-sync.ts'
  * peers keep it (placement.ts). The first of these keepers is the shard's owner, which acts on the entries. The global
  * shard has the few entries that every peer needs. Entries without an instance go to the shard that their hash selects.
  *
- * Any peer may write any entry, and sends the change to the keepers at once. A peer that is no keeper repeats the entry
- * until a keeper acknowledges it, which also moves the shards when peers come and go. Keepers compare digests when a
- * link comes up, when the peers change, and periodically, and exchange the entries that differ (table-sync.ts). All
- * keepers resolve a conflict alike (table.ts), so a lost, repeated or reordered frame leaves no lasting difference.
+ * Any peer may write any entry, and sends the change to the keepers at once, if necessary through another keeper. A peer
+ * that is no keeper repeats the entry until a keeper acknowledges it, which also moves the shards when peers come and go.
+ * Keepers compare digests when a link comes up, when the peers change, and periodically, and exchange what differs (table-sync.ts).
+ * All keepers resolve a conflict alike (table.ts), so a lost, repeated or reordered frame leaves no lasting difference.
  * A new or returning peer learns when it has its shards (table-copy.ts), and loses its stale entries (absences.ts).
  *
  * To share a new table, call `define`. A peer withholds each table whose level is above the cluster protocol level,
@@ -75,6 +75,7 @@ export class SharedTables {
         ...{ self: self.name, clock, counters, links, shards },
         keepersOf: (shard) => this.keepersOf(shard),
         isCaughtUp: (shard) => this.isCaughtUp(shard),
+        accepts: (shard) => this.keeps(shard) && this.#placement.names.length > 1,
         store: (entry) => this.#store(entry),
         remove: (entry) => this.#tables.get(entry.table)?.remove(entry),
         onMark: (peer, mark) => this.#copy.receive(peer, mark),
@@ -269,11 +270,9 @@ export class SharedTables {
   }
 
   /** A table that only a later release knows is skipped. */
-  #store([table, shard, key, version, ageMs, value]: WireEntry): boolean {
-    if (!this.keeps(shard) || this.#placement.names.length < 2) return false;
+  #store([table, shard, key, version, ageMs, value]: WireEntry): Entry | undefined {
     const state = { version, value, changedAtMs: this.#parts.clock.now() - ageMs };
-    this.#tables.get(table)?.receive(this.#shardOf(shard), key, state);
-    return true;
+    return this.#tables.get(table)?.receive(this.#shardOf(shard), key, state);
   }
 
   #tick(): void {

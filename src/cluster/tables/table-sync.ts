@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
 import { Timer } from '../../base/timer.ts';
 import { tableLimits } from './limits.ts';
+import { hostOf } from './placement.ts';
 import { bucketOf, noDigests, type Entry, type Shard } from './shard.ts';
 import type { CopyMark } from './table-copy.ts';
 
@@ -31,6 +32,8 @@ const unknown = 2 ** 31;
 interface Frame {
   readonly from: string;
   readonly entries?: readonly WireEntry[];
+  /** The peers to which the receiver passes the entries on, because the sender has no link to them. */
+  readonly passTo?: readonly string[];
   /** The number with which the receiver must acknowledge the entries. */
   readonly offer?: number;
   readonly acks?: readonly number[];
@@ -46,6 +49,7 @@ interface Outbox {
   readonly changes: Set<Entry>;
   /** The entries of a repair or a handover, which must not delay the changes. */
   readonly backlog: Set<Entry>;
+  readonly passTo: Set<string>;
   readonly rounds: Map<string, { readonly round: Round; readonly buckets?: ReadonlySet<number> }>;
   readonly marks: CopyMark[];
   acks: number[];
@@ -71,8 +75,10 @@ export interface TableSyncParts {
   readonly shards: ReadonlyMap<string, Shard>;
   readonly keepersOf: (shard: string) => readonly string[];
   readonly isCaughtUp: (shard: string) => boolean;
-  /** Stores a received entry. Returns false if this peer does not keep its shard. */
-  readonly store: (entry: WireEntry) => boolean;
+  /** Whether this peer stores the entries of a shard that it receives. */
+  readonly accepts: (shard: string) => boolean;
+  /** Stores a received entry, and returns it if it has changed. */
+  readonly store: (entry: WireEntry) => Entry | undefined;
   /** Removes an entry that a keeper has acknowledged. */
   readonly remove: (entry: Entry) => void;
   readonly onMark: (peer: string, mark: CopyMark) => void;
@@ -95,10 +101,16 @@ export class TableSync {
     this.#timer = new Timer(parts.clock, () => this.#flush());
   }
 
-  /** Sends a changed entry to the other keepers of its shard. A keeper without a link gets it from a later repair. */
+  /** Sends a changed entry to the other keepers of its shard. One on a third host passes it on where a link is down. */
   publish(entry: Entry, isUrgent: boolean): void {
-    for (const peer of this.#parts.keepersOf(entry.shard.name))
-      this.#outboxOf(peer, isUrgent ? 0 : tableLimits.batchMs)?.changes.add(entry);
+    const { keepersOf, self } = this.#parts;
+    const keepers = keepersOf(entry.shard.name);
+    const delayMs = isUrgent ? 0 : tableLimits.batchMs;
+    for (const peer of keepers) {
+      const outbox = this.#outboxOf(peer, delayMs);
+      if (outbox !== undefined) outbox.changes.add(entry);
+      else if (peer !== self) this.#outboxOfThirdHost(keepers, delayMs)?.passTo.add(peer);
+    }
   }
 
   /** Starts a comparison of all shards that this peer and another one both keep. */
@@ -148,13 +160,9 @@ export class TableSync {
 
   /** Peers are authenticated, so the JSON is trusted and not validated. */
   receive(json: Buffer): void {
-    const { from, entries, offer, acks, totals, buckets, marks } = JSON.parse(
-      json.toString(),
-    ) as Frame;
-    const rejected = entries?.filter((entry) => !this.#parts.store(entry)) ?? [];
-    // A peer that does not keep an entry must not acknowledge it, or two peers could each leave it to the other.
-    if (offer !== undefined && rejected.length === 0)
-      this.#outboxOf(from, tableLimits.batchMs)?.acks.push(offer);
+    const frame = JSON.parse(json.toString()) as Frame;
+    const { from, acks, totals, buckets, marks } = frame;
+    this.#receiveEntries(frame);
     for (const number of acks ?? []) this.#acknowledged(number);
     if (totals !== undefined) this.#compareTotals(from, new Map(totals));
     for (const [shard, round, digests] of buckets ?? [])
@@ -164,6 +172,25 @@ export class TableSync {
 
   stop(): void {
     this.#timer.stop();
+  }
+
+  #receiveEntries({ from, entries = [], passTo, offer }: Frame): void {
+    const { accepts, store } = this.#parts;
+    const accepted = entries.filter(([, shard]) => accepts(shard));
+    for (const received of accepted) {
+      const changed = store(received);
+      if (changed !== undefined && passTo !== undefined) this.#passOn(changed, passTo);
+    }
+    // A peer that does not keep an entry must not acknowledge it, or two peers could each leave it to the other.
+    if (offer !== undefined && accepted.length === entries.length)
+      this.#outboxOf(from, tableLimits.batchMs)?.acks.push(offer);
+  }
+
+  /** If this peer also lacks the link to a keeper, that one gets the entry from a later repair. */
+  #passOn(entry: Entry, peers: readonly string[]): void {
+    const keepers = this.#parts.keepersOf(entry.shard.name);
+    for (const peer of peers)
+      if (keepers.includes(peer)) this.#outboxOf(peer, 0)?.changes.add(entry);
   }
 
   /** A long backlog is sent first, because it may already contain these entries. */
@@ -223,6 +250,12 @@ export class TableSync {
     );
   }
 
+  #outboxOfThirdHost(keepers: readonly string[], delayMs: number): Outbox | undefined {
+    const { self, links } = this.#parts;
+    const third = keepers.find((peer) => links().isUp(peer) && hostOf(peer) !== hostOf(self));
+    return third === undefined ? undefined : this.#outboxOf(third, delayMs);
+  }
+
   /** Returns the outbox for another peer with a link, and schedules it to be sent within a delay. */
   #outboxOf(peer: string, delayMs: number): Outbox | undefined {
     const { self, links, clock } = this.#parts;
@@ -230,7 +263,14 @@ export class TableSync {
     let outbox = this.#outboxes.get(peer);
     if (outbox === undefined) {
       const queues = { changes: new Set<Entry>(), backlog: new Set<Entry>(), acks: [] };
-      outbox = { ...queues, rounds: new Map(), marks: [], isTotalsDue: false, dueMs: Infinity };
+      outbox = {
+        ...queues,
+        passTo: new Set(),
+        rounds: new Map(),
+        marks: [],
+        isTotalsDue: false,
+        dueMs: Infinity,
+      };
       this.#outboxes.set(peer, outbox);
     }
     outbox.dueMs = Math.min(outbox.dueMs, clock.now() + delayMs);
@@ -257,6 +297,7 @@ export class TableSync {
     const { texts, entries } = this.#takeEntries(outbox);
     const rest: Omit<Frame, 'entries'> = {
       from: self,
+      ...(outbox.passTo.size > 0 ? { passTo: [...outbox.passTo] } : {}),
       ...this.#offerOf(peer, entries),
       ...(outbox.acks.length > 0 ? { acks: outbox.acks.splice(0) } : {}),
       // The digests follow all entries, because they would otherwise differ by the entries that still wait.

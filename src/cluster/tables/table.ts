@@ -129,11 +129,14 @@ export class SharedTable<Value> {
   /**
    * Applies a state from another peer. An entry that has expired here is not taken back from a keeper whose sweep has
    * not reached it yet, because the keepers of a large table would return it to each other for ever.
+   *
+   * @returns the entry if it has changed
    */
-  receive(shard: Shard, key: string, state: EntryState<Value>): void {
+  receive(shard: Shard, key: string, state: EntryState<Value>): Entry | undefined {
     const lifeMs = state.value === null ? 0 : this.#definition.lifeMs(state.value);
     const hasExpired = lifeMs > 0 && this.#host.now() - state.changedAtMs >= lifeMs;
-    if (!hasExpired || this.#find(shard, key) !== undefined) this.apply(shard, key, state);
+    if (hasExpired && this.#find(shard, key) === undefined) return undefined;
+    return this.apply(shard, key, state);
   }
 
   /** Applies a state that was written here or elsewhere. Returns the entry if it has changed. */

@@ -52,6 +52,17 @@ describe('the shared tables', () => {
       }
     });
 
+  it('pass a change around a broken link at once, and through only one peer', () => {
+    const site = peersNamed(5);
+    site.brokenLinks.add('p1 p2');
+    site.delaysOf = (text) => (/"totals"|"buckets"/u.test(text) ? [] : [1]);
+    site.clock.run(100);
+    site.peer('p1').table.set(globalShard, 'k', 'v');
+    site.clock.run(10);
+    assertContent(site, new Map([[`${globalShard} k`, 'v']]));
+    assert.equal(entriesSent(site), 4);
+  });
+
   it('stay different if the comparisons are lost too', () => {
     const site = peersNamed(3);
     site.delaysOf = () => [];

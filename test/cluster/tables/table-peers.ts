@@ -13,6 +13,8 @@ export class TablePeers {
   readonly frames: string[] = [];
   /** The peers without links. The others still count them as members. */
   readonly cutOff = new Set<string>();
+  /** The single links that are down, such as `p1 p2`. */
+  readonly brokenLinks = new Set<string>();
   /** The peers that the others no longer report as away, as gossip does after an hour. */
   readonly forgotten = new Set<string>();
   /** The time by which all monotonic clocks have jumped. */
@@ -32,7 +34,10 @@ export class TablePeers {
     const { clock, counters } = this;
     this.peers.get(name)?.tables.stop();
     const isUp = (to: string): boolean =>
-      this.peers.has(to) && !this.cutOff.has(to) && !this.cutOff.has(name);
+      this.peers.has(to) &&
+      !this.cutOff.has(to) &&
+      !this.cutOff.has(name) &&
+      !this.brokenLinks.has([name, to].toSorted().join(' '));
     const sendTables = (to: string, json: Buffer): boolean => {
       const receiver = this.peers.get(to);
       this.frames.push(String(json));
