@@ -24,7 +24,7 @@ describe('the guarantees hold ten seconds after overlapping faults', () => {
     const history = selectedHistory(seed, simulatedChoices);
     it(describeSite(history), async () => {
       const outcome = await simulate(history);
-      const [first] = outcome.violations;
+      const first = outcome.violations.find((it) => !it.isOfService);
       if (first) assert.fail(report(await shrink(outcome, first.kind), 'chaos.test.ts'));
     });
   }
@@ -42,13 +42,17 @@ describe('an embedded module loses nothing in overlapping faults', { skip: isPar
 });
 
 describe('the guarantees hold in a stored history', { skip: isPartial }, () => {
-  for (const [name, history] of regressions) {
+  for (const { name, history, losses } of regressions) {
     // Ten hosts or an outage of an hour take as long as several other histories.
     const isLong = history.hostCount >= 10 || (history.lull?.forMs ?? 0) > 3_000_000;
     if (isLong && suite !== 'release') continue;
     it(name, async () => {
       const outcome = await outcomeOf(history);
-      assert.equal(outcome.violations.length, 0, report(outcome));
+      const further = outcome.excused.filter(
+        ({ reason, kind }) => reason === 'no-path' && !losses.includes(kind),
+      );
+      const violations = [...outcome.violations, ...further].filter((it) => !it.isOfService);
+      assert.equal(violations.length, 0, report({ ...outcome, violations }));
       const skipped = history.faults.filter(
         (it) => !outcome.outages.some(({ fault }) => fault === it),
       );

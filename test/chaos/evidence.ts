@@ -3,6 +3,7 @@ import type { Rig } from '../scenarios/rig/rig.ts';
 import type { Nemesis, Outage } from './faults.ts';
 import type { History } from './history.ts';
 import type { Insight } from './insight.ts';
+import type { Verdicts } from './verdicts.ts';
 import type { TrackedCall, Workload } from './workload.ts';
 
 /** What the checks and the exceptions may read. */
@@ -14,13 +15,12 @@ export interface Evidence {
 }
 
 /** The result of playing a history. */
-export interface Outcome {
+export interface Outcome extends Verdicts {
   readonly history: History;
   readonly outages: readonly Outage[];
-  /** The violations that no exception covers. */
-  readonly violations: readonly Violation[];
-  /** The names of the exceptions that were needed. */
-  readonly excuses: ReadonlySet<string>;
+  readonly callIds: readonly string[];
+  /** The calls that a server had when it died, and that did not go on elsewhere. No check judges their loss. */
+  readonly lostWithServer: readonly string[];
   /** Returns the messages of a call as readable lines. */
   readonly trace: (callId: string) => string;
 }
@@ -107,4 +107,6 @@ export interface Violation {
   readonly amount?: number;
   /** The call whose messages the report shows. By default it is that of a suspect that no exception covers. */
   readonly callId?: string | undefined;
+  /** Set if a request has failed during the faults. Only a single fault must not cause that. */
+  readonly isOfService?: true;
 }

@@ -6,20 +6,21 @@ import { noLoss } from './reasons/no-loss.ts';
 import { noPath } from './reasons/no-path.ts';
 import { onlyConnection } from './reasons/only-connection.ts';
 import { onlyCopy } from './reasons/only-copy.ts';
+import type { Excused } from './verdicts.ts';
 
 /*
  * The five physical reasons for which a loss is excused, as docs/reference/guarantees.md states them. Any other loss is a
  * defect. Each consequence of a reason is tied to the fault that causes it, and to the call or routing key that suffers it.
  */
 
-export const exceptions = [
+const exceptions = [
+  { name: 'no-loss', ...anyOf(noLoss) },
   { name: 'no-path', ...anyOf(noPath) },
   { name: 'record-lost', ...anyOf(onlyCopy) },
   { name: 'connection-lost', ...anyOf(onlyConnection) },
   { name: 'engine-failed', ...anyOf(engineEnded) },
   { name: 'server-silent', ...anyOf(longSilence) },
 ];
-const harmless = anyOf(noLoss);
 
 function anyOf(consequences: readonly Consequence[]): Pick<Consequence, 'covers'> {
   return {
@@ -30,14 +31,13 @@ function anyOf(consequences: readonly Consequence[]): Pick<Consequence, 'covers'
   };
 }
 
-/** Returns the names of the reasons that excuse a violation, or else the violation with a call that shows it. */
-export function excuse(violation: Violation, evidence: Evidence): string[] | Violation {
+/** Returns a violation with the reason that excuses it, or else with a call that shows it. */
+export function judge(violation: Violation, evidence: Evidence): Violation | Excused {
   const { suspects = [], amount = 1 } = violation;
-  if (suspects.some((suspect) => harmless.covers(suspect, evidence, violation))) return [];
-  const names = suspects.map(
+  const reasons = suspects.map(
     (suspect) => exceptions.find((it) => it.covers(suspect, evidence, violation))?.name,
   );
-  const covered = names.filter((name) => name !== undefined);
-  if (covered.length >= amount) return covered;
-  return { callId: suspects[names.indexOf(undefined)]?.call?.callId, ...violation };
+  const covered = reasons.filter((name) => name !== undefined);
+  if (covered.length >= amount) return { ...violation, reason: covered[0]! };
+  return { callId: suspects[reasons.indexOf(undefined)]?.call?.callId, ...violation };
 }

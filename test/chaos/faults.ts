@@ -446,14 +446,6 @@ export class Nemesis {
     );
   }
 
-  /** Returns the end of a division, which a further one of the same peers may prolong. */
-  endOf({ peers, toMs }: Outage): number {
-    const next = this.during(divisions, toMs).find(
-      (it) => it.toMs > toMs && it.peers.join() === peers.join(),
-    );
-    return next === undefined ? toMs : this.endOf(next);
-  }
-
   /** Returns the delay in ms of each copy of a table frame that is to be delivered. */
   copiesOfFrame(): readonly number[] {
     if (this.during(['bad-frames']).length === 0) return [0];

@@ -6,6 +6,7 @@ import type { History } from './history.ts';
 import { installedHistory, nameOfCase } from './installed/histories.ts';
 import type { LayoutName } from './installed/layouts.ts';
 import { outcomeOf, report } from './play.ts';
+import { reasonsOf } from './verdicts.ts';
 
 describe('one fault loses nothing in a layout of init', () => {
   for (const seed of seedsBySuite({ full: 6, release: 18 })) {
@@ -30,6 +31,8 @@ describe('a message that one fault has stranded still arrives', () => {
     [30309, 'a call to a conference whose former server restarts with its peer'],
     [50379, 'a call to a conference whose former server returns before its peer'],
     [50102, 'the second call of a conference whose first one rang as its peer hung'],
+    [53692, 'a call to a conference that has just left its server for a broken link'],
+    [53675, 'a call to a conference that rings elsewhere when its former server returns'],
     [10937, 'the second call of a conference that began beyond a broken link'],
   ] as const)
     it(`${message}, seed ${seed}`, async () => {
@@ -44,8 +47,8 @@ describe('a stated limit is counted by its name', () => {
     [651, 'address-moved'],
   ] as const)
     it(`${name}, seed ${seed}`, async () => {
-      const { violations, excuses } = await outcomeOf(installedHistory(seed));
-      assert.deepEqual([violations, [...excuses]], [[], [name]]);
+      const outcome = await outcomeOf(installedHistory(seed));
+      assert.deepEqual([outcome.violations, reasonsOf(outcome)], [[], [name]]);
     });
 });
 
@@ -69,7 +72,7 @@ describe('a host that stays without power', () => {
     it(`needs the exemptions [${excuses.join()}] in the layout ${layout}`, async () => {
       const outcome = await outcomeOf(historyIn(layout));
       assert.equal(outcome.violations.length, 0, report(outcome));
-      assert.deepEqual([...outcome.excuses], excuses);
+      assert.deepEqual(reasonsOf(outcome), excuses);
     });
 
   it('fails the checks if the peers do not send from their floating address', async () => {

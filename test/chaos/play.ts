@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { trunkLimitsOf } from '../scenarios/call-duration.ts';
 import { includes, type Choice } from '../scenarios/covering.ts';
-import { nameOf, planOf, rowNamed, rowsWithout } from '../scenarios/options.ts';
+import { nameOf, planOf, rowNamed, rowsWithout, type Row } from '../scenarios/options.ts';
 import { rigOf } from '../scenarios/play.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
 import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulated-deployment.ts';
 import { check } from './checks.ts';
 import { chaosDurationMs } from './duration-checks.ts';
 import { simulateEmbedded } from './embedded/play.ts';
-import type { Evidence, Outcome, Violation, ViolationKind } from './evidence.ts';
-import { excuse } from './exceptions.ts';
+import type { Evidence, Outcome, ViolationKind } from './evidence.ts';
+import { judge } from './exceptions.ts';
 import {
   clockFaults,
   describeOutage,
@@ -21,7 +21,9 @@ import {
 import { afterLull, describeSite, historyOf, type Choices, type History } from './history.ts';
 import { SimulatorInsight, type Insight } from './insight.ts';
 import { simulateInstalled } from './installed/play.ts';
+import { callsOf, serviceViolations } from './service-checks.ts';
 import { storedForm } from './stored-history.ts';
+import { verdictsOf } from './verdicts.ts';
 import { Workload } from './workload.ts';
 
 /*
@@ -64,6 +66,27 @@ export const simulatedChoices: Choices = {
   hasVariants: true,
   busyMs: 20_000,
 };
+
+/** Half of these sites have the most common clients, which use UDP behind a per-flow sprayer. */
+export const coreChoices: Choices = {
+  ...simulatedChoices,
+  rows: simulatedChoices.rows
+    .map(withoutOptInFeatures)
+    .flatMap((row): Row[] => [row, { ...row, transport: 'udp', sprayer: 'per-flow' }]),
+};
+
+/** Keeps the layout, the transport, the sprayer, the rule, a plain trunk and the default failover. */
+function withoutOptInFeatures({ instances, transport, sprayer, key, caller, attempt }: Row): Row {
+  return {
+    ...rowNamed('simplest'),
+    instances,
+    transport,
+    sprayer,
+    key,
+    caller: caller === 'account' ? 'trunk' : caller,
+    attempt: attempt === 'stalled' ? 'first' : attempt,
+  };
+}
 
 /** Returns the seeds that the environment selects. */
 export function seedsOf(countByDefault: number): number[] {
@@ -131,14 +154,10 @@ export async function play(
   await rig.pass(recoveryMs - recoveryMs / 5);
   rig.journal.registeredAtMs = rig.deployment.nowMs;
   const evidence: Evidence = { rig, workload, nemesis, insight };
-  const [violations, excuses] = [[] as Violation[], new Set<string>()];
-  for await (const violation of check(evidence)) {
-    const verdict = excuse(violation, evidence);
-    if (Array.isArray(verdict)) for (const name of verdict) excuses.add(name);
-    else violations.push(verdict);
-  }
+  const judged = await Array.fromAsync(check(evidence), (it) => judge(it, evidence));
   const trace = (callId: string): string => rig.journal.describeCall(callId);
-  return { history, evidence, outages: nemesis.outages, violations, excuses, trace };
+  const { outages } = nemesis;
+  return { history, evidence, outages, ...verdictsOf(judged), ...callsOf(evidence), trace };
 }
 
 export async function simulate(history: History): Promise<ServerOutcome> {
@@ -158,7 +177,13 @@ export async function simulate(history: History): Promise<ServerOutcome> {
   links.interceptTables = (_from, _to, text) => (losesFrame?.(text) ? [] : nemesis.copiesOfFrame());
   await rig.pass(1_000);
   const outcome = await play(history, rig, nemesis, new SimulatorInsight(deployment));
-  return { ...outcome, trace: (callId) => trace.ofCall(callId) };
+  const { evidence, violations, excused } = outcome;
+  // The exceptions for single requests need the insight of the simulator.
+  const ofService = [...serviceViolations(evidence)].map((it) =>
+    judge({ ...it, isOfService: true }, evidence),
+  );
+  const verdicts = verdictsOf([...violations, ...excused, ...ofService]);
+  return { ...outcome, ...verdicts, trace: (callId) => trace.ofCall(callId) };
 }
 
 /** Simulates a history of any layout. */

@@ -1,8 +1,10 @@
-import type { History } from './history.ts';
+import type { ViolationKind } from './evidence.ts';
 import { restored, type StoredHistory } from './stored-history.ts';
 
 interface Regression extends StoredHistory {
   readonly name: string;
+  /** What a division must cost in this history. It excuses nothing else, which could hide the return of the defect. */
+  readonly losses?: readonly ViolationKind[];
 }
 
 const table: readonly Regression[] = [
@@ -151,6 +153,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'a partition begins during the directory query of a caller',
+    losses: ['session-moved'],
     seed: 248,
     row: 'transport=tcp,pool=only-named,key=rule,caller=account',
     hostCount: 10,
@@ -203,6 +206,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'a firewall hides a server that has not been tested',
+    losses: ['split-conference', 'session-moved', 'bye-missed'],
     seed: 73181,
     row: 'sprayer=per-packet,pool=only-named,key=rule,caller=account,attempt=lost,logs=on',
     hostCount: 3,
@@ -215,6 +219,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'the copies of an INVITE take both sides of a long partition',
+    losses: ['split-conference', 'session-moved', 'answered-twice', 'bye-missed'],
     seed: 74310,
     row: 'sprayer=per-packet,pool=named,key=rule,attempt=lost',
     hostCount: 3,
@@ -284,6 +289,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'a peer exits behind a firewall, and its server keeps the calls',
+    losses: ['split-conference', 'session-moved', 'bye-missed'],
     seed: 205,
     row: 'key=rule,lostCalls=recover',
     hostCount: 3,
@@ -319,6 +325,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'a browser reconnects to another worker while its call is recovered',
+    losses: ['session-moved'],
     seed: 224,
     row: 'workers=2,transport=ws,sprayer=per-packet,key=rule,attempt=lost,lostCalls=recover,web=rules',
     hostCount: 3,
@@ -371,6 +378,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'an unplugged peer has seen a second one exit, and an engine dies',
+    losses: ['no-audio'],
     seed: 610001,
     row: 'instances=remote,workers=2,transport=tls,sprayer=per-packet,caller=account,attempt=rejected,outbound=routed,logs=on,media=anchored,lostCalls=hang-up,web=rules',
     hostCount: 3,
@@ -405,6 +413,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'an engine dies again between the two re-INVITEs of a move',
+    losses: ['left-ringing', 'bye-missed', 'no-audio'],
     seed: 1108,
     row: 'instances=remote,workers=2,key=rule,logs=on,media=anchored,lostCalls=recover,web=rules',
     hostCount: 3,
@@ -426,6 +435,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'the BYE for a carrier fails for minutes',
+    losses: ['bye-missed', 'left-ringing'],
     seed: 1021,
     row: 'transport=tcp,sprayer=per-packet,pool=named,key=rule,caller=trunk,attempt=lost,from=account,media=anchored,lostCalls=recover',
     hostCount: 3,
@@ -527,6 +537,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'both sides of a firewall accept one REGISTER',
+    losses: ['split-conference', 'session-moved', 'left-ringing', 'bye-missed'],
     seed: 710351,
     hostCount: 3,
     shutdown: 'handover',
@@ -559,6 +570,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'copies of an INVITE that meet the return of the only engine',
+    losses: ['no-audio'],
     seed: 710764,
     hostCount: 4,
     shutdown: 'handover',
@@ -589,6 +601,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'an acknowledged call whose responses bypass its ingress peer',
+    losses: ['left-ringing'],
     seed: 710323,
     hostCount: 3,
     shutdown: 'drain',
@@ -688,6 +701,7 @@ const table: readonly Regression[] = [
   },
   {
     name: 'a server crashes long after a partition has blocked its CANCEL',
+    losses: ['left-ringing', 'session-moved', 'bye-missed'],
     seed: 940162,
     hostCount: 5,
     shutdown: 'drain',
@@ -749,7 +763,9 @@ const table: readonly Regression[] = [
   },
 ];
 
-/** Rare histories that have revealed a defect, by name. */
-export const regressions: ReadonlyMap<string, History> = new Map(
-  table.map(({ name, ...stored }) => [name, restored(stored)]),
-);
+/** Rare histories that have revealed a defect. */
+export const regressions = table.map(({ name, losses = [], ...stored }) => ({
+  name,
+  losses,
+  history: restored(stored),
+}));

@@ -1,8 +1,8 @@
 import type { Party } from '../scenarios/rig/deployment.ts';
 import type { Exchange } from '../scenarios/rig/journal.ts';
-import type { Evidence, Violation } from './evidence.ts';
+import type { Evidence, Outcome, Violation } from './evidence.ts';
 import { serverEnds } from './faults.ts';
-import type { TrackedCall } from './workload.ts';
+import { isRecovered, type TrackedCall } from './workload.ts';
 
 /* Judges what callers and browsers get during a fault, whereas `checks.ts` judges what the fault leaves behind. */
 
@@ -13,12 +13,27 @@ export function* serviceViolations(evidence: Evidence): Iterable<Violation> {
   const { rig, workload } = evidence;
   const exchanges = Map.groupBy(rig.journal.exchanges, ({ callId }) => callId);
   const calls = workload.calls.filter((call) => !hasLostServer(call, evidence));
-  for (const call of calls) yield* failedRequests(evidence, call, exchanges.get(call.callId)!);
+  for (const call of calls.filter((it) => !hasVanished(it)))
+    yield* failedRequests(evidence, call, exchanges.get(call.callId)!);
   yield* missedConferences(evidence, calls);
   for (const period of workload.failedVisits) {
     const text = `a browser got no page at ${Math.round(period.fromMs)} ms`;
     yield { kind: 'page-fails', text, suspects: [{ instance: '', ...period }] };
   }
+}
+
+export function callsOf(evidence: Evidence): Pick<Outcome, 'callIds' | 'lostWithServer'> {
+  const { workload } = evidence;
+  const lost = workload.calls.filter((call) => {
+    const legs = workload.legsOf(call);
+    const dialogs = [...call.call.dialogs.values(), ...legs.map(({ dialog }) => dialog)];
+    const crashes = dialogs.filter(({ endedBy }) => endedBy === 'crash');
+    return crashes.length > legs.filter((it) => isRecovered(it) && it.dialog.wasAnswered).length;
+  });
+  return {
+    callIds: workload.calls.map(({ callId }) => callId),
+    lostWithServer: lost.map(({ callId }) => callId),
+  };
 }
 
 /** Whether a call has lived in a server that has died. */
@@ -29,6 +44,11 @@ export function hasLostServer(call: TrackedCall, { workload, nemesis }: Evidence
     .some(({ server, fromMs }) => fromMs >= call.atMs && parties.includes(server!));
 }
 
+/** A caller that has forgotten its call rightly rejects the further requests. */
+function hasVanished({ call }: TrackedCall): boolean {
+  return [...call.dialogs.values()].some(({ endedBy }) => endedBy === 'forgotten');
+}
+
 /** Each call is answered or cancelled, each answer is acknowledged, and each request inside a dialog succeeds. */
 function* failedRequests(
   { workload }: Evidence,
@@ -36,6 +56,7 @@ function* failedRequests(
   exchanges: readonly Exchange[],
 ): Generator<Violation, void, void> {
   const { callId } = call;
+  const parties = [call.from, ...workload.legsOf(call).map(({ party }) => party)];
   const failure = (
     { method, atMs, final, sent }: Exchange,
     result: string,
@@ -43,7 +64,13 @@ function* failedRequests(
   ): Violation => ({
     kind: 'request-fails',
     text: `the ${method} that ${sent!.party.name} sent in ${callId} at ${Math.round(atMs)} ms ${result}`,
-    suspects: [{ instance: sent!.party.name, fromMs: atMs, toMs, call, method }],
+    suspects: [sent!.party, ...parties].map(({ name }) => ({
+      instance: name,
+      fromMs: atMs,
+      toMs,
+      call,
+      method,
+    })),
     callId,
   });
   const { status } = call.call;
@@ -100,17 +127,18 @@ function* missedConferences(
     .filter(({ dialog }) => dialog.wasAnswered);
   for (const { party, dialog, call } of members) {
     const { atMs } = dialog.invite!;
-    const homes: Party[] = members
+    const earlier = members
       .filter((it) => it.call.key === call.key && it.dialog.invite!.atMs < call.atMs - overlapMs)
       .filter((it) => (it.dialog.endedAtMs ?? Infinity) > atMs + overlapMs)
-      .filter((it) => cancelledAtMs(it.call) > atMs)
-      .map((it) => it.party);
+      .filter((it) => cancelledAtMs(it.call) > atMs);
+    const homes = earlier.map((it) => it.party);
     if (homes.length === 0 || homes.includes(party)) continue;
     // A REGISTER leaves a silent server, even if its phone has a call there.
     const wasSilent = nemesis.during(['pause', 'server-pause'], 0, atMs).length > 0;
     if (wasSilent && registrarAt(atMs, call.key!, rig.journal.exchanges) === party) continue;
     const text = `${call.callId} reached ${party.name} at ${Math.round(atMs)} ms, while ${call.key} was at ${homes[0]!.name}`;
-    const suspects = [{ instance: homes[0]!.name, fromMs: call.atMs, toMs: atMs, call }];
+    const period = { instance: homes[0]!.name, fromMs: call.atMs, toMs: atMs };
+    const suspects = [call, earlier[0]!.call].map((it) => ({ ...period, call: it }));
     yield { kind: 'split-conference', text, suspects, callId: call.callId };
   }
 }

@@ -8,7 +8,6 @@ import {
   singleFaults,
   withoutWorker,
 } from './embedded/histories.ts';
-import { excuse } from './exceptions.ts';
 import {
   allKinds,
   divisions,
@@ -19,7 +18,6 @@ import {
 } from './faults.ts';
 import { describeSite, type History } from './history.ts';
 import { outcomeOf, report, simulate } from './play.ts';
-import { serviceViolations } from './service-checks.ts';
 
 /*
  * Plays each fault alone in each layout, and judges the service during it and the state after it. Only what lived in a
@@ -48,19 +46,11 @@ function reasonsFor(kind: FaultKind): string[] {
 
 async function losesNothing(history: History): Promise<void> {
   const outcome = await simulate(history);
-  const { evidence, outages } = outcome;
-  const verdicts = [...serviceViolations(evidence)].map((it) => excuse(it, evidence));
-  const violations = [
-    ...outcome.violations,
-    ...verdicts.flatMap((it) => (Array.isArray(it) ? [] : it)),
-  ];
+  const { outages, violations } = outcome;
   assert.equal(outages.length, 1);
-  assert.equal(violations.length, 0, report({ ...outcome, violations }));
-  const reasons = [...outcome.excuses, ...verdicts.filter((it) => Array.isArray(it)).flat()];
-  assert.deepEqual(
-    reasons.filter((it) => !reasonsFor(outages[0]!.kind).includes(it)),
-    [],
-  );
+  const allowed = ['no-loss', ...reasonsFor(outages[0]!.kind)];
+  const losses = [...violations, ...outcome.excused.filter((it) => !allowed.includes(it.reason))];
+  assert.equal(losses.length, 0, report({ ...outcome, violations: losses }));
 }
 
 function historyWith(

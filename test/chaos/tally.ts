@@ -1,9 +1,11 @@
 import { parseArgs } from 'node:util';
 import { nameOfFault, overlappingHistory, singleFaultHistory } from './embedded/histories.ts';
 import type { ViolationKind } from './evidence.ts';
+import { Series } from './gate.ts';
 import type { History } from './history.ts';
 import { installedHistory, nameOfCase } from './installed/histories.ts';
 import {
+  coreChoices,
   outcomeOf,
   report,
   seedsOf,
@@ -14,11 +16,13 @@ import {
 } from './play.ts';
 
 /*
- * Runs many seeds, and prints in how many of them each kind of violation and each exception occurred. Each argument
+ * Runs many seeds, and prints in how many of them each kind of violation and each exception occurred. It exits with 1
+ * if the series fails the release gate. By default each seed has overlapping faults and any options. Each argument
  * names a kind of violation whose histories are to be shrunk and printed:
  *
  *   SAILRING_CHAOS_SEEDS=2000 node test/chaos/tally.ts [OPTION...] [KIND...]
  *
+ *   --core         plays overlapping faults without opt-in features
  *   --single       plays the server layouts of `sailring init`, with one fault for each seed
  *   --embedded     plays the embedded layout, with one fault for each seed
  *   --overlapping  plays that layout with several faults for each seed
@@ -30,6 +34,7 @@ import {
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    core: { type: 'boolean', default: false },
     single: { type: 'boolean', default: false },
     embedded: { type: 'boolean', default: false },
     overlapping: { type: 'boolean', default: false },
@@ -38,19 +43,23 @@ const { values: options, positionals } = parseArgs({
     trace: { type: 'string' },
   },
 });
-const examplesMax = 10;
 const shown = positionals as ViolationKind[];
 const isSingle = options.embedded && !options.overlapping;
 const histories = (options.seed === undefined ? seedsOf(200) : [Number(options.seed)])
   .map(historyOfSeed)
   .filter(({ faults }) => !options.fault || faults.some(({ kind }) => kind === options.fault));
-const tally = new Map<string, number[]>();
-let failedCount = 0;
+const series = new Series(failedShareMax());
+
+function failedShareMax(): number {
+  if (options.single || isSingle || options.seed !== undefined) return 0;
+  return options.core || options.overlapping ? 0.01 : 1;
+}
 
 function historyOfSeed(seed: number): History {
   if (options.single) return installedHistory(seed);
   if (options.overlapping) return withSelectedFaults(overlappingHistory(seed));
-  return isSingle ? singleFaultHistory(seed) : selectedHistory(seed, simulatedChoices);
+  if (isSingle) return singleFaultHistory(seed);
+  return selectedHistory(seed, options.core ? coreChoices : simulatedChoices);
 }
 
 function labelOf(history: History): string {
@@ -61,13 +70,7 @@ function labelOf(history: History): string {
 for (const history of histories) {
   const outcome = await outcomeOf(history);
   const kinds = new Set(outcome.violations.map(({ kind }) => kind));
-  const fault = labelOf(history);
-  const lines = [
-    ...[...kinds].map((kind) => `violation ${fault}${kind}`),
-    ...[...outcome.excuses].map((name) => `exception ${name}`),
-  ];
-  for (const line of lines) tally.set(line, [...(tally.get(line) ?? []), history.seed]);
-  if (kinds.size > 0) failedCount++;
+  series.add(outcome, labelOf(history));
   const file = history.module === undefined && !options.single ? 'chaos.test.ts' : undefined;
   for (const kind of shown.filter((it) => kinds.has(it)))
     console.log(`${report(await shrink(outcome, kind), file)}\n`);
@@ -75,11 +78,5 @@ for (const history of histories) {
   else if (options.seed !== undefined && shown.length === 0) console.log(report(outcome, file));
 }
 
-for (const [line, all] of [...tally].toSorted(([one], [other]) => one.localeCompare(other)))
-  console.log(
-    `${String(all.length).padStart(5)} ${line} (${all.slice(0, examplesMax).join(', ')})`,
-  );
-const { user, system } = process.cpuUsage();
-const seconds = Math.round((user + system) / 1e6);
-console.log(`${failedCount} of ${histories.length} seeds failed, in ${seconds} s of CPU time`);
-process.exitCode = failedCount === 0 ? 0 : 1;
+console.log(series.describe());
+process.exitCode = series.passes ? 0 : 1;

@@ -8,6 +8,7 @@ import {
 import type { Outcome, Violation } from '../evidence.ts';
 import { Nemesis } from '../faults.ts';
 import type { History } from '../history.ts';
+import { verdictsOf, withReason } from '../verdicts.ts';
 import { check } from './checks.ts';
 import { excuse } from './exceptions.ts';
 import { ledger, plannedFailure, type Entry } from './ledger.ts';
@@ -47,7 +48,6 @@ export async function simulateEmbedded(history: History): Promise<Outcome> {
   };
 
   const violations: Violation[] = [];
-  const excuses = new Set<string>();
   let isOver = false;
   const serve = async (): Promise<void> => {
     await rig.pass(busyMs + runOutMs);
@@ -69,27 +69,25 @@ export async function simulateEmbedded(history: History): Promise<Outcome> {
   };
 
   const { outages } = nemesis;
-  const outcome: Outcome = {
+  const outcomeWith = (judged: readonly Violation[]): Outcome => ({
     history,
     outages,
-    violations,
-    excuses,
+    ...verdictsOf(judged),
+    callIds: workload.calls.map(({ id }) => id),
+    lostWithServer: [],
     trace: (id) => records.describe(id),
-  };
+  });
   await rig.pass(1_000);
   await workload.start();
   try {
     await Promise.all([nemesis.run().finally(() => (isOver = true)), serve()]);
   } catch (error) {
     // An uncaught exception would end a real peer.
-    return { ...outcome, violations: [{ kind: 'defect', text: inspect(error) }] };
+    return outcomeWith([{ kind: 'defect', text: inspect(error) }]);
   }
-  for (const finding of check(records)) {
-    const name = excuse(finding, outages, records);
-    if (name === undefined) violations.push(finding);
-    else excuses.add(name);
-  }
+  for (const finding of check(records))
+    violations.push(withReason(finding, excuse(finding, outages, records)));
   for (const text of deployment.defects())
     if (!text.includes(plannedFailure)) violations.push({ kind: 'defect', text });
-  return outcome;
+  return outcomeWith(violations);
 }

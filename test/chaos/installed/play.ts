@@ -3,7 +3,8 @@ import type { Evidence, Outcome, Violation } from '../evidence.ts';
 import { Nemesis, serverEnds } from '../faults.ts';
 import type { History } from '../history.ts';
 import { SimulatorInsight } from '../insight.ts';
-import { serviceViolations } from '../service-checks.ts';
+import { callsOf, serviceViolations } from '../service-checks.ts';
+import { verdictsOf, withReason } from '../verdicts.ts';
 import { Workload } from '../workload.ts';
 import { endingViolations } from './ending-checks.ts';
 import { exemptionOf } from './exemptions.ts';
@@ -36,18 +37,15 @@ export async function simulateInstalled(history: History, layout: LayoutName): P
   await rig.until('all pages have a result', () => workload.openVisitCount === 0);
 
   const { trace } = deployment.site.cluster;
-  const violations = deployment.defects().map((text): Violation => ({ kind: 'defect', text }));
-  const excuses = new Set<string>();
-  for (const violation of [...serviceViolations(evidence), ...endingViolations(evidence)]) {
-    const exemption = exemptionOf(violation, evidence, deployment.site);
-    if (exemption === undefined) violations.push(violation);
-    else excuses.add(exemption);
-  }
+  const defects = deployment.defects().map((text): Violation => ({ kind: 'defect', text }));
+  const judged = [...serviceViolations(evidence), ...endingViolations(evidence)].map((it) =>
+    withReason(it, exemptionOf(it, evidence, deployment.site)),
+  );
   return {
     history,
     outages: nemesis.outages,
-    violations,
-    excuses,
+    ...verdictsOf([...defects, ...judged]),
+    ...callsOf(evidence),
     trace: (callId) => trace.ofCall(callId),
   };
 }

@@ -13,8 +13,6 @@ export const noticeMs = 2_000;
 export const passOnMs = 100;
 /** The time until a client notices that the host at the other end of its connection has lost power. */
 export const resetMs = 3_000;
-/** The time at which a client sends the last copy of a request over UDP (RFC 3261 section 17.1). */
-export const lastCopyMs = 31_500;
 /** The violations that follow if a request leaves its instance. */
 export const ofFailover: readonly ViolationKind[] = [
   'split-conference',
@@ -46,18 +44,4 @@ export function hasHandled(
 export function rivalsOf(suspect: Suspect, { suspects = [] }: Violation): TrackedCall[] {
   const rivals = suspect === suspects.at(-1) ? suspects.slice(0, -1) : suspects.slice(-1);
   return rivals.map(({ call }) => call!);
-}
-
-/** Returns the peers that routed a request of the suspect's period while they had declared its instance down. */
-export function doubtersOf(
-  suspect: Suspect,
-  { insight }: Evidence,
-  violation: Violation,
-): string[] {
-  const { instance, call, fromMs, toMs } = suspect;
-  const calls = violation.kind === 'split-conference' ? rivalsOf(suspect, violation) : [call!];
-  return calls
-    .flatMap(({ callId }) => insight.routingsOf(callId) ?? [])
-    .filter(({ atMs, down }) => fromMs <= atMs && atMs <= toMs && down.includes(instance))
-    .map(({ peer }) => peer);
 }

@@ -8,7 +8,7 @@ const patienceMs = 31_000;
 /** A server was silent for 32 s. One on 127.0.0.1 is also silent while its peer is. */
 export const longSilence: readonly Consequence[] = [
   {
-    kinds: [...ofFailover, 'session-moved'],
+    kinds: [...ofFailover, 'session-moved', 'request-fails'],
     covers: (suspect, evidence) => silentMsOf(suspect, evidence) >= patienceMs,
   },
 ];

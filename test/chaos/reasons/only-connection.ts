@@ -43,6 +43,7 @@ export const onlyConnection: readonly Consequence[] = [
             it.sent?.party === phone &&
             (it.final?.atMs ?? Infinity) <= call!.atMs,
         );
+      if (nemesis.during(sipBlocks, register?.atMs ?? call!.atMs, toMs).length > 0) return true;
       const clients = from.role === 'server' ? (phone ? [phone] : rig.deployment.gateways) : [from];
       return nemesis
         .during(peerEnds, phone ? 0 : call!.atMs - resetMs, toMs)

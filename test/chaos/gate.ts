@@ -1,0 +1,88 @@
+import type { Outcome, ViolationKind } from './evidence.ts';
+
+/* Sums up a series of histories, and decides whether it passes the release gate of internals/releases.md. */
+
+/** What no overlap of faults may cause. */
+const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
+  'a peer ends a live call': ['live-call-hung-up', 'live-call-ended'],
+  'a peer duplicates a live call': ['live-call-duplicated', 'dialled-again'],
+  'a peer leaks a secret': ['password-leaks', 'topology-leaks', 'point-leaks'],
+  'a peer throws': ['defect'],
+  'the peers do not converge': [
+    'tables-differ',
+    'wrong-state',
+    'wrong-registration',
+    'trunk-count-leaks',
+    'drain-never-ends',
+    'new-call-fails',
+  ],
+};
+
+export class Series {
+  #seedCount = 0;
+  #failedCount = 0;
+  #prohibitedCount = 0;
+  readonly #calls = { all: 0, unexcused: 0, excused: 0, lostWithServer: 0 };
+  readonly #seedsByFinding = new Map<string, number[]>();
+  readonly #failedShareMax: number;
+
+  /** @param failedShareMax the share of the seeds that may have a violation other than a prohibited one */
+  constructor(failedShareMax: number) {
+    this.#failedShareMax = failedShareMax;
+  }
+
+  get passes(): boolean {
+    return (
+      this.#prohibitedCount === 0 && this.#failedCount <= this.#failedShareMax * this.#seedCount
+    );
+  }
+
+  /** @param label begins the lines of this history's violations */
+  add(outcome: Outcome, label = ''): void {
+    const { history, violations, excused } = outcome;
+    const broken = Object.keys(prohibitions).filter((name) =>
+      violations.some(({ kind }) => prohibitions[name]!.includes(kind)),
+    );
+    this.#seedCount++;
+    if (violations.length > 0) this.#failedCount++;
+    if (broken.length > 0) this.#prohibitedCount++;
+    for (const finding of new Set([
+      ...broken.map((name) => `prohibited: ${name}`),
+      ...violations.map(({ kind }) => `violation ${label}${kind}`),
+      ...excused.map(({ reason }) => `exception ${reason}`),
+    ]))
+      this.#seedsByFinding.set(finding, [
+        ...(this.#seedsByFinding.get(finding) ?? []),
+        history.seed,
+      ]);
+    this.#countCalls(outcome);
+  }
+
+  describe(): string {
+    const examplesMax = 20;
+    const { all, unexcused, excused, lostWithServer } = this.#calls;
+    const rate = (count: number): string => ((1_000 * count) / all).toFixed(2);
+    const findings = [...this.#seedsByFinding]
+      .toSorted(([one], [other]) => one.localeCompare(other))
+      .map(
+        ([finding, seeds]) =>
+          `${String(seeds.length).padStart(5)} ${finding} (${seeds.slice(0, examplesMax).join(', ')})`,
+      );
+    return [
+      ...findings,
+      `${this.#failedCount} of ${this.#seedCount} seeds have a violation, and ${this.#prohibitedCount} a prohibited one.`,
+      `Of ${all} calls, ${rate(unexcused + excused + lostWithServer)} per 1,000 were harmed: ${rate(lostWithServer)} ended with their server, ${rate(excused)} have an exception, and ${rate(unexcused)} have none.`,
+      `The series ${this.passes ? 'passes' : 'fails'}.`,
+    ].join('\n');
+  }
+
+  /** Each call counts once, under its worst verdict. */
+  #countCalls({ callIds, violations, excused, lostWithServer }: Outcome): void {
+    for (const id of callIds) {
+      this.#calls.all++;
+      if (violations.some(({ callId }) => callId === id)) this.#calls.unexcused++;
+      else if (lostWithServer.includes(id)) this.#calls.lostWithServer++;
+      else if (excused.some(({ callId }) => callId === id)) this.#calls.excused++;
+    }
+  }
+}
