@@ -460,12 +460,14 @@ export class SipProxy implements ApplicationOutlet {
         const [message, response] = [changed?.bytes ?? shown, changed ?? received];
         if (instance === view().instance)
           return this.#respondLocally(message, response, !isFailedOver);
-        if (!isFailedOver) tracking.observe(instance, response, 'to');
-        if (view().instances.get(instance)?.isServer !== true) {
-          const peers = processesOf(view(), instance);
-          return peers.some((peer) => links.sendToApplication(peer, message));
-        }
-        return sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true;
+        const isSent =
+          view().instances.get(instance)?.isServer === true
+            ? sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true
+            : processesOf(view(), instance).some((peer) => links.sendToApplication(peer, message));
+        // An answer that its caller has not got begins no dialog there, so no BYE would end its record.
+        if (!isFailedOver && (isSent || response.status >= 300))
+          tracking.observe(instance, response, 'to');
+        return isSent;
       },
       answer: (flow, target, response) => {
         if (flow === moduleFlow && recovery.takesResponse(target.message)) return;

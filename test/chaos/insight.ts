@@ -173,8 +173,8 @@ export class SimulatorInsight implements Insight {
       original.dropped(request, reason);
     };
     events.delivering = (request, located, instance) => {
-      const { keyDigest } = located;
-      if (keyDigest !== undefined) this.#keyDigests.set(request.message.callId, keyDigest);
+      const { callId } = request.message;
+      if (!this.#keyDigests.has(callId)) this.#keyDigests.set(callId, located.keyDigest);
       original.delivering(request, located, instance);
     };
     process.stop = (isSudden) => {

@@ -8,7 +8,7 @@ import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulat
 import { check } from './checks.ts';
 import { chaosDurationMs } from './duration-checks.ts';
 import { simulateEmbedded } from './embedded/play.ts';
-import type { Evidence, Outcome, ViolationKind } from './evidence.ts';
+import type { Evidence, Outcome, Violation, ViolationKind } from './evidence.ts';
 import { judge } from './exceptions.ts';
 import {
   clockFaults,
@@ -154,7 +154,8 @@ export async function play(
   await rig.pass(recoveryMs - recoveryMs / 5);
   rig.journal.registeredAtMs = rig.deployment.nowMs;
   const evidence: Evidence = { rig, workload, nemesis, insight };
-  const judged = await Array.fromAsync(check(evidence), (it) => judge(it, evidence));
+  const judged: Violation[] = [];
+  for await (const violation of check(evidence)) judged.push(judge(violation, evidence));
   const trace = (callId: string): string => rig.journal.describeCall(callId);
   const { outages } = nemesis;
   return { history, evidence, outages, ...verdictsOf(judged), ...callsOf(evidence), trace };

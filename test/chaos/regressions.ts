@@ -761,6 +761,21 @@ const table: readonly Regression[] = [
       ['server-crash', 8302, 4390, 0, 1],
     ],
   },
+  {
+    name: 'an answer is stranded beyond a partition until its call is cancelled',
+    losses: ['split-conference'],
+    seed: 1000127,
+    row: 'key=rule,caller=trunk',
+    hostCount: 4,
+    shutdown: 'drain',
+    busyMs: 46291,
+    isLoopback: true,
+    isUnprobed: true,
+    faults: [
+      ['kill', 8250, 9871, 0, 1],
+      ['partition', 8985, 11015, 3, 1],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect. */
