@@ -74,11 +74,16 @@ function* failedRequests(
     callId,
   });
   const { status } = call.call;
-  if (status !== 200 && status !== 487) return yield failure(exchanges[0]!, `got ${status}`);
+  // After a challenge, the last INVITE decides.
+  const invite = exchanges.findLast(
+    ({ method, sent, message }) =>
+      method === 'INVITE' && sent !== undefined && message.tag('to') === undefined,
+  )!;
+  if (status !== 200 && status !== 487) return yield failure(invite, `got ${status}`);
   const unacknowledged = workload.legsOf(call).find((it) => it.dialog.endedBy === 'missing-ack');
   if (unacknowledged !== undefined) {
     const { endedAtMs } = unacknowledged.dialog;
-    return yield failure(exchanges[0]!, 'was answered, but not acknowledged', endedAtMs);
+    return yield failure(invite, 'was answered, but not acknowledged', endedAtMs);
   }
   for (const exchange of exchanges) {
     const { method, message, sent, final } = exchange;
