@@ -2,7 +2,7 @@
 # Usage: sh site/deploy.sh [NAME...]
 # Installs the files of Asterisk, the peer and keepalived on all hosts, or on the named ones in
 # that order, and reloads the services without ending calls. Run it in the folder that contains
-# sailring-cluster. It logs in as root, or with sudo as SSH_USER. See docs/operate/runbook.md.
+# sailring-cluster. It logs in as root, or with sudo as SSH_USER. See runbook.md.
 set -eu
 site=$(dirname "$0")
 

@@ -19,12 +19,16 @@ import type { OperatedSite } from '../support/operated-site.ts';
 import { requireTool } from '../support/tools.ts';
 
 /*
- * Installs the Asterisk site as its guide says, and runs every block of commands in docs/operate/runbook.md against it
- * while phones register and call. To save time, the quiet period of a drain is 1 s, and the phones register every few
- * seconds.
+ * Installs the Asterisk site as its guide says, and runs the commands of docs/operate/runbook.md and
+ * examples/asterisk/runbook.md against it while phones register and call. To save time, the quiet period of a drain is
+ * 1 s, and the phones register every few seconds. `containers/module-deployment.test.ts` runs the commands for a module.
  */
 
-const runbook = new ManualPage('operate/runbook.md').commandsByHeading();
+const general = new ManualPage('operate/runbook.md');
+const ofAsterisk = new ManualPage('../examples/asterisk/runbook.md').commandsByHeading();
+const runbook = general.commandsByHeading().set('Restart a peer', [general.commands('handover')]);
+for (const [heading, blocks] of ofAsterisk)
+  if (blocks.length > 0) runbook.set(`Asterisk: ${heading}`, blocks);
 const unusedSections = new Set(runbook.keys());
 const mailboxes = '/var/spool/asterisk/voicemail/default';
 
@@ -39,7 +43,7 @@ const operations: Record<string, (office: Office, t: TestContext) => Promise<voi
     const host = await holder(office);
     const before = starts(office, host);
     await office.site.run('tar -C .. -czf sailring.tgz package');
-    await withCalls(office, steps(host, 'Upgrade Sailring'), host);
+    await withCalls(office, steps(host, 'Upgrade Sailring', 'Restart a peer'), host);
     assert.equal(starts(office, host), before + 1);
   },
 
@@ -58,7 +62,13 @@ const operations: Record<string, (office: Office, t: TestContext) => Promise<voi
     const { site, hosts } = office;
     await leaveMessage(site, 14, 'alice');
     const variables = 'user=alice from=192.0.2.14 to=192.0.2.12\n';
-    const commands = steps(14, 'Drain a host', 'Move a mailbox', 'Remove a host');
+    const commands = steps(
+      14,
+      'Drain a host',
+      'Asterisk: Move a mailbox',
+      'Remove a host',
+      'Asterisk: Remove a host',
+    );
     hosts.delete(14);
     await withCalls(office, variables + commands, 14);
     await assertMessage(site, 12, 'alice');
@@ -96,7 +106,9 @@ const operations: Record<string, (office: Office, t: TestContext) => Promise<voi
   'back up, and restore the workstation': async (office) => {
     for (const host of office.hosts) await leaveMessage(office.site, host, 'bob');
     const loss = 'rm -r site sailring-cluster cert.pem key.pem\n';
-    await withCalls(office, steps(11, 'Back up') + loss + steps(11, 'Restore the workstation'));
+    const backUp = steps(11, 'Back up', 'Asterisk: Back up');
+    const restore = steps(11, 'Restore the workstation', 'Asterisk: Restore the workstation');
+    await withCalls(office, backUp + loss + restore);
   },
 
   'restore the holder of the floating addresses after a power loss': async (office, t) => {
@@ -121,7 +133,7 @@ const operations: Record<string, (office: Office, t: TestContext) => Promise<voi
     for (const phone of phones) assert.equal(await phone.register(), 200);
     site.network.bootHost(host);
     await site.install(host);
-    await withCalls(office, steps(host, 'Restore a host'));
+    await withCalls(office, steps(host, 'Asterisk: Restore a host', 'Restore a host'));
     await assertMessage(site, host, 'bob');
   },
 };
@@ -172,11 +184,16 @@ async function alarmsDuring(office: Office, operation: Promise<void>): Promise<s
 
 /** Returns the commands of these sections of the runbook, for one host. */
 function steps(host: number, ...headings: readonly string[]): string {
+  const preparation = commandsOf(['Prepare your shell', 'Asterisk: Prepare your shell']);
+  return `${preparation}name=peer-${host - 10} host=192.0.2.${host}\n${commandsOf(headings)}`;
+}
+
+function commandsOf(headings: readonly string[]): string {
   const blocks = headings.flatMap((heading) => {
     unusedSections.delete(heading);
     return runbook.get(heading) ?? assert.fail(`the runbook has no section "${heading}"`);
   });
-  return `name=peer-${host - 10} host=192.0.2.${host}\n${blocks.join('')}`;
+  return blocks.join('');
 }
 
 /**

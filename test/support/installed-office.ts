@@ -32,6 +32,8 @@ export async function installOffice(t: TestContext): Promise<Office> {
   await newCertificate(site);
   for (const user of addedUsers) addUser(site, user);
   edit(site, 'site/peer.yaml', (text) => `${text}drainQuietMs: 1s\n`);
+  // The phones send no audio, so on a busy machine Asterisk would hang up a call that lasts for a whole operation.
+  edit(site, 'site/asterisk/pjsip.conf', (text) => text.replace(/^rtp_timeout = 120.*/mu, ''));
 
   const sockets = new SiteSockets(t, site.network, 'outside');
   await site.network.run('outside', 'ip', ['address', 'add', '198.51.100.1/24', 'dev', 'eth0']);

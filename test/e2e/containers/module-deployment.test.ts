@@ -196,6 +196,18 @@ it('systemd deploys a module and rolls it back without losing a call', async (t)
   await at(13, 1, activate);
   await statusShows(/^OK: .*runs at peer-11, peer-12; version \w+ runs at peer-13/su);
 
+  const runbook = new ManualPage('operate/runbook.md').commandsByHeading();
+  await site.run(
+    [
+      ...runbook.get('Prepare your shell')!,
+      `hosts='${names}' name=peer-12\necho 'callsMax: 321' >>$settings\n`,
+      ...runbook.get('Change other settings')!,
+      runbook.get('Restart a peer')![0],
+      ...runbook.get('Drain a host')!,
+    ].join(''),
+  );
+  for (const host of hosts) assert.match(site.log(host, 'sailring'), /callsMax/u);
+
   sipp.child.kill('SIGUSR1');
   assert.deepEqual(await ended, [0, null], sipp.output());
   t.diagnostic(/Successful call.*/u.exec(sipp.output())![0]);
