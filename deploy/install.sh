@@ -40,7 +40,7 @@ id sailring >/dev/null 2>&1 || useradd --system --user-group --no-create-home --
 install -d -m 750 -g sailring /etc/sailring
 # The peer may read its files but not change them. The folder "data" holds the state of a run in a terminal.
 find . -path ./data -prune -o -type f ! -name install.sh ! -name sailring.service ! -name keepalived.conf \
-  ! -name '*.generated' -print | while read -r file; do
+  ! -name '*.replaced' ! -name '*.replaced.[0-9]*' ! -name '*.generated' -print | while read -r file; do
   update 640 sailring "$file" "/etc/sailring/${file#./}" || true
 done
 

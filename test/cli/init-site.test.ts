@@ -129,9 +129,9 @@ describe('sailring init --settings', () => {
   for (const [settings, isWritten, expected] of [
     ['sip:\n  sourceHeader: X-A\n  publicAddress: 192.0.2.10:5060\nadmin:\n', true, /^$/u],
     [
-      'sip:\n  listeners: [{ transport: udp, trunksOnly: true }]\n',
+      'sip:\n  publicAddress: 192.0.2.9:5060\n',
       true,
-      /^\S+\.yaml:2:14: warning: .* ignored: sip\.listeners;.*\n$/u,
+      /^\S+\.yaml:2:18: warning: .* ignored: sip\.publicAddress;.*\n$/u,
     ],
     ['sip:\n  sourceHeader:\u00a0X-A\n', true, /:2:16: warning: .*U\+00A0.*\n.* ignored: sip;/u],
     [
@@ -669,7 +669,10 @@ describe('sailring init on a site of release 0.2.0', () => {
     for (const path of paths) writeFileSync(output.path(path), 'mine');
     await output.init('peer-2=192.0.2.12 --overwrite');
     await output.init('--remove peer-1');
-    assert.deepEqual(readdirSync(output.path('peer-1')).sort(), own);
+    assert.deepEqual(
+      readdirSync(output.path('peer-1')).sort(),
+      [...own, 'peer.yaml.replaced'].sort(),
+    );
     for (const path of paths) assert.equal(output.read(path), 'mine', path);
   });
 
@@ -696,7 +699,7 @@ describe('sailring init on a site of release 0.2.0', () => {
       printed,
       /peer-1\/peer\.yaml has its admin server on loopback.*\n.*has a dataDir/u,
     );
-    assert.doesNotMatch(await output.init('--overwrite'), /warning/u);
+    assert.doesNotMatch(await output.init('--overwrite'), /peer\.yaml has/u);
     assert.equal(output.read('peer-1/admin.token'), output.read('peer-2/admin.token'));
   });
 });

@@ -171,7 +171,7 @@ describe('sailring init', () => {
     const changed = [...contents(output)].filter(([path, text]) => before.get(path) !== text);
     const names = changed.map(([path]) => path).toSorted();
     const files = ['peer-1', 'peer-2', 'peer-3'].map((name) => `${name}/peer.yaml`);
-    assert.deepEqual(names, ['authority/cluster.json', ...files]);
+    assert.deepEqual(names, ['authority/cluster.json', 'authority/generated.json', ...files]);
   });
 });
 
@@ -329,13 +329,15 @@ it('chooses RSA for ACME only in a new SIP site whose settings name no key type'
 });
 
 describe('docs/guides/tls.md', () => {
-  it('makes the same by openssl', async (t) => {
+  it('makes link certificates with openssl, which outlast --overwrite', async (t) => {
     if (!requireTool('openssl', t)) return;
     const output = fresh();
     await setUp(output, ...hosts, ...servers);
     const commands = new ManualPage('guides/tls.md').commands('openssl x509');
     const options = { cwd: output, stdio: 'pipe' } as const;
     execFileSync('sh', ['-ec', commands], options);
+    await setUp(output, '--overwrite');
+    assert.equal(contents(output).get('peer-1/ca.pem'), contents(output).get('ca.pem'));
     assert.deepEqual(await greet(output, 'peer-1', 'peer-2'), ['DNS:peer-2', 'DNS:peer-1']);
   });
 });

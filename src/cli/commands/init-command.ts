@@ -64,13 +64,13 @@ export function addInit(program: Command, out: CliOutput, done: Done): void {
     .option('--tls-key <file>', 'PEM private key of that certificate')
     .option(
       '--settings <file>',
-      'YAML file with further configuration keys for all hosts, such as instances.list for remote servers',
+      'YAML file with further configuration keys for all hosts, such as listeners, or instances.list for remote servers',
     )
     .option('--remove <name...>', 'remove hosts from the generated files, and delete their folders')
     .option('-o, --output <folder>', 'output folder', 'sailring-cluster')
     .option(
       '--overwrite',
-      'regenerate the configuration files; keep the keys and certificates of the hosts',
+      'regenerate the configuration files, and save each edited one as FILE.replaced; keep the keys and certificates of the hosts',
     )
     .addOption(
       new Option(
@@ -103,7 +103,7 @@ The output lists the commands to run next. See docs/deploy/cluster.md.
 Examples:
   sailring init peer-1=192.0.2.11 peer-2=192.0.2.12 peer-3=192.0.2.13 \\
     --floating 192.0.2.10 --floating-internal 192.0.2.20 --sip-server self:5062
-  sailring init a=192.0.2.11 b=192.0.2.12 --http-server 8081 --front-end haproxy
+  sailring init a=192.0.2.11 b=192.0.2.12 --http-server self:8081 --front-end haproxy
   sailring init lb-1=192.0.2.11 lb-2=192.0.2.12 --floating 192.0.2.10 \\
     --floating-internal 192.0.2.20 --settings servers.yaml    # remote servers in instances.list
   sailring init peer-4=192.0.2.14      # add a host later

@@ -11,9 +11,9 @@ import {
 import { dirname, join } from 'node:path';
 
 /** A file to be written. */
-export interface NewFile {
+export interface NewFile<Content = string> {
   readonly path: string;
-  readonly content: string;
+  readonly content: Content;
   /** Whether only the owner may read the file. */
   readonly isSecret: boolean;
 }
@@ -29,7 +29,7 @@ export function readText(path: string): string | undefined {
 }
 
 /** Writes each file atomically, because a running peer may be reading it. New folders are private to their owner. */
-export function writeFiles(files: readonly NewFile[]): void {
+export function writeFiles(files: readonly NewFile<string | Buffer>[]): void {
   for (const { path, content, isSecret } of files) {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const unfinished = `${path}.new`;
@@ -38,6 +38,13 @@ export function writeFiles(files: readonly NewFile[]): void {
     writeFileSync(unfinished, content, { mode: isSecret ? 0o600 : 0o644, flag: 'wx' });
     renameSync(unfinished, path);
   }
+}
+
+/** Returns a copy of a file under an unused name. It is private, because an edit may have added a password. */
+export function copyOf(path: string): NewFile<Buffer> {
+  let copy = `${path}.replaced`;
+  for (let number = 2; existsSync(copy); number++) copy = `${path}.replaced.${number}`;
+  return { path: copy, content: readFileSync(path), isSecret: true };
 }
 
 /** Deletes the named files, and then the folder if it is empty. Returns the names of the remaining files. */

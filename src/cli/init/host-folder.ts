@@ -48,6 +48,7 @@ export function hostFolder(
   ]);
   if (isRemote(host) && site.setUp.isAdminOpen === true)
     files.set(hostFiles.adminToken, saved.adminToken).set(hostFiles.readToken, saved.readToken);
+  if (isOverwriting && hasOwnAuthority(there, saved)) files.delete(hostFiles.authority);
   return [...files].flatMap(([name, content]) => {
     const path = join(folder, name);
     const old = there(name);
@@ -60,6 +61,20 @@ export function hostFolder(
     }
     return [{ path, content, isSecret: isSecretFile(name) }];
   });
+}
+
+/** A link certificate from the operator's own CA works only with the `ca.pem` beside it. */
+function hasOwnAuthority(
+  there: (name: string) => string | undefined,
+  { authority }: AuthorityFolder,
+): boolean {
+  if (there(hostFiles.key) === undefined || there(hostFiles.authority) === undefined) return false;
+  const { publicKey } = new X509Certificate(authority.certificate);
+  try {
+    return !new X509Certificate(there(hostFiles.certificate) ?? '').verify(publicKey);
+  } catch {
+    return false;
+  }
 }
 
 /** Returns the names of the files that `sailring init` has written to a host's folder. */

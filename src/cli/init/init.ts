@@ -1,6 +1,7 @@
 import { dirname, join, relative } from 'node:path';
 import { formatWarning } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
+import { appliedKeys } from './applied-settings.ts';
 import { openAuthorityFolder } from './authority-folder.ts';
 import { readText, removeFiles, writeFiles } from './files.ts';
 import { generatedNames } from './host-folder.ts';
@@ -53,8 +54,8 @@ import { type SiteChange, SitePlan } from './site-plan.ts';
  * folder with the CA key and the description of the site. A later run reads `authority` to add or remove hosts, or to
  * renew certificates.
  *
- * Link keys are never replaced, and edited files only with `--overwrite`. All files are computed and validated before
- * the first one is written, so an error leaves the output unchanged unless the disk itself fails.
+ * Link keys are never replaced, and edited files only with `--overwrite`, which keeps a copy. All files are computed
+ * and validated before the first one is written, so an error leaves the output unchanged unless the disk itself fails.
  */
 
 /**
@@ -94,13 +95,14 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
   const isOverwriting = options.overwrite === true;
   const saved = openAuthorityFolder(output, now);
   const demoRules = isOverwriting ? undefined : rulesOfHosts(output, saved.setUp?.hosts ?? []);
-  const before = saved.setUp && { setUp: saved.setUp, inputs: savedInputs(output), demoRules };
+  const earlierInputs = savedInputs(output);
+  const before = saved.setUp && { setUp: saved.setUp, inputs: earlierInputs, demoRules };
   if (texts.length === 0) requireChange(options, before !== undefined);
   requireLastingAuthority(saved, output);
   const requested = requestedSetUp(texts, options);
-  const inputs = readInputs(savedInputs(output), options);
+  const inputs = readInputs(earlierInputs, options);
   const setUp = namingPastedCause(inputs.settings, () =>
-    setUpOf(saved.setUp, requested, inputs, isOverwriting),
+    setUpOf(before, requested, inputs, isOverwriting),
   );
   if (before !== undefined && !isOverwriting) rejectNewInputs(before.inputs, inputs);
   const secrets = new Map([
@@ -118,6 +120,7 @@ function changeOf(texts: readonly string[], options: InitOptions, now: number): 
     output,
     saved,
     before: earlier,
+    earlierInputs,
     after,
     generated: after.hosts.filter(({ name }) => isOverwriting || named.includes(name)),
     removed: earlier?.hosts.filter(({ name }) => requested.removed.includes(name)) ?? [],
@@ -133,28 +136,31 @@ function asGenerated(site: SiteDescription): SiteDescription {
 }
 
 function setUpOf(
-  known: SetUp | undefined,
+  before: SiteDescription | undefined,
   requested: RequestedSetUp,
   { settings }: Inputs,
   isOverwriting: boolean,
 ): SetUp {
+  const known = before?.setUp;
   const servers = requested.servers ?? serversOfSettings(settings, known?.servers);
-  const setUp = extendSetUp(known, { ...requested, servers }, isOverwriting);
+  const extended = extendSetUp(known, { ...requested, servers }, isOverwriting);
+  const appliedSettings = appliedKeys(known, extended.hosts, before?.inputs.settings, settings);
+  const setUp = { ...extended, appliedSettings };
   return known === undefined
     ? choosingKeyType(setUp, settings)
     : { ...setUp, prefersRsa: known.prefersRsa };
 }
 
 function newSettingsWarnings(
-  { output, after: { inputs, hosts } }: SiteChange,
+  { output, after: { inputs, hosts, setUp } }: SiteChange,
   options: InitOptions,
   printed: PrintedRecord,
 ): string[] {
   if (inputs.settings === undefined) return [];
   const file = options.settings ?? copyPath(output, 'settings');
   const configurations = hosts.map((host) => host.generatedText);
-  return settingsWarnings(inputs.settings, file, configurations)
-    .filter(({ message }) => printed.add(message))
+  return settingsWarnings(inputs.settings, file, configurations, setUp.appliedSettings)
+    .filter(({ message, remedy }) => printed.add(`${message}; ${remedy}`))
     .map(formatWarning);
 }
 
@@ -177,7 +183,7 @@ function requireChange({ output, ...options }: InitOptions, hasSite: boolean): v
 /** Writes the files, and returns the lines to print. */
 function apply(change: SiteChange, options: InitOptions, out: CliOutput): string[] {
   const { output, saved, before, after, removed } = change;
-  const { files, warnings, changedHosts } = new SitePlan(change);
+  const { files, copies, warnings, changedHosts } = new SitePlan(change);
   const added = after.hosts.filter(({ name }) => !before?.hosts.some((old) => old.name === name));
   const printed = new PrintedRecord(output);
   const outcome: Outcome = {
@@ -194,6 +200,7 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
   const ofServers = missingServerWarnings(after).filter((text) => printed.add(text));
   const advice = layoutAdvice(after).filter((text) => printed.add(text));
   writeFiles([
+    ...copies,
     ...saved.files(after.setUp),
     ...inputCopies(output, after.inputs),
     ...files,

@@ -4,6 +4,7 @@ import { isLoopback, parseHostPort } from '../../config/address.ts';
 import { defaultPorts } from '../../config/ports.ts';
 import { type Line, comment, line } from '../import/lines.ts';
 import { withKeyType } from './acme-key-type.ts';
+import { withAppliedSettings } from './applied-settings.ts';
 import { mediaLines } from './engine-files.ts';
 import type { Inputs } from './inputs.ts';
 import {
@@ -77,7 +78,8 @@ export function peerYaml(
   ];
   const yaml = lines.map(({ text }) => `${text}\n`).join('');
   if (inputs.settings === undefined) return yaml;
-  return withKeyType(withSettings(yaml, inputs.settings, setUp.hosts), setUp);
+  const changed = withAppliedSettings(yaml, inputs.settings, host, setUp);
+  return withKeyType(withSettings(changed, inputs.settings, setUp.hosts), setUp);
 }
 
 /** 15 s outlasts a restart, and ends just before a request's retransmission at 15.5 s (RFC 3261 section 17.1). */

@@ -75,6 +75,8 @@ export interface SetUp extends SiteOptions {
   readonly hasShortPause?: boolean | undefined;
   /** Whether `acme.keyType` is `rsa` unless the settings choose. Only the first run sets it, because a change replaces all certificates. */
   readonly prefersRsa?: boolean | undefined;
+  /** The keys of the generated lists that `--settings` changes, such as `sip.listeners`. */
+  readonly appliedSettings?: readonly string[] | undefined;
 }
 
 /**
@@ -114,6 +116,7 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   isAdminOpen: z.boolean().optional(),
   hasBans: z.boolean().optional(),
   prefersRsa: z.boolean().optional(),
+  appliedSettings: z.array(z.string()).optional(),
   hasShortPause: z.boolean().optional(),
   sendsFromInternal: z.boolean().optional(),
 });

@@ -9,33 +9,44 @@ import {
   type Problem,
 } from '../../config/index.ts';
 import { ExpandedValues } from '../../config/value-forms.ts';
+import { applicableKeys } from './applied-settings.ts';
 
 /**
  * Returns the warnings about a `--settings` file: the keys whose values did not reach a host's configuration, and the
  * values that `sailring check` would warn about.
  *
  * @param configurations the generated `peer.yaml` of each host
+ * @param applied the keys whose lists were merged, and therefore differ from the settings
  */
 export function settingsWarnings(
   settings: string,
   file: string,
   configurations: readonly string[],
+  applied: readonly string[] = [],
 ): Problem[] {
   const source = new YamlSource(settings, file);
   const content = source.content();
   if (!content.ok) return [content.problem];
   const paths = configurations.flatMap((text) => keysNotIn(content.value, parse(text)));
   const byName = new Map(paths.map((path) => [formatPath(path), path]));
+  for (const key of applied) byName.delete(key);
   const ignored = source.problems([...byName].map(([name, path]) => valueError(path, name, '')));
   // A file that was copied from a host has many generated keys, so they share one warning.
   const names = ignored.map(({ message }) => message).join(', ');
   const summary = ignored.slice(0, 1).map((first) => ({
     ...first,
     message: `init generates these keys itself, so your values are ignored: ${names}`,
-    remedy: "if you need them, use the options of init or edit each host's peer.yaml",
+    remedy: remedyFor([...byName.keys()]),
   }));
   const { warnings } = new ExpandedValues(content.value, source, {});
   return [...source.pastedIn(ignored), ...summary, ...source.problems(warnings)];
+}
+
+function remedyFor(ignored: readonly string[]): string {
+  const usual = 'remove them, and use the options of init to change them';
+  const lists = ignored.filter((key) => applicableKeys.includes(key));
+  if (lists.length === 0) return usual;
+  return `${usual}. To apply your lists instead, add ${JSON.stringify(lists)} as "appliedSettings" to authority/cluster.json, and pass --overwrite`;
 }
 
 /** Returns the keys of `wanted` that are missing in `written` or have another value there. */

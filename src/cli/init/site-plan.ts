@@ -4,11 +4,12 @@ import { formatPath } from '../../config/index.ts';
 import type { AuthorityFolder } from './authority-folder.ts';
 import { hostDeployFiles, prometheusToken, siteDeployFiles } from './deploy-files.ts';
 import { engineWarnings, withEngines } from './engine-files.ts';
-import { type NewFile, readText } from './files.ts';
+import { type NewFile, copyOf, readText } from './files.ts';
 import { GeneratedRecord } from './generated-record.ts';
 import { certificateForProcesses, hostFolder, isSecretFile } from './host-folder.ts';
+import type { Inputs } from './inputs.ts';
 import { conflicts, gaps } from './misfits.ts';
-import { hostFiles } from './peer-yaml.ts';
+import { hostFiles, peerYaml } from './peer-yaml.ts';
 import { authorityFolder, mayHaveOwnDeployFiles } from './set-up.ts';
 import { keysNotIn } from './settings-warnings.ts';
 import type { Files } from './shipped.ts';
@@ -21,6 +22,8 @@ export interface SiteChange {
   readonly saved: AuthorityFolder;
   /** The site of the previous run, without the operator's edits. Undefined on the first run. */
   readonly before: Site | undefined;
+  /** The inputs of the previous run, with the settings that `before` may omit. */
+  readonly earlierInputs: Inputs;
   readonly after: Site;
   /** The hosts whose configuration, keys and certificate this run generates. */
   readonly generated: readonly ResolvedHost[];
@@ -36,6 +39,8 @@ const inputFiles: readonly string[] = [hostFiles.rules, hostFiles.tlsCertificate
 /** Computes which files of the output folder a run has to write, without writing any. */
 export class SitePlan {
   readonly files: NewFile[] = [];
+  /** The copies of the edited files that this run replaces. They must be written first. */
+  readonly copies: NewFile<Buffer>[] = [];
   readonly warnings: string[] = [];
   /** The hosts whose folders have new or changed files. */
   readonly changedHosts: ResolvedHost[] = [];
@@ -77,14 +82,14 @@ export class SitePlan {
     const folder = join(output, host.name);
     const path = join(folder, hostFiles.configuration);
     const kept = isOverwriting ? undefined : readText(path);
-    if (generated.includes(host))
-      this.files.push(...hostFolder(folder, host, after, saved, isOverwriting));
+    if (generated.includes(host)) this.#generate(folder, host);
     else if (kept === undefined) {
       this.warnings.push(
         `${path} is missing, so the files of ${host.name} were not updated; copy its folder back from the host`,
       );
       return;
     }
+    this.#record.add(path, host.generatedText);
     if (kept !== undefined) this.#keepConfiguration(path, kept, host);
     this.#checkFit(folder, host, kept === undefined);
     this.files.push(...certificateForProcesses(folder, host, after.setUp, saved));
@@ -94,6 +99,25 @@ export class SitePlan {
       hostDeployFiles(host, after),
       before && earlier && hostDeployFiles(earlier, before),
     );
+  }
+
+  #generate(folder: string, host: ResolvedHost): void {
+    const { saved, after, isOverwriting } = this.#change;
+    for (const file of hostFolder(folder, host, after, saved, isOverwriting)) {
+      const present = readText(file.path);
+      if (present !== undefined && !this.#isGeneratedConfiguration(file.path, present, host))
+        this.#backUp(file.path);
+      this.files.push(file);
+    }
+  }
+
+  /** Returns whether a file is the host's `peer.yaml` as the previous run has left it, without edits. */
+  #isGeneratedConfiguration(path: string, text: string, host: ResolvedHost): boolean {
+    const { before, earlierInputs } = this.#change;
+    const earlier = before?.hosts.find(({ name }) => name === host.name);
+    if (before === undefined || earlier === undefined) return false;
+    const seeds = before.hosts.map(({ seed }) => seed);
+    return this.#record.has(path, text, peerYaml(earlier, before.setUp, earlierInputs, seeds));
   }
 
   /** The seeds must list exactly the hosts of the site, because `sailring status` reports a stopped host only if it is a seed. */
@@ -106,6 +130,7 @@ export class SitePlan {
       removed.map(({ address }) => address),
     );
     if (content !== text) this.files.push({ path, content, isSecret: true });
+    if (this.#isGeneratedConfiguration(path, text, host)) this.#record.add(path, content);
     if (host.keptError !== undefined) {
       this.#warnOf(path, `is invalid, so the other files ignore your edits: ${host.keptError}`);
       return;
@@ -135,12 +160,21 @@ export class SitePlan {
     this.#misfits.set(text, [...(this.#misfits.get(text) ?? []), path]);
   }
 
-  /** Saves a file that this run replaces, because it may be the operator's own work and not an edited copy. */
-  #backUp(path: string, content: string, isSecret: boolean): void {
-    this.files.push({ path: `${path}.replaced`, content, isSecret });
+  #backUp(path: string): void {
+    const copy = copyOf(path);
+    this.copies.push(copy);
+    const advice = path.endsWith(hostFiles.configuration)
+      ? '; move the edits that you need into the --settings file'
+      : '';
     this.warnings.push(
-      `${path} differed from the generated file; its content is in ${path}.replaced`,
+      `${path} differed from the generated file; its content is in ${copy.path}${advice}`,
     );
+  }
+
+  #isUnedited(name: string, path: string, present: string, earlier: string | undefined): boolean {
+    // The record can hold edited rules, because a demo site passes the rule file of one host on to the others.
+    if (name === hostFiles.rules && this.#change.isOverwriting) return present === earlier;
+    return this.#record.has(path, present, earlier);
   }
 
   /** Returns whether this run replaces a file even if it has been edited. */
@@ -155,23 +189,29 @@ export class SitePlan {
    * changed, its new version is written next to it.
    */
   #update(folder: string, wanted: Files, previous: Files | undefined): void {
-    for (const [name, content] of wanted) {
-      const path = join(folder, name);
-      const [present, earlier] = [readText(path), previous?.get(name)];
-      const isSecret = isSecretFile(name) || name === prometheusToken;
-      this.#record.add(path, content);
-      if (present === content) continue;
-      if (present === undefined || this.#record.has(path, present, earlier)) {
-        this.files.push({ path, content, isSecret });
-      } else if (this.#overwrites(name)) {
-        this.files.push({ path, content, isSecret });
-        if (!inputFiles.includes(name)) this.#backUp(path, present, isSecret);
-      } else if (!this.#record.has(path, content, earlier) || this.#change.isOverwriting) {
-        this.files.push({ path: `${path}.generated`, content, isSecret });
-        this.warnings.push(
-          `${path} was edited and is kept, but it is out of date; merge ${name}.generated into it`,
-        );
-      }
+    for (const [name, content] of wanted)
+      this.#updateFile(folder, name, content, previous?.get(name));
+  }
+
+  #updateFile(folder: string, name: string, content: string, earlier: string | undefined): void {
+    const path = join(folder, name);
+    const present = readText(path);
+    const isSecret = isSecretFile(name) || name === prometheusToken;
+    this.#record.add(path, content);
+    if (present === content) return;
+    const isOutdated = !this.#record.has(path, content, earlier);
+    // The options of rtpengine have no place in `--settings`, so edits stay while the engine's addresses do.
+    if (name === hostFiles.engine && present !== undefined && !isOutdated) return;
+    if (present === undefined || this.#isUnedited(name, path, present, earlier)) {
+      this.files.push({ path, content, isSecret });
+    } else if (this.#overwrites(name)) {
+      this.files.push({ path, content, isSecret });
+      this.#backUp(path);
+    } else if (isOutdated || this.#change.isOverwriting) {
+      this.files.push({ path: `${path}.generated`, content, isSecret });
+      this.warnings.push(
+        `${path} was edited and is kept, but it is out of date; merge ${name}.generated into it`,
+      );
     }
   }
 }

@@ -8,6 +8,9 @@ import type { Host } from './set-up.ts';
 /** These keys would contradict the generated certificates and keepalived files, so `--settings` cannot add them. */
 const generatedOnly = new Set(['link.insecure', 'gossip.insecure', 'sip.floating']);
 
+/** These generated values are only defaults, which `--settings` replaces. */
+const defaults = new Set(['health.pauseMs']);
+
 /** @throws if the text is not a YAML map */
 export function parseSettings(settings: string): YAMLMap {
   const added = parseDocument(settings);
@@ -22,7 +25,7 @@ export function parseSettings(settings: string): YAMLMap {
   return added.contents;
 }
 
-/** Adds the keys of `settings` that the configuration lacks. Generated values take precedence, and lists are not merged. */
+/** Adds the keys of `settings` that the configuration lacks. Generated values other than defaults take precedence. */
 export function withSettings(
   configuration: string,
   settings: string,
@@ -58,6 +61,7 @@ function addMissing(target: YAMLMap, source: YAMLMap, prefix: string): void {
     if (generatedOnly.has(prefix + key)) continue;
     const present: unknown = target.get(key, true);
     if (present === undefined) target.add(pair);
+    else if (defaults.has(prefix + key)) target.set(key, pair.value);
     // A map with `file` or `env` is a single value.
     else if (isMap(present) && isMap(pair.value) && !present.has('file') && !present.has('env'))
       addMissing(present, pair.value, `${prefix}${key}.`);

@@ -44,7 +44,7 @@ import { mediaOptions, mediaSetting } from './media.ts';
 import { resolveListeners, serverTls, serverTlsErrors } from './tls.ts';
 
 /** The default port of each transport (RFC 3261 section 19.1.2, RFC 7118 section 7). */
-const transportPorts = {
+export const transportPorts = {
   udp: defaultPorts.sip,
   tcp: defaultPorts.sip,
   tls: 5_061,

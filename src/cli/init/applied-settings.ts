@@ -1,0 +1,74 @@
+import { isDeepStrictEqual } from 'node:util';
+import { parseDocument } from 'yaml';
+import { isRecord } from '../../base/is-record.ts';
+import { isLoopback } from '../../config/address.ts';
+import { YamlSource } from '../../config/index.ts';
+import { type Host, type SetUp, isRemote } from './set-up.ts';
+import { listenerKeys, mergedListeners } from './settings-listeners.ts';
+
+/*
+ * Decides which generated lists `--settings` changes, and changes them. A site may run with settings whose lists are
+ * ignored, and applying them could lock its clients out. A list therefore applies from the run in which the operator adds
+ * or edits it, and the site remembers that.
+ */
+
+const stampKeys = 'stamps.keys';
+export const applicableKeys: readonly string[] = [...listenerKeys, stampKeys];
+
+/** Returns the value of a key such as `sip.listeners`, without resolving `env` and `file`. */
+function valueIn(yaml: string | undefined, key: string): unknown {
+  const source = new YamlSource(yaml ?? '', '');
+  const read = source.yamlProblems().length === 0 ? source.content() : undefined;
+  let value: unknown = read?.ok ? read.value : undefined;
+  for (const name of key.split('.')) value = isRecord(value) ? value[name] : undefined;
+  return value ?? undefined;
+}
+
+/** Returns the value of {@link SetUp.appliedSettings} for this run. */
+export function appliedKeys(
+  known: SetUp | undefined,
+  hosts: readonly Host[],
+  savedSettings: string | undefined,
+  settings: string | undefined,
+): readonly string[] | undefined {
+  const changed = applicableKeys.filter((key) => {
+    const value = valueIn(settings, key);
+    return value !== undefined && !isDeepStrictEqual(value, valueIn(savedSettings, key));
+  });
+  // A file that arrives with its own stamp keys is the configuration of another peer, as from `sailring import`.
+  const isOfOtherPeer = changed.includes(stampKeys) && (known === undefined || changed.length > 1);
+  const wanted = changed.filter((key) => !hosts.some(isRemote) || !isTrial(valueIn(settings, key)));
+  if (isOfOtherPeer || wanted.length === 0) return known?.appliedSettings;
+  return [...new Set([...(known?.appliedSettings ?? []), ...wanted])];
+}
+
+/** Returns whether a list has no listener that another machine could reach. */
+function isTrial(list: unknown): boolean {
+  const isLocal = (entry: unknown): boolean =>
+    isRecord(entry) && typeof entry['address'] === 'string' && isLoopback(entry['address']);
+  return Array.isArray(list) && list.every(isLocal);
+}
+
+/** Changes the lists that the generated configuration has. A list that it lacks is added like any other setting. */
+export function withAppliedSettings(
+  configuration: string,
+  settings: string,
+  host: Host,
+  setUp: SetUp,
+): string {
+  const document = parseDocument(configuration);
+  const wantedOf = (key: string): unknown =>
+    setUp.appliedSettings?.includes(key) ? valueIn(settings, key) : undefined;
+  const allListeners = listenerKeys.flatMap(wantedOf);
+  for (const key of applicableKeys) {
+    const [generated, wanted] = [valueIn(configuration, key), wantedOf(key)];
+    if (!Array.isArray(generated) || wanted === undefined) continue;
+    // An invalid value is written as it is, and reported when the whole configuration is validated.
+    const isMergeable = key !== stampKeys && Array.isArray(wanted) && wanted.every(isRecord);
+    const value = isMergeable
+      ? mergedListeners(generated.filter(isRecord), wanted, { host, setUp, allListeners })
+      : wanted;
+    document.setIn(key.split('.'), document.createNode(value, { aliasDuplicateObjects: false }));
+  }
+  return document.toString({ lineWidth: 0 });
+}
