@@ -275,6 +275,19 @@ describe('sailring init refuses', () => {
       assert.deepEqual(contents(folder), before);
     });
 
+  for (const [edit, cause] of [
+    ['{"sendFromInternal": true,', /Unrecognized key: "sendFromInternal"/u],
+    ['{"appliedSettings": "sip.listeners",', /appliedSettings: .*expected array/u],
+    ['{,', /line 1 column 2/u],
+  ] as const)
+    it(`a cluster.json that begins with ${edit}`, async (t) => {
+      const path = join(output, 'authority/cluster.json');
+      const good = readFileSync(path, 'utf8');
+      t.after(() => writeFileSync(path, good));
+      writeFileSync(path, good.replace('{', edit));
+      assert.match((await run(['init', '-o', output, '--overwrite'])).err, cause);
+    });
+
   for (const [file, args, complaint] of [
     [
       'peer-2/link.pem',

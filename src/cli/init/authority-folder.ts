@@ -96,7 +96,7 @@ function parseSaved(text: string, path: string): SetUp {
     return parseSetUp(text);
   } catch (error) {
     throw new Error(
-      `${path} is damaged; restore it from a backup, or remove it and name all hosts`,
+      `${path} is damaged or from a later release (${(error as Error).message}); correct it, restore it from a backup, or remove it and name all hosts`,
       {
         cause: error,
       },

@@ -123,7 +123,11 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
 
 /** Parses the output of {@link serializeSetUp}, and throws on any other text. */
 export function parseSetUp(text: string): SetUp {
-  return setUp.parse(JSON.parse(text));
+  const { data, error } = setUp.safeParse(JSON.parse(text.trimStart()));
+  if (error === undefined) return data;
+  throw new Error(
+    error.issues.map(({ path, message }) => [...path, message].join(': ')).join(', '),
+  );
 }
 
 export function serializeSetUp(known: SetUp): string {
