@@ -16,6 +16,7 @@ import { isRecovered, type Leg, type TrackedCall } from './workload.ts';
 
 /** The further time for which a late repair is awaited, to tell it from one that never comes. */
 const patienceMs = 70_000;
+const surplusLegMsMax = 1_000;
 const responseMs = 2_000;
 
 /** An answered call, with the dialog of its party and all dialogs that servers have had for it, the first one first. */
@@ -104,9 +105,11 @@ export function* liveCalls(evidence: Evidence): Iterable<Violation> {
       const { atMs, message } = leg.dialog.invite!;
       const holder = plan.lostCalls === 'recover' ? holderAt(atMs) : servers[0];
       if (holder === undefined) continue;
-      // A paused server reads the first copy of an INVITE that has failed over, and that a peer then cancels.
+      // A paused server reads an offer that has since gone to another server, and a peer then ends that leg at once.
+      const { endedAtMs = Infinity, wasAnswered } = leg.dialog;
       const isCopy = isRecovered(holder) && holder.dialog.invite!.message.cseq === message.cseq;
-      if (isCopy && !leg.dialog.wasAnswered) continue;
+      if (isCopy && !wasAnswered) continue;
+      if (isRecovered(holder) && endedAtMs - atMs < surplusLegMsMax) continue;
       const text = `${leg.party.name} got ${callId} at ${Math.round(atMs)} ms, while ${holder.party.name} had it`;
       yield { kind: 'live-call-duplicated', text, callId };
     }
