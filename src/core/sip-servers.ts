@@ -173,9 +173,10 @@ export class MonitoredSipServers implements SipServers {
     const monitor = this.#isStopped ? undefined : this.#monitors.get(instance);
     if (monitor === undefined) return;
     const probe = build(`SIP/2.0/${monitor.transport} ${this.localAddress}`);
-    // Without the server's Contact, a probe could reach a port that does not know the dialog, and end a live call.
+    // A probe that reached a port which does not know the dialog would end a live call. That could happen without the
+    // server's Contact, or while the other ports get no messages because the server has just been unreachable.
     const hasOtherPorts = this.#servers.get(monitor)!.extraServerNodes.length > 0;
-    if (hasOtherPorts && probe.includes(`OPTIONS ${probeUri} `)) return;
+    if (hasOtherPorts && (monitor.isRefusing || probe.includes(`OPTIONS ${probeUri} `))) return;
     if (!this.#sendsToNode(monitor, probe)) monitor.sender.probe(probe);
   }
 

@@ -33,9 +33,8 @@ export class InstanceWatch {
   #sweep: Iterator<Call, undefined> | undefined;
   #checkedAtMs = -Infinity;
   #searchedAtMs = -Infinity;
-  /** The time of the first probe since the server's latest response, and that of the first sign of a closed port. */
+  /** The time of the first probe since the server's latest response. */
   #probedSinceMs = Infinity;
-  #closedSinceMs = Infinity;
   #crashedAfterMs = -Infinity;
   #hasLiveCalls = true;
 
@@ -182,16 +181,16 @@ export class InstanceWatch {
 
   /** Takes the calls of a dead server for lost, those of one routing key together. */
   #judge(isInDoubt: boolean): void {
-    const { clock, calls, senses } = this.#parts;
+    const { clock, calls, tracker } = this.#parts;
     const nowMs = clock.now();
-    const isClosed = senses.isPortClosed(this.#instance);
-    this.#closedSinceMs = isClosed ? Math.min(this.#closedSinceMs, nowMs) : Infinity;
     if (!isInDoubt || nowMs - this.#searchedAtMs < recoveryLimits.checkMs) return;
     const silence = this.#standing.isSilent ? 'silent' : undefined;
     const loss = this.#poll.closure ?? silence;
     if (loss === undefined) return;
     this.#searchedAtMs = nowMs;
-    const ageMsMin = Math.min(recoveryLimits.settledMs, Math.abs(nowMs - this.#closedSinceMs));
+    // A port counts as closed until the next probe, so a later call may belong to the restarted server.
+    const closedMs = tracker.history.sinceRestartMs(this.#instance) || Infinity;
+    const ageMsMin = Math.min(recoveryLimits.settledMs, closedMs);
     const lost = [...calls.of(this.#instance)].filter(
       (call) => call.byes === undefined && calls.ageMs(call) > ageMsMin,
     );
