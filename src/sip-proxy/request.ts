@@ -205,7 +205,10 @@ export interface SipRoute {
   readonly known: Assignment | undefined;
 }
 
-/** Copies a request that is kept, because a slice of a receive buffer would keep that whole buffer alive. */
+/** Copies a request that is kept, because a slice of a receive buffer or of Node's pool keeps that whole buffer alive. */
 export function detached(request: SipRequest): SipRequest {
-  return { ...request, message: messageOf(Buffer.from(request.message.bytes)) };
+  const { bytes } = request.message;
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return { ...request, message: messageOf(copy) };
 }
