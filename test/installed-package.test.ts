@@ -21,6 +21,7 @@ import {
   runIn,
   userEnvironment,
 } from './support/installed-package.ts';
+import { openUdpCaller } from './support/sip-caller.ts';
 import { suite } from './support/suite.ts';
 import { requireTool } from './support/tools.ts';
 
@@ -105,15 +106,21 @@ async function tryCommands(t: TestContext, cwd: string): Promise<void> {
     await response.arrayBuffer();
   });
 
-  await t.test('runs a cluster', async (t) => {
-    const basePort = String(await freeBasePort(2));
-    const options = ['--peers', '2', '--base-port', basePort, '--json'];
-    const line = await startByNpx(t, cwd, 'cluster', ...options);
-    const { http } = JSON.parse(line) as ClusterAddresses;
-    const response = await fetch(`${http}/conference?ConferenceName=42`);
-    assert.match(response.headers.get('x-served-by') ?? '', /^peer-[12]$/u);
-    await response.arrayBuffer();
-  });
+  await t.test('runs a cluster that serves a call and a web request', (t) => tryCluster(t, cwd));
+}
+
+async function tryCluster(t: TestContext, cwd: string): Promise<void> {
+  const basePort = String(await freeBasePort(2));
+  const options = ['--peers', '2', '--base-port', basePort, '--json'];
+  const line = await startByNpx(t, cwd, 'cluster', ...options);
+  const { sip, http } = JSON.parse(line) as ClusterAddresses;
+  const caller = await openUdpCaller(t);
+  const call = await caller.call('42', sip.udp);
+  assert.match(call.instance, /^peer-[12]$/u);
+  const response = await fetch(`${http}/conference?ConferenceName=42`);
+  assert.equal(response.headers.get('x-served-by'), call.instance);
+  await response.arrayBuffer();
+  assert.equal((await caller.within(call, 'BYE', sip.udp)).status, 200);
 }
 
 function readPage(name: string): string {
@@ -231,7 +238,7 @@ describe('the package', { timeout: 1_200_000 }, () => {
 
   // npm builds the package a second time for this, which takes a minute.
   if (suite !== 'release') return;
-  it('is the same where it was installed from the URL of a repository', async (t) => {
+  it('is the same, and serves a call, where it was installed from the URL of a repository', async (t) => {
     if (!requireTool('git', t) || !(await requireRegistry(t))) return;
     const fromGit = join(folder, 'git');
     await install(fromGit, await createRepository(tree));
@@ -239,5 +246,6 @@ describe('the package', { timeout: 1_200_000 }, () => {
     await runIn(folder, 'diff', '-r', ...installed);
     const { stdout } = await runIn(fromGit, 'npx', 'sailring', '--version');
     assert.equal(stdout, `${packageVersion()}\n`);
+    await tryCluster(t, fromGit);
   });
 });
