@@ -1,19 +1,26 @@
 /**
  * Runs three peers under call and connection churn, and reports whether their memory stays flat.
- * Usage: npm run soak -- [SECONDS]. See internals/measuring.md.
+ * Usage: npm run soak -- [SECONDS] [LAYOUT]. See internals/measuring.md.
  */
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { cpuSeconds } from '../cpu.ts';
-import { peer, portsOf, startPeers, type PeerFile } from '../peers.ts';
-import { judge, probeEnvironment, sample, type Sample } from './memory.ts';
-import { call, type Ending, type Transport } from './sip-caller.ts';
+import { startPeers } from '../peers.ts';
+import { layouts, peersOf } from './layouts.ts';
+import { judge, sample, type Sample } from './memory.ts';
+import { Outcomes } from './outcomes.ts';
 import { SipServer } from './sip-server.ts';
-import { browse, WebServer } from './web.ts';
+import { visit } from './traffic.ts';
+import { WebServer } from './web.ts';
 
-const seconds = Number(process.argv[2] ?? 600);
-if (!(seconds >= 15)) {
-  console.error('Usage: npm run soak -- [SECONDS]\n  SECONDS  at least 15; the default is 600');
+const usage = `Usage: npm run soak -- [SECONDS] [LAYOUT]
+  SECONDS  at least 15; the default is 600
+  LAYOUT   one of ${layouts.join(', ')}; the default is sidecar`;
+
+const words = process.argv.slice(2);
+const layout = layouts.find((name) => words.includes(name)) ?? 'sidecar';
+const [seconds = 600, ...surplus] = words.filter((word) => word !== layout).map(Number);
+if (!(seconds >= 15) || surplus.length > 0) {
+  console.error(usage);
   process.exit(2);
 }
 /** A shorter run only shows that the program works, because the tables need three minutes to fill. */
@@ -23,70 +30,37 @@ const cycleMs = Math.min(60_000, (1_000 * seconds) / 3);
 const overloadMs = cycleMs / 15;
 const perSecond = { calm: 10, overloaded: 20 };
 
-const firstPort = 26_000;
-const transports: readonly Transport[] = ['UDP', 'TCP', 'WS'];
-const endings: readonly Ending[] = [
-  'completed',
-  'completed',
-  'cancelled',
-  'abandoned-ringing',
-  'abandoned-answered',
-];
-
-const nodes = [0, 1, 2].map((index) => {
-  const { outside, internal } = portsOf(firstPort, index);
-  const ports = { UDP: outside, TCP: outside, WS: outside + 1, HTTP: outside + 2 };
-  const [sipPort, httpPort] = [outside + 3, outside + 4];
-  const file: PeerFile = peer(`peer-${index + 1}`, index, firstPort, {
-    sip: {
-      publicAddress: `127.0.0.1:${portsOf(firstPort, 0).outside}`,
-      listeners: transports.map((name) => ({ transport: name.toLowerCase(), port: ports[name] })),
-      internal: { port: internal },
-    },
-    http: { listeners: [{ port: ports.HTTP }] },
-    rules: { file: join(import.meta.dirname, '..', 'peers', 'user-rules.xml') },
-    application: {
-      kind: 'upstream',
-      sip: { host: '127.0.0.1', port: sipPort },
-      http: { host: '127.0.0.1', port: httpPort },
-    },
-  });
+const nodes = peersOf(layout).map(({ file, ports }) => {
   const samples: Sample[] = [];
-  return { file, ports, samples, sip: new SipServer(sipPort), web: new WebServer(httpPort) };
+  return {
+    file,
+    ports,
+    samples,
+    sip: new SipServer(ports.sipServer),
+    web: new WebServer(ports.webServer),
+  };
 });
-
-const outcomes = new Map<string, number>();
-function record(protocol: string, outcome: Promise<string>): void {
-  void outcome.catch(String).then((text) => {
-    const name = `${protocol} ${text}`;
-    outcomes.set(name, (outcomes.get(name) ?? 0) + 1);
-  });
-}
-
-const anyOf = <Item>(items: readonly Item[]): Item =>
-  items[Math.floor(Math.random() * items.length)]!;
+const allPorts = nodes.map(({ ports }) => ports);
+const outcomes = new Outcomes();
+const attempts: Promise<void>[] = [];
 
 async function offer(durationMs: number, isOverloaded: boolean): Promise<void> {
   for (const { sip, web } of nodes) {
-    sip.serviceMs = isOverloaded ? 200 : 0;
+    sip.serviceMs = isOverloaded ? 100 : 0;
     web.delayMs = isOverloaded ? 1_500 : 0;
   }
   const endMs = performance.now() + durationMs;
   while (performance.now() < endMs) {
-    const { ports } = anyOf(nodes);
-    const transport = anyOf(transports);
-    record(transport, call(transport, ports[transport], anyOf(endings)));
-    record('HTTP', browse(ports.HTTP, Math.random() < 0.2));
+    for (const { traffic, intended, outcome } of visit(layout, allPorts))
+      attempts.push(outcome.catch(String).then((text) => outcomes.add(traffic, intended, text)));
     await delay(1_000 / (isOverloaded ? perSecond.overloaded : perSecond.calm));
   }
 }
 
-const peers = await startPeers(
-  nodes.map(({ file }) => ({ ...file, environment: probeEnvironment })),
-);
+const peers = await startPeers(nodes.map(({ file }) => file));
 const [startMs, startCpuSeconds] = [performance.now(), cpuSeconds([process.pid])];
 const elapsedSeconds = (): number => (performance.now() - startMs) / 1_000;
-console.log('seconds, then for each peer: heap after collection (MiB) / RSS (MiB) / descriptors');
+console.log('seconds, then for each peer: heap (MiB) / buffers (MiB) / RSS (MiB) / descriptors');
 for (let cycle = Math.round((1_000 * seconds) / cycleMs); cycle > 0; cycle--) {
   await offer(overloadMs, true);
   await offer(cycleMs - overloadMs, false);
@@ -94,24 +68,27 @@ for (let cycle = Math.round((1_000 * seconds) / cycleMs); cycle > 0; cycle--) {
   for (const [index, { samples }] of nodes.entries()) {
     const taken = await sample(peers[index]!);
     samples.push(taken);
-    cells.push(`${taken.heapMiB.toFixed(1)} / ${taken.rssMiB.toFixed(0)} / ${taken.descriptors}`);
+    const { heapMiB, buffersMiB, rssMiB, descriptors } = taken;
+    cells.push(
+      [heapMiB.toFixed(1), buffersMiB.toFixed(1), rssMiB.toFixed(0), descriptors].join(' / '),
+    );
   }
   console.log(cells.join('    '));
 }
 
 const cpuPercent = (100 * (cpuSeconds([process.pid]) - startCpuSeconds)) / elapsedSeconds();
 console.log(`The peers and the load used ${cpuPercent.toFixed(1)} % of one core.`);
-for (const name of [...outcomes.keys()].sort()) console.log(`${name}: ${outcomes.get(name) ?? 0}`);
+await Promise.all(attempts);
+const served = outcomes.judge();
+for (const { text } of served) console.log(text);
 const verdicts = nodes.map(({ file, samples }) => ({ name: file.name, ...judge(samples) }));
 for (const { name, text } of verdicts) console.log(`${name}: ${text}`);
 for (const started of peers) await started.stop();
 
-// Memory also stays flat in a cluster that serves nothing.
-const unserved = [...transports, 'HTTP'].filter((name) => !outcomes.has(`${name} completed`));
+const isServed = served.every((verdict) => verdict.isServed);
 const isFlat = verdicts.every((verdict) => verdict.isFlat);
 const isConclusive = seconds >= conclusiveSecondsMin;
-if (unserved.length > 0)
-  console.log(`No result: nothing was completed over ${unserved.join(', ')}.`);
+if (!isServed) console.log('No result: too much of the traffic failed.');
 else if (!isConclusive) console.log(`No result: run for at least ${conclusiveSecondsMin} s.`);
 else console.log(isFlat ? 'Memory is flat.' : 'Memory grows.');
-process.exit(unserved.length > 0 || (isConclusive && !isFlat) ? 1 : 0);
+process.exit(!isServed || (isConclusive && !isFlat) ? 1 : 0);

@@ -8,9 +8,9 @@ process.on('SIGURG', () => {
   // The second collection frees what the finalizers of the first one have released.
   globalThis.gc?.();
   globalThis.gc?.();
-  const { heapUsed, external, rss } = process.memoryUsage();
+  const { heapUsed, external, arrayBuffers, rss } = process.memoryUsage();
   // At a low load, V8 keeps optimizing further functions for an hour. That code is no leak.
   const code = getHeapCodeStatistics();
   const codeBytes = code.code_and_metadata_size + code.bytecode_and_metadata_size;
-  console.log(`memory ${heapUsed + external - codeBytes} ${rss}`);
+  console.log(`memory ${heapUsed + external - codeBytes} ${rss} ${arrayBuffers}`);
 });

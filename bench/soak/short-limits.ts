@@ -2,15 +2,18 @@
  * Preloaded into each peer of the soak test. With the real limits, bounded tables fill for hours, which looks like a
  * leak. These limits let them reach their steady size in the first third of a run.
  */
-import { leaseLimits } from '../../src/affinity/limits.ts';
+import { leaseLimits, registrationLimits } from '../../src/affinity/limits.ts';
 import { keyLimits } from '../../src/base/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
 import { overviewLimits } from '../../src/status/limits.ts';
 import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
 import { httpLimits } from '../../src/http/limits.ts';
+import { applicationLimits } from '../../src/module/limits.ts';
 import { windowLimits } from '../../src/overload/limits.ts';
+import { sessionLimits } from '../../src/replication/limits.ts';
 import { stampLimits } from '../../src/routing/limits.ts';
-import { forwardingLimits, slowLinkLimits } from '../../src/sip-proxy/limits.ts';
+import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
+import { forwardingLimits, pipelineLimits, slowLinkLimits } from '../../src/sip-proxy/limits.ts';
 import { transactionLimits } from '../../src/sip/limits.ts';
 
 function override<Limits extends object>(
@@ -31,6 +34,7 @@ override(leaseLimits, {
   // After a stall, a peer allocates a table of this size at once. The real size takes 4 MiB.
   keysMax: 16_384,
 });
+override(applicationLimits, { sessionIdleMs: 45_000, sessionAfterCallMs: 30_000 });
 override(overviewLimits, { historyMs: 120_000 });
 
 // These caches evict entries when they are full.
@@ -41,4 +45,9 @@ override(slowLinkLimits, { lookupsRemembered: 128 });
 override(httpLimits, { digestsOfCandidatesMax: 128 });
 override(windowLimits, { sipRequestsMax: 512 });
 override(transactionLimits, { invitesRemembered: 256, othersRemembered: 256 });
+override(sessionLimits, { tombstonesMax: 256 });
+override(leaseLimits, { relayedKeysMax: 128 });
+override(registrationLimits, { pendingMax: 128 });
+override(banLimits, { attemptsMax: 256 });
+override(pipelineLimits, { returnableRequestsMax: 32 });
 override(traceLimits, { callsKept: 512, requestsKept: 512, httpRequestsKept: 512 });

@@ -1,9 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { header, headers, responseTo, serialize, uriOf } from './sip-text.ts';
-
-const ringMs = 200;
-/** The time after which the server ends a call itself, as a session timer would for an abandoned call. */
-const callMsMax = 6_000;
+import { callMsMax, ringMs } from './times.ts';
 
 /** A SIP server on UDP with one worker, which serves requests in the order of their arrival. */
 export class SipServer {
@@ -58,8 +55,10 @@ export class SipServer {
   }
 
   #respond(request: string, status: number, peerPort: number): void {
-    const contact = `Contact: <sip:server@127.0.0.1:${this.#port}>`;
-    this.#socket.send(responseTo(request, status, [contact]), peerPort, '127.0.0.1');
+    const contact = request.startsWith('REGISTER')
+      ? header(request, 'Contact')
+      : `<sip:server@127.0.0.1:${this.#port}>`;
+    this.#socket.send(responseTo(request, status, [`Contact: ${contact}`]), peerPort, '127.0.0.1');
   }
 
   #bye(invite: string): string {

@@ -1,0 +1,68 @@
+import { join } from 'node:path';
+import { peer, portsOf, type PeerFile } from '../peers.ts';
+import { probeEnvironment } from './memory.ts';
+import { transports, type Transport } from './sip-connection.ts';
+
+export const layouts = ['sidecar', 'module', 'remote'] as const;
+export type Layout = (typeof layouts)[number];
+
+/** The ports of one peer's listeners, and of one SIP server and one web server. */
+export type Ports = Readonly<Record<Transport | 'HTTP' | 'sipServer' | 'webServer', number>>;
+
+const host = '127.0.0.1';
+
+const backends: Readonly<Record<Layout, (own: Ports, all: readonly Ports[]) => object>> = {
+  sidecar: ({ sipServer, webServer }) => ({
+    application: {
+      kind: 'upstream',
+      sip: { host, port: sipServer },
+      http: { host, port: webServer },
+    },
+  }),
+  module: () => ({
+    application: { kind: 'embedded', module: join(import.meta.dirname, 'module.ts') },
+  }),
+  remote: (_own, all) => ({
+    instances: {
+      list: all.map(({ sipServer, webServer }, index) => ({
+        name: `server-${index + 1}`,
+        sip: `${host}:${sipServer}`,
+        http: `${host}:${webServer}`,
+      })),
+    },
+  }),
+};
+
+/** Returns the three peers of a layout. Each layout has its own ports, so that all can run at once. */
+export function peersOf(layout: Layout): { file: PeerFile; ports: Ports }[] {
+  const firstPort = 26_000 + 100 * layouts.indexOf(layout);
+  const all = [0, 1, 2].map((index) => portsFrom(portsOf(firstPort, index).outside));
+  return all.map((ports, index) => {
+    const file = peer(`peer-${index + 1}`, index, firstPort, {
+      sip: {
+        publicAddress: `${host}:${portsOf(firstPort, 0).outside}`,
+        listeners: transports.map((name) => ({ transport: name.toLowerCase(), port: ports[name] })),
+        internal: { port: portsOf(firstPort, index).internal },
+      },
+      http: { listeners: [{ port: ports.HTTP }] },
+      rules: { file: join(import.meta.dirname, 'rules.xml') },
+      ...backends[layout](ports, all),
+    });
+    const environment = {
+      ...probeEnvironment,
+      SOAK_CALLEE: `sip:callee@${host}:${ports.sipServer}`,
+    };
+    return { file: { ...file, environment, usesAllCores: true }, ports };
+  });
+}
+
+function portsFrom(first: number): Ports {
+  return {
+    UDP: first,
+    TCP: first,
+    WS: first + 1,
+    HTTP: first + 2,
+    sipServer: first + 3,
+    webServer: first + 4,
+  };
+}
