@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
+import { ownLevel } from '../../src/cluster/features.ts';
+import { lockName } from '../../src/io/state/folder-lock.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { browse } from '../support/http-browse.ts';
 import {
@@ -12,11 +14,13 @@ import {
   startSprayer,
   type PeerProcess,
 } from '../support/peers.ts';
+import { openUdpCaller, type Call } from '../support/sip-caller.ts';
 import { startSipp, type SippProcess } from '../support/sipp-process.ts';
 import { StarvationWatch } from '../support/starvation.ts';
 import { suite } from '../support/suite.ts';
 import { requireTool } from '../support/tools.ts';
-import { installRelease, plantLaterVersion, releases } from '../support/versions.ts';
+import { installRelease, plantLaterVersion, releaseLevels, releases } from '../support/versions.ts';
+import { asked } from '../support/waiting.ts';
 
 /** At twenty a second: far more than peers need to find each other. */
 const looksMax = 800;
@@ -29,6 +33,8 @@ const rules = readFileSync(join(import.meta.dirname, '../../dcr-examples/confere
 /** What is read of `/status`, which all versions answer. */
 interface Status {
   readonly state: string;
+  /** The first release does not report its cluster protocol level. */
+  readonly level?: number;
   readonly clusterState: { readonly digest: string };
   readonly rules: { readonly source: string };
   readonly ring: {
@@ -36,6 +42,13 @@ interface Status {
   };
   readonly members: readonly { readonly state: string; readonly link?: string }[];
   readonly counters: Readonly<Record<string, Readonly<Record<string, number>>>>;
+}
+
+interface SavedData {
+  readonly name: string;
+  readonly dataDir: string;
+  /** The digest of the cluster state in the folder. */
+  readonly digest: string;
 }
 
 async function statusOf({ admin }: PeerProcess): Promise<Status> {
@@ -122,6 +135,19 @@ class MixedCluster {
     }
   }
 
+  async reachLevel(expected: number): Promise<void> {
+    await asked(async () => (await this.statuses()).every(({ level }) => level === expected));
+  }
+
+  /** Copies the data folder of a peer whose last order has been confirmed, and therefore saved. */
+  async copyData(name: string): Promise<SavedData> {
+    const dataDir = mkdtempSync(join(this.#data, 'copy-'));
+    const filter = (path: string): boolean => !path.endsWith(lockName);
+    cpSync(join(this.#data, name), dataDir, { recursive: true, filter });
+    const { clusterState } = await statusOf(this.peers.get(name)!);
+    return { name, dataDir, digest: clusterState.digest };
+  }
+
   /** What an operator decides through one of the peers. */
   async order(name: string, path: string, body: string): Promise<void> {
     const peer = this.peers.get(name)!;
@@ -144,6 +170,8 @@ async function underLoad(
   ];
   // A 180 behind its 200 is no fault, on the way of a repeated INVITE, nor a 487 again whose ACK was late.
   const lenient = ['-m', '9999', '-default_behaviors', 'all,-abortunexp'];
+  // Six drains can take longer than the default lifetime of a SIPp process.
+  const lifetime = ['-timeout', '600'];
   // What peers do for the first time takes them so long that phones repeat their requests.
   for (const [scenario] of load) {
     const warmUp = await startSipp(t, { scenario, target, args: ['-r', '10', '-m', '30'] });
@@ -152,7 +180,7 @@ async function underLoad(
   const starvation = new StarvationWatch(t);
   const sipps: SippProcess[] = [];
   for (const [scenario, args] of load)
-    sipps.push(await startSipp(t, { scenario, target, args: [...args, ...lenient] }));
+    sipps.push(await startSipp(t, { scenario, target, args: [...args, ...lenient, ...lifetime] }));
   let isOver = false;
   t.after(() => {
     isOver = true;
@@ -165,12 +193,14 @@ async function underLoad(
   const visitors = Array.from({ length: 6 }, () => browse(`http://${http}`, count));
   while (requests < warmUpRequests) await pause(50);
   await work();
+  const hasLoadLasted = sipps.every((sipp) => !sipp.hasEnded());
   isOver = true;
   const outcomes = await Promise.all(sipps.map((sipp) => sipp.finish()));
   const faults = (await Promise.all(visitors)).flat();
   const calls = outcomes.map(({ failed, calls: all }) => `${failed} of ${all}`).join(' and ');
   t.diagnostic(`${calls} calls failed, ${faults.length} of ${requests} requests`);
   starvation.judge(t, () => {
+    assert.ok(hasLoadLasted, 'SIPp ended before the last peer was replaced');
     assert.deepEqual(faults, []);
     for (const { failed, successful, complaints } of outcomes) {
       assert.equal(failed, 0, complaints);
@@ -194,6 +224,41 @@ async function assertAgreement(cluster: MixedCluster): Promise<void> {
     assert.equal(ring.members.find(({ name }) => name === 'peer-2')?.weight, 2);
   }
   assert.deepEqual(await violations(cluster), [0, 0, 0]);
+}
+
+/** Starts a peer without seeds, because in a cluster the other peers would make up for a folder that it cannot read. */
+async function assertReadable(
+  t: TestContext,
+  { name, dataDir, digest }: SavedData,
+  program: string | undefined,
+): Promise<void> {
+  const application = { kind: 'embedded', module: 'demo' };
+  const peer = await startPeerProcess(t, name, { application, dataDir }, program);
+  const status = await statusOf(peer);
+  assert.deepEqual([status.rules.source, status.clusterState.digest], ['cluster', digest]);
+  await endPeerProcess(peer);
+}
+
+/** Replaces all peers in turn, during calls that begin before the first replacement and end after the last. */
+async function replaceAllDuringCalls(
+  t: TestContext,
+  cluster: MixedCluster,
+  program: string | undefined,
+  level: number,
+): Promise<void> {
+  const caller = await openUdpCaller(t);
+  const addressOf = (at: number): string => cluster.peers.get(names[at % names.length]!)!.sip.udp;
+  const calls: Call[] = [];
+  await asked(async () => {
+    calls.push(await caller.call(`${level}00${calls.length}`, addressOf(calls.length)));
+    return names.every((name) => calls.some(({ instance }) => instance === name));
+  });
+  for (const name of names) await cluster.replace(name, program);
+  await cluster.reachLevel(level);
+  for (const [at, call] of calls.entries()) {
+    const { status } = await caller.within(call, 'BYE', addressOf(at + 1));
+    assert.equal(status, 200, `a call that began at ${call.instance} was lost`);
+  }
 }
 
 describe('peers of several versions', () => {
@@ -230,12 +295,33 @@ describe('peers of several versions', () => {
         await cluster.replace('peer-2', undefined);
         await cluster.order('peer-3', '/policy', '{"algorithm":"round-robin"}');
         await cluster.replace('peer-3', undefined);
-        const rolledBack = release === releases.at(-1) ? names : ['peer-2'];
-        for (const name of rolledBack) await cluster.replace(name, released);
+        await cluster.reachLevel(ownLevel);
+        await cluster.replace('peer-2', released);
       });
       await assertAgreement(cluster);
     });
   }
+
+  it('keep their calls and data folders when all are upgraded from the newest release and rolled back', async (t) => {
+    if (!requireTool('sipp', t)) return;
+    const release = releases.at(-1)!;
+    const released = await installRelease(t, release);
+    if (released === undefined) return;
+    const cluster = await MixedCluster.start(t, [released, released, released]);
+    await cluster.order('peer-1', '/rules', rules);
+    await cluster.order('peer-1', '/instances/peer-2', '{"weight":1.5}');
+    await assertReadable(t, await cluster.copyData('peer-1'), undefined);
+    let upgraded: SavedData | undefined;
+    await underLoad(t, cluster, async () => {
+      await replaceAllDuringCalls(t, cluster, undefined, ownLevel);
+      await cluster.order('peer-1', '/instances/peer-2', '{"weight":2}');
+      await cluster.order('peer-1', '/policy', '{"algorithm":"round-robin"}');
+      upgraded = await cluster.copyData('peer-1');
+      await replaceAllDuringCalls(t, cluster, released, releaseLevels[release]!);
+    });
+    await assertAgreement(cluster);
+    await assertReadable(t, upgraded!, released);
+  });
 
   it('are one cluster with a later one, which says what this version does not know', async (t) => {
     if (!requireTool('sipp', t)) return;
