@@ -483,9 +483,12 @@ export class ClusterNode {
       ),
     );
     this.world.rules.membersChanged(
-      living
-        .filter(({ announced }) => announced.status === 'ready')
-        .map(({ name, announced: { epoch, rulesDigest: rules } }) => ({ name, epoch, rules })),
+      living.map(({ name, announced: { epoch, status, rulesDigest: rules } }) => ({
+        name,
+        epoch,
+        status,
+        rules,
+      })),
     );
   }
 }

@@ -105,7 +105,7 @@ export interface Rules {
   readonly digest: string;
   status(): { readonly isOverdue: boolean };
   activate(clusterRules: string | undefined): void;
-  membersChanged(ready: readonly RulesRunner[]): void;
+  membersChanged(living: readonly RulesRunner[]): void;
   numberKnown(number: string): Promise<void>;
 }
 

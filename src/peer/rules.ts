@@ -263,10 +263,10 @@ export class PeerRules {
     );
   }
 
-  /** @param ready the live members that are ready, including this peer if it is */
-  membersChanged(ready: readonly RulesRunner[]): void {
+  /** @param living the live members, including this peer */
+  membersChanged(living: readonly RulesRunner[]): void {
     const wasMixed = this.#agreement.verdict.odd.length > 0;
-    this.#agreement.update(this.digest, ready, this.#clusterDigest, now());
+    this.#agreement.update(this.digest, living, this.#clusterDigest, now());
     const { clusters, odd } = this.#agreement.verdict;
     // Peers activate new rules one after another, so a brief mismatch is not worth a warning.
     if (odd.length > 0 && !wasMixed)
@@ -313,7 +313,7 @@ export class PeerRules {
     this.#options.counters.count('rules', 'mixed');
     this.#options.log.warn(
       { clusters, odd, own: this.digest, graceMs },
-      'rule mismatch: some peers use different rules from the rest of the cluster and will report not ready after cluster.mixedRulesGraceMs; give all peers the same rules',
+      'rule mismatch: some peers use different rules from the rest of the cluster and may report not ready after cluster.mixedRulesGraceMs; give all peers the same rules',
     );
   }
 

@@ -150,6 +150,16 @@ describe('the rules that a peer runs', () => {
     });
   });
 
+  it('are compared among peers that have only remote servers, which stay ready', (t) => {
+    const { side } = given(t, undefined);
+    const peers = Object.entries({ a: 'none', b: 'others', c: 'others' });
+    side.membersChanged(
+      peers.map(([name, rules]) => ({ name, epoch: 1, status: 'disabled', rules })),
+    );
+    const { clusters, odd, isOverdue } = side.status();
+    assert.deepEqual([clusters, odd, isOverdue], ['others', ['a'], false]);
+  });
+
   it('are told to differ once when that lasts, and to be the same again', (t) => {
     t.mock.timers.enable({ apis: ['setTimeout'] });
     let nowMs = 0;
@@ -173,7 +183,7 @@ describe('the rules that a peer runs', () => {
     assert.equal(counters.get('rules', 'mixed'), 1);
     side.membersChanged([same]);
     assert.deepEqual(lines, [
-      'rule mismatch: some peers use different rules from the rest of the cluster and will report not ready after cluster.mixedRulesGraceMs; give all peers the same rules',
+      'rule mismatch: some peers use different rules from the rest of the cluster and may report not ready after cluster.mixedRulesGraceMs; give all peers the same rules',
       'all peers run the same rules again',
     ]);
   });

@@ -1,3 +1,4 @@
+import type { InstanceStatus } from '../view/index.ts';
 import { compareText } from './entry.ts';
 import { mostCommon } from './majority.ts';
 
@@ -6,6 +7,8 @@ export interface RulesRunner {
   readonly name: string;
   /** The start time of the member's process, in seconds. */
   readonly epoch: number;
+  /** A peer that has only remote servers is always `disabled`. The default is `ready`. */
+  readonly status?: InstanceStatus;
   /** The announced digest of the member's rules, or undefined if it announces none. */
   readonly rules: string | undefined;
 }
@@ -59,19 +62,21 @@ export class RulesAgreement {
   }
 
   /**
-   * Determines the cluster's rules again and compares this peer's rules with them.
+   * Determines the cluster's rules again and compares this peer's rules with them. Peers that have only remote servers are
+   * compared if no member is ready. A difference among them is reported, but takes none of them out of service.
    *
    * @param own announced digest of the rules that this peer runs
    */
   update(
     own: string,
-    ready: readonly RulesRunner[],
+    living: readonly RulesRunner[],
     clusterDigest: string | undefined,
     nowMs: number,
   ): void {
-    this.#verdict = judgeRules(ready, clusterDigest);
+    const { ready, disabled = [] } = Object.groupBy(living, ({ status = 'ready' }) => status);
+    this.#verdict = judgeRules(ready ?? disabled, clusterDigest);
     const { clusters } = this.#verdict;
-    const isOdd = clusters !== undefined && clusters !== own;
+    const isOdd = ready !== undefined && clusters !== undefined && clusters !== own;
     this.#oddSinceMs = isOdd ? Math.min(this.#oddSinceMs, nowMs) : Infinity;
   }
 
