@@ -89,6 +89,12 @@ describe('Listeners in the --settings of sailring init', () => {
       assert.deepEqual(site.listeners(host), usualListeners('198.51.100.10'));
   });
 
+  it('cause a warning if the generated sprayer cannot reach them', async () => {
+    const settings = new ManualPage('deploy/sprayer.md').file('settings.yaml');
+    const printed = await new Site().init(`${sprayed} --front-end nftables`, settings);
+    assert.match(printed, /warning: .* do not use them with direct server return/u);
+  });
+
   it('add the ports for ACME to the firewall and the sprayer', async () => {
     const site = await siteOf(`${sprayed} --front-end nftables`);
     const settings = new ManualPage('guides/tls.md').file('settings.yaml');

@@ -49,6 +49,7 @@ export function gaps(host: ResolvedHost, site: Site, folder: string): string[] {
       (admin.readToken === undefined || isStandIn(admin.readToken)) &&
       'has no admin.readToken that init can read, so Prometheus will get 401; set that key, and write its value to sailring-token',
     publicPortGap(host, site),
+    directReturnGap(host, site),
   ].filter((text) => text !== false);
 }
 
@@ -60,6 +61,16 @@ function publicPortGap({ config: { sip } }: ResolvedHost, { setUp }: Site): stri
     sip.listeners.length > 0 &&
     sip.listeners.every((listener) => listener.port !== port) &&
     `has no SIP listener on the public port ${port}; forward that port to ${sip.listeners[0]!.port}, or change sip.listeners`
+  );
+}
+
+function directReturnGap({ address, config }: ResolvedHost, { setUp }: Site): string | false {
+  const virtual = parseHostPort(setUp.publicAddress ?? '')?.host ?? address;
+  return (
+    setUp.frontEnd !== undefined &&
+    virtual !== address &&
+    [...config.sip.listeners, ...config.http.listeners].some((it) => it.address === virtual) &&
+    `listens on ${virtual}, but the files for ${setUp.frontEnd} send traffic to each host's own address; do not use them with direct server return`
   );
 }
 

@@ -92,7 +92,7 @@ const listener = z
     advertise: z
       .exactOptional(advertisedAddress)
       .describe(
-        '`host:port` that Record-Route and Path show for this listener. Defaults to the host of `sip.publicAddress`, or else the listen address. Write `tls:host:port` or `wss:host:port` when TLS is terminated in front of the peer.',
+        '`host:port` that Record-Route and Path show for this listener. UDP and TCP default to `sip.publicAddress` with its port, so set this for a second public port. Other transports default to its host with their own port. Without that key, the default is the listen address. Write `tls:host:port` or `wss:host:port` when TLS is terminated in front of the peer.',
       ),
     media: mediaSetting(
       "this listener's clients",
