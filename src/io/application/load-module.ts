@@ -22,7 +22,16 @@ export async function loadModule(path: string): Promise<CreateApplication> {
   if (typeof create !== 'function') {
     throw new Error(`The application module ${path} exports no function createApplication`);
   }
-  return create as CreateApplication;
+  return async (context) => {
+    try {
+      return await (create as CreateApplication)(context);
+    } catch (cause) {
+      const details = (cause instanceof Error && cause.stack) || String(cause);
+      throw new Error(`The application module ${path} failed in createApplication: ${details}`, {
+        cause,
+      });
+    }
+  };
 }
 
 /** Node only strips the types, so two kinds of import fail that a TypeScript compiler accepts. */
