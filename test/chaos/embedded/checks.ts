@@ -68,8 +68,16 @@ function* checkSetup(call: CallOperation, records: Records): Generator<Finding> 
   else if (failure) yield finding('new-call-fails', call, `was not bridged: ${failure.details}`);
   else if (rangMs - fromMs - beforeMs > waitMsMax)
     yield finding('new-call-waits', call, `did not ring for ${Math.round(rangMs - fromMs)} ms`);
-  else if ([...call.call.dialogs.values()].some(({ endedAtMs = Infinity }) => endedAtMs < endedMs))
+  else yield* checkAnswers(call);
+}
+
+/** A caller keeps its first answer, and hangs up any further one itself (RFC 3261 section 13.2.2.4). */
+function* checkAnswers(call: CallOperation): Generator<Finding> {
+  const [kept, surplus] = call.call.dialogs.values();
+  if ((kept?.endedAtMs ?? Infinity) < call.endedMs)
     yield finding('live-call-hung-up', call, 'ended before a party hung up');
+  if ((surplus?.endedAtMs ?? Infinity) < call.endedMs)
+    yield finding('answered-twice', call, 'was answered twice');
 }
 
 function* checkEnd(call: CallOperation, records: Records): Generator<Finding> {

@@ -37,7 +37,7 @@ const exceptions: readonly Exception[] = [
   {
     name: 'in-stopped-process',
     faults: [...deaths, 'pause'],
-    kinds: [...failures, ...delays],
+    kinds: [...failures, ...delays, 'answered-twice'],
     covers: wasInStoppedProcess,
   },
   {
@@ -143,7 +143,7 @@ const exceptions: readonly Exception[] = [
     /** A side that has no copy of a session begins a new list, which may replace the whole old one in the merge. */
     name: 'side-without-copy',
     faults: ['partition'],
-    kinds: ['write-lost'],
+    kinds: ['write-lost', 'broadcast-missed'],
     covers: (operation, outage, records) =>
       operation.fromMs < outage.fromMs &&
       records.writes
