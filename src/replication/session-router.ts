@@ -368,6 +368,8 @@ export class SessionRouter {
   #mayHaveLost(envelope: Envelope): boolean {
     const { keyDigest: key, ringVersion, pool = defaultPool } = envelope;
     const { store } = this;
+    // Most requests have a known session, and need not pay for the lookup on the ring below.
+    if (store.whereIs(key) !== undefined) return false;
     const { view } = this.#options.cluster;
     const { instances, convergingUntilMs } = view;
     const nowMs = this.#time.now();
