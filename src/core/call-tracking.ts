@@ -39,6 +39,8 @@ export class CallTracking {
   #absent: readonly string[] = [];
   /** The instances whose SIP port is closed, if this peer has recorded that. */
   readonly #closed = new Set<string>();
+  /** For each instance whose SIP port is closed, the time at which this peer first found it so. */
+  readonly #closedSinceMs = new Map<string, number>();
 
   constructor(node: TrackingNode) {
     const { clock } = node.world;
@@ -84,9 +86,20 @@ export class CallTracking {
    * its calls. A firewall can look the same to one host, so a second one must confirm it if there is any.
    */
   healthChanged(instance: string): void {
-    const closedPort = this.#node.world.sipServers?.closedPortOf(instance);
-    if (closedPort === undefined) this.#closed.delete(instance);
-    else if (!this.#closed.has(instance)) this.#recordClosed(instance, closedPort);
+    const { sipServers, clock } = this.#node.world;
+    const closedPort = sipServers?.closedPortOf(instance);
+    if (closedPort === undefined) {
+      this.#closed.delete(instance);
+      this.#closedSinceMs.delete(instance);
+      return;
+    }
+    if (!this.#closedSinceMs.has(instance)) this.#closedSinceMs.set(instance, clock.now());
+    if (!this.#closed.has(instance)) this.#recordClosed(instance, closedPort);
+  }
+
+  /** Returns the time since this peer found the port of an instance closed, or Infinity if the port counts as open. */
+  sinceClosedMs(instance: string): number {
+    return this.#node.world.clock.now() - (this.#closedSinceMs.get(instance) ?? -Infinity);
   }
 
   /** Confirms another host's report of a closed port, or tests that port, because an idle peer would not notice. */
@@ -153,8 +166,8 @@ export class CallTracking {
     const { instances } = view();
     this.#timer.set(world.clock.now() + callCountLimits.reportIntervalMs);
     tracker.retain((name) => instances.has(name));
-    for (const names of [this.#down, this.#closed])
-      for (const name of names) if (!instances.has(name)) names.delete(name);
+    for (const names of [this.#down, this.#closed, this.#closedSinceMs])
+      for (const name of names.keys()) if (!instances.has(name)) names.delete(name);
     if (!sharesTables(view())) return;
     for (const { name, applications } of instances.values())
       if (applications.length > 0 && tables.owns(name)) tracker.history.renew(name);

@@ -291,6 +291,7 @@ export class Recovery implements SipFeature {
       testPort: (instance) => world.sipServers?.testPort(instance),
       signsOfLife: (instance) => world.sipServers?.signsOfLife(instance),
       isPortClosed: (instance) => world.sipServers?.closedPortOf(instance) !== undefined,
+      sinceClosedMs: (instance) => this.#node.tracking.sinceClosedMs(instance),
       isSidecar: (instance) => linkOf(instance) !== undefined,
       isSuspect: (instance) => {
         const health = world.sipServers?.healthOf(instance);

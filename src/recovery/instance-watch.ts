@@ -181,7 +181,7 @@ export class InstanceWatch {
 
   /** Takes the calls of a dead server for lost, those of one routing key together. */
   #judge(isInDoubt: boolean): void {
-    const { clock, calls, tracker } = this.#parts;
+    const { clock, calls, senses } = this.#parts;
     const nowMs = clock.now();
     if (!isInDoubt || nowMs - this.#searchedAtMs < recoveryLimits.checkMs) return;
     const silence = this.#standing.isSilent ? 'silent' : undefined;
@@ -189,8 +189,7 @@ export class InstanceWatch {
     if (loss === undefined) return;
     this.#searchedAtMs = nowMs;
     // A port counts as closed until the next probe, so a later call may belong to the restarted server.
-    const closedMs = tracker.history.sinceRestartMs(this.#instance) || Infinity;
-    const ageMsMin = Math.min(recoveryLimits.settledMs, closedMs);
+    const ageMsMin = Math.min(recoveryLimits.settledMs, senses.sinceClosedMs(this.#instance));
     const lost = [...calls.of(this.#instance)].filter(
       (call) => call.byes === undefined && calls.ageMs(call) > ageMsMin,
     );

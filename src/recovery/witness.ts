@@ -31,6 +31,8 @@ export interface Senses {
   /** Sends a keep-alive, which fails if the server's port is closed. */
   testPort(instance: string): void;
   isPortClosed(instance: string): boolean;
+  /** Returns the time since the port was found closed, or Infinity if it counts as open. */
+  sinceClosedMs(instance: string): number;
   /** Returns undefined if this peer cannot send to the server. */
   signsOfLife(instance: string): SignsOfLife | undefined;
   /** Whether the health checks find fault with the server, or its own peer has no link. */

@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { RecoverySite } from './recovery-site.ts';
+
+for (const [name, peers] of [
+  ['a single peer', 1],
+  ['the survivor of two peers', 2],
+] as const)
+  it(`${name} ends the calls that began just before a quick restart of their server`, () => {
+    const keys = { health: { probeCalls: false } };
+    const rig = new RecoverySite({ peers, remoteServers: 1, lostCalls: 'hang-up', keys });
+    if (peers === 2) rig.site.killPeer('p2', 'process');
+    rig.run(15_000);
+    rig.conference(1);
+    const answered = rig.phone('answered').call('sip:room1@example.com');
+    rig.run(100);
+    rig.behaviour = () => ({ ringMs: 60_000 });
+    const ringing = rig.phone('ringing').call('sip:room1@example.com');
+    rig.run(200);
+    rig.crash('s1');
+    rig.run(1_200);
+    rig.restart('s1');
+    rig.servers.get('s1')!.call(`sip:callee@${rig.phone('callee').address}`);
+    rig.run(5_000);
+    assert.deepEqual([rig.dialogOf(answered).endedBy, ringing.status], ['remote-bye', 500]);
+  });
