@@ -80,7 +80,9 @@ describe('the chaos test', { skip: isPartial }, () => {
   const isRepair = (text: string): boolean => /"(?:totals|buckets)":/u.test(text);
 
   it('fails if the repair of the tables is switched off, and finds the fault that matters', async () => {
-    assert.deepEqual((await simulate(history)).violations, []);
+    const { violations, callIds, evidence } = await simulate(history);
+    assert.deepEqual(violations, []);
+    assert.ok(callIds.length < evidence.workload.calls.length, 'the calls of the checks count');
     const failed = await simulate({ ...history, losesFrame: isRepair });
     const kinds = failed.violations.map(({ kind }) => kind);
     assert.ok(kinds.includes('tables-differ'), kinds.join());

@@ -30,6 +30,10 @@ describe('a series of the release gate', () => {
     assert.equal(seriesWith('live-call-hung-up').passes, false);
   });
 
+  it('fails without a seed, as after a mistyped SAILRING_CHAOS_SEEDS', () => {
+    assert.equal(new Series(1).passes, false);
+  });
+
   it('counts each harmed call once, also if an exception covers it', () => {
     const series = new Series(0);
     const missed = (callId: string) => ({ kind: 'bye-missed', text: '', callId }) as const;

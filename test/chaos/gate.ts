@@ -32,9 +32,8 @@ export class Series {
   }
 
   get passes(): boolean {
-    return (
-      this.#prohibitedCount === 0 && this.#failedCount <= this.#failedShareMax * this.#seedCount
-    );
+    if (this.#seedCount === 0 || this.#prohibitedCount > 0) return false;
+    return this.#failedCount <= this.#failedShareMax * this.#seedCount;
   }
 
   /** @param label begins the lines of this history's violations */

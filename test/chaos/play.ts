@@ -154,11 +154,17 @@ export async function play(
   await rig.pass(recoveryMs - recoveryMs / 5);
   rig.journal.registeredAtMs = rig.deployment.nowMs;
   const evidence: Evidence = { rig, workload, nemesis, insight };
+  const placedCount = workload.calls.length;
   const judged: Violation[] = [];
   for await (const violation of check(evidence)) judged.push(judge(violation, evidence));
   const trace = (callId: string): string => rig.journal.describeCall(callId);
   const { outages } = nemesis;
-  return { history, evidence, outages, ...verdictsOf(judged), ...callsOf(evidence), trace };
+  const calls = callsOf(evidence);
+  // The checks place their calls in a healed cluster, so the unharmed ones would lower the rate of harm.
+  const callIds = calls.callIds.filter(
+    (id, index) => index < placedCount || judged.some(({ callId }) => callId === id),
+  );
+  return { history, evidence, outages, ...verdictsOf(judged), ...calls, callIds, trace };
 }
 
 export async function simulate(history: History): Promise<ServerOutcome> {

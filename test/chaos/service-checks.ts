@@ -25,6 +25,8 @@ export function* serviceViolations(evidence: Evidence): Iterable<Violation> {
 export function callsOf(evidence: Evidence): Pick<Outcome, 'callIds' | 'lostWithServer'> {
   const { workload } = evidence;
   const lost = workload.calls.filter((call) => {
+    const { status } = call.call;
+    if (status !== 200 && status !== 487 && hasLostServer(call, evidence)) return true;
     const legs = workload.legsOf(call);
     const dialogs = [...call.call.dialogs.values(), ...legs.map(({ dialog }) => dialog)];
     const crashes = dialogs.filter(({ endedBy }) => endedBy === 'crash');
