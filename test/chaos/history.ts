@@ -70,6 +70,8 @@ export interface Choices {
   readonly furtherKinds?: readonly (readonly FaultKind[])[];
   /** Whether some histories have servers on 127.0.0.1, some a pause of 12 to 40 s, and some resume points. */
   readonly hasVariants?: boolean;
+  /** Set if no history has `health.probeCalls`. */
+  readonly isUnprobed?: true;
   readonly busyMs: number;
 }
 

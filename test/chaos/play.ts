@@ -70,6 +70,7 @@ export const simulatedChoices: Choices = {
 /** Half of these sites have the most common clients, which use UDP behind a per-flow sprayer. */
 export const coreChoices: Choices = {
   ...simulatedChoices,
+  isUnprobed: true,
   rows: simulatedChoices.rows
     .map(withoutOptInFeatures)
     .flatMap((row): Row[] => [row, { ...row, transport: 'udp', sprayer: 'per-flow' }]),
@@ -112,16 +113,21 @@ export function selectedHistory(
       : [rowNamed(rowName)];
   assert.ok(rows.length > 0, `no row has ${JSON.stringify(wanted)}; see test/scenarios/options.ts`);
   const history = historyOf(seed, { ...choices, rows });
-  // Only a probe finds a call whose parties have vanished, that has ended in a long outage, or whose server is back in seconds.
-  const needsProbes =
-    history.lull !== undefined ||
-    history.faults.some(
+  const isUnprobed = choices.isUnprobed ?? (seed % 4 === 3 && !needsProbes(history));
+  return { ...withSelectedFaults(history), isUnprobed };
+}
+
+/** Only a probe finds a call whose parties have vanished, that has ended in a long outage, or whose server is back in seconds. */
+function needsProbes({ lull, faults }: History): boolean {
+  return (
+    lull !== undefined ||
+    faults.some(
       ({ kind, forMs }) =>
         kind === 'vanish' ||
         kind === 'power-cut' ||
         (kind === 'server-crash' && forMs < unnoticedMsMax),
-    );
-  return { ...withSelectedFaults(history), isUnprobed: seed % 4 === 3 && !needsProbes };
+    )
+  );
 }
 
 export function withSelectedFaults(history: History): History {
@@ -156,7 +162,10 @@ export async function play(
   const evidence: Evidence = { rig, workload, nemesis, insight };
   const placedCount = workload.calls.length;
   const judged: Violation[] = [];
-  for await (const violation of check(evidence)) judged.push(judge(violation, evidence));
+  const mayCountEndedCalls =
+    history.isUnprobed === true && history.faults.length > 1 && needsProbes(history);
+  for await (const violation of check(evidence, mayCountEndedCalls))
+    judged.push(judge(violation, evidence));
   const trace = (callId: string): string => rig.journal.describeCall(callId);
   const { outages } = nemesis;
   const calls = callsOf(evidence);

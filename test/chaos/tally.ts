@@ -71,11 +71,11 @@ for (const history of histories) {
   const outcome = await outcomeOf(history);
   const kinds = new Set(outcome.violations.map(({ kind }) => kind));
   series.add(outcome, labelOf(history));
-  const file = history.module === undefined && !options.single ? 'chaos.test.ts' : undefined;
+  if (kinds.size > 0) console.log(`Seed ${history.seed} has ${[...kinds].join(', ')}.`);
   for (const kind of shown.filter((it) => kinds.has(it)))
-    console.log(`${report(await shrink(outcome, kind), file)}\n`);
+    console.log(`${report(await shrink(outcome, kind))}\n`);
   if (options.trace !== undefined) console.log(outcome.trace(options.trace));
-  else if (options.seed !== undefined && shown.length === 0) console.log(report(outcome, file));
+  else if (options.seed !== undefined && shown.length === 0) console.log(report(outcome));
 }
 
 console.log(series.describe());

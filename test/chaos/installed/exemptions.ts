@@ -6,7 +6,6 @@ import type { Evidence, Suspect, Violation } from '../evidence.ts';
 import { peerEnds, type Outage } from '../faults.ts';
 import { resetMs } from '../reasons/circumstances.ts';
 import { onlyConnection } from '../reasons/only-connection.ts';
-import { onlyCopy } from '../reasons/only-copy.ts';
 
 /*
  * One fault may cost only what lived in a dead process, and what a server sends to a dead peer because it has no shared
@@ -62,10 +61,10 @@ function exemptionOfDeath(
   const [death] = evidence.nemesis.during(peerEnds, 0, Infinity);
   const { kind, callId, suspects: [suspect] = [] } = violation;
   if (death === undefined || suspect === undefined || suspect.toMs < death.fromMs) return undefined;
-  const follows = (reason: typeof onlyCopy): boolean =>
-    reason.some((it) => it.kinds.includes(kind) && it.covers(suspect, evidence, violation));
-  if (follows(onlyConnection)) return 'connection-lost';
-  if (follows(onlyCopy)) return 'record-lost';
+  if (
+    onlyConnection.some((it) => it.kinds.includes(kind) && it.covers(suspect, evidence, violation))
+  )
+    return 'connection-lost';
   const { plan } = evidence.rig;
   const ofCall = hops.filter(({ subject }) => subject === callId);
   if (kind === 'register-fails' && wasInConnection(suspect, ofCall, death))

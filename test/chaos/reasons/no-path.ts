@@ -38,10 +38,16 @@ export const noPath: readonly Consequence[] = [
     // No server was in service.
     kinds: ['request-fails', 'page-fails'],
     covers: ({ fromMs }, { nemesis, rig }) => {
-      const kinds = [...serverEnds, 'drain' as const, ...(rig.plan.isLoopback ? peerEnds : [])];
-      const outages = nemesis.during(kinds, fromMs - noticeMs, fromMs);
-      return rig.servers.every((server) =>
-        outages.some((it) => it.server === server || it.peers.includes(server.name)),
+      const ofPeers = rig.plan.isLoopback ? ([...peerEnds, 'pause'] as const) : [];
+      const outages = nemesis.during(
+        [...serverEnds, 'server-pause', 'drain', ...ofPeers],
+        fromMs - noticeMs,
+        fromMs,
+      );
+      return rig.servers.every(
+        (server) =>
+          rig.journal.unhealthy.has(server) ||
+          outages.some((it) => it.server === server || it.peers.includes(server.name)),
       );
     },
   },
