@@ -12,6 +12,7 @@ import { probeLimits } from '../calls/limits.ts';
 import type { TrunkCalls } from '../calls/trunk-calls.ts';
 import { featureLevels } from '../cluster/features.ts';
 import type { MessageDispatcher } from '../cluster/messages/index.ts';
+import { isLoopback, parseHostPort } from '../config/address.ts';
 import { poolHealth, type Config } from '../config/index.ts';
 import { hash64 } from '../sip/index.ts';
 import type { TrackingNode } from './call-tracking.ts';
@@ -98,7 +99,7 @@ export class CallAudit {
     if (audit === undefined) return false;
     const { view, servers, tracker } = this.#node;
     const hasJustReturned = tracker.history.sinceReturnMs(instance) <= probeLimits.doubtMs;
-    if (!audit.isEnabled) return hasJustReturned;
+    if (!audit.isEnabled) return hasJustReturned && !this.#isOnLoopback(instance);
     const { health = 'up' } = view().instances.get(instance) ?? { health: 'gone' };
     if (health === 'gone' || audit.isVerified) return health === 'gone';
     // Every peer records the return of a remote server, so a new owner need not doubt one that has had no outage lately.
@@ -120,6 +121,12 @@ export class CallAudit {
 
   stop(): void {
     this.#timer.stop();
+  }
+
+  /** Such a server is also away whenever its peer is, so its return is no sign that it has lost its calls. */
+  #isOnLoopback(instance: string): boolean {
+    const [address = ''] = this.#node.view().instances.get(instance)?.applications ?? [];
+    return isLoopback(parseHostPort(address)?.host ?? '');
   }
 
   #doubtAll(): void {

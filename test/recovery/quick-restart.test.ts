@@ -24,3 +24,23 @@ for (const [name, peers] of [
     rig.run(5_000);
     assert.deepEqual([rig.dialogOf(answered).endedBy, ringing.status], ['remote-bye', 500]);
   });
+
+it('a conference on 127.0.0.1 keeps its callers after an outage of its peer, although one call rings elsewhere', () => {
+  const rig = new RecoverySite({
+    remoteServers: 0,
+    isLoopback: true,
+    lostCalls: 'ignore',
+    keys: { health: {} },
+  });
+  const { name } = rig.legOf(rig.conference(1)[0]!);
+  rig.site.killPeer(name, 'process');
+  rig.run(45_000);
+  rig.behaviour = () => ({ ringMs: 100_000 });
+  const stray = rig.phone('stray').call('sip:room1@example.com');
+  rig.run(500);
+  assert.equal(stray.hasRung, true);
+  rig.startPeer(name);
+  rig.run(6_000);
+  rig.behaviour = () => ({ ringMs: 10 });
+  assert.equal(rig.legOf(rig.conference(1)[0]!).name, name);
+});
