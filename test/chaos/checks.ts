@@ -28,11 +28,8 @@ const transactionMs = 33_000;
 const correctionMs = 120_000;
 const newCallersPerKey = 2;
 
-/**
- * Runs all checks on a cluster that has been whole for ten seconds. It drains instances and ends all traffic.
- * @param mayCountEndedCalls whether calls may have ended unseen at a site without `health.probeCalls`
- */
-export async function* check(evidence: Evidence, mayCountEndedCalls: boolean): Violations {
+/** Runs all checks on a cluster that has been whole for ten seconds. It drains instances and ends all traffic. */
+export async function* check(evidence: Evidence): Violations {
   const { rig, workload, insight } = evidence;
   yield* longCalls(evidence);
   yield* lostCalls(evidence);
@@ -55,18 +52,18 @@ export async function* check(evidence: Evidence, mayCountEndedCalls: boolean): V
   for (const instance of drained) await rig.deployment.drain(instance);
   await rig.pass(spreadMs);
   yield* newCallers(evidence);
-  yield* rightCounts(evidence, drained, mayCountEndedCalls);
+  yield* rightCounts(evidence, drained);
   yield* harmlessProbes(evidence, counted);
 
   await refreshMedia(evidence);
   await endCalls(evidence);
-  yield* rightCounts(evidence, drained, mayCountEndedCalls);
-  if (!mayCountEndedCalls) yield* freeKeys(evidence, drained);
+  yield* rightCounts(evidence, drained);
+  yield* freeKeys(evidence, drained);
   await endCalls(evidence);
   const all = rig.deployment.servers.map(({ name }) => name);
   for (const instance of all) if (!drained.includes(instance)) await rig.deployment.drain(instance);
   await rig.pass(spreadMs);
-  yield* rightCounts(evidence, all, mayCountEndedCalls);
+  yield* rightCounts(evidence, all);
   yield* rightTrunkCounts(evidence);
   yield* drainsEnd(evidence, all);
   yield* sameTables(evidence, longestMs(evidence, ['pause', 'bad-frames']));
@@ -203,8 +200,8 @@ async function* newCallers(evidence: Evidence): Violations {
     const { callId } = call;
     const text = `${key} is at ${homes.join(' and ')}, but new callers reached ${reached.join(' and ')}`;
     const suspects: Suspect[] = misrecorded(evidence, key, calls);
-    if (subscriber === undefined)
-      yield { kind: 'caller-misses-conference', text, suspects, callId };
+    const kind = isAnswered ? 'caller-misses-conference' : 'caller-misses-ringing-call';
+    if (subscriber === undefined) yield { kind, text, suspects, callId };
     else {
       const { registeredAtMs: fromMs } = subscriber;
       suspects.push({ instance: homes[0]!, fromMs, toMs: fromMs, call, method: 'REGISTER' });
@@ -272,17 +269,12 @@ async function* sameTables({ rig, insight }: Evidence, delayMs: number): Violati
  * that was never answered cannot be asked about, and counts until Timer C has passed. So does one whose answer was lost
  * with a peer: only the 2xx names its dialog, whose tag may differ from that of the 180, so no probe can show its end.
  */
-async function* rightCounts(
-  evidence: Evidence,
-  drained: readonly string[],
-  mayBeTooHigh = false,
-): Violations {
+async function* rightCounts(evidence: Evidence, drained: readonly string[]): Violations {
   const { rig } = evidence;
   const startMs = rig.deployment.nowMs;
   const isTooHigh = ({ kind }: Violation): boolean => kind === 'count-too-high';
   let found = await wrongCounts(evidence, drained);
   yield* found.filter((it) => !isTooHigh(it));
-  if (mayBeTooHigh) return;
   for (let pauseMs = spreadMs; found.some(isTooHigh); pauseMs *= 2) {
     const suspects = found.filter(isTooHigh).flatMap((it) => it.suspects ?? []);
     const wasAnswered = suspects.some(

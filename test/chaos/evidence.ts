@@ -28,6 +28,7 @@ export interface Outcome extends Verdicts {
 export type ViolationKind =
   | 'split-conference'
   | 'caller-misses-conference'
+  | 'caller-misses-ringing-call'
   | 'connection-misses-room'
   | 'caller-misses-registrar'
   | 'session-moved'

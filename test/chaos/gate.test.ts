@@ -27,6 +27,7 @@ describe('a series of the release gate', () => {
   it('allows its share of failures, but no prohibited one', () => {
     assert.equal(seriesWith('left-ringing').passes, true);
     assert.equal(seriesWith('left-ringing', 'bye-missed').passes, false);
+    assert.equal(seriesWith('left-ringing', 'count-too-high').passes, true);
     assert.equal(seriesWith('live-call-hung-up').passes, false);
   });
 

@@ -1,4 +1,4 @@
-import type { Outcome, ViolationKind } from './evidence.ts';
+import type { Outcome, Violation, ViolationKind } from './evidence.ts';
 
 /* Sums up a series of histories, and decides whether it passes the release gate of internals/releases.md. */
 
@@ -18,6 +18,17 @@ const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
   ],
 };
 
+/** No caller notices these: an ended call holds up a drain, or a call that only rings attracts no further ones. */
+const unnoticed: readonly ViolationKind[] = [
+  'count-too-high',
+  'key-stays-at-draining',
+  'caller-misses-ringing-call',
+];
+
+export function harmsOf({ violations }: Outcome): Violation[] {
+  return violations.filter(({ kind }) => !unnoticed.includes(kind));
+}
+
 export class Series {
   #seedCount = 0;
   #failedCount = 0;
@@ -26,7 +37,7 @@ export class Series {
   readonly #seedsByFinding = new Map<string, number[]>();
   readonly #failedShareMax: number;
 
-  /** @param failedShareMax the share of the seeds that may have a violation other than a prohibited one */
+  /** @param failedShareMax the share of the seeds that may show harm without an exception */
   constructor(failedShareMax: number) {
     this.#failedShareMax = failedShareMax;
   }
@@ -43,7 +54,7 @@ export class Series {
       violations.some(({ kind }) => prohibitions[name]!.includes(kind)),
     );
     this.#seedCount++;
-    if (violations.length > 0) this.#failedCount++;
+    if (harmsOf(outcome).length > 0) this.#failedCount++;
     if (broken.length > 0) this.#prohibitedCount++;
     for (const finding of new Set([
       ...broken.map((name) => `prohibited: ${name}`),
@@ -69,14 +80,16 @@ export class Series {
       );
     return [
       ...findings,
-      `${this.#failedCount} of ${this.#seedCount} seeds have a violation, and ${this.#prohibitedCount} a prohibited one.`,
+      `${this.#failedCount} of ${this.#seedCount} seeds show harm without an exception, and ${this.#prohibitedCount} break a prohibition.`,
       `Of ${all} calls, ${rate(unexcused + excused + lostWithServer)} per 1,000 were harmed: ${rate(lostWithServer)} ended with their server, ${rate(excused)} have an exception, and ${rate(unexcused)} have none.`,
       `The series ${this.passes ? 'passes' : 'fails'}.`,
     ].join('\n');
   }
 
   /** Each call counts once, under its worst verdict. */
-  #countCalls({ callIds, violations, excused, lostWithServer }: Outcome): void {
+  #countCalls(outcome: Outcome): void {
+    const { callIds, excused, lostWithServer } = outcome;
+    const violations = harmsOf(outcome);
     for (const id of callIds) {
       this.#calls.all++;
       if (violations.some(({ callId }) => callId === id)) this.#calls.unexcused++;

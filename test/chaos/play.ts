@@ -162,10 +162,7 @@ export async function play(
   const evidence: Evidence = { rig, workload, nemesis, insight };
   const placedCount = workload.calls.length;
   const judged: Violation[] = [];
-  const mayCountEndedCalls =
-    history.isUnprobed === true && history.faults.length > 1 && needsProbes(history);
-  for await (const violation of check(evidence, mayCountEndedCalls))
-    judged.push(judge(violation, evidence));
+  for await (const violation of check(evidence)) judged.push(judge(violation, evidence));
   const trace = (callId: string): string => rig.journal.describeCall(callId);
   const { outages } = nemesis;
   const calls = callsOf(evidence);
@@ -194,10 +191,10 @@ export async function simulate(history: History): Promise<ServerOutcome> {
   await rig.pass(1_000);
   const outcome = await play(history, rig, nemesis, new SimulatorInsight(deployment));
   const { evidence, violations, excused } = outcome;
-  // The exceptions for single requests need the insight of the simulator.
-  const ofService = [...serviceViolations(evidence)].map((it) =>
-    judge({ ...it, isOfService: true }, evidence),
-  );
+  // The exceptions for single requests need the insight of the simulator. The checks have judged where their own calls went.
+  const ofService = [...serviceViolations(evidence)]
+    .filter(({ kind, callId }) => kind !== 'split-conference' || outcome.callIds.includes(callId!))
+    .map((it) => judge({ ...it, isOfService: true }, evidence));
   const verdicts = verdictsOf([...violations, ...excused, ...ofService]);
   return { ...outcome, ...verdicts, trace: (callId) => trace.ofCall(callId) };
 }

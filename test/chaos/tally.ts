@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { nameOfFault, overlappingHistory, singleFaultHistory } from './embedded/histories.ts';
 import type { ViolationKind } from './evidence.ts';
-import { Series } from './gate.ts';
+import { harmsOf, Series } from './gate.ts';
 import type { History } from './history.ts';
 import { installedHistory, nameOfCase } from './installed/histories.ts';
 import {
@@ -71,7 +71,8 @@ for (const history of histories) {
   const outcome = await outcomeOf(history);
   const kinds = new Set(outcome.violations.map(({ kind }) => kind));
   series.add(outcome, labelOf(history));
-  if (kinds.size > 0) console.log(`Seed ${history.seed} has ${[...kinds].join(', ')}.`);
+  if (harmsOf(outcome).length > 0)
+    console.log(`Seed ${history.seed} has ${[...kinds].join(', ')}.`);
   for (const kind of shown.filter((it) => kinds.has(it)))
     console.log(`${report(await shrink(outcome, kind))}\n`);
   if (options.trace !== undefined) console.log(outcome.trace(options.trace));

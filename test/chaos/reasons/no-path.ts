@@ -29,6 +29,11 @@ export const noPath: readonly Consequence[] = [
       wasDivided(evidence, kind === 'left-ringing' ? call!.atMs : fromMs, toMs),
   },
   {
+    // The ACK of a running call passed on the other side, or a firewall made the port of its server seem closed.
+    kinds: ['count-too-low'],
+    covers: ({ fromMs }, evidence) => wasDivided(evidence, fromMs, Infinity),
+  },
+  {
     // The peers lost the frames that say where a conference or a resume point is, or that a server is dead.
     kinds: ['split-conference', 'wrong-point', 'point-ignored', 'lost-call-rings'],
     covers: ({ fromMs, toMs }, { nemesis }) =>

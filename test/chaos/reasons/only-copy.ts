@@ -12,6 +12,7 @@ const ofMissingRecord: readonly ViolationKind[] = [
   'live-call-ended',
   'split-conference',
   'caller-misses-conference',
+  'caller-misses-ringing-call',
   'connection-misses-room',
   'caller-misses-registrar',
 ];
