@@ -57,6 +57,8 @@ export const probeLimits = {
   doubtedSilenceMs: 20_000,
   /** The time for which calls stay in doubt after an outage. Asterisk confirms an ended call for 32 s. */
   doubtMs: 45_000,
+  /** The same time without probes. It lets another server answer the callers that have reached it during the outage. */
+  unprobedDoubtMs: 4_000,
   /** The fraction of a trunk's `callsMax` from which its calls are in doubt. */
   trunkShare: 0.9,
   /** The time after which a probe without a response is repeated. */

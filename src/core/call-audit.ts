@@ -98,13 +98,14 @@ export class CallAudit {
     const audit = this.of(instance);
     if (audit === undefined) return false;
     const { view, servers, tracker } = this.#node;
-    const hasJustReturned = tracker.history.sinceReturnMs(instance) <= probeLimits.doubtMs;
-    if (!audit.isEnabled) return hasJustReturned && !this.#isOnLoopback(instance);
+    const returnedMs = tracker.history.sinceReturnMs(instance);
+    if (!audit.isEnabled)
+      return returnedMs <= probeLimits.unprobedDoubtMs && !this.#isOnLoopback(instance);
     const { health = 'up' } = view().instances.get(instance) ?? { health: 'gone' };
     if (health === 'gone' || audit.isVerified) return health === 'gone';
     // Every peer records the return of a remote server, so a new owner need not doubt one that has had no outage lately.
     const isRemote = servers.servers.some(({ name }) => name === instance);
-    return !isRemote || hasJustReturned;
+    return !isRemote || returnedMs <= probeLimits.doubtMs;
   }
 
   /** Must be called when a server's port was found closed, or when the server has returned. */
@@ -146,9 +147,11 @@ export class CallAudit {
       const audit = this.of(instance);
       if (audit === undefined) this.#audits.delete(instance);
       if (audit === undefined || !tables.isCaughtUp(instance)) continue;
-      if (!audit.isVerified) this.#unverified.add(audit);
+      const isSettled = (): boolean =>
+        audit.isVerified && (audit.isEnabled || !this.isUnverified(instance));
+      if (!isSettled()) this.#unverified.add(audit);
       if (!audit.step(this.#circumstancesOf(instance))) this.#timer.set(nowMs + probeLimits.stepMs);
-      if (audit.isVerified && this.#unverified.delete(audit)) affinity.shared.rescan();
+      if (isSettled() && this.#unverified.delete(audit)) affinity.shared.rescan();
     }
   }
 
