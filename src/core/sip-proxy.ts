@@ -436,7 +436,7 @@ export class SipProxy implements ApplicationOutlet {
 
   #ports(): PipelinePorts {
     const { view, instance: own, messenger, detours, tracking } = this.#node;
-    const { links, sip: sockets, sipServers, rules, log } = this.#world;
+    const { links, sip: sockets, rules, log } = this.#world;
     const [{ recovery }, self] = [this, this.#node.config.name];
     return {
       ...messenger,
@@ -460,10 +460,7 @@ export class SipProxy implements ApplicationOutlet {
         const [message, response] = [changed?.bytes ?? shown, changed ?? received];
         if (instance === view().instance)
           return this.#respondLocally(message, response, !isFailedOver);
-        const isSent =
-          view().instances.get(instance)?.isServer === true
-            ? sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true
-            : processesOf(view(), instance).some((peer) => links.sendToApplication(peer, message));
+        const isSent = this.#respondElsewhere(instance, message, response);
         // An answer that its caller has not got begins no dialog there, so no BYE would end its record.
         if (!isFailedOver && (isSent || response.status >= 300))
           tracking.observe(instance, response, 'to');
@@ -545,6 +542,15 @@ export class SipProxy implements ApplicationOutlet {
     const { dialogs } = this.#node;
     if (isOwn || dialogs.knows(response.callId)) dialogs.observe(response, 'to');
     return this.#world.application.deliverResponse(this.#sanitized(message, response));
+  }
+
+  /** Sends a response to a remote server, or to the peer of another instance. */
+  #respondElsewhere(instance: string, message: Buffer, response: SipMessage): boolean {
+    const { links, sipServers } = this.#world;
+    const view = this.#node.view();
+    if (view.instances.get(instance)?.isServer !== true)
+      return processesOf(view, instance).some((peer) => links.sendToApplication(peer, message));
+    return sipServers?.deliverResponse(instance, this.#sanitized(message, response)) === true;
   }
 
   /** Sends a response on the flow on which an application sent the request. */

@@ -283,7 +283,9 @@ describe('sailring init refuses', () => {
     it(`a cluster.json that begins with ${edit}`, async (t) => {
       const path = join(output, 'authority/cluster.json');
       const good = readFileSync(path, 'utf8');
-      t.after(() => writeFileSync(path, good));
+      t.after(() => {
+        writeFileSync(path, good);
+      });
       writeFileSync(path, good.replace('{', edit));
       assert.match((await run(['init', '-o', output, '--overwrite'])).err, cause);
     });

@@ -26,7 +26,7 @@ export async function loadModule(path: string): Promise<CreateApplication> {
     try {
       return await (create as CreateApplication)(context);
     } catch (cause) {
-      const details = (cause instanceof Error && cause.stack) || String(cause);
+      const details = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause);
       throw new Error(`The application module ${path} failed in createApplication: ${details}`, {
         cause,
       });
