@@ -15,11 +15,12 @@ import type { Excused } from './verdicts.ts';
 
 const exceptions = [
   { name: 'no-loss', ...anyOf(noLoss) },
-  { name: 'no-path', ...anyOf(noPath) },
   { name: 'record-lost', ...anyOf(onlyCopy) },
   { name: 'connection-lost', ...anyOf(onlyConnection) },
   { name: 'engine-failed', ...anyOf(engineEnded) },
   { name: 'server-silent', ...anyOf(longSilence) },
+  // This reason needs no proof, so the others take precedence.
+  { name: 'no-path', ...anyOf(noPath) },
 ];
 
 function anyOf(consequences: readonly Consequence[]): Pick<Consequence, 'covers'> {

@@ -2,10 +2,10 @@ import type { Evidence, Suspect } from '../evidence.ts';
 import { divisions, peerEnds } from '../faults.ts';
 import { noticeMs, ofFailover, type Consequence } from './circumstances.ts';
 
-/** A request gets its response a second before its sender gives up. */
-const patienceMs = 31_000;
+/** The default of `health.pauseMs`. */
+const patienceMs = 30_500;
 
-/** A server was silent for 32 s. One on 127.0.0.1 is also silent while its peer is. */
+/** A server was silent for `health.pauseMs`. One on 127.0.0.1 is also silent while its peer is. */
 export const longSilence: readonly Consequence[] = [
   {
     kinds: [...ofFailover, 'session-moved', 'request-fails'],

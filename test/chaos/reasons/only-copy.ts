@@ -1,6 +1,6 @@
 import { callName } from '../../../src/calls/call-names.ts';
 import type { Evidence, Suspect, ViolationKind } from '../evidence.ts';
-import { divisions, peerEnds, type FaultKind } from '../faults.ts';
+import { divisions, peerEnds, type FaultKind, type Outage } from '../faults.ts';
 import type { TrackedCall } from '../workload.ts';
 import { hasHandled, noticeMs, passOnMs, type Consequence } from './circumstances.ts';
 
@@ -37,20 +37,14 @@ export const onlyCopy: readonly Consequence[] = [
       method === 'CANCEL' && wasLost('calls', { instance, call: call!, toMs }, evidence),
   },
   {
-    // An INVITE failed over from a paused server, and the peer that would have cancelled the first copy ended.
-    kinds: ['answered-twice', 'left-ringing'],
-    covers: ({ instance, call }, { nemesis, insight, workload }) =>
-      workload.attemptsOf(call!).length > 1 &&
-      nemesis
-        .during(['server-pause'], call!.atMs)
-        .filter(({ server }) => server?.name === instance)
-        .some(({ toMs }) =>
-          nemesis
-            .during(peerEnds, call!.atMs, toMs)
-            .some(
-              ({ peers: [peer = ''] }) => insight.hasHandled(peer, call!.callId, 0, toMs) !== false,
-            ),
-        ),
+    // An INVITE waited at a paused server or peer, and the peer that would have repeated or cancelled it ended.
+    kinds: ['answered-twice', 'left-ringing', 'request-fails'],
+    covers: ({ call }, evidence) =>
+      pausesMetBy(call!, evidence).some(({ toMs }) =>
+        evidence.nemesis
+          .during(peerEnds, call!.atMs, toMs)
+          .some(({ peers: [peer = ''] }) => hasHandled(evidence, peer, call!, 0, toMs)),
+      ),
   },
   {
     kinds: ['wrong-bans'],
@@ -83,6 +77,15 @@ export const onlyCopy: readonly Consequence[] = [
         ),
   },
 ];
+
+function pausesMetBy(call: TrackedCall, evidence: Evidence): Outage[] {
+  const servers = evidence.workload.attemptsOf(call).map(({ party }) => party);
+  return evidence.nemesis
+    .during(['server-pause', 'pause'], call.atMs)
+    .filter(({ server, peers: [peer], toMs }) =>
+      peer === undefined ? servers.includes(server!) : hasHandled(evidence, peer, call, 0, toMs),
+    );
+}
 
 function wasLost(
   table: 'calls' | 'bindings',
