@@ -31,6 +31,8 @@ export interface Circumstances {
   readonly matters: boolean;
   /** Whether this peer has received what all other peers have seen. */
   readonly isInformed: boolean;
+  /** Whether other peers may have adopted the server lately, and delivered the ACK of an answer that they had not seen. */
+  readonly mayMissAcks: boolean;
   /** The time for which the cluster has been recording the refreshes of session timers. */
   readonly recordedMs: number;
   /** Whether the server's port has stayed closed for so long that no probe is going to decide. */
@@ -152,6 +154,8 @@ export class InstanceAudit {
       this.end(name, evidence);
       return 0;
     }
+    // A server that has really missed the ACK sends a BYE (RFC 3261 section 13.3.1.4).
+    if (circumstances.mayMissAcks && lacksAck(call)) this.#dialogs.renew(name);
     const silentMs = this.#dialogs.silentMs(name);
     if (isAskable && silentMs > this.#parts.tracker.history.sinceReturnMs(this.#instance))
       this.#roundReturn = undefined;
@@ -193,10 +197,8 @@ export class InstanceAudit {
   #isInDoubt(call: Call): boolean {
     const { clock, trunkCalls } = this.#parts;
     const sinceMs = clock.now() - Math.max(this.#doubtedAtMs, this.#matteredAtMs);
-    // A call whose ACK no keeper has seen is about to expire.
-    const lacksAck = lifeMsOf(call) < dialogLimits.confirmedMs;
     // `isNearLimit` must run first, because it records the time at which the trunk was near its limit.
-    return trunkCalls.isNearLimit(call) || sinceMs < probeLimits.doubtMs || lacksAck;
+    return trunkCalls.isNearLimit(call) || sinceMs < probeLimits.doubtMs || lacksAck(call);
   }
 
   #ask(name: string, call: Call): number {
@@ -229,6 +231,11 @@ export class InstanceAudit {
     counters.count('calls_corrected', 'denied');
     this.#dialogs.ended(name, dialog);
   }
+}
+
+/** An answered call whose ACK no keeper has seen is about to expire. */
+function lacksAck(call: Call): boolean {
+  return lifeMsOf(call) < dialogLimits.confirmedMs;
 }
 
 /** Returns the probe for each dialog of a call that can be asked about. */

@@ -49,6 +49,8 @@ export class CallAudit {
   #awayAtMs: number;
   /** The latest time at which the cluster may have had an older peer, so that no refresh was recorded. */
   #withoutLeasesAtMs: number;
+  /** The latest time at which this peer was paused or lacked a link, so that others may have adopted its server. */
+  #bypassedAtMs = -Infinity;
 
   constructor(node: Node) {
     const { config, world, tracker, trunkCalls } = node;
@@ -135,11 +137,9 @@ export class CallAudit {
   }
 
   #step(): void {
-    const { world, tables, affinity, view } = this.#node;
+    const { world, tables, affinity } = this.#node;
     const nowMs = world.clock.now();
-    if (nowMs - this.#steppedAtMs > probeLimits.stalledMs) this.#doubtAll();
-    if (view().level < featureLevels.callLeases) this.#withoutLeasesAtMs = nowMs;
-    if (this.#node.presence.isAnyPeerAway) this.#awayAtMs = nowMs;
+    this.#recordGaps(nowMs);
     this.#steppedAtMs = nowMs;
     this.#timer.set(nowMs + probeLimits.roundPauseMs);
     this.probes.expire();
@@ -153,6 +153,24 @@ export class CallAudit {
       if (!audit.step(this.#circumstancesOf(instance))) this.#timer.set(nowMs + probeLimits.stepMs);
       if (isSettled() && this.#unverified.delete(audit)) affinity.shared.rescan();
     }
+  }
+
+  /** Records the times at which messages may have gone unrecorded. */
+  #recordGaps(nowMs: number): void {
+    const { presence, view } = this.#node;
+    const hasStalled = nowMs - this.#steppedAtMs > probeLimits.stalledMs;
+    if (hasStalled) this.#doubtAll();
+    if (view().level < featureLevels.callLeases) this.#withoutLeasesAtMs = nowMs;
+    if (presence.isAnyPeerAway) this.#awayAtMs = nowMs;
+    if (presence.isAnyPeerAway || hasStalled) this.#bypassedAtMs = nowMs;
+  }
+
+  /** With probes, the server is asked about such calls instead. */
+  #mayMissAcks(instance: string): boolean {
+    const { instance: own, config, world } = this.#node;
+    if (instance !== own || config.application.kind !== 'upstream') return false;
+    if (this.#parts.isEnabled(instance) || this.#isOnLoopback(instance)) return false;
+    return world.clock.now() - this.#bypassedAtMs < probeLimits.doubtMs;
   }
 
   #canProbe(instance: string): boolean {
@@ -171,6 +189,7 @@ export class CallAudit {
       canProbe: this.#canProbe(instance),
       matters: status === 'draining' || status === 'disabled' || calls.isFull(instance),
       isInformed,
+      mayMissAcks: this.#mayMissAcks(instance),
       recordedMs: nowMs - this.#withoutLeasesAtMs,
       isStopped:
         instance === own

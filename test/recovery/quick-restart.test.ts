@@ -44,3 +44,15 @@ it('a conference on 127.0.0.1 keeps its callers after an outage of its peer, alt
   rig.behaviour = () => ({ ringMs: 10 });
   assert.equal(rig.legOf(rig.conference(1)[0]!).name, name);
 });
+
+it('a call keeps counting if its ACK bypasses a sidecar peer that has just resumed', () => {
+  const rig = new RecoverySite({ remoteServers: 0, lostCalls: 'ignore', keys: { health: {} } });
+  const { name } = rig.legOf(rig.conference(1)[0]!);
+  rig.behaviour = () => ({ ringMs: 2_000 });
+  const calls = ['a', 'b', 'c', 'd'].map((it) => rig.phone(it).call('sip:room1@example.com'));
+  rig.run(500);
+  rig.site.pause(name, 11_000);
+  rig.run(60_000);
+  for (const call of calls) assert.equal(rig.legOf(call).name, name);
+  assert.equal(rig.site.cluster.peer(name).core.tracker.own.size, 5);
+});
