@@ -18,6 +18,8 @@ export const dialogLimits = {
   historyMax: 65_536,
   /** The longest time between two hosts' reports of a closed port that together prove a restart. */
   closedReportsApartMs: 5_000,
+  /** The time for which the record of an adopted server shows that it has had no outage. */
+  adoptedMs: 2_500,
   /** The interval at which the owner of a shard renews the entries that show that the shard is complete. */
   historyRenewalMs: 3_600_000,
   /** The maximum number of recently challenged calls that are remembered for one transaction timeout. */

@@ -17,6 +17,7 @@ export interface ServerHistoryParts {
 /** The keys of the entries in an instance's shard. Each value is the Unix time in ms at which it was written. */
 const restart = 'restart';
 const returned = 'returned';
+const adopted = 'adopted';
 const whole = 'whole';
 /** A report of a closed port has one of these keys, followed by the name of its host. */
 const reportKeys = { 'was-open': 'closed for ', 'never-open': 'never open for ' } as const;
@@ -54,7 +55,7 @@ export class ServerHistory {
       onEvicted: () => counters.count('shared_tables', 'history-full'),
       lifeMs: () => dialogLimits.confirmedMs + dialogLimits.historyRenewalMs,
       onChange: ({ shard, key, value }) => {
-        if (shard === globalShard || key === whole) return;
+        if (shard === globalShard || key === whole || key === adopted) return;
         if (key !== returned) this.#findRestart(shard);
         if (value === undefined) return;
         if (key === returned) return onReturn(shard);
@@ -88,6 +89,16 @@ export class ServerHistory {
   /** Records that an instance serves again after it was declared down. */
   returned(instance: string): void {
     this.#write(instance, returned);
+  }
+
+  /** Records that a sidecar server serves while its own peer is absent. */
+  servesAdopted(instance: string): void {
+    this.#write(instance, adopted);
+  }
+
+  /** Whether a sidecar server has served through other peers until just now. */
+  wasJustAdopted(instance: string): boolean {
+    return this.#events.ageMs(instance, adopted) <= dialogLimits.adoptedMs;
   }
 
   /** Records that an instance may have calls that no peer has tracked. */

@@ -215,6 +215,8 @@ export const featureLevels = {
   ringingLegs: 8,
   /** A call takes an unused routing key to the next instance. An older peer would not send the next caller after it. */
   keyMoves: 8,
+  /** A peer records that the sidecar server which it has adopted responds, so that the return of its own peer is no outage. */
+  adoptionRecords: 8,
   /** A resumed peer drops an old INVITE between two connections. An older ingress peer would not send it again. */
   resentInvites: 8,
   /** The servers that have left DNS are shared. An older peer lacks their table. */

@@ -5,6 +5,7 @@ import type { CallTracker } from '../calls/call-tracker.ts';
 import type { Direction } from '../calls/dialogs.ts';
 import { callCountLimits } from '../calls/limits.ts';
 import type { ClosedPort } from '../calls/server-history.ts';
+import { featureLevels } from '../cluster/features.ts';
 import type { Presence } from '../cluster/presence/index.ts';
 import { hostOf, type SharedTables } from '../cluster/tables/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
@@ -41,6 +42,8 @@ export class CallTracking {
   readonly #closed = new Set<string>();
   /** For each instance whose SIP port is closed, the time at which this peer first found it so. */
   readonly #closedSinceMs = new Map<string, number>();
+  /** Whether this process has joined with a server of its own. */
+  #hasServed = false;
 
   constructor(node: TrackingNode) {
     const { clock } = node.world;
@@ -136,22 +139,37 @@ export class CallTracking {
    */
   viewChanged(): void {
     const { instance: own, tracker, servers, life, view } = this.#node;
-    for (const name of [own, ...servers.servers.map((server) => server.name)]) {
+    const remote = servers.servers.map((server) => server.name);
+    for (const name of life.hasJoined ? [own, ...remote] : remote) {
       const { health, applications = [] } = view().instances.get(name) ?? {};
-      if (health === 'gone' || (name === own && !life.hasJoined)) this.#down.add(name);
+      if (health === 'gone') this.#down.add(name);
       else if (applications.length > 0 && this.#down.delete(name) && sharesTables(view()))
         tracker.history.returned(name);
     }
+    if (life.hasJoined && !this.#hasServed) this.#recordOwnStart();
     this.#recordAdoptedReturns();
+    this.#recordAdoptions();
+  }
+
+  #recordOwnStart(): void {
+    const { instance: own, view } = this.#node;
+    this.#hasServed = (view().instances.get(own)?.applications.length ?? 0) > 0;
+    if (this.#hasServed) this.#recordReturnOfPeer(own);
+  }
+
+  /** A server that has served throughout the absence of its peer keeps the rank of its calls. */
+  #recordReturnOfPeer(instance: string): void {
+    const { tracker, view } = this.#node;
+    if (sharesTables(view()) && !tracker.history.wasJustAdopted(instance))
+      tracker.history.returned(instance);
   }
 
   /** A server that starts together with its peer is adopted, and so gets calls before that peer can record its return. */
   #recordAdoptedReturns(): void {
-    const { tables, tracker, view } = this.#node;
+    const { tables, view } = this.#node;
     const { instances } = view();
     for (const name of this.#absent)
-      if (instances.get(name)?.isServer === true && sharesTables(view()))
-        tracker.history.returned(name);
+      if (instances.get(name)?.isServer === true) this.#recordReturnOfPeer(name);
     this.#absent = tables
       .keptInstances()
       .filter((name) => !instances.has(name) || instances.get(name)!.status === 'joining');
@@ -171,5 +189,16 @@ export class CallTracking {
     if (!sharesTables(view())) return;
     for (const { name, applications } of instances.values())
       if (applications.length > 0 && tables.owns(name)) tracker.history.renew(name);
+    this.#recordAdoptions();
+  }
+
+  #recordAdoptions(): void {
+    const { servers, tables, tracker, view } = this.#node;
+    if (view().level < featureLevels.adoptionRecords) return;
+    const remote = new Set(servers.servers.map(({ name }) => name));
+    for (const { name, isServer, health } of view().instances.values()) {
+      const isAdopted = isServer === true && !remote.has(name) && health === undefined;
+      if (isAdopted && tables.owns(name)) tracker.history.servesAdopted(name);
+    }
   }
 }

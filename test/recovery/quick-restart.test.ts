@@ -56,3 +56,19 @@ it('a call keeps counting if its ACK bypasses a sidecar peer that has just resum
   for (const call of calls) assert.equal(rig.legOf(call).name, name);
   assert.equal(rig.site.cluster.peer(name).core.tracker.own.size, 5);
 });
+
+it('a conference that has left a dead host stays at its new server when the peer of that server restarts', () => {
+  const rig = new RecoverySite({ remoteServers: 0, lostCalls: 'ignore', keys: { health: {} } });
+  const serverOfNextCall = () => rig.legOf(rig.conference(1)[0]!).name;
+  const former = serverOfNextCall();
+  rig.cutPower(former);
+  rig.run(20_000);
+  const moved = serverOfNextCall();
+  rig.restart(former);
+  rig.run(20_000);
+  rig.site.killPeer(moved, 'process');
+  rig.run(1_000);
+  rig.startPeer(moved);
+  rig.run(10_000);
+  assert.equal(serverOfNextCall(), moved);
+});
