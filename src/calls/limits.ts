@@ -14,7 +14,7 @@ export const dialogLimits = {
   /** The rate and the burst at which a peer shares changes of calls at once although they could wait for a batch. */
   promptWritesPerSecond: 10,
   promptWritesBurst: 100,
-  /** The maximum number of entries about restarts and outages, of which each instance has three, and two for each host. */
+  /** The maximum number of entries about restarts and outages, of which each instance has four, and two for each host. */
   historyMax: 65_536,
   /** The longest time between two hosts' reports of a closed port that together prove a restart. */
   closedReportsApartMs: 5_000,

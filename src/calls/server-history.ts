@@ -96,9 +96,11 @@ export class ServerHistory {
     this.#write(instance, adopted);
   }
 
-  /** Whether a sidecar server has served through other peers until just now. */
+  /** Whether a sidecar server has served through other peers until just now, and none has found its port closed since. */
   wasJustAdopted(instance: string): boolean {
-    return this.#events.ageMs(instance, adopted) <= dialogLimits.adoptedMs;
+    const adoptedMs = this.#events.ageMs(instance, adopted);
+    const closedMs = this.#reportsOf(instance)[0]?.ageMs ?? Infinity;
+    return adoptedMs <= dialogLimits.adoptedMs && adoptedMs < closedMs;
   }
 
   /** Records that an instance may have calls that no peer has tracked. */

@@ -72,3 +72,41 @@ it('a conference that has left a dead host stays at its new server when the peer
   rig.run(10_000);
   assert.equal(serverOfNextCall(), moved);
 });
+
+it('a conference stays away from an adopted server that has crashed and is back within a second', () => {
+  const rig = new RecoverySite({
+    peers: 2,
+    remoteServers: 0,
+    lostCalls: 'ignore',
+    keys: { health: {} },
+  });
+  const { name: former } = rig.legOf(rig.conference(1)[0]!);
+  rig.site.killPeer(former, 'process');
+  rig.run(5_000);
+  rig.crash(former);
+  const moved = rig.phone('moved').call('sip:room1@example.com');
+  rig.run(900);
+  rig.restart(former);
+  rig.startPeer(former);
+  rig.run(12_000);
+  assert.notEqual(rig.legOf(moved).name, former);
+  assert.equal(rig.legOf(rig.conference(1)[0]!).name, rig.legOf(moved).name);
+});
+
+it('a call with neither ACK nor BYE stops counting while another peer is dead', () => {
+  const rig = new RecoverySite({ remoteServers: 0, lostCalls: 'ignore', keys: { health: {} } });
+  const { name, server } = rig.legOf(rig.conference(1)[0]!);
+  rig.cutPower(name === 'p1' ? 'p2' : 'p1');
+  rig.run(10_000);
+  rig.behaviour = () => ({ ringMs: 500 });
+  const phone = rig.phone('vanishing');
+  const { callId } = phone.call('sip:room1@example.com');
+  rig.run(200);
+  phone.crash();
+  rig.run(3_000);
+  server.forget(callId);
+  const { own } = rig.site.cluster.peer(name).core.tracker;
+  assert.equal(own.knows(callId), true);
+  rig.run(40_000);
+  assert.equal(own.knows(callId), false);
+});
