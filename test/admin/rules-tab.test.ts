@@ -42,8 +42,10 @@ const tried = (
   ...requests: string[]
 ): Promise<Trial & { error: string }> => send(peer, 'POST', '/rules/try', { draft, requests });
 
+/** Leaves out the late timers of gossip, which measure how busy the machine is. */
 async function countersOf(peer: PeerHere): Promise<Record<string, unknown>> {
-  return (await send<{ counters: Record<string, unknown> }>(peer, 'GET', '/status')).counters;
+  const { counters } = await send<{ counters: Record<string, unknown> }>(peer, 'GET', '/status');
+  return { ...counters, gossip_timers: undefined };
 }
 
 async function start(t: TestContext, name: string, more: object = {}): Promise<PeerHere> {
