@@ -40,7 +40,8 @@ override(overviewLimits, { historyMs: 120_000 });
 // These caches evict entries when they are full.
 override(keyLimits, { digestsRemembered: 128 });
 override(stampLimits, { signaturesRemembered: 128, callsRemembered: 128 });
-override(forwardingLimits, { callsRemembered: 128 });
+override(forwardingLimits, { callsRemembered: 128, targetsRemembered: 128 });
+override(dialogLimits, { registeredFlowsMax: 128 });
 override(slowLinkLimits, { lookupsRemembered: 128 });
 override(httpLimits, { digestsOfCandidatesMax: 128 });
 override(windowLimits, { sipRequestsMax: 512 });
