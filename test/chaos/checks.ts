@@ -4,7 +4,7 @@ import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { accountTraffic, registeredCalls } from './account-checks.ts';
 import { longCalls, shortCalls } from './duration-checks.ts';
 import type { Evidence, Suspect, Violation } from './evidence.ts';
-import { peerEnds, serverEnds, type FaultKind } from './faults.ts';
+import { lateFrameMsMax, peerEnds, serverEnds, type FaultKind } from './faults.ts';
 import { liveCalls, lostCalls, wasTaken } from './lost-call-checks.ts';
 import { anchoredMedia, refreshMedia } from './media-checks.ts';
 import { legsMeet, resumedCalls, resumeTraffic } from './resume-checks.ts';
@@ -36,7 +36,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* lostRingingCalls(evidence);
   yield* resumedCalls(evidence);
   yield* legsMeet(evidence);
-  yield* sameTables(evidence, longestMs(evidence, ['pause']));
+  yield* sameTables(evidence);
   yield* rightCounts(evidence, []);
   yield* rightTrunkCounts(evidence);
   yield* splitConferences(evidence);
@@ -66,7 +66,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* rightCounts(evidence, all);
   yield* rightTrunkCounts(evidence);
   yield* drainsEnd(evidence, all);
-  yield* sameTables(evidence, longestMs(evidence, ['pause', 'bad-frames']));
+  yield* sameTables(evidence, longestMs(evidence, ['bad-frames']));
   for (const call of workload.calls) yield* [...oneAnswer(evidence, call), ...byes(evidence, call)];
   yield* shortCalls(evidence);
   yield* liveCalls(evidence);
@@ -255,7 +255,12 @@ function longestMs({ nemesis }: Evidence, kinds: readonly FaultKind[]): number {
   return Math.max(0, ...delays.map(({ fromMs, toMs }) => toMs - fromMs));
 }
 
-async function* sameTables({ rig, insight }: Evidence, delayMs: number): Violations {
+async function* sameTables(
+  evidence: Evidence,
+  frameDelayMs = longestMs(evidence, ['bad-frames']) > 0 ? lateFrameMsMax : 0,
+): Violations {
+  const { rig, insight } = evidence;
+  const delayMs = Math.max(frameDelayMs, longestMs(evidence, ['pause']));
   // An entry that is just expiring, or on its way, differs only until the next sweep.
   const before = new Set(insight.tableDifferences());
   if (before.size === 0) return;

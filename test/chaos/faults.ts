@@ -40,6 +40,7 @@ interface Definition {
   readonly inject: (stage: Stage) => Promise<void>;
 }
 
+export const lateFrameMsMax = 2_000;
 const lostPacketShare = 0.1;
 const partitionNoticedMs = 3_000;
 /** The time until the sprayer's health check has noticed a change. */
@@ -449,7 +450,7 @@ export class Nemesis {
   /** Returns the delay in ms of each copy of a table frame that is to be delivered. */
   copiesOfFrame(): readonly number[] {
     if (this.during(['bad-frames']).length === 0) return [0];
-    const lateMs = this.#dice.between(1, 2_000);
+    const lateMs = this.#dice.between(1, lateFrameMsMax);
     return this.#dice.pick([[], [], [0], [lateMs], [0, lateMs]]);
   }
 
