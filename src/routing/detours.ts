@@ -51,6 +51,8 @@ interface Detour {
   isQuerying: boolean;
   /** Whether an HTTP request on the detour has been reset since the latest query. */
   isDoubted: boolean;
+  /** The callbacks that wait for the running query. */
+  readonly waiting: (() => void)[];
 }
 
 /**
@@ -199,6 +201,14 @@ export class Detours {
     return this.#mayFind(peer) && !this.#options.links().hasEnded(peer);
   }
 
+  /** Searches for a detour unless one is known. Returns true if the query may find one, and then calls `done` at its end. */
+  awaitSearch(peer: string, done: () => void): boolean {
+    if (!this.mayBeAlive(peer) || this.viaForHttp(peer) !== undefined) return false;
+    if (!this.isSearching(peer)) return false;
+    this.#entryOf(peer).waiting.push(done);
+    return true;
+  }
+
   #mayFind(peer: string): boolean {
     const detour = this.#byPeer.get(peer);
     if (detour?.isQuerying !== true) return false;
@@ -269,6 +279,7 @@ export class Detours {
     messenger.query(others, { kind: 'find-detour', from: hash64(view().self), to }, (found) => {
       Object.assign(detour, { via: found?.instance, learnedAtMs: now() });
       detour.isQuerying = detour.isDoubted = false;
+      for (const done of detour.waiting.splice(0)) done();
       this.onSearched?.();
     });
   }
@@ -277,7 +288,13 @@ export class Detours {
     const known = this.#byPeer.get(peer);
     if (known !== undefined) return known;
     this.#forgetDeparted();
-    const detour = { via: undefined, learnedAtMs: -Infinity, isQuerying: false, isDoubted: false };
+    const detour: Detour = {
+      via: undefined,
+      learnedAtMs: -Infinity,
+      isQuerying: false,
+      isDoubted: false,
+      waiting: [],
+    };
     this.#byPeer.set(peer, detour);
     return detour;
   }

@@ -128,7 +128,14 @@ export interface PipelineOptions {
   readonly peer: PeerState;
   readonly presence: Pick<
     Presence,
-    'ofInstance' | 'ofLink' | 'ofFlows' | 'wayTo' | 'latestLinkTo' | 'waitsForSip' | 'silenceOf'
+    | 'ofInstance'
+    | 'ofLink'
+    | 'ofFlows'
+    | 'wayTo'
+    | 'awaitDetour'
+    | 'latestLinkTo'
+    | 'waitsForSip'
+    | 'silenceOf'
   >;
 
   /** The instance of each transaction that this peer has routed or holds a directory entry for. */

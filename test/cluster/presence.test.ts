@@ -66,6 +66,7 @@ function presenceWith(evidence: Evidence): Presence {
       wayTo: () => undefined,
       viaForHttp: () => undefined,
       isSearching: () => evidence.isSearching === true,
+      awaitSearch: () => false,
       mayBeAlive: () => isLiving && link !== 'refused',
       hasEnded: () => link === 'refused',
       doubt: () => undefined,

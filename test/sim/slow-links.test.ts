@@ -146,6 +146,39 @@ for (const transport of ['UDP', 'TCP', 'WS'] as const) {
   });
 }
 
+for (const transport of ['UDP', 'TCP'] as const) {
+  describe(`a call over ${transport} that every linked server rejects`, () => {
+    function rejectedBesideLastServer(): Scene {
+      const scene = new Scene(1, { rejection: 503 }, { publicSpread: 'floating' });
+      scene.site.servers.get('p2')!.behaviour = () => ({ ringMs: 100 });
+      return scene;
+    }
+    const statusesOf = ({ calls }: Scene) => new Set(calls.map(({ status }) => status));
+
+    it('reaches the last server through a third peer', () => {
+      const scene = rejectedBesideLastServer();
+      scene.site.cluster.cut('p1', 'p2');
+      scene.run(20_000);
+      scene.call(transport, 10);
+      scene.run(400);
+      assert.deepEqual(statusesOf(scene), new Set([200]));
+      scene.hangUp();
+      scene.run(1_000);
+      assert.deepEqual(scene.byeStatuses(), new Set([200]));
+      scene.assertAllEnded();
+    });
+
+    it('gets its rejection at once if no peer reaches the last server', () => {
+      const scene = rejectedBesideLastServer();
+      for (const peer of ['p1', 'p3']) scene.site.cluster.cut(peer, 'p2');
+      scene.run(1_000);
+      scene.call(transport, 10);
+      scene.run(100);
+      assert.deepEqual(statusesOf(scene), new Set([503]));
+    });
+  });
+}
+
 describe('a link that stays full', () => {
   it('makes a held BYE end with 503 instead of going to another server', () => {
     const scene = new Scene(1, { ringMs: 100 }, { publicSpread: 'floating' });

@@ -347,6 +347,7 @@ export function pipelineOptions(
       ofLink: () => 'up',
       ofFlows: (peer) => (ports.silent.has(peer) ? 'awaited' : 'gone'),
       wayTo: (peer) => (ports.unreachable.has(peer) ? undefined : peer),
+      awaitDetour: () => false,
       latestLinkTo: () => 0,
       silenceOf: () => 'none',
       waitsForSip: (instance, stake) =>

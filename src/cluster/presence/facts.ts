@@ -46,6 +46,7 @@ export interface PresenceFacts {
     wayTo(peer: string): string | undefined;
     viaForHttp(peer: string): string | undefined;
     isSearching(peer: string): boolean;
+    awaitSearch(peer: string, done: () => void): boolean;
     mayBeAlive(peer: string): boolean;
     hasEnded(peer: string): boolean;
     doubt(peer: string): void;

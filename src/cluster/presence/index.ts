@@ -34,7 +34,8 @@
  * that uses no UDP is repeated only on a new way. "Its client" has a connection to that peer, and accepts no new one. A detour leads
  * through a third peer. A request that "waits" is dropped over UDP, and each retransmission is routed again. From a
  * connection to a server, it is routed every 250 ms and gets 503 after 31 s. A new request waits too if its routing key is in
- * use at the peer (`sip-proxy/failover/stakes.ts`), or if it is for a silent or awaited peer's client.
+ * use at the peer (`sip-proxy/failover/stakes.ts`), or if it is for a silent or awaited peer's client. A call that has been
+ * rejected takes a detour if no instance with a link is left.
  */
 import { featureLevels } from '../features.ts';
 import { hostOf } from '../tables/index.ts';
@@ -133,6 +134,12 @@ export class Presence {
   /** Returns another peer itself if its link is up, or else the third peer of a detour, for which it searches if needed. */
   wayTo(peer: string): string | undefined {
     return this.#facts.detours.wayTo(peer);
+  }
+
+  /** Returns true if a search for a detour to an instance's peer is running, and then calls `done` at its end. */
+  awaitDetour(instance: string, done: () => void): boolean {
+    const { detours, view } = this.#facts;
+    return processesOf(view(), instance).some((peer) => detours.awaitSearch(peer, done));
   }
 
   /** Returns a number that grows with each new connection to an instance's peer, or to its SIP server. */

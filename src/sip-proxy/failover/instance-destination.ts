@@ -156,15 +156,23 @@ export class InstanceDestination implements Destination {
   ): boolean {
     const isRejected = typeof cause === 'number';
     if (isRejected && !this.#failover.statuses.includes(cause)) return false;
-    const next = (): string | undefined => {
-      if (this.#isLastAttempt) return undefined;
-      if (!isRejected) return this.#candidates(cause)[0];
-      const isExhausted = budgetOf(this.#route, this.#tools)?.isExhausted(
-        this.#tools.options.now(),
-      );
-      return isExhausted === true ? undefined : this.#candidates('status')[0];
+    const { presence, now } = this.#tools.options;
+    const candidates = (): readonly string[] => {
+      if (this.#isLastAttempt) return none;
+      if (!isRejected) return this.#candidates(cause);
+      const isExhausted = budgetOf(this.#route, this.#tools)?.isExhausted(now());
+      return isExhausted === true ? none : this.#candidates('status');
     };
-    return this.#bond?.loosen(request, next, done) === true;
+    const unlinked = isRejected ? this.#onlyByDetour(candidates()) : undefined;
+    if (unlinked !== undefined && presence.awaitDetour(unlinked, done)) return true;
+    return this.#bond?.loosen(request, () => candidates()[0], done) === true;
+  }
+
+  /** Returns the first candidate that accepts new sessions, if this peer has a link to none that does. */
+  #onlyByDetour(candidates: readonly string[]): string | undefined {
+    const { presence, view } = this.#tools.options;
+    const available = candidates.filter((name) => acceptsNewSessions(view(), name));
+    return available.every((name) => presence.ofLink(name) === 'down') ? available[0] : undefined;
   }
 
   get #isLastAttempt(): boolean {
@@ -188,7 +196,10 @@ export class InstanceDestination implements Destination {
     );
     const isRetry = rejection !== undefined;
     if (isRetry && candidates.length > 0 && !this.#mayRetry(request, rejection)) return false;
-    if (!candidates.some((instance) => this.#moveTo(instance, request, isRetry))) return false;
+    const unlinked = isRetry ? this.#onlyByDetour(candidates) : undefined;
+    const takesCall = (instance: string): boolean =>
+      this.#moveTo(instance, request, { isRetry, takesDetour: instance === unlinked });
+    if (!candidates.some(takesCall)) return false;
     counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
     return true;
   }
@@ -197,11 +208,17 @@ export class InstanceDestination implements Destination {
     return this.#bond !== undefined && this.#bond.release !== 'alone';
   }
 
-  #moveTo(instance: string, request: SipRequest, isRetry: boolean): boolean {
+  #moveTo(
+    instance: string,
+    request: SipRequest,
+    { isRetry, takesDetour }: { readonly isRetry: boolean; readonly takesDetour: boolean },
+  ): boolean {
     const { options, transactions, directory } = this.#tools;
     const moved = { ...this.#route.located, instance };
     const located = this.#bond?.release === 'alone' ? withoutKey(request.message, moved) : moved;
-    const route = { ...this.#route, located };
+    // Only a request that is bound to its instance takes a detour.
+    const reason = takesDetour ? 'memory' : located.reason;
+    const route = { ...this.#route, located: { ...located, reason } };
     const attempt = {
       instance,
       isReliable: isReliableTo(instance, request, options),

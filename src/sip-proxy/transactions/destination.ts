@@ -31,7 +31,8 @@ export interface Destination {
    */
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean;
   /**
-   * Tries to end {@link isBound}. Returns true if that waits for other peers, and then calls `done` later.
+   * Finds a way to the next destination, and tries to end {@link isBound}. Returns true if that waits for other peers, and
+   * then calls `done` later.
    * @param cause the status of a rejection, or the timeout that has passed
    */
   prepareFailover?(

@@ -257,7 +257,8 @@ export class Transactions {
   /** Returns true if a rejection must wait for {@link Destination.prepareFailover}, and then calls `resume` later. */
   delaysRejection(response: SipMessage, resume: () => void): boolean {
     const transaction = this.#store.ofResponse(response);
-    if (transaction?.destination.isBound !== true || !this.#isForUs(response)) return false;
+    if (transaction?.destination.prepareFailover === undefined || !this.#isForUs(response))
+      return false;
     return transaction.delaysRejection(response, resume);
   }
 
