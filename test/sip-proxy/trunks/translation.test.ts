@@ -2,7 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { SipRequest } from '../../../src/sip-proxy/request.ts';
 import { advertiseContact } from '../../../src/sip-proxy/trunks/translation/advertised-contact.ts';
-import type { DialogTranslation } from '../../../src/sip-proxy/trunks/translation/parameters.ts';
+import {
+  isToCarrier,
+  tagHash,
+  type DialogTranslation,
+} from '../../../src/sip-proxy/trunks/translation/parameters.ts';
 import {
   translateIncoming,
   translateOutgoing,
@@ -105,6 +109,27 @@ it("an account's name is no number in an incoming call, whose number may come fr
     [uriWith({}), uriWith({ calledNumber: 'to' })],
     ['sip:02079460999@b', 'sip:+442079460001@b'],
   );
+});
+
+describe('the direction of an in-dialog request', () => {
+  const cases = [
+    ['server', 'server', 'carrier', true],
+    ['server', 'carrier', 'server', false],
+    ['server', 'new-server', 'carrier', true],
+    ['carrier', 'server', 'carrier', true],
+    ['carrier', 'carrier', 'server', false],
+    ['carrier', 'new-server', 'carrier', true],
+  ] as const;
+  for (const [caller, from, to, expected] of cases)
+    it(`is recognised from ${from} to ${to} in a call of the ${caller}`, () => {
+      const dialog = { callerTag: tagHash(caller), isCarrierCaller: caller === 'carrier' };
+      const bye = sip([
+        'BYE sip:a@b SIP/2.0',
+        `From: <sip:a@b>;tag=${from}`,
+        `To: <sip:a@b>;tag=${to}`,
+      ]);
+      assert.equal(isToCarrier(dialog as DialogTranslation, parsed(bye)), expected);
+    });
 });
 
 it('the CSeq in a dialog with spare numbers stays below 2^31, and still rises', () => {

@@ -44,13 +44,18 @@ export interface DialogTranslation {
 
 const fieldPattern = /^[\w+%().*'#!~&$;=:[\]-]{0,300}$/u;
 
-export function tagHash({ fromTag = '' }: SipMessage): string {
-  return hash64(fromTag).slice(-5);
+export function tagHash(tag = ''): string {
+  return hash64(tag).slice(-5);
 }
 
-/** Whether an in-dialog request travels towards the carrier of a translation. */
-export function isToCarrier(dialog: DialogTranslation, request: SipMessage): boolean {
-  return (tagHash(request) === dialog.callerTag) !== dialog.isCarrierCaller;
+/**
+ * Whether an in-dialog request travels towards the carrier of a translation. A request without the caller's tag does too,
+ * because the new server of a recovered call has a tag of its own, and the carrier must not see its From and To.
+ */
+export function isToCarrier(dialog: DialogTranslation, { fromTag, toTag }: SipMessage): boolean {
+  const { callerTag, isCarrierCaller } = dialog;
+  if (tagHash(fromTag) === callerTag) return !isCarrierCaller;
+  return isCarrierCaller || tagHash(toTag) !== callerTag;
 }
 
 /** Adds the parameter to our Via, which is the first header of a forwarded request. */

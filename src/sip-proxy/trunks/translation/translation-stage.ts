@@ -106,7 +106,7 @@ function receiveUnrecorded(
   const channel = channelIfConverted(trunk, 'incoming');
   const values = { sequence: '', from: caller[1], to: callee[1], contact, channel };
   if (edits.isEmpty && !isSpaced && contact === '') return channel === '' ? undefined : { values };
-  const first = { callerTag: tagHash(message), firstSequence: 0, firstRound: 0 };
+  const first = { callerTag: tagHash(message.fromTag), firstSequence: 0, firstRound: 0 };
   return {
     values,
     dialog: { ...first, isCarrierCaller: true, isSpaced, caller, callee, contact },

@@ -100,7 +100,7 @@ export class Translation implements RequestTranslation {
     if (isFirstCopy && !edits.isEmpty) this.#events.trunkUsed(trunk.name, 'numbersOut');
     return {
       ...parties,
-      callerTag: tagHash(message),
+      callerTag: tagHash(message.fromTag),
       isCarrierCaller: false,
       isSpaced: trunk.credentials !== undefined,
       firstSequence: message.cseqNumber,
@@ -181,8 +181,8 @@ function completeOwnRequest(
 
 /** Returns the parties in the From and in the To of an in-dialog request. */
 function partiesOf(dialog: DialogTranslation, request: SipMessage): [Party, Party] {
-  const { caller, callee, callerTag } = dialog;
-  return tagHash(request) === callerTag ? [caller, callee] : [callee, caller];
+  const { caller, callee, isCarrierCaller } = dialog;
+  return isToCarrier(dialog, request) === isCarrierCaller ? [callee, caller] : [caller, callee];
 }
 
 /** Gives a request the server's From and To. */
