@@ -104,6 +104,14 @@ describe('Listeners in the --settings of sailring init', () => {
     assert.match(site.read('nftables.conf'), /tcp dport \{ 80, 443, 5060, 5061/u);
   });
 
+  it('give ACME its HTTP listener in a site without a web server', async () => {
+    const settings = new ManualPage('guides/tls.md').file('settings.yaml');
+    const line = `${hosts} --public example.com --sip-server self:5062`;
+    assert.match(await new Site().init(line, settings, 1), /keep only the listener for ACME/u);
+    const site = await siteOf(line, settings.replace(/^.* port: 443, .*\n/mu, ''));
+    assert.ok(site.listeners().includes('http 0.0.0.0:80'));
+  });
+
   for (const [line, listener, expected] of [
     [sprayed, 'port: 5080', '192.0.2.12:5080'],
     [sprayed, 'address: 192.0.2.11', '192.0.2.12:5060'],
@@ -125,6 +133,21 @@ describe('Listeners in the --settings of sailring init', () => {
     const settings = "sip: { listeners: [{ transport: udp, advertise: '192.0.2.11:5060' }] }";
     const site = await siteOf(sprayed, settings);
     assert.equal(site.config().sip.listeners[0]!.advertise, '192.0.2.12:5060');
+  });
+
+  for (const key of ['address: 192.0.2.11', "advertise: '192.0.2.11:5060'"])
+    it(`keep a host from leaving while they have "${key}"`, async () => {
+      const settings = `sip: { listeners: [{ transport: udp, ${key} }] }`;
+      const site = await siteOf(sprayed, settings);
+      for (const line of ['--remove a', '--overwrite a=192.0.2.21'])
+        assert.match(await site.init(line, undefined, 1), /sip\.listeners .* 192\.0\.2\.11/u);
+      await site.init('--overwrite --remove a', settings.replace('.11', '.12'));
+      assert.deepEqual(site.listeners(), usualListeners('192.0.2.12'));
+    });
+
+  it('may define an anchor for a key that is copied as it is', async () => {
+    const settings = 'sip: { listeners: [{ transport: udp, name: &n edge }] }\ngroup: *n\n';
+    assert.equal((await siteOf(sprayed, settings)).config().group, 'edge');
   });
 
   it('take the port of WSS for HTTPS only if WSS gets another one', async () => {
@@ -166,6 +189,9 @@ describe('Listeners in the --settings of sailring init', () => {
     writeFileSync(site.path('authority/settings.yaml'), settings);
     assert.match(await site.init('--overwrite', `${settings}callsMax: 5`), /"appliedSettings"/u);
     assert.ok(!site.config().sip.listeners[0]!.trunksOnly);
+    assert.doesNotMatch(await site.init('--overwrite'), /"appliedSettings"/u);
+    appendFileSync(site.path('b/peer.yaml'), 'weight: 2\n');
+    assert.match(await site.init('--overwrite'), /"appliedSettings"/u);
     await site.init('--overwrite', settings.replace('udp', 'udp, name: carriers'));
     assert.ok(site.config().sip.listeners[0]!.trunksOnly);
   });
@@ -229,6 +255,24 @@ describe('sailring init --overwrite', () => {
     appendFileSync(site.path('a/peer.yaml'), 'weight: 2\n');
     await site.init('--overwrite', 'callsMax: 2');
     assert.deepEqual(site.copies(), ['a/peer.yaml.replaced']);
+  });
+
+  it('keeps no copy of a secret that has been rotated in the authority folder', async () => {
+    const site = await siteOf(floating);
+    writeFileSync(site.path('authority/gossip.key'), `${Buffer.alloc(32, 1).toString('base64')}\n`);
+    writeFileSync(site.path('authority/admin.token'), `${'1'.repeat(64)}\n`);
+    await site.init('c=192.0.2.13');
+    assert.doesNotMatch(await site.init('--overwrite'), /warning/u);
+    assert.deepEqual(site.copies(), []);
+    assert.equal(site.read('a/gossip.key'), site.read('authority/gossip.key'));
+  });
+
+  it('gives the hosts the new CA after the authority folder has been lost', async () => {
+    const site = await siteOf(floating);
+    rmSync(site.path('authority'), { recursive: true });
+    await site.init(`${floating} --overwrite`);
+    assert.equal(site.read('a/ca.pem'), site.read('authority/ca.pem'));
+    await site.init('--renew');
   });
 
   it('keeps an edited rtpengine.conf until its addresses change', async () => {

@@ -4,7 +4,7 @@ import { isRecord } from '../../base/is-record.ts';
 import { isLoopback } from '../../config/address.ts';
 import { YamlSource } from '../../config/index.ts';
 import { type Host, type SetUp, isRemote } from './set-up.ts';
-import { listenerKeys, mergedListeners } from './settings-listeners.ts';
+import { listenerKeys, mergedListeners, namesHost } from './settings-listeners.ts';
 
 /*
  * Decides which generated lists `--settings` changes, and changes them. A site may run with settings whose lists are
@@ -40,6 +40,27 @@ export function appliedKeys(
   const wanted = changed.filter((key) => !hosts.some(isRemote) || !isTrial(valueIn(settings, key)));
   if (isOfOtherPeer || wanted.length === 0) return known?.appliedSettings;
   return [...new Set([...(known?.appliedSettings ?? []), ...wanted])];
+}
+
+/**
+ * The address of a host stands for that of each host only while it belongs to the site.
+ *
+ * @throws if an applied listener names an address that leaves the site in this run
+ */
+export function rejectDepartingAddresses(
+  known: SetUp | undefined,
+  { hosts, appliedSettings = [] }: SetUp,
+  settings: string | undefined,
+): void {
+  const departing = known?.hosts.filter((old) => !hosts.some((it) => it.address === old.address));
+  for (const key of listenerKeys.filter((each) => appliedSettings.includes(each))) {
+    const listeners = [valueIn(settings, key)].flat().filter(isRecord);
+    const named = departing?.find((host) => listeners.some((it) => namesHost(it, host)));
+    if (named !== undefined)
+      throw new Error(
+        `${key} in the settings has the address ${named.address}, which would no longer belong to a host; replace it with ${hosts[0]!.address}, and add --settings FILE --overwrite`,
+      );
+  }
 }
 
 /** Returns whether a list has no listener that another machine could reach. */

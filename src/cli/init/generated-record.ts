@@ -59,6 +59,13 @@ export class GeneratedRecord {
     this.#next.set(relative(this.#output, path), digestOf(content));
   }
 
+  /** Keeps the digest of a file that this run leaves as it is. */
+  keep(path: string): void {
+    const name = relative(this.#output, path);
+    const digest = this.#previous.get(name);
+    if (digest !== undefined) this.#next.set(name, digest);
+  }
+
   file(): NewFile {
     const content = `${JSON.stringify(Object.fromEntries(this.#next), undefined, 2)}\n`;
     return { path: this.#path, content, isSecret: true };

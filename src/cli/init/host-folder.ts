@@ -7,7 +7,7 @@ import type { AuthorityFolder } from './authority-folder.ts';
 import { hostDeployFiles } from './deploy-files.ts';
 import { type NewFile, readText } from './files.ts';
 import { hostFiles } from './peer-yaml.ts';
-import { type SetUp, isRemote, mayHaveOwnDeployFiles } from './set-up.ts';
+import { type Host, type SetUp, isRemote, mayHaveOwnDeployFiles } from './set-up.ts';
 import type { ResolvedHost, Site } from './site.ts';
 
 const secrets: readonly string[] = [
@@ -41,13 +41,10 @@ export function hostFolder(
   const there = (name: string): string | undefined => readText(join(folder, name));
   const files = new Map<string, string>([
     [hostFiles.configuration, host.generatedText],
-    [hostFiles.gossipKey, saved.gossipKey],
-    [hostFiles.stampKey, saved.stampKey],
+    ...sharedSecrets(host, site.setUp, saved),
     [hostFiles.authority, saved.authority.certificate],
     ...linkFiles(host.name, site.setUp, saved, there),
   ]);
-  if (isRemote(host) && site.setUp.isAdminOpen === true)
-    files.set(hostFiles.adminToken, saved.adminToken).set(hostFiles.readToken, saved.readToken);
   if (isOverwriting && hasOwnAuthority(there, saved)) files.delete(hostFiles.authority);
   return [...files].flatMap(([name, content]) => {
     const path = join(folder, name);
@@ -63,11 +60,28 @@ export function hostFolder(
   });
 }
 
+/** Returns the keys and tokens that a host gets from the `authority` folder. */
+export function sharedSecrets(
+  host: Host,
+  { isAdminOpen }: SetUp,
+  saved: AuthorityFolder,
+): Map<string, string> {
+  const files = new Map<string, string>([
+    [hostFiles.gossipKey, saved.gossipKey],
+    [hostFiles.stampKey, saved.stampKey],
+  ]);
+  if (isRemote(host) && isAdminOpen === true)
+    files.set(hostFiles.adminToken, saved.adminToken).set(hostFiles.readToken, saved.readToken);
+  return files;
+}
+
 /** A link certificate from the operator's own CA works only with the `ca.pem` beside it. */
 function hasOwnAuthority(
   there: (name: string) => string | undefined,
-  { authority }: AuthorityFolder,
+  { authority, oldCertificate }: AuthorityFolder,
 ): boolean {
+  // If this run has created the CA, the certificate is from the lost CA of an earlier run.
+  if (oldCertificate === undefined) return false;
   if (there(hostFiles.key) === undefined || there(hostFiles.authority) === undefined) return false;
   const { publicKey } = new X509Certificate(authority.certificate);
   try {

@@ -1,7 +1,7 @@
 import { dirname, join, relative } from 'node:path';
 import { formatWarning } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
-import { appliedKeys } from './applied-settings.ts';
+import { appliedKeys, rejectDepartingAddresses } from './applied-settings.ts';
 import { openAuthorityFolder } from './authority-folder.ts';
 import { readText, removeFiles, writeFiles } from './files.ts';
 import { generatedNames } from './host-folder.ts';
@@ -146,21 +146,24 @@ function setUpOf(
   const extended = extendSetUp(known, { ...requested, servers }, isOverwriting);
   const appliedSettings = appliedKeys(known, extended.hosts, before?.inputs.settings, settings);
   const setUp = { ...extended, appliedSettings };
+  rejectDepartingAddresses(known, setUp, settings);
   return known === undefined
     ? choosingKeyType(setUp, settings)
     : { ...setUp, prefersRsa: known.prefersRsa };
 }
 
+/** A warning is printed once, and again if the run replaces edits, which may have stood in for the ignored settings. */
 function newSettingsWarnings(
   { output, after: { inputs, hosts, setUp } }: SiteChange,
   options: InitOptions,
   printed: PrintedRecord,
+  replacesEdits: boolean,
 ): string[] {
   if (inputs.settings === undefined) return [];
   const file = options.settings ?? copyPath(output, 'settings');
   const configurations = hosts.map((host) => host.generatedText);
   return settingsWarnings(inputs.settings, file, configurations, setUp.appliedSettings)
-    .filter(({ message, remedy }) => printed.add(`${message}; ${remedy}`))
+    .filter(({ message, remedy }) => printed.add(`${message}; ${remedy}`) || replacesEdits)
     .map(formatWarning);
 }
 
@@ -196,7 +199,7 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
     printed,
   };
   const steps = [stepsToOpenPorts, stepsToInstall, stepsToConnect].flatMap((each) => each(outcome));
-  const ofSettings = newSettingsWarnings(change, options, printed);
+  const ofSettings = newSettingsWarnings(change, options, printed, copies.length > 0);
   const ofServers = missingServerWarnings(after).filter((text) => printed.add(text));
   const advice = layoutAdvice(after).filter((text) => printed.add(text));
   writeFiles([

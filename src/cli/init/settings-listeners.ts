@@ -80,6 +80,12 @@ function advertiseOf({ advertise }: Listener, { host, setUp }: Context): unknown
   return formatHostPort(host.address, named.port);
 }
 
+/** Returns whether a listener binds or advertises the address of a host. */
+export function namesHost({ address, advertise }: Listener, host: Host): boolean {
+  const advertised = typeof advertise === 'string' ? parseHostPort(advertise)?.host : undefined;
+  return [address, advertised].some((it) => typeof it === 'string' && isAmong(it, [host.address]));
+}
+
 function isOfHost(address: string, { hosts }: SetUp): boolean {
   return hosts.some((host) => isAmong(address, [host.address]));
 }

@@ -6,7 +6,7 @@ import { hostDeployFiles, prometheusToken, siteDeployFiles } from './deploy-file
 import { engineWarnings, withEngines } from './engine-files.ts';
 import { type NewFile, copyOf, readText } from './files.ts';
 import { GeneratedRecord } from './generated-record.ts';
-import { certificateForProcesses, hostFolder, isSecretFile } from './host-folder.ts';
+import { certificateForProcesses, hostFolder, isSecretFile, sharedSecrets } from './host-folder.ts';
 import type { Inputs } from './inputs.ts';
 import { conflicts, gaps } from './misfits.ts';
 import { hostFiles, peerYaml } from './peer-yaml.ts';
@@ -90,6 +90,7 @@ export class SitePlan {
       return;
     }
     this.#record.add(path, host.generatedText);
+    this.#recordSecrets(folder, host);
     if (kept !== undefined) this.#keepConfiguration(path, kept, host);
     this.#checkFit(folder, host, kept === undefined);
     this.files.push(...certificateForProcesses(folder, host, after.setUp, saved));
@@ -105,9 +106,23 @@ export class SitePlan {
     const { saved, after, isOverwriting } = this.#change;
     for (const file of hostFolder(folder, host, after, saved, isOverwriting)) {
       const present = readText(file.path);
-      if (present !== undefined && !this.#isGeneratedConfiguration(file.path, present, host))
-        this.#backUp(file.path);
+      const isEdited =
+        present !== undefined &&
+        !this.#record.has(file.path, present, undefined) &&
+        !this.#isGeneratedConfiguration(file.path, present, host);
+      if (isEdited) this.#backUp(file.path);
       this.files.push(file);
+    }
+  }
+
+  /** A secret that has been rotated in the `authority` folder is outdated at the hosts, and must not count as edited. */
+  #recordSecrets(folder: string, host: ResolvedHost): void {
+    const { saved, after } = this.#change;
+    for (const [name, content] of sharedSecrets(host, after.setUp, saved)) {
+      const path = join(folder, name);
+      const written = this.files.find((file) => file.path === path)?.content ?? readText(path);
+      if (written === content) this.#record.add(path, content);
+      else this.#record.keep(path);
     }
   }
 

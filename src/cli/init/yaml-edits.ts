@@ -1,4 +1,4 @@
-import { type YAMLMap, isMap, isScalar, isSeq, parseDocument } from 'yaml';
+import { type Document, type YAMLMap, isMap, isScalar, isSeq, parseDocument, visit } from 'yaml';
 import { parseHostPort } from '../../config/address.ts';
 import { YamlSource } from '../../config/index.ts';
 import type { Host } from './set-up.ts';
@@ -34,7 +34,15 @@ export function withSettings(
   const [document, added] = [parseDocument(configuration), parseSettings(settings)];
   if (hosts.length > 1) dropHostKeys(added, hosts);
   addMissing(document.contents as YAMLMap, added, '');
+  restoreAnchors(document, parseDocument(settings));
   return document.toString({ lineWidth: 0 });
+}
+
+/** Replaces each alias with its value if the anchor has not been copied, or now comes later in the file. */
+function restoreAnchors(document: Document, settings: Document): void {
+  visit(document, {
+    Alias: (_key, alias) => (alias.resolve(document) ? undefined : alias.resolve(settings)),
+  });
 }
 
 /** Drops the values that can be right for only one host, as in a file that was copied from that host. */

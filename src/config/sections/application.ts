@@ -13,6 +13,7 @@ import { defaultPorts } from '../ports.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { moduleExtensions, type Resolver } from '../resolve.ts';
 import { dayMs, filePath, host, ipOrIpPort, milliseconds, port, type Parsed } from '../values.ts';
+import { acmeNamesOf } from './acme.ts';
 import { floatingServerErrors } from './floating.ts';
 import type { HttpConfig } from './http.ts';
 import {
@@ -236,9 +237,18 @@ function unservedErrors(
     ];
   // Remote servers may serve a protocol that the local application does not.
   if (instances !== undefined) return [];
-  if (upstream.http === undefined && http.listeners.length > 0) return [notServed('http')];
+  if (upstream.http === undefined && http.listeners.length > 0)
+    return acmeNamesOf({ sip, http }).length > 0 ? challengeErrors(http) : [notServed('http')];
   if (upstream.sip === undefined && sip.listeners.length > 0) return [notServed('sip')];
   return [];
+}
+
+/** The peer itself responds to the HTTP-01 challenge (RFC 8555 section 8.3), so a listener that redirects all other requests needs no server. */
+function challengeErrors({ listeners }: HttpConfig): ConfigError[] {
+  if (listeners.every(({ redirectToHttpsPort }) => redirectToHttpsPort !== undefined)) return [];
+  const remedy =
+    'add application.http: {host, port}, or keep only the listener for ACME: { address: 0.0.0.0, port: 80, redirectToHttpsPort: 443 }';
+  return [{ ...notServed('http'), remedy }];
 }
 
 /**
