@@ -37,9 +37,16 @@ export async function checkModule(
     return warn(`${text}; repeat the check with the Node options of sailring.service`);
   if (kind === 'missing' && existsSync(module) && mayBeOnHost(text, folder, module))
     return warn(`${text}; install it on the host, and check the installed configuration there`);
-  const remedy = kind === 'missing' ? 'install it, or write "import type" for types' : 'correct it';
+  const remedy = kind === 'missing' ? remedyForMissing(text) : 'correct it';
   out.err(`${file}: error: ${subject} cannot be loaded: ${text}; ${remedy}\n`);
   return false;
+}
+
+/** Node's message says "package" for a name, and "module" for a path. */
+function remedyForMissing(message: string): string {
+  return message.includes('Cannot find module')
+    ? 'check the path, which must end in .ts for a TypeScript file, or write "import type" for types'
+    : 'install it, or write "import type" for types';
 }
 
 /** Whether there is a sign that the peer will run in another place, which has the import that Node's message names. */

@@ -44,7 +44,7 @@ const cases: readonly [name: string, code: string, expected: RegExp, files?: Fil
   ['rejects an enum', 'import "./state.ts";', /^1 .*enum.*state\.ts:1/u, withEnum],
   ['rejects an unknown name', 'import { Session } from "node:os";', /^1 .*'Session'/u],
   ['rejects a missing export', '', /^1 .*exports no createApplication/u, { 'app.mjs': '' }],
-  ['rejects a missing file', 'import "./gone.mjs";', /^1 .*gone\.mjs/u],
+  ['rejects a missing file', 'import "./gone.mjs";', /^1 .*gone\.mjs.*check the path/u],
   ['rejects an undeclared package', 'import "store";', /^1 .*'store'/u],
   ['warns of a declared package', 'import "store/x";', /^0 .*warning.*'store'/u, { 'package.json': '{"dependencies":{"store":"1"}}' }],
   ['warns of a package before install.sh', 'import "store";', /^0 .*warning.*'store'/u, { 'install.sh': '' }],
