@@ -148,8 +148,8 @@ for (const transport of ['UDP', 'TCP', 'WS'] as const) {
 
 for (const transport of ['UDP', 'TCP'] as const) {
   describe(`a call over ${transport} that every linked server rejects`, () => {
-    function rejectedBesideLastServer(): Scene {
-      const scene = new Scene(1, { rejection: 503 }, { publicSpread: 'floating' });
+    function rejectedBesideLastServer(serverTransport: 'UDP' | 'TCP' = 'UDP'): Scene {
+      const scene = new Scene(1, { rejection: 503 }, { publicSpread: 'floating', serverTransport });
       scene.site.servers.get('p2')!.behaviour = () => ({ ringMs: 100 });
       return scene;
     }
@@ -176,6 +176,17 @@ for (const transport of ['UDP', 'TCP'] as const) {
       scene.run(100);
       assert.deepEqual(statusesOf(scene), new Set([503]));
     });
+
+    for (const isCut of [false, true])
+      it(`fails soon if the last server's host has just died (${isCut ? 'detour' : 'link'})`, () => {
+        const scene = rejectedBesideLastServer('TCP');
+        scene.site.kill('p2', 'host');
+        if (isCut) scene.site.cluster.cut('p1', 'p2');
+        scene.run(100);
+        scene.call(transport, 10);
+        scene.run(9_000);
+        for (const { status = 0 } of scene.calls) assert.ok(status >= 500, `got ${status}`);
+      });
   });
 }
 

@@ -227,7 +227,7 @@ export class InstanceDestination implements Destination {
       hasKey: this.#keepsKey,
       rejectedBy: [...this.rejectedBy, this.#instance],
       isRetry,
-      needsResend: watchLink(request, instance, options),
+      needsResend: watchLink(request, instance, options, true),
     };
     const next = new InstanceDestination(attempt, route, this.#tools);
     // An embedded module may respond during the delivery, so the attempt must be known before.

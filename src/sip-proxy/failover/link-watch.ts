@@ -8,14 +8,19 @@ const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
  * Returns the `needsResend` of a request from a connection to a server on a connection. Nobody retransmits
  * it, and a connection loses its unread bytes when it breaks. The request is therefore sent again once the link to the
  * server's peer, or this peer's own connection to the server, has been replaced, or once this peer has adopted the server.
- * A re-INVITE has no failover policy, so it is also sent again when its server is down.
+ * It is also sent again when its server is down, if it is a re-INVITE, which has no failover policy, or a later attempt,
+ * which may have no instance left to fail over to.
+ *
+ * @param isLaterAttempt whether the request has failed over, after which a UDP sender may have stopped retransmitting
  */
 export function watchLink(
   { message, arrival }: SipRequest,
   instance: string,
   { presence, view }: PipelineOptions,
+  isLaterAttempt = false,
 ): (() => boolean) | undefined {
-  if (arrival.transport === 'UDP' || !repeatable.has(message.method)) return undefined;
+  const isRepeated = arrival.transport === 'UDP' && !isLaterAttempt;
+  if (isRepeated || !repeatable.has(message.method)) return undefined;
   const target = view().instances.get(instance);
   if (target === undefined) return undefined;
   if (target.applications.length === 0 || target.sipTransport === 'UDP') return undefined;
@@ -28,6 +33,6 @@ export function watchLink(
     if (link > former) return true;
     const silence = presence.silenceOf(instance);
     const isAdopted = end === 'peer' && view().instances.get(instance)?.isServer === true;
-    return isAdopted ? silence === 'none' : silence === 'down' && isReInvite;
+    return isAdopted ? silence === 'none' : silence === 'down' && (isReInvite || isLaterAttempt);
   };
 }
