@@ -77,27 +77,28 @@ export function withoutLocalAddress(flow: string): string {
   return end < at ? flow : flow.slice(0, at) + flow.slice(end);
 }
 
-/** Whether a UDP client is unreachable at the address in its Via or Contact, which indicates NAT. */
-export function isNamedElsewhere(message: SipMessage, via: Via, arrival: Arrival): boolean {
+/**
+ * Whether a UDP client is unreachable at the address in its Via or Contact. It is then behind NAT, or has written the
+ * cluster's name into its Contact, so that requests to that URI would come back.
+ */
+export function isNamedElsewhere(
+  message: SipMessage,
+  via: Via,
+  arrival: Arrival,
+  names: SipNames,
+): boolean {
   const { address } = arrival;
   const ownPort = via.port ?? defaultPort;
-  const contact = contactOf(message, via, address);
+  // Behind a proxy, the Contact belongs to another host than the source.
+  const uri = isFirstHop(message, via) ? readRouteUri(message.header('contact') ?? '') : undefined;
+  if (uri !== undefined && isOwn(names, uri)) return true;
+  const contact = uri && addressIn(uri, address);
   if (isOther(via.host, address) || (contact && isOther(contact.host, address)) === true) {
     return true;
   }
   // If the Contact has the Via's address but another port, it belongs to a different program on whose behalf this
   // client registers.
   return ownPort !== listeningPort(via, arrival) && (contact?.port ?? ownPort) === ownPort;
-}
-
-/** Whether a client has written the cluster's name into its Contact, so that requests to that URI would come back. */
-export function hasClusterContact(message: SipMessage, via: Via, names: SipNames): boolean {
-  const uri = ownContact(message, via);
-  return uri !== undefined && isOwn(names, uri);
-}
-
-function ownContact(message: SipMessage, via: Via): RouteUri | undefined {
-  return isFirstHop(message, via) ? readRouteUri(message.header('contact') ?? '') : undefined;
 }
 
 /** Whether the request has a single Via, so that no proxy lies between the client and this peer. */
@@ -107,18 +108,15 @@ export function isFirstHop(message: SipMessage, via: Via): boolean {
 }
 
 /**
- * Returns the IP address in a client's Contact, with the port only if the Contact uses UDP. Returns undefined if the
- * client is behind a proxy, because the Contact then belongs to another host than the source. Also returns undefined
- * for a host name, which could resolve to any address.
+ * Returns the IP address in a client's Contact, with the port only if the Contact uses UDP. Returns undefined for a host
+ * name, which could resolve to any address.
  */
-function contactOf(
-  message: SipMessage,
-  via: Via,
+function addressIn(
+  uri: RouteUri,
   address: string,
 ): { host: string; port: number | undefined } | undefined {
-  const uri = ownContact(message, via);
-  const named = uri && splitHostPort(uri.hostPort);
-  if (uri === undefined || named === undefined) return undefined;
+  const named = splitHostPort(uri.hostPort);
+  if (named === undefined) return undefined;
   if (named.host !== address && !isAddress(named.host)) return undefined;
   const transport = uriParameter(uri.parameters, 'transport') ?? 'udp';
   const isUdp = uri.scheme === 'sip' && transport.toLowerCase() === 'udp';

@@ -9,13 +9,7 @@ import {
 import type { ClusterView, InstanceView } from '../../cluster/view/index.ts';
 import { addressOf } from '../addressed.ts';
 import type { SipNames } from '../arrival.ts';
-import {
-  flowOf,
-  hasClusterContact,
-  isFirstHop,
-  isNamedElsewhere,
-  usableVia,
-} from '../flows/client-address.ts';
+import { flowOf, isFirstHop, isNamedElsewhere, usableVia } from '../flows/client-address.ts';
 import {
   callerInterface,
   innerInterface,
@@ -218,9 +212,9 @@ function signedDialog(stamp: Stamp, { callId }: SipMessage, { stamper }: RecordT
 /** Whether the sender of a request is reachable only on its flow, because it uses a connection, is behind NAT or gives no address of its own. */
 function needsFlow({ message, arrival, sender }: SipRequest, names: SipNames): boolean {
   if (sender !== undefined) return false;
-  if (arrival.transport !== 'UDP') return true;
-  const via = usableVia(message);
-  return isNamedElsewhere(message, via, arrival) || hasClusterContact(message, via, names);
+  return (
+    arrival.transport !== 'UDP' || isNamedElsewhere(message, usableVia(message), arrival, names)
+  );
 }
 
 /** Returns the flow token for the user part of our Record-Routes, or an empty string if the sender needs none. */

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { SipNames } from '../../../src/sip-proxy/arrival.ts';
 import { isNamedElsewhere, listeningPort } from '../../../src/sip-proxy/flows/client-address.ts';
 import { arrivalOf, parsed } from '../../support/pipeline-parts.ts';
 import { request } from '../../support/sip-text.ts';
@@ -91,6 +92,8 @@ const rows: readonly Row[] = [
   },
 ];
 
+const names = { own: new Set(['example.com:5060']) } as unknown as SipNames;
+
 describe('The address of a UDP client that', () => {
   for (const { name, via, contact: given, port, isElsewhere } of rows) {
     it(name, () => {
@@ -98,7 +101,7 @@ describe('The address of a UDP client that', () => {
       const message = parsed(request({ via: [`SIP/2.0/UDP ${via};branch=z9hG4bKa`], extra }));
       const arrival = arrivalOf();
       assert.equal(listeningPort(message.topVia!, arrival), port);
-      assert.equal(isNamedElsewhere(message, message.topVia!, arrival), isElsewhere);
+      assert.equal(isNamedElsewhere(message, message.topVia!, arrival, names), isElsewhere);
     });
   }
 
@@ -107,6 +110,6 @@ describe('The address of a UDP client that', () => {
     const message = parsed(request({ via, extra: ['Contact: <sip:bob@[2001:db8::0:1]:5062>'] }));
     const arrival = arrivalOf({ address: '2001:db8::1' });
     assert.equal(listeningPort(message.topVia!, arrival), 5062);
-    assert.equal(isNamedElsewhere(message, message.topVia!, arrival), false);
+    assert.equal(isNamedElsewhere(message, message.topVia!, arrival, names), false);
   });
 });
