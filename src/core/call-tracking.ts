@@ -36,8 +36,11 @@ export class CallTracking {
   readonly #timer: Timer;
   /** The instances that were down in the previous view. */
   readonly #down = new Set<string>();
-  /** The instances with entries in the tables that were missing or joining in the previous view. */
-  #absent: readonly string[] = [];
+  /**
+   * The instances with entries in the tables that were missing or joining in the previous view. The value is true if this
+   * peer has been with the majority ever since.
+   */
+  #absent = new Map<string, boolean>();
   /** The instances whose SIP port is closed, if this peer has recorded that. */
   readonly #closed = new Set<string>();
   /** For each instance whose SIP port is closed, the time at which this peer first found it so. */
@@ -135,7 +138,7 @@ export class CallTracking {
 
   /**
    * Records the servers that were down and have returned. A sidecar peer judges its own server, which may also have
-   * restarted with it. The other peers cannot tell that from a partition.
+   * restarted with it.
    */
   viewChanged(): void {
     const { instance: own, tracker, servers, life, view } = this.#node;
@@ -147,7 +150,7 @@ export class CallTracking {
         tracker.history.returned(name);
     }
     if (life.hasJoined && !this.#hasServed) this.#recordOwnStart();
-    this.#recordAdoptedReturns();
+    this.#recordOtherReturns();
     this.#recordAdoptions();
   }
 
@@ -164,15 +167,25 @@ export class CallTracking {
       tracker.history.returned(instance);
   }
 
-  /** A server that starts together with its peer is adopted, and so gets calls before that peer can record its return. */
-  #recordAdoptedReturns(): void {
-    const { tables, view } = this.#node;
+  /**
+   * Records the returns that a sidecar server's own peer cannot. A server that starts together with its peer is adopted, and
+   * so gets calls first. A peer that was cut off takes the others for absent, so only the majority judges a partition.
+   */
+  #recordOtherReturns(): void {
+    const { instance: own, tables, presence, view } = this.#node;
     const { instances } = view();
-    for (const name of this.#absent)
-      if (instances.get(name)?.isServer === true) this.#recordReturnOfPeer(name);
-    this.#absent = tables
-      .keptInstances()
-      .filter((name) => !instances.has(name) || instances.get(name)!.status === 'joining');
+    const isAbsent = (name: string): boolean =>
+      (instances.get(name)?.status ?? 'joining') === 'joining';
+    for (const [name, hadMajority] of this.#absent) {
+      const { isServer, applications = [] } = instances.get(name) ?? {};
+      const isBack = hadMajority && name !== own && !isAbsent(name) && applications.length > 0;
+      if (isServer === true || isBack) this.#recordReturnOfPeer(name);
+    }
+    const absent = tables.keptInstances().filter(isAbsent);
+    const hasMajority = absent.length > 0 && !presence.isInMinority();
+    this.#absent = new Map(
+      absent.map((name) => [name, hasMajority && this.#absent.get(name) !== false]),
+    );
   }
 
   stop(): void {

@@ -45,6 +45,26 @@ it('a conference on 127.0.0.1 keeps its callers after an outage of its peer, alt
   assert.equal(rig.legOf(rig.conference(1)[0]!).name, name);
 });
 
+it('a conference stays with the majority when its former server returns from a partition with an ended call', () => {
+  const rig = new RecoverySite({
+    remoteServers: 0,
+    isLoopback: true,
+    lostCalls: 'ignore',
+    keys: { health: {} },
+  });
+  const [first] = rig.conference(1);
+  const { name, server } = rig.legOf(first!);
+  rig.site.unplugged.add(name);
+  rig.site.checkHealth();
+  rig.site.cluster.divide([name], 60_000, 3_000);
+  server.forget(first!.callId);
+  rig.run(45_000);
+  const successor = rig.legOf(rig.conference(1)[0]!).name;
+  assert.notEqual(successor, name);
+  rig.run(30_000);
+  assert.equal(rig.legOf(rig.conference(1)[0]!).name, successor);
+});
+
 it('a call keeps counting if its ACK bypasses a sidecar peer that has just resumed', () => {
   const rig = new RecoverySite({ remoteServers: 0, lostCalls: 'ignore', keys: { health: {} } });
   const { name } = rig.legOf(rig.conference(1)[0]!);

@@ -124,7 +124,7 @@ export class Presence {
     // A firewall may refuse a link just as the host of an exited process does, so gossip must agree.
     if (state === 'suspect') return this.hasEnded(peer) ? 'exiting' : 'alive';
     if (this.hasEnded(peer)) return 'exited';
-    return this.#isInMinority() ? 'alive' : 'declared-dead';
+    return this.isInMinority() ? 'alive' : 'declared-dead';
   }
 
   silenceOf(instance: string): Silence {
@@ -184,6 +184,14 @@ export class Presence {
     return [...membership.failedPeers(), ...unlinked];
   }
 
+  /** Whether most of the running peers are away. A peer that is cut off takes all the others for dead. */
+  isInMinority(): boolean {
+    const away = this.awayPeers();
+    const living = livingPeers(this.#facts.membership.members());
+    const reached = living.filter(({ name }) => !away.includes(name));
+    return reached.length < away.filter((name) => !this.hasEnded(name)).length;
+  }
+
   /** Whether a peer is out of reach that may still be serving. That stays true for a lone host after gossip has forgotten the others. */
   get isAnyPeerAway(): boolean {
     return this.#hasLostAllPeers || this.awayPeers().length > 0;
@@ -227,14 +235,6 @@ export class Presence {
     if (world.httpServers.poolOf(server) !== undefined) return false;
     const peer = membership.members().find(({ name }) => name === server);
     return peer !== undefined && isLiving(peer) && hasSessions(peer.announced?.status);
-  }
-
-  /** Whether most of the running peers are away. A peer that is cut off takes all the others for dead. */
-  #isInMinority(): boolean {
-    const away = this.awayPeers();
-    const living = livingPeers(this.#facts.membership.members());
-    const reached = living.filter(({ name }) => !away.includes(name));
-    return reached.length < away.filter((name) => !this.hasEnded(name)).length;
   }
 }
 
