@@ -49,7 +49,7 @@ export class CallAudit {
   #awayAtMs: number;
   /** The latest time at which the cluster may have had an older peer, so that no refresh was recorded. */
   #withoutLeasesAtMs: number;
-  /** The latest time at which this peer was paused, so that others may have adopted its server. */
+  /** The latest time at which this peer was paused or cut off, so that others may have adopted its server. */
   #bypassedAtMs = -Infinity;
 
   constructor(node: Node) {
@@ -162,7 +162,8 @@ export class CallAudit {
     if (hasStalled) this.#doubtAll();
     if (view().level < featureLevels.callLeases) this.#withoutLeasesAtMs = nowMs;
     if (presence.isAnyPeerAway) this.#awayAtMs = nowMs;
-    if (hasStalled || presence.own.isResuming()) this.#bypassedAtMs = nowMs;
+    if (hasStalled || presence.own.isResuming() || presence.isInMinority())
+      this.#bypassedAtMs = nowMs;
   }
 
   /** With probes, the server is asked about such calls instead. */
