@@ -49,7 +49,7 @@ export class CallAudit {
   #awayAtMs: number;
   /** The latest time at which the cluster may have had an older peer, so that no refresh was recorded. */
   #withoutLeasesAtMs: number;
-  /** The latest time at which this peer was paused or cut off, so that others may have adopted its server. */
+  /** The latest time at which other peers may have adopted this peer's server. */
   #bypassedAtMs = -Infinity;
 
   constructor(node: Node) {
@@ -157,13 +157,14 @@ export class CallAudit {
 
   /** Records the times at which messages may have gone unrecorded. */
   #recordGaps(nowMs: number): void {
-    const { presence, view } = this.#node;
+    const { instance: own, presence, tracker, view } = this.#node;
     const hasStalled = nowMs - this.#steppedAtMs > probeLimits.stalledMs;
     if (hasStalled) this.#doubtAll();
     if (view().level < featureLevels.callLeases) this.#withoutLeasesAtMs = nowMs;
     if (presence.isAnyPeerAway) this.#awayAtMs = nowMs;
-    if (hasStalled || presence.own.isResuming() || presence.isInMinority())
-      this.#bypassedAtMs = nowMs;
+    // The record of an adoption reaches this peer only once it is back.
+    const isAway = hasStalled || presence.own.isResuming() || presence.isInMinority();
+    if (isAway || tracker.history.wasJustAdopted(own)) this.#bypassedAtMs = nowMs;
   }
 
   /** With probes, the server is asked about such calls instead. */

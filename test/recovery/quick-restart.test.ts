@@ -131,22 +131,32 @@ it('a call with neither ACK nor BYE stops counting while another peer is dead', 
   assert.equal(own.knows(callId), false);
 });
 
-it('a call keeps counting if its ACK bypasses a sidecar peer that is cut off', () => {
-  const rig = new RecoverySite({
-    remoteServers: 0,
-    publicSpread: 'random',
-    lostCalls: 'ignore',
-    keys: { health: {} },
+for (const [fault, strike] of Object.entries({
+  'is cut off': (rig: RecoverySite, name: string) => rig.site.cluster.divide([name], 20_000, 3_000),
+  restarts: (rig: RecoverySite, name: string) => {
+    rig.site.killPeer(name, 'process');
+    rig.run(4_700);
+    rig.site.cluster.cut(name, name === 'p1' ? 'p2' : 'p1');
+    rig.startPeer(name);
+  },
+}))
+  it(`a call keeps counting if its ACK bypasses a sidecar peer that ${fault}`, () => {
+    const rig = new RecoverySite({
+      remoteServers: 0,
+      publicSpread: 'random',
+      lostCalls: 'ignore',
+      keys: { health: {} },
+    });
+    const { name } = rig.legOf(rig.conference(1)[0]!);
+    let ringMs = 5_000;
+    rig.behaviour = () => ({ ringMs: (ringMs += 100) });
+    const calls = Array.from({ length: 12 }, (_, at) =>
+      rig.phone(`caller${at}`).call('sip:room1@example.com'),
+    );
+    rig.run(500);
+    strike(rig, name);
+    rig.run(80_000);
+    const answered = calls.filter((call) => rig.legOf(call).dialog.state === 'established');
+    assert.ok(answered.length > 0);
+    assert.equal(rig.site.cluster.peer(name).core.tracker.own.size, answered.length + 1);
   });
-  const { name } = rig.legOf(rig.conference(1)[0]!);
-  rig.behaviour = () => ({ ringMs: 6_000 });
-  const calls = Array.from({ length: 12 }, (_, at) =>
-    rig.phone(`caller${at}`).call('sip:room1@example.com'),
-  );
-  rig.run(500);
-  rig.site.cluster.divide([name], 20_000, 3_000);
-  rig.run(80_000);
-  const answered = calls.filter((call) => rig.legOf(call).dialog.state === 'established');
-  assert.ok(answered.length > 0);
-  assert.equal(rig.site.cluster.peer(name).core.tracker.own.size, answered.length + 1);
-});
