@@ -28,6 +28,7 @@ export function dryPresence({ isSilent }: Surroundings): PipelineOptions['presen
     ofLink: () => 'up',
     ofFlows: () => 'awaited',
     wayTo: (peer) => peer,
+    awaitDetour: () => false,
     latestLinkTo: () => 0,
     silenceOf: () => 'none',
     waitsForSip: isSilent,
