@@ -89,8 +89,7 @@ export function isNamedElsewhere(
 ): boolean {
   const { address } = arrival;
   const ownPort = via.port ?? defaultPort;
-  // Behind a proxy, the Contact belongs to another host than the source.
-  const uri = isFirstHop(message, via) ? readRouteUri(message.header('contact') ?? '') : undefined;
+  const uri = ownContact(message, via);
   if (uri !== undefined && isOwn(names, uri)) return true;
   const contact = uri && addressIn(uri, address);
   if (isOther(via.host, address) || (contact && isOther(contact.host, address)) === true) {
@@ -99,6 +98,11 @@ export function isNamedElsewhere(
   // If the Contact has the Via's address but another port, it belongs to a different program on whose behalf this
   // client registers.
   return ownPort !== listeningPort(via, arrival) && (contact?.port ?? ownPort) === ownPort;
+}
+
+/** Returns undefined for a client behind a proxy, whose Contact belongs to another host than the source. */
+function ownContact(message: SipMessage, via: Via): RouteUri | undefined {
+  return isFirstHop(message, via) ? readRouteUri(message.header('contact') ?? '') : undefined;
 }
 
 /** Whether the request has a single Via, so that no proxy lies between the client and this peer. */
