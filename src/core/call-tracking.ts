@@ -182,7 +182,7 @@ export class CallTracking {
       if (isServer === true || isBack) this.#recordReturnOfPeer(name);
     }
     const absent = tables.keptInstances().filter(isAbsent);
-    const hasMajority = absent.length > 0 && !presence.isInMinority();
+    const hasMajority = absent.length > 0 && presence.hasMajority();
     this.#absent = new Map(
       absent.map((name) => [name, hasMajority && this.#absent.get(name) !== false]),
     );

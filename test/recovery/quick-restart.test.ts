@@ -65,6 +65,25 @@ it('a conference stays with the majority when its former server returns from a p
   assert.equal(rig.legOf(rig.conference(1)[0]!).name, successor);
 });
 
+it('an even split leaves a conference at its older calls', () => {
+  for (const seed of [1, 2, 3]) {
+    const options = { seed, peers: 2, remoteServers: 0, publicSpread: 'random' } as const;
+    const rig = new RecoverySite({
+      ...options,
+      isLoopback: true,
+      lostCalls: 'ignore',
+      keys: { health: {} },
+    });
+    const { name } = rig.legOf(rig.conference(1)[0]!);
+    rig.site.cluster.divide([name], 60_000, 3_000);
+    rig.run(45_000);
+    const later = rig.conference(8);
+    rig.run(30_000);
+    assert.ok(later.flatMap(({ callId }) => rig.legsOf(callId)).some((it) => it.name !== name));
+    assert.equal(rig.legOf(rig.conference(1)[0]!).name, name);
+  }
+});
+
 it('a call keeps counting if its ACK bypasses a sidecar peer that has just resumed', () => {
   const rig = new RecoverySite({ remoteServers: 0, lostCalls: 'ignore', keys: { health: {} } });
   const { name } = rig.legOf(rig.conference(1)[0]!);

@@ -186,10 +186,12 @@ export class Presence {
 
   /** Whether most of the running peers are away. A peer that is cut off takes all the others for dead. */
   isInMinority(): boolean {
-    const away = this.awayPeers();
-    const living = livingPeers(this.#facts.membership.members());
-    const reached = living.filter(({ name }) => !away.includes(name));
-    return reached.length < away.filter((name) => !this.hasEnded(name)).length;
+    return this.#lead() < 0;
+  }
+
+  /** Whether this peer reaches most of the running peers. In an even split, neither side does. */
+  hasMajority(): boolean {
+    return this.#lead() > 0;
   }
 
   /** Whether a peer is out of reach that may still be serving. That stays true for a lone host after gossip has forgotten the others. */
@@ -235,6 +237,14 @@ export class Presence {
     if (world.httpServers.poolOf(server) !== undefined) return false;
     const peer = membership.members().find(({ name }) => name === server);
     return peer !== undefined && isLiving(peer) && hasSessions(peer.announced?.status);
+  }
+
+  /** Returns by how many the reached peers outnumber those that are away and may be running. */
+  #lead(): number {
+    const away = this.awayPeers();
+    const living = livingPeers(this.#facts.membership.members());
+    const reached = living.filter(({ name }) => !away.includes(name));
+    return reached.length - away.filter((name) => !this.hasEnded(name)).length;
   }
 }
 
