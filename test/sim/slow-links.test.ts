@@ -148,8 +148,15 @@ for (const transport of ['UDP', 'TCP', 'WS'] as const) {
 
 for (const transport of ['UDP', 'TCP'] as const) {
   describe(`a call over ${transport} that every linked server rejects`, () => {
-    function rejectedBesideLastServer(serverTransport: 'UDP' | 'TCP' = 'UDP'): Scene {
-      const scene = new Scene(1, { rejection: 503 }, { publicSpread: 'floating', serverTransport });
+    function rejectedBesideLastServer(
+      serverTransport: 'UDP' | 'TCP' = 'UDP',
+      isLoopback = false,
+    ): Scene {
+      const scene = new Scene(
+        1,
+        { rejection: 503 },
+        { publicSpread: 'floating', serverTransport, isLoopback },
+      );
       scene.site.servers.get('p2')!.behaviour = () => ({ ringMs: 100 });
       return scene;
     }
@@ -187,6 +194,16 @@ for (const transport of ['UDP', 'TCP'] as const) {
         scene.run(9_000);
         for (const { status = 0 } of scene.calls) assert.ok(status >= 500, `got ${status}`);
       });
+
+    it('is ended at the last server if that answers after the rejection', () => {
+      const scene = rejectedBesideLastServer('TCP', true);
+      scene.site.pause('p2', 6_000);
+      scene.call(transport, 10);
+      scene.run(60_000);
+      for (const { status = 0, dialogs } of scene.calls)
+        assert.deepEqual([status >= 500, dialogs.size], [true, 0]);
+      scene.assertAllEnded();
+    });
   });
 }
 

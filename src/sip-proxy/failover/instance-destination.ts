@@ -219,15 +219,17 @@ export class InstanceDestination implements Destination {
     // Only a request that is bound to its instance takes a detour.
     const reason = takesDetour ? 'memory' : located.reason;
     const route = { ...this.#route, located: { ...located, reason } };
+    const { keyDigest } = located;
+    const rejectedBy = [...this.rejectedBy, this.#instance];
     const attempt = {
       instance,
       isReliable: isReliableTo(instance, request, options),
       isServer: isSipServer(instance, options),
       failover: this.#failover,
       hasKey: this.#keepsKey,
-      rejectedBy: [...this.rejectedBy, this.#instance],
+      rejectedBy,
       isRetry,
-      needsResend: watchLink(request, instance, options, true),
+      needsResend: watchLink(request, instance, options, { keyDigest, rejectedBy }),
     };
     const next = new InstanceDestination(attempt, route, this.#tools);
     // An embedded module may respond during the delivery, so the attempt must be known before.
@@ -236,10 +238,7 @@ export class InstanceDestination implements Destination {
     directory.remember(request, route, instance);
     if (!next.#deliver(request, route)) return false;
     options.callCounts.assigned(instance);
-    transactions.moved(request.message, route.transaction, {
-      instance,
-      keyDigest: located.keyDigest,
-    });
+    transactions.moved(request.message, route.transaction, { instance, keyDigest });
     return true;
   }
 

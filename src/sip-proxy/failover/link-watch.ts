@@ -1,5 +1,13 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { acceptsNewSessions, type ClusterView } from '../../cluster/view/index.ts';
+import { consistentHash, selectInstances } from '../../routing/selection.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
+
+interface EarlierAttempts {
+  readonly keyDigest: KeyDigest;
+  readonly rejectedBy: readonly string[];
+}
 
 /** A server on a connection could act twice on any other method (RFC 3261 timer J). */
 const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
@@ -8,17 +16,18 @@ const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
  * Returns the `needsResend` of a request from a connection to a server on a connection. Nobody retransmits
  * it, and a connection loses its unread bytes when it breaks. The request is therefore sent again once the link to the
  * server's peer, or this peer's own connection to the server, has been replaced, or once this peer has adopted the server.
- * It is also sent again when its server is down, if it is a re-INVITE, which has no failover policy, or a later attempt,
- * which may have no instance left to fail over to.
+ * It is also sent again when its server is down, if it is a re-INVITE, which has no failover policy, or an attempt
+ * without a successor, which then gets its final response.
  *
- * @param isLaterAttempt whether the request has failed over, after which a UDP sender may have stopped retransmitting
+ * @param earlier the previous attempts, after which a UDP sender may have stopped retransmitting
  */
 export function watchLink(
   { message, arrival }: SipRequest,
   instance: string,
   { presence, view }: PipelineOptions,
-  isLaterAttempt = false,
+  earlier?: EarlierAttempts,
 ): (() => boolean) | undefined {
+  const isLaterAttempt = earlier !== undefined && earlier.rejectedBy.length > 0;
   const isRepeated = arrival.transport === 'UDP' && !isLaterAttempt;
   if (isRepeated || !repeatable.has(message.method)) return undefined;
   const target = view().instances.get(instance);
@@ -33,6 +42,18 @@ export function watchLink(
     if (link > former) return true;
     const silence = presence.silenceOf(instance);
     const isAdopted = end === 'peer' && view().instances.get(instance)?.isServer === true;
-    return isAdopted ? silence === 'none' : silence === 'down' && (isReInvite || isLaterAttempt);
+    if (isAdopted || silence !== 'down') return isAdopted && silence === 'none';
+    return isReInvite || (isLaterAttempt && !hasSuccessor(instance, earlier, view()));
   };
+}
+
+function hasSuccessor(
+  instance: string,
+  { keyDigest, rejectedBy }: EarlierAttempts,
+  view: ClusterView,
+): boolean {
+  const tried = [...rejectedBy, instance];
+  return selectInstances(consistentHash, view, keyDigest, tried.length + 1).some(
+    (name) => !tried.includes(name) && acceptsNewSessions(view, name),
+  );
 }

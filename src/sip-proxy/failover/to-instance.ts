@@ -65,7 +65,10 @@ export function trackDelivery(
     hasKey,
     rejectedBy,
     isRetry: isRetry === true,
-    needsResend: watchLink(request, instance, options, rejectedBy.length > 0),
+    needsResend: watchLink(request, instance, options, {
+      keyDigest: route.located.keyDigest,
+      rejectedBy,
+    }),
   };
   transactions.track(request, new InstanceDestination(attempt, route, tools));
 }

@@ -269,6 +269,8 @@ export class Transaction extends StoredRequest implements Stored {
   /** Ends the work on a request that could not be forwarded. Earlier attempts may still have to be cancelled. */
   rejected(rejection: Rejection): void {
     if (!this.#hasFailedOver) return this.delete();
+    // A paused destination may still answer its copy, although the sender has had a final response by then.
+    if (this.isSilent) this.#running.isGivenUp = true;
     this.#complete(rejection.status);
     this.#rejection = rejection;
   }
