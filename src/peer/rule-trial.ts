@@ -10,6 +10,17 @@ import type { Finding, Trial, TriedSample } from '../diagnostics/trial/shape.ts'
 import { triedRoute } from '../diagnostics/trial/tried-route.ts';
 import type { PeerRules } from './rules.ts';
 
+const warmUpDraft = `<user-centric-rules>
+  <sip-rules><request-uri><match>^sip:([^@]+)@</match></request-uri></sip-rules>
+</user-centric-rules>`;
+let isWarm = false;
+
+/** The first draft of a process makes V8 compile the parser and the checks, which would use up half of its budget. */
+function warmUp(rules: PeerRules): void {
+  if (!isWarm) rules.readDraft(warmUpDraft);
+  isWarm = true;
+}
+
 /**
  * Checks a draft as `dcr check` does, and explains each sample request twice: with the rules in force and with the
  * draft. It changes no state and sends nothing. It rejects if the draft exceeds its budget.
@@ -19,6 +30,7 @@ export async function tryDraft(
   rules: PeerRules,
   { draft, requests, client, budget }: TrialOrder,
 ): Promise<Trial> {
+  warmUp(rules);
   const read = budget.run(() => rules.readDraft(draft));
   const warnings = read.ok
     ? budget.run(() => [
