@@ -290,12 +290,13 @@ export class SimulatedLinks {
       return undefined;
     }
     const server = this.#ends.get(to)!;
-    const lost = (): void => exchange.break();
+    // Nothing reports a lost frame. The exchange breaks when the link is reset or times out.
+    const lost = (): void => undefined;
     // Like the frames of the tables, those of the port probes draw no random number.
     const jitterMs = request.target === pathRequest.path ? 0.5 : undefined;
     const endOf = (end: LinkEnd, other: string): ExchangeEnd => ({
       carry: (action) => {
-        if (!this.#carry(other, end.name, action, lost, jitterMs)) lost();
+        if (!this.#carry(other, end.name, action, lost, jitterMs)) exchange.break();
       },
       run: (action) => end.run(action),
     });

@@ -103,6 +103,14 @@ describe('a web session fails over', () => {
     assert.equal(site.fetch('p1', '/page', cookie).status, 200);
   });
 
+  it('at once if its adopted server dies between two probes', () => {
+    const { site, cluster, cookie } = webSite(false);
+    cluster.kill('p2', 'process', noticedMs);
+    site.run(500);
+    site.stop('p2');
+    assert.equal(site.fetch('p1', '/page', cookie).status, 200);
+  });
+
   it('when the address of its adopted server may have passed to another one', () => {
     const { site, cluster, cookie } = webSite(false);
     cluster.kill('p2', 'process', noticedMs);

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { HeaderBlock } from '../../src/http/index.ts';
 import { linkWaitLimits } from '../../src/http-proxy/limits.ts';
 import { explainHttp } from '../../src/diagnostics/explain/explain-http.ts';
+import { linkSilenceMs } from '../../src/testing/links.ts';
 import { ModuleSite } from './module-site.ts';
 import { WebSite, type Fetch } from './web-site.ts';
 
@@ -127,15 +128,26 @@ describe('HTTP while the link between two live peers is down', () => {
     assert.ok(site.count('p2', 'http_slow_links', 'detour') > 0);
   });
 
-  it('does not move a session whose server refuses it, while gossip reports that server as healthy', () => {
+  it('lets a session fail over whose server refuses it on each confirmed detour', () => {
     const { site, cluster, cookies } = withSession();
     cluster.cut('p1', 'p2');
     site.stop('p1');
     const before = site.deliveries.length;
-    const page = site.fetch('p2', '/page', cookies);
-    site.run(100);
+    const page = site.fetch('p2', '/page', cookies, 'order');
+    const atHome = site.deliveries.slice(before).filter(({ peer }) => peer === 'p1');
+    assert.deepEqual([page.status, atHome.length], [200, 1 + linkWaitLimits.resendsMax]);
+  });
+
+  it('does not move a session whose requests break, while gossip reports its server as healthy', () => {
+    const { site, cluster, cookies } = withSession();
+    cluster.cut('p1', 'p2');
+    const page = site.fetch('p2', '/open', cookies);
+    for (let resets = 0; resets <= linkWaitLimits.resendsMax; resets++) {
+      assert.equal(site.deliveries.at(-1)!.peer, 'p1');
+      site.deliveries.at(-1)!.response.reset('broken');
+      site.run(100);
+    }
     assert.deepEqual([page.status, page.cookies], [502, '']);
-    assert.equal(site.deliveries.length - before, 1 + linkWaitLimits.resendsMax);
   });
 });
 
@@ -247,6 +259,16 @@ describe('HTTP sessions at a peer that does not respond', () => {
       const { status, tookMs } = site.fetch('p2', '/page', cookies);
       assert.deepEqual([status, tookMs! < 20], [200, true]);
     }
+  });
+
+  it('get no sign from a host without power before its link times out', () => {
+    const { site, cluster, cookies } = withSession();
+    cluster.kill('p1', 'host', 4_000);
+    const page = site.send('p2', '/page', cookies, 'order');
+    site.run(linkSilenceMs - 100);
+    assert.equal(page.status, undefined);
+    site.run(200);
+    assert.equal(page.status, 502);
   });
 
   it('fail over when gossip declares the host dead', () => {
