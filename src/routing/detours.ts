@@ -201,11 +201,13 @@ export class Detours {
     return this.#mayFind(peer) && !this.#options.links().hasEnded(peer);
   }
 
-  /** Searches for a detour unless one is known. Returns true if the query may find one, and then calls `done` at its end. */
+  /** Searches for a detour, or confirms the known one. Returns true if the query may find one, and then calls `done` at its end. */
   awaitSearch(peer: string, done: () => void): boolean {
-    if (!this.mayBeAlive(peer) || this.viaForHttp(peer) !== undefined) return false;
+    if (!this.mayBeAlive(peer)) return false;
+    this.doubt(peer);
+    const { waiting } = this.#refreshed(peer);
     if (!this.isSearching(peer)) return false;
-    this.#entryOf(peer).waiting.push(done);
+    waiting.push(done);
     return true;
   }
 

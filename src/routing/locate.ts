@@ -166,20 +166,27 @@ export function locateBalanced(
  * Returns the instances to try if the chosen one is unreachable: the next ones on the ring. For a new session, the last
  * resort is the peer's own instance. An existing session has no such last resort, because that instance lacks the
  * session's state.
+ *
+ * @param rejecters the instances that have rejected the request, and so take no place among the successors
  */
-export function successorsOf(located: Located, view: ClusterView): readonly string[] {
+export function successorsOf(
+  located: Located,
+  view: ClusterView,
+  rejecters: readonly string[] = [],
+): readonly string[] {
   const { keyDigest, instance, isNew } = located;
+  const count = pipelineLimits.candidatesMax + rejecters.length;
   const successors = isNew
-    ? selectInstances(consistentHash, view, keyDigest, pipelineLimits.candidatesMax)
-    : nextOnRing(keyDigest, instance ?? '', pipelineLimits.candidatesMax, view);
+    ? selectInstances(consistentHash, view, keyDigest, count)
+    : nextOnRing(keyDigest, instance ?? '', count, view);
   // An instance that has just returned a request is still on the ring, and would return this one too.
   const goneRank = (name: string): number => Number(view.instances.get(name)?.health === 'gone');
   const others = successors
-    .filter((name) => name !== instance)
+    .filter((name) => name !== instance && !rejecters.includes(name))
     .sort((one, other) => goneRank(one) - goneRank(other))
     .slice(0, pipelineLimits.candidatesMax - 1);
   const { instance: own } = view;
-  const isOwnLeft = isNew && instance !== own && !others.includes(own);
+  const isOwnLeft = isNew && ![instance, ...others, ...rejecters].includes(own);
   const isOwnReady = view.instances.get(own)?.status === 'ready' && mayServe(view, own, keyDigest);
   return isOwnLeft && isOwnReady ? [...others, own] : others;
 }

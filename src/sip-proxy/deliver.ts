@@ -47,9 +47,9 @@ export function deliver(
     if (deliverTo(instance, request, route, options)) return instance;
     if (isWorthWaiting(request, route, options)) return waitForInstance;
   }
-  const successors = sole === undefined ? successorsOf(route.located, options.view()) : [];
+  const successors =
+    sole === undefined ? successorsOf(route.located, options.view(), rejecters) : [];
   for (const successor of successors) {
-    if (rejecters.includes(successor)) continue;
     options.counters.count('sip_failovers', reason);
     if (deliverTo(successor, request, route, options)) return successor;
   }

@@ -776,6 +776,20 @@ const table: readonly Regression[] = [
       ['partition', 8985, 11015, 3, 1],
     ],
   },
+  {
+    name: 'the successors of a dead server are a dead peer and the server that has rejected the call',
+    seed: 4500375,
+    row: 'caller=trunk,attempt=rejected',
+    hostCount: 5,
+    shutdown: 'drain',
+    hasOffice: false,
+    isLoopback: true,
+    isUnprobed: true,
+    faults: [
+      ['kill', 8354, 10818, 1, 2],
+      ['server-crash', 12688, 5303, 4, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect. */

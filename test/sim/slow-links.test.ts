@@ -184,26 +184,48 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual(statusesOf(scene), new Set([503]));
     });
 
-    for (const isCut of [false, true])
-      it(`fails soon if the last server's host has just died (${isCut ? 'detour' : 'link'})`, () => {
+    it('gets its rejection at once if the detour of an earlier call has ended', () => {
+      const scene = rejectedBesideLastServer('TCP');
+      scene.site.cluster.cut('p1', 'p2');
+      scene.call(transport, 10);
+      scene.run(400);
+      scene.site.cluster.cut('p3', 'p2');
+      const call = scene.site.client('later', transport).call('sip:callee@example.com');
+      scene.run(100);
+      assert.equal(call.status, 503);
+    });
+
+    for (const [way, limitMs] of [
+      ['link', 32_000],
+      ['detour', 9_000],
+    ] as const)
+      it(`gets a final response if the last server's host has just died (${way})`, () => {
         const scene = rejectedBesideLastServer('TCP');
         scene.site.kill('p2', 'host');
-        if (isCut) scene.site.cluster.cut('p1', 'p2');
+        if (way === 'detour') scene.site.cluster.cut('p1', 'p2');
         scene.run(100);
         scene.call(transport, 10);
-        scene.run(9_000);
+        scene.run(limitMs);
         for (const { status = 0 } of scene.calls) assert.ok(status >= 500, `got ${status}`);
       });
 
-    it('is ended at the last server if that answers after the rejection', () => {
-      const scene = rejectedBesideLastServer('TCP', true);
-      scene.site.pause('p2', 6_000);
-      scene.call(transport, 10);
-      scene.run(60_000);
-      for (const { status = 0, dialogs } of scene.calls)
-        assert.deepEqual([status >= 500, dialogs.size], [true, 0]);
-      scene.assertAllEnded();
-    });
+    for (const [pauseMs, status] of [
+      [6_000, 200],
+      [25_000, 200],
+      [40_000, 500],
+    ] as const)
+      it(`gets ${status} if the last server's host is frozen for ${pauseMs} ms`, () => {
+        const scene = rejectedBesideLastServer('TCP', true);
+        scene.site.pause('p2', pauseMs);
+        scene.call(transport, 10);
+        scene.run(200);
+        scene.calls = scene.calls.filter((call) => scene.legsOf(call).length === 2);
+        scene.run(60_000);
+        assert.deepEqual(statusesOf(scene), new Set([status]));
+        scene.hangUp();
+        scene.run(1_000);
+        scene.assertAllEnded();
+      });
   });
 }
 

@@ -136,7 +136,7 @@ export class Presence {
     return this.#facts.detours.wayTo(peer);
   }
 
-  /** Returns true if a search for a detour to an instance's peer is running, and then calls `done` at its end. */
+  /** Begins a search for a detour to an instance's peer. Returns true if it may find one, and then calls `done` at its end. */
   awaitDetour(instance: string, done: () => void): boolean {
     const { detours, view } = this.#facts;
     return processesOf(view(), instance).some((peer) => detours.awaitSearch(peer, done));

@@ -80,6 +80,7 @@ export class InstanceDestination implements Destination {
   readonly #isServer: boolean;
   readonly #bond: KeyBond | undefined;
   #isSettled = false;
+  #hasSoughtDetour = false;
 
   constructor(attempt: InstanceAttempt, route: SipRoute, tools: InstanceTools) {
     const { instance, isReliable, failover, rejectedBy } = attempt;
@@ -156,16 +157,23 @@ export class InstanceDestination implements Destination {
   ): boolean {
     const isRejected = typeof cause === 'number';
     if (isRejected && !this.#failover.statuses.includes(cause)) return false;
-    const { presence, now } = this.#tools.options;
+    const { now } = this.#tools.options;
     const candidates = (): readonly string[] => {
       if (this.#isLastAttempt) return none;
       if (!isRejected) return this.#candidates(cause);
       const isExhausted = budgetOf(this.#route, this.#tools)?.isExhausted(now());
       return isExhausted === true ? none : this.#candidates('status');
     };
-    const unlinked = isRejected ? this.#onlyByDetour(candidates()) : undefined;
-    if (unlinked !== undefined && presence.awaitDetour(unlinked, done)) return true;
+    if (isRejected && this.#awaitsDetour(candidates(), done)) return true;
     return this.#bond?.loosen(request, () => candidates()[0], done) === true;
+  }
+
+  /** Has a detour confirmed for this call, which would otherwise wait at a dead host instead of getting its rejection. */
+  #awaitsDetour(candidates: readonly string[], done: () => void): boolean {
+    const unlinked = this.#hasSoughtDetour ? undefined : this.#onlyByDetour(candidates);
+    if (unlinked === undefined) return false;
+    this.#hasSoughtDetour = true;
+    return this.#tools.options.presence.awaitDetour(unlinked, done);
   }
 
   /** Returns the first candidate that accepts new sessions, if this peer has a link to none that does. */
