@@ -123,10 +123,11 @@ function* missedConferences(
   { workload, rig, nemesis }: Evidence,
   calls: readonly TrackedCall[],
 ): Iterable<Violation> {
-  // A caller who has cancelled is no member, even if a paused server answers afterwards.
-  const cancelledAtMs = ({ callId }: TrackedCall): number =>
+  // A caller who has cancelled or hung up is no member, even if a paused server learns of that much later.
+  const leftAtMs = ({ callId, from }: TrackedCall): number =>
     rig.journal.exchanges.find(
-      (it) => it.callId === callId && it.method === 'CANCEL' && it.sent !== undefined,
+      (it) =>
+        it.callId === callId && ['CANCEL', 'BYE'].includes(it.method) && it.sent?.party === from,
     )?.atMs ?? Infinity;
   const members = calls
     .filter(({ key }) => key !== undefined)
@@ -137,7 +138,7 @@ function* missedConferences(
     const earlier = members
       .filter((it) => it.call.key === call.key && it.dialog.invite!.atMs < call.atMs - overlapMs)
       .filter((it) => (it.dialog.endedAtMs ?? Infinity) > atMs + overlapMs)
-      .filter((it) => cancelledAtMs(it.call) > atMs);
+      .filter((it) => leftAtMs(it.call) > atMs);
     const homes = earlier.map((it) => it.party);
     if (homes.length === 0 || homes.includes(party)) continue;
     // A REGISTER leaves a silent server, even if its phone has a call there.
