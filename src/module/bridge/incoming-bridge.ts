@@ -247,7 +247,7 @@ export class IncomingBridge {
       }
       const ending = request.unansweredEnding;
       this.#decline(outcome);
-      dialogs.over(caller, ending);
+      dialogs.unanswered(caller, ending);
       void client.hangUp(callee, ending);
       this.#fail(487);
     });

@@ -135,7 +135,7 @@ export class DialogRequests implements RequestActions {
     request.dialog = dialog;
     this.#calls.dialogs.whenReplicated(key, () => {
       const isSent = request.answer(response);
-      if (!isSent) this.#calls.dialogs.over(dialog, request.unansweredEnding);
+      if (!isSent) this.#calls.dialogs.unanswered(dialog, request.unansweredEnding);
       else if (method === 'SUBSCRIBE') {
         // Delay the first NOTIFY. RFC 6665 section 4.1.2.4 requires phones to accept a NOTIFY that overtakes the 2xx,
         // but many reject it.

@@ -258,6 +258,12 @@ export class StoredDialogs implements SessionOwner {
     this.settle(session.key, true);
   }
 
+  /** Removes a dialog whose 2xx was not sent. If the dialog has moved with its session, the new primary ends it instead. */
+  unanswered(dialog: StoredDialog, ending: Ending): void {
+    const hasMoved = ending.cause !== 'failed' && this.#options.store.hasLeft(dialog.session.key);
+    if (!hasMoved) this.over(dialog, ending);
+  }
+
   /** Calls `done` once all changes to the session have been replicated. */
   whenReplicated(key: KeyDigest, done: () => void): void {
     const { store } = this.#options;
