@@ -21,6 +21,12 @@ const testTimeoutMs = 600_000;
 const slowestFilesShown = 20;
 /** Many tests spend part of their time waiting, so one more file runs than there are processors. */
 const jobs = Number(process.env['SAILRING_TEST_JOBS'] ?? availableParallelism() + 1);
+/** The simulations allocate much, and need about a sixth less processor time with fewer garbage collections. */
+const largeHeap = [
+  '--min-semi-space-size=64',
+  '--initial-old-space-size=512',
+  '--single-threaded-gc',
+];
 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-tests-'));
 /** The targets of `process.kill` for the runners that have not ended. */
@@ -86,7 +92,8 @@ function startInBackground(files: readonly string[]): () => Promise<boolean> {
   const log = join(folder, 'background.log');
   const output = openSync(log, 'w');
   const script = '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"';
-  const args = ['-c', script, 'sh', process.execPath, ...runnerArguments(files, jobs, 0)];
+  const runner = [process.execPath, ...largeHeap, ...runnerArguments(files, jobs, 0)];
+  const args = ['-c', script, 'sh', ...runner];
   const result = succeeds('sh', args, { detached: true, stdio: ['ignore', output, output] });
   return async () => {
     const hasPassed = await result;
