@@ -248,7 +248,8 @@ export class Dialogs {
 
   #response(message: SipMessage, kind: 'i' | 'o'): void {
     const { status, cseqMethod } = message;
-    if (status >= 200 && cseqMethod !== 'BYE' && this.#parts.hasLeases()) this.#inDialog(message);
+    if (cseqMethod === 'BYE') this.#hungUp(message);
+    else if (status >= 200 && this.#parts.hasLeases()) this.#inDialog(message);
     if (!isChallenge(status) && cseqMethod !== 'INVITE') return;
     const name = callOf(message);
     if (isChallenge(status)) this.#challenge(name);
@@ -259,6 +260,13 @@ export class Dialogs {
       const stage = isChallenge(status) ? stages.challenged : stages.rejected;
       this.#merge(name, withLegs(legOf(kind, inviteOf(message), stage)));
     }
+  }
+
+  /** A server that resumes after a long pause first answers its old INVITEs, which revives a dialog whose BYE is forgotten. */
+  #hungUp(response: SipMessage): void {
+    const name = callOf(response);
+    const known = response.status === 200 ? this.get(name) : undefined;
+    if (known !== undefined) this.ended(name, dialogOf(response));
   }
 
   /** Renews or ends a call by the final response to a request that may be in its dialog (RFC 3261 section 12.2.1.2). */

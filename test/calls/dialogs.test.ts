@@ -104,6 +104,16 @@ describe('a call that has ended', () => {
       assert.equal(dialogs.size, 0);
     });
 
+  it('is not revived by a server that answers its re-INVITE and its BYE after a long pause', () => {
+    const { dialogs } = given();
+    const ok = (cseq: string): SipMessage => inDialog('SIP/2.0 200 OK', cseq, 'a', 'b');
+    dialogs.request(along(invite, client), 0, fromOutside);
+    dialogs.response(final(200), 100);
+    dialogs.request(bye, 200);
+    for (const cseq of ['1 INVITE', '2 BYE', '1 INVITE']) dialogs.response(ok(cseq), 80_000);
+    assert.equal(dialogs.size, 0);
+  });
+
   it('is not revived by a re-INVITE that crossed its BYE', () => {
     const { dialogs } = given();
     dialogs.request(along(invite, client), 0, fromOutside);
