@@ -62,7 +62,7 @@ export const linkWaitLimits = {
   waitMs: 8_000,
   /** The number of requests that wait at one peer. */
   requestsMax: 4_096,
-  /** The number of times that a request is sent to the same instance again after each kind of reset. */
+  /** The number of times that a request is sent to the same instance again after a reset. */
   resendsMax: 2,
   /** The interval at which the peer checks the way to an instance for which requests wait. */
   checkIntervalMs: 20,

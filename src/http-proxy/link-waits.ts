@@ -24,7 +24,10 @@ export interface LinkWaitsParts {
   readonly clock: Clock;
   readonly counters: Counters;
   readonly view: () => ClusterView;
-  readonly presence: Pick<Presence, 'ofWebServer' | 'waitsForHttp' | 'doubtLinks'>;
+  readonly presence: Pick<
+    Presence,
+    'ofWebServer' | 'hasAdoptedWebServer' | 'waitsForHttp' | 'doubtLinks'
+  >;
   /** Returns the instance at which a route's routing key is known to be in use. */
   readonly heldAt: (route: HttpRoute) => string | undefined;
 }
@@ -36,8 +39,7 @@ export interface WaitingRequest {
   readonly resume: () => void;
   /** The time at which the request first had to wait. */
   sinceMs?: number;
-  /** The number of resets with each code. */
-  readonly resets: Partial<Record<ResetCode, number>>;
+  resends: number;
 }
 
 /** An instance to which a request could not be sent. */
@@ -80,22 +82,20 @@ export class LinkWaits {
 
   /**
    * Decides about a request that was reset and may be retried. While a link is down, a reset does not show whether the
-   * server or a link has failed, so the request is sent again on a newly confirmed way. Repeated refusals then come from the
-   * server. The links to a paused peer break one after the other, so repeated breaks move a session only if gossip reports
-   * that its server is unhealthy.
+   * server or a link has failed. A session therefore fails over only if gossip reports that its server is unhealthy, or
+   * if that server is adopted and refuses it. On a detour, a refusal may also come from the third peer.
    */
   reset(request: WaitingRequest, instance: string, code: ResetCode): Verdict {
     const { presence, view } = this.#parts;
-    const earlierCount = request.resets[code] ?? 0;
-    request.resets[code] = earlierCount + 1;
     if (!presence.doubtLinks(instance)) {
       // A peer that has declared this one dead breaks its requests just before it closes the link.
       const mayBeClosing = code === 'broken' && presence.ofWebServer(instance) === 'up';
-      return mayBeClosing && earlierCount === 0 ? 'stay' : 'fail-over';
+      return mayBeClosing && request.resends++ === 0 ? 'stay' : 'fail-over';
     }
-    if (earlierCount < linkWaitLimits.resendsMax) return 'stay';
-    const hasFailed = code === 'refused' || view().instances.get(instance)?.health !== undefined;
-    return hasFailed ? 'fail-over' : lastVerdict(request.route, instance);
+    if (request.resends++ < linkWaitLimits.resendsMax) return 'stay';
+    if (code === 'refused' && presence.hasAdoptedWebServer(instance)) return 'fail-over';
+    const isHealthy = view().instances.get(instance)?.health === undefined;
+    return isHealthy ? lastVerdict(request.route, instance) : 'fail-over';
   }
 
   /** Whether the loss of a link explains a reset, so that sending the request again adds no load to a failing server. */

@@ -128,26 +128,15 @@ describe('HTTP while the link between two live peers is down', () => {
     assert.ok(site.count('p2', 'http_slow_links', 'detour') > 0);
   });
 
-  it('lets a session fail over whose server refuses it on each confirmed detour', () => {
+  it('does not move a session whose server refuses it, while gossip reports that server as healthy', () => {
     const { site, cluster, cookies } = withSession();
     cluster.cut('p1', 'p2');
     site.stop('p1');
     const before = site.deliveries.length;
-    const page = site.fetch('p2', '/page', cookies, 'order');
-    const atHome = site.deliveries.slice(before).filter(({ peer }) => peer === 'p1');
-    assert.deepEqual([page.status, atHome.length], [200, 1 + linkWaitLimits.resendsMax]);
-  });
-
-  it('does not move a session whose requests break, while gossip reports its server as healthy', () => {
-    const { site, cluster, cookies } = withSession();
-    cluster.cut('p1', 'p2');
-    const page = site.fetch('p2', '/open', cookies);
-    for (let resets = 0; resets <= linkWaitLimits.resendsMax; resets++) {
-      assert.equal(site.deliveries.at(-1)!.peer, 'p1');
-      site.deliveries.at(-1)!.response.reset('broken');
-      site.run(100);
-    }
+    const page = site.fetch('p2', '/page', cookies);
+    site.run(100);
     assert.deepEqual([page.status, page.cookies], [502, '']);
+    assert.equal(site.deliveries.length - before, 1 + linkWaitLimits.resendsMax);
   });
 });
 

@@ -148,18 +148,12 @@ for (const transport of ['UDP', 'TCP', 'WS'] as const) {
 
 for (const transport of ['UDP', 'TCP'] as const) {
   describe(`a call over ${transport} that every linked server rejects`, () => {
-    function rejectedBesideLastServer(
-      serverTransport: 'UDP' | 'TCP' = 'UDP',
-      isLoopback = false,
-    ): Scene {
-      const scene = new Scene(
-        1,
-        { rejection: 503 },
-        { publicSpread: 'floating', serverTransport, isLoopback },
-      );
+    function rejectedBesideLastServer(options: Partial<SiteOptions> = {}): Scene {
+      const scene = new Scene(1, { rejection: 503 }, { publicSpread: 'floating', ...options });
       scene.site.servers.get('p2')!.behaviour = () => ({ ringMs: 100 });
       return scene;
     }
+    const overTcp = { serverTransport: 'TCP' } as const;
     const statusesOf = ({ calls }: Scene) => new Set(calls.map(({ status }) => status));
 
     it('reaches the last server through a third peer', () => {
@@ -185,7 +179,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
     });
 
     it('gets its rejection at once if the detour of an earlier call has ended', () => {
-      const scene = rejectedBesideLastServer('TCP');
+      const scene = rejectedBesideLastServer(overTcp);
       scene.site.cluster.cut('p1', 'p2');
       scene.call(transport, 10);
       scene.run(400);
@@ -195,27 +189,57 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.equal(call.status, 503);
     });
 
-    for (const [way, limitMs] of [
-      ['link', 32_000],
-      ['detour', 9_000],
-    ] as const)
-      it(`gets a final response if the last server's host has just died (${way})`, () => {
-        const scene = rejectedBesideLastServer('TCP');
-        scene.site.kill('p2', 'host');
-        if (way === 'detour') scene.site.cluster.cut('p1', 'p2');
-        scene.run(100);
-        scene.call(transport, 10);
-        scene.run(limitMs);
-        for (const { status = 0 } of scene.calls) assert.ok(status >= 500, `got ${status}`);
+    /** Returns the calls that wait at p2, whose host has just died, after another server has rejected them. */
+    function strand(options: Partial<SiteOptions>, isCut = false): Scene {
+      const scene = rejectedBesideLastServer(options);
+      scene.site.kill('p2', 'host');
+      if (isCut) scene.site.cluster.cut('p1', 'p2');
+      scene.call(transport, 10);
+      scene.run(200);
+      scene.calls = scene.calls.filter((it) => !it.status && scene.legsOf(it).length > 0);
+      return scene;
+    }
+
+    for (const peers of [3, 4])
+      it(`gets a final response if the host of its last attempt has just died, among ${peers} hosts`, () => {
+        const scene = strand({ ...overTcp, peers });
+        scene.calls = scene.calls.filter((call) => scene.legsOf(call).length === 2);
+        scene.run(33_000);
+        assert.deepEqual(statusesOf(scene), new Set([408]));
+      });
+
+    it('gets 487 at once if its caller cancels it there', () => {
+      const scene = strand(overTcp);
+      for (const call of scene.calls) call.cancel();
+      scene.run(1_000);
+      assert.deepEqual(statusesOf(scene), new Set([487]));
+    });
+
+    it('fails soon if it has taken a detour to that host', () => {
+      const scene = strand(overTcp, true);
+      scene.run(6_000);
+      assert.deepEqual(statusesOf(scene), new Set([500]));
+    });
+
+    for (const serverTransport of ['UDP', 'TCP'] as const)
+      it(`fails soon if it has taken its routing key to that host, with ${serverTransport} servers`, () => {
+        const rules = {
+          kind: 'rule',
+          sipKey: (subject) => subject.header('Call-ID'),
+          httpKey: () => null,
+        };
+        const scene = strand({ peers: 2, serverTransport, rules });
+        scene.run(8_000);
+        assert.deepEqual(statusesOf(scene), new Set([500]));
       });
 
     for (const [pauseMs, status] of [
       [6_000, 200],
       [25_000, 200],
-      [40_000, 500],
+      [40_000, 408],
     ] as const)
       it(`gets ${status} if the last server's host is frozen for ${pauseMs} ms`, () => {
-        const scene = rejectedBesideLastServer('TCP', true);
+        const scene = rejectedBesideLastServer({ ...overTcp, isLoopback: true });
         scene.site.pause('p2', pauseMs);
         scene.call(transport, 10);
         scene.run(200);

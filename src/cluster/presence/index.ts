@@ -104,13 +104,19 @@ export class Presence {
 
   /** Returns the state of an instance's peer for an HTTP request, and searches for a detour if needed. With one, it is `up`. */
   ofWebServer(instance: string): 'up' | 'cut-off' | 'gone' {
-    const { world, detours, upstreams, view } = this.#facts;
+    const { world, detours } = this.#facts;
     const peers = this.webProcessesOf(instance);
     if (peers.some((peer) => world.links.isUp(peer) || detours.viaForHttp(peer) !== undefined))
       return 'up';
     // A request that was lost with the link goes to the adopted server next.
-    if (view().instances.get(instance)?.isServer && upstreams.servesHttp(instance)) return 'up';
+    if (this.hasAdoptedWebServer(instance)) return 'up';
     return peers.every((peer) => detours.hasEnded(peer)) ? 'gone' : 'cut-off';
+  }
+
+  /** Whether this peer sends HTTP requests directly to the server of an absent sidecar peer. */
+  hasAdoptedWebServer(instance: string): boolean {
+    const { upstreams, view } = this.#facts;
+    return view().instances.get(instance)?.isServer === true && upstreams.servesHttp(instance);
   }
 
   /** Returns whether the process that started at `epoch` runs. An `exiting` one still has its sessions, and one declared dead may be paused. */

@@ -335,7 +335,7 @@ export class Delivery implements MovableRequest {
     const { linkWaits } = this.#host.context.pipeline;
     const { route, instance } = this.attempts!;
     if (linkWaits === undefined || !route.isBound) return 'fail-over';
-    this.#waiting ??= { route, resets: {}, resume: () => this.#owner.guard(() => this.#resume()) };
+    this.#waiting ??= { route, resends: 0, resume: () => this.#owner.guard(() => this.#resume()) };
     return failure === 'unsent'
       ? linkWaits.unsent(this.#waiting, instance)
       : linkWaits.reset(this.#waiting, instance, failure);

@@ -79,6 +79,8 @@ export class InstanceDestination implements Destination {
   readonly #tools: InstanceTools;
   readonly #isServer: boolean;
   readonly #bond: KeyBond | undefined;
+  /** Whether a rejected call has moved its routing key or taken a detour for this attempt. */
+  readonly #isExtraChance: boolean;
   #isSettled = false;
   #hasSoughtDetour = false;
 
@@ -90,6 +92,8 @@ export class InstanceDestination implements Destination {
     this.progressMs = failover.progressMs || Infinity;
     this.#bond = attempt.hasKey ? new KeyBond(route.located.keyDigest, instance, tools) : undefined;
     this.#isServer = attempt.isServer;
+    this.#isExtraChance =
+      attempt.isRetry && (attempt.hasKey || tools.options.presence.ofLink(instance) === 'down');
     this.#failover = failover;
     this.rejectedBy = rejectedBy;
     this.isRetry = attempt.isRetry;
@@ -143,6 +147,14 @@ export class InstanceDestination implements Destination {
     // Over UDP, the next retransmission leaves an instance that is no longer in the view.
     const hasVanished = this.isReliable && this.#isServer && !view.instances.has(this.#instance);
     return (isReported || hasVanished) && this.#candidates('silence').length > 0;
+  }
+
+  /** An extra chance must not delay the rejection for long. Any other attempt waits, because a frozen host may still answer. */
+  isHopeless(): boolean {
+    if (!this.#isExtraChance) return false;
+    const silence = this.#tools.options.presence.silenceOf(this.#instance);
+    if (silence === 'none' || silence === 'short') return false;
+    return this.#isLastAttempt || this.#candidates('silence').length === 0;
   }
 
   hasLostKey(): boolean {
@@ -237,7 +249,7 @@ export class InstanceDestination implements Destination {
       hasKey: this.#keepsKey,
       rejectedBy,
       isRetry,
-      needsResend: watchLink(request, instance, options, { keyDigest, rejectedBy }),
+      needsResend: watchLink(request, instance, options, true),
     };
     const next = new InstanceDestination(attempt, route, this.#tools);
     // An embedded module may respond during the delivery, so the attempt must be known before.

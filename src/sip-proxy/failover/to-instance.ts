@@ -65,10 +65,7 @@ export function trackDelivery(
     hasKey,
     rejectedBy,
     isRetry: isRetry === true,
-    needsResend: watchLink(request, instance, options, {
-      keyDigest: route.located.keyDigest,
-      rejectedBy,
-    }),
+    needsResend: watchLink(request, instance, options, rejectedBy.length > 0),
   };
   transactions.track(request, new InstanceDestination(attempt, route, tools));
 }

@@ -30,6 +30,8 @@ export interface Destination {
    * @returns false if no destination is left
    */
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean;
+  /** Whether a call should end instead of waiting for this silent destination, which is its last one. */
+  isHopeless?(): boolean;
   /**
    * Finds a way to the next destination, and tries to end {@link isBound}. Returns true if that waits for other peers, and
    * then calls `done` later.

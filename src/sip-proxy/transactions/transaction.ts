@@ -1,4 +1,5 @@
 import { own } from '../../base/bounded-cache.ts';
+import { pauseLimits } from '../../base/limits.ts';
 import type { Reservation } from '../../base/source-quota.ts';
 import {
   attemptParameter,
@@ -11,9 +12,10 @@ import {
   type SipMessage,
 } from '../../sip/index.ts';
 import { sipTimers, transactionLimits } from '../../sip/limits.ts';
+import { noInstance } from '../deliver.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
 import { forwardingLimits } from '../limits.ts';
-import { cancelAccepted, noProgressTag, terminated } from '../own-response.ts';
+import { cancelAccepted, noProgressTag, terminated, timedOut } from '../own-response.ts';
 import type { PipelineOptions } from '../ports.ts';
 import { hasDialogStamp } from '../recognise.ts';
 import type { SipRequest } from '../request.ts';
@@ -53,6 +55,7 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  * - After a CANCEL, or without a next destination, a failover status counts as any other final response.
  * - Once the sender has cancelled or has a final response, its INVITE is never sent again, because that could start the
  *   call. The silent attempts over UDP get a CANCEL instead.
+ * - If a call has failed over to an instance that stays silent, the peer sends the final response after 32 s at the latest.
  * - An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers. However, a target outside the
  *   cluster that was only slow becomes the running attempt again if it responds before its successor.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
@@ -196,6 +199,12 @@ export class Transaction extends StoredRequest implements Stored {
 
   get #hasFailedOver(): boolean {
     return this.#attempts.length > 1;
+  }
+
+  /** Whether a call waits at a silent instance after a failover. An earlier provisional response has stopped its sender's Timer B. */
+  get #isStranded(): boolean {
+    const isOurs = !this.#hasYielded && !this.#isAnswered && !this.destination.isPinned;
+    return this.isInvite && this.#hasFailedOver && this.isSilent && isOurs;
   }
 
   /** Whether the peer retransmits the request. A UDP sender does so too, but its intervals grow during earlier attempts. */
@@ -636,8 +645,7 @@ export class Transaction extends StoredRequest implements Stored {
   /** Acts on the timer that is due. */
   timeOut(nowMs: number): void {
     if (nowMs >= this.#progressAtMs) return this.#checkProgress(nowMs);
-    // The sender has its own timeout, so the peer sends no 408 (RFC 4320 section 4.1).
-    if (nowMs >= this.#endAtMs) return this.delete();
+    if (nowMs >= this.#endAtMs) return this.#expire(nowMs);
     if (nowMs >= this.#probeAtMs) return this.#probeAbandoned(nowMs);
     if (nowMs >= this.#failOverAtMs) return this.#checkSilence(nowMs);
     // `passesThrough` stops a timer without rescheduling the transaction.
@@ -647,6 +655,24 @@ export class Transaction extends StoredRequest implements Stored {
     this.#schedule();
     if (this.#isOpen) this.#retransmit();
     else this.#repeatFinal();
+  }
+
+  /** Only a stranded call gets 408 (RFC 3261 section 16.8). Any other sender has its own timeout (RFC 4320 section 4.1). */
+  #expire(nowMs: number): void {
+    // While this peer was paused, the others may have forwarded the responses.
+    const wasPaused = nowMs - this.#endAtMs >= pauseLimits.stallMs;
+    if (!this.#isStranded || this.#isClaiming || wasPaused) return this.delete();
+    this.#endAtMs = nowMs + t2Ms;
+    this.#schedule();
+    this.#endStranded(timedOut);
+  }
+
+  /** Rejects a stranded call, unless another peer is further ahead with it. */
+  #endStranded(rejection: Rejection): void {
+    this.#claim((isOurs) => {
+      if (!isOurs) this.#yield();
+      else if (this.#isStranded) this.abandon(this.#isCancelled ? terminated : rejection);
+    });
   }
 
   /** Starts Timers A and B, or E and F, of the running attempt (RFC 3261 section 17.1). */
@@ -671,15 +697,18 @@ export class Transaction extends StoredRequest implements Stored {
     this.#tools.store.schedule(this, Math.min(sendAtMs, giveUpAtMs));
   }
 
-  /** Doubles the interval of Timer A, E or G, unless the request is being held back. */
+  /** Doubles the interval of Timer A, E or G, unless the request is being held back or waits for a new connection. */
   #nextIntervalMs(): number {
     if (this.#isOpen && this.destination.isHeld?.() === true) return t1Ms;
+    if (this.#isStranded && !this.#needsRetransmissions) return t1Ms;
     return Math.min(2 * this.#intervalMs, this.isInvite && this.#isOpen ? Infinity : t2Ms);
   }
 
   #retransmit(): void {
     const { destination, state } = this.#running;
     const isWatched = destination.needsResend !== undefined && !this.#needsRetransmissions;
+    const isOver = (isWatched && this.#isCancelled) || destination.isHopeless?.() === true;
+    if (isOver && this.#isStranded) return this.#endStranded(noInstance);
     if (isWatched && (state !== 'silent' || !destination.needsResend())) return;
     if (this.#isEnded) return this.#cancelInsteadOfInvite();
     this.#tools.options.counters.count('sip_transactions', 'request-retransmitted');
@@ -742,17 +771,18 @@ export class Transaction extends StoredRequest implements Stored {
       : !this.isSenderReliable && overdueMs >= patienceMs;
     this.#failOverAtMs = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
     this.#schedule();
-    if (isConfirmed && isOver) this.#claimSilent();
+    if (isConfirmed && isOver) this.#claim((...result) => this.#leaveSilent(...result));
   }
 
-  #claimSilent(): void {
+  /** Claims the running attempt, and calls back only if it is still silent. */
+  #claim(done: (isOurs: boolean, silentPeers?: readonly string[]) => void): void {
     const { peers, store } = this.#tools;
     const running = this.#running;
     this.#isClaiming = true;
     peers.claim(this.name, (isOurs, silentPeers) => {
       this.#isClaiming = false;
       const isUnchanged = store.has(this) && this.#running === running && this.isSilent;
-      if (isUnchanged) this.#leaveSilent(isOurs, silentPeers);
+      if (isUnchanged) done(isOurs, silentPeers);
     });
   }
 
