@@ -204,8 +204,35 @@ for (const transport of ['UDP', 'TCP'] as const) {
       it(`gets a final response if the host of its last attempt has just died, among ${peers} hosts`, () => {
         const scene = strand({ ...overTcp, peers });
         scene.calls = scene.calls.filter((call) => scene.legsOf(call).length === 2);
-        scene.run(33_000);
+        // A UDP caller may be hearing the phone ring through a peer that is out of reach.
+        scene.run(transport === 'UDP' ? 205_000 : 33_000);
         assert.deepEqual(statusesOf(scene), new Set([408]));
+      });
+
+    it('waits for a healthy last server that sends no 100 Trying', () => {
+      const scene = rejectedBesideLastServer(overTcp);
+      scene.site.servers.get('p2')!.behaviour = () => ({
+        omitsTrying: true,
+        delayMs: 35_000,
+        ringMs: 100,
+      });
+      scene.call(transport, 10);
+      scene.run(200);
+      scene.calls = scene.calls.filter((call) => scene.legsOf(call).length === 3);
+      scene.run(40_000);
+      assert.deepEqual(statusesOf(scene), new Set([200]));
+    });
+
+    if (transport === 'UDP')
+      it('rings on at the last server while a partition hides that from its ingress peer', () => {
+        const scene = rejectedBesideLastServer();
+        const slow = { omitsTrying: true, delayMs: 500, ringMs: 45_000 };
+        scene.site.servers.get('p2')!.behaviour = () => slow;
+        scene.call(transport, 10);
+        scene.run(200);
+        scene.site.cluster.divide(['p2'], 40_000, 3_000);
+        scene.run(50_000);
+        assert.deepEqual(statusesOf(scene), new Set([200]));
       });
 
     it('gets 487 at once if its caller cancels it there', () => {

@@ -149,6 +149,10 @@ export class InstanceDestination implements Destination {
     return (isReported || hasVanished) && this.#candidates('silence').length > 0;
   }
 
+  isSuspect(): boolean {
+    return this.#tools.options.presence.silenceOf(this.#instance) !== 'none';
+  }
+
   /** An extra chance must not delay the rejection for long. Any other attempt waits, because a frozen host may still answer. */
   isHopeless(): boolean {
     if (!this.#isExtraChance) return false;

@@ -30,6 +30,8 @@ export interface Destination {
    * @returns false if no destination is left
    */
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean;
+  /** Whether the health checks or gossip report this destination as silent or down. */
+  isSuspect?(): boolean;
   /** Whether a call should end instead of waiting for this silent destination, which is its last one. */
   isHopeless?(): boolean;
   /**

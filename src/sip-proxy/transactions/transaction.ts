@@ -1,5 +1,4 @@
 import { own } from '../../base/bounded-cache.ts';
-import { pauseLimits } from '../../base/limits.ts';
 import type { Reservation } from '../../base/source-quota.ts';
 import {
   attemptParameter,
@@ -55,7 +54,7 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  * - After a CANCEL, or without a next destination, a failover status counts as any other final response.
  * - Once the sender has cancelled or has a final response, its INVITE is never sent again, because that could start the
  *   call. The silent attempts over UDP get a CANCEL instead.
- * - If a call has failed over to an instance that stays silent, the peer sends the final response after 32 s at the latest.
+ * - If a call has failed over to an instance that has failed too, the peer sends the final response.
  * - An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers. However, a target outside the
  *   cluster that was only slow becomes the running attempt again if it responds before its successor.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
@@ -137,6 +136,8 @@ export class Transaction extends StoredRequest implements Stored {
   #abandonedAtMs = 0;
   #probeAtMs = Infinity;
   #endAtMs = Infinity;
+  /** The time at which the running attempt timed out, if its call is still to get 408. */
+  #timedOutAtMs: number | undefined;
 
   constructor(name: string, request: SipRequest, to: Destination, tools: TransactionTools) {
     super(name, request, tools.options);
@@ -657,14 +658,22 @@ export class Transaction extends StoredRequest implements Stored {
     else this.#repeatFinal();
   }
 
-  /** Only a stranded call gets 408 (RFC 3261 section 16.8). Any other sender has its own timeout (RFC 4320 section 4.1). */
+  /**
+   * Deletes the transaction. A stranded call first gets 408 if its instance has failed (RFC 3261 section 16.8), whereas any
+   * other sender has its own timeout (RFC 4320 section 4.1).
+   */
   #expire(nowMs: number): void {
-    // While this peer was paused, the others may have forwarded the responses.
-    const wasPaused = nowMs - this.#endAtMs >= pauseLimits.stallMs;
-    if (!this.#isStranded || this.#isClaiming || wasPaused) return this.delete();
+    if (this.destination.isSuspect?.() === true) this.#timedOutAtMs ??= nowMs;
+    if (!this.#isStranded || this.#timedOutAtMs === undefined) return this.delete();
+    const wasPaused = nowMs - this.#endAtMs > t1Ms;
+    // A peer that is out of reach sends responses directly to a UDP caller, so that call gets the time of Timer C.
+    const mayRing = !this.isSenderReliable && this.#tools.options.peer.hasAwayPeers();
+    const isOverdue = nowMs - this.#timedOutAtMs >= inviteTimeoutMs - timeoutMs;
+    const waits = wasPaused || (mayRing && !this.#isCancelled && !isOverdue);
+    this.#retransmitAtMs = this.#failOverAtMs = Infinity;
     this.#endAtMs = nowMs + t2Ms;
     this.#schedule();
-    this.#endStranded(timedOut);
+    if (!waits) this.#endStranded(timedOut);
   }
 
   /** Rejects a stranded call, unless another peer is further ahead with it. */
@@ -684,6 +693,7 @@ export class Transaction extends StoredRequest implements Stored {
     this.#retransmitAtMs = retransmits ? nowMs + t1Ms : Infinity;
     this.#failOverAtMs = nowMs + silenceMs;
     this.#endAtMs = nowMs + timeoutMs;
+    this.#timedOutAtMs = undefined;
     // A provisional response of an earlier attempt has stopped the sender's Timer B, so the peer must end a silent one.
     const isTimed = this.#timeoutText !== '';
     const waitMs = progressMs + (silenceMs < Infinity ? silenceMs : 0);
