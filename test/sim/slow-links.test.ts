@@ -250,9 +250,9 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
     for (const serverTransport of ['UDP', 'TCP'] as const)
       it(`fails soon if it has taken its routing key to that host, with ${serverTransport} servers`, () => {
-        const rules = {
+        const rules: SiteOptions['rules'] = {
           kind: 'rule',
-          sipKey: (subject) => subject.header('Call-ID'),
+          sipKey: (subject) => subject.header('Call-ID') ?? null,
           httpKey: () => null,
         };
         const scene = strand({ peers: 2, serverTransport, rules });
