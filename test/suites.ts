@@ -109,6 +109,7 @@ const needsSource = [
 const underLoad = [
   'e2e/{alarms,conference,dialogs,faults,faults-crowd,mixed-versions,outliving,rolling-restart,upstream}',
   'e2e/comparison/comparison',
+  'e2e/containers/module-deployment',
 ];
 
 /** The quick suite runs the files of each entry in one process, which saves loading and optimising the source for each of them. */

@@ -139,7 +139,7 @@ const table = {
         plan.hasKeyRule = true;
         // The search of each body finds nothing, so the second rule decides.
         plan.rules['sip-rules'] =
-          '<body><match>group-ref</match></body><header name="To" return="request.to.uri.user"><exist/></header>';
+          '<body><match>group-([0-9]+)</match></body><header name="To" return="request.to.uri.user"><exist/></header>';
         plan.rules['http-rules'] =
           '<request-uri parameter="room" return="parameter.room"><exist/></request-uri>';
       },
