@@ -107,7 +107,7 @@ const needsSource = [
 
 /** These files judge losses under load, so no other test may compete with their peers. */
 const underLoad = [
-  'e2e/{alarms,conference,dialogs,faults,faults-crowd,mixed-versions,outliving,rolling-restart,upstream}',
+  'e2e/{alarms,conference,dialogs,faults,faults-crowd,mixed-versions,outliving,rolling-restart,runbook,upstream}',
   'e2e/comparison/comparison',
   'e2e/containers/module-deployment',
 ];
