@@ -559,8 +559,12 @@ export class ReplicatedStore implements SessionStore {
   }
 
   #mergeEntries(record: SessionRecord, changes: readonly EntryChange[]): boolean {
-    const { key, entries, blindWrites, ownSince, lastWrite } = record;
-    const theirs = blindWrites?.giveWay(changes, entries) ?? changes;
+    if (changes.length === 0) return false;
+    const { key, held, entries, blindWrites, ownSince, lastWrite } = record;
+    const dated = blindWrites?.giveWay(changes, entries) ?? changes;
+    const lostNames = entries.wouldReject(dated, ownSince);
+    const unfinished = held && this.#owner?.unfinishedWork?.(held, lostNames);
+    const theirs = entries.overrule(dated, unfinished ?? []);
     if (entries.wouldUndo(theirs, ownSince)) this.#departures.discarded(key, lastWrite);
     return entries.merge(theirs);
   }
@@ -656,6 +660,8 @@ export class ReplicatedStore implements SessionStore {
     const { entries } = known;
     if (item.since === 0 && isSame) entries.forget(item.entries, item.forgottenTo);
     const more = item.since === 0 ? entries.beyond(item.entries) : [];
+    // A new primary must see whether it gets only a part of its predecessor's changes.
+    const rejected = isSame || more.length === 0 ? [] : entries.behind(item.entries);
     const copies = [...known.copies.keys()];
     const formerPrimaries = isSame || known.isOver ? [] : [known.holder.instance];
     entries.advance(item.clock);
@@ -677,6 +683,6 @@ export class ReplicatedStore implements SessionStore {
     }
     const isFull = item.homes.length >= sessionLimits.homesMax;
     const missing = isFull ? [] : known.homes.filter((name) => !item.homes.includes(name));
-    return { result: 'kept', homes: missing, copies, entries: more };
+    return { result: 'kept', homes: missing, copies, entries: [...more, ...rejected] };
   }
 }

@@ -23,6 +23,11 @@ export interface SessionOwner {
   resumed(session: HeldSession): void;
   /** Called when another instance has become the primary. The application must stop acting for the session. */
   lost(session: HeldSession): void;
+  /**
+   * Called before a merge in which changes of another primary lose. Returns the entries that stand for the work which may
+   * have made these changes. They keep their local text, so that the work is done here.
+   */
+  unfinishedWork?(session: HeldSession, lostNames: readonly string[]): readonly string[];
   /** Called when entries from another primary have been merged in. */
   merged(session: HeldSession): void;
   /** Ends an unused session to free capacity for another one. Returns false if there is none to end. */

@@ -131,6 +131,7 @@ describe('one fault loses no write and no call of an embedded module', () => {
     singleFaultHistory(80129), // A paused primary finishes an alarm while its successor repeats it.
     singleFaultHistory(80158), // A lease from a partition leads to an instance without a replica.
     singleFaultHistory(4600036), // A resumed primary accepts a cancelled call, and then loses its session.
+    singleFaultHistory(4800113), // The write of a resumed primary's alarm loses against a request at its successor.
     ...rareSeeds.map(singleFaultHistory).map(withoutWorker),
   ]) {
     it(`${nameOfFault(history.faults[0]!)}, ${describeSite(history)}`, async () => {

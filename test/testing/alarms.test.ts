@@ -105,6 +105,26 @@ describe('An alarm', () => {
     });
   }
 
+  for (const written of ['count', 'other'])
+    for (const isPeriodic of [false, true])
+      it(`counts once if a request writes "${written}" while its ${isPeriodic ? 'periodic' : 'only'} run is paused`, async () => {
+        const add = (session: Session, name: string) =>
+          session.set(name, Number(session.get(name) ?? 0) + 1);
+        const { cluster, time, act, set } = await site(async (session, name) => {
+          await sleep(4_000);
+          add(session, 'count');
+          if (isPeriodic) session.setAlarm(name, Date.now() + 60_000);
+        });
+        const { instance } = await set('x', 0);
+        await time.run(100);
+        cluster.standStill(instance, 6_000, 3_000);
+        await time.run(4_000);
+        assert.notEqual((await act((it) => add(it, written))).instance, instance);
+        await time.run(25_000);
+        assert.equal((await act((it) => it.get('count'))).result, written === 'count' ? 2 : 1);
+        assert.equal((await act((it) => it.getAlarm('x'))).result !== undefined, isPeriodic);
+      });
+
   it('is repeated with a growing delay while its handler throws', async (t) => {
     lowerLimits(t, applicationLimits, { alarmRetryMsMax: 4_000 });
     const { time, runs, set, logs, count } = await site((_session, _name, { failures }) => {
