@@ -248,13 +248,30 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual(statusesOf(scene), new Set([500]));
     });
 
+    const rules: SiteOptions['rules'] = {
+      kind: 'rule',
+      sipKey: (subject) => subject.header('Call-ID') ?? null,
+      httpKey: () => null,
+    };
+
+    for (const remoteServers of [0, 2, 3])
+      for (const user of ['callee', '911'])
+        it(`gets 503 at once for ${user} with a routing key if the last server is known to be silent, with ${remoteServers} remote servers`, () => {
+          const options = { publicSpread: 'floating', peers: 2, remoteServers, rules } as const;
+          const scene = new Scene(1, { rejection: 503 }, options);
+          [...scene.site.servers.values()].at(-1)!.standStill();
+          scene.call(transport, 10);
+          for (const waitMs of [4_000, 10_000, 60_000]) {
+            scene.run(waitMs);
+            const phone = scene.site.client(`after${waitMs}`, transport);
+            scene.calls = Array.from({ length: 10 }, () => phone.call(`sip:${user}@example.com`));
+            scene.run(200);
+            assert.deepEqual(statusesOf(scene), new Set([503]), `after ${waitMs} ms`);
+          }
+        });
+
     for (const serverTransport of ['UDP', 'TCP'] as const)
       it(`fails soon if it has taken its routing key to that host, with ${serverTransport} servers`, () => {
-        const rules: SiteOptions['rules'] = {
-          kind: 'rule',
-          sipKey: (subject) => subject.header('Call-ID') ?? null,
-          httpKey: () => null,
-        };
         const scene = strand({ peers: 2, serverTransport, rules });
         scene.run(8_000);
         assert.deepEqual(statusesOf(scene), new Set([500]));

@@ -53,6 +53,8 @@ export interface InstanceAttempt {
   readonly failover: FailoverPolicy;
   /** Whether the call fails over only if nothing else uses its routing key. */
   readonly hasKey: boolean;
+  /** Whether that applied to this or an earlier attempt. An emergency call leaves its routing key behind. */
+  readonly hadKey: boolean;
   /** The instances that have rejected or ignored the call in earlier attempts. */
   readonly rejectedBy: readonly string[];
   /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
@@ -72,6 +74,7 @@ export class InstanceDestination implements Destination {
   readonly progressMs: number;
   readonly rejectedBy: readonly string[];
   readonly isRetry: boolean;
+  readonly hadKey: boolean;
   readonly needsResend: Destination['needsResend'];
   readonly #instance: string;
   readonly #failover: FailoverPolicy;
@@ -97,6 +100,7 @@ export class InstanceDestination implements Destination {
     this.#failover = failover;
     this.rejectedBy = rejectedBy;
     this.isRetry = attempt.isRetry;
+    this.hadKey = attempt.hadKey;
     this.needsResend = attempt.needsResend;
     this.#instance = instance;
     this.#route = route;
@@ -251,6 +255,7 @@ export class InstanceDestination implements Destination {
       isServer: isSipServer(instance, options),
       failover: this.#failover,
       hasKey: this.#keepsKey,
+      hadKey: this.hadKey,
       rejectedBy,
       isRetry,
       needsResend: watchLink(request, instance, options, true),
@@ -288,6 +293,9 @@ export class InstanceDestination implements Destination {
     const untried = [...new Set([known, ...homes, ...ranked])]
       .filter((name) => !rejectedBy.includes(name))
       .slice(0, this.#keepsKey ? 1 : undefined);
+    // A rejection lets the caller try another site at once, which is better than a wait at a silent server.
+    if (cause === 'status' && this.hadKey)
+      return untried.filter((name) => options.presence.silenceOf(name) === 'none');
     if (cause !== 'silence') return untried;
     // A server with a long queue seems to hang too, so a second copy of the call goes only to one that responds in time.
     const isTimely = (name: string): boolean =>

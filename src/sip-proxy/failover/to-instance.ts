@@ -63,6 +63,7 @@ export function trackDelivery(
     isServer,
     failover,
     hasKey,
+    hadKey: hasKey || running?.hadKey === true,
     rejectedBy,
     isRetry: isRetry === true,
     needsResend: watchLink(request, instance, options, rejectedBy.length > 0),
