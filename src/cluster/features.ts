@@ -225,4 +225,6 @@ export const featureLevels = {
   redirectedDuration: 8,
   /** A resume point may be the body of its NOTIFY. An older peer would let a client send one through a proxy server. */
   resumeBodies: 8,
+  /** The third peer of a detour reports its own failure as `unrelayed`. An older peer reports it like a dead server. */
+  unrelayedResets: 8,
 } as const;

@@ -174,7 +174,8 @@ export class HttpProxy {
     const target = view().instances.get(envelope.instance);
     // The request arrives as if it had come directly, so it takes no second detour and may still go to its session's primary.
     const receiver = target && this.#overLink(target, request, { ...envelope, hop: 1 }, response);
-    if (receiver === undefined) response.reset('refused');
+    if (receiver === undefined)
+      response.reset(view().level < featureLevels.unrelayedResets ? 'refused' : 'unrelayed');
     else world.counters.count('http_slow_links', 'passed-on');
     return receiver ?? discardBody;
   }

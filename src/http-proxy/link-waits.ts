@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import { Timer } from '../base/timer.ts';
+import { featureLevels } from '../cluster/features.ts';
 import type { Presence } from '../cluster/presence/index.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
 import type { ResetCode } from '../http/index.ts';
@@ -83,7 +84,7 @@ export class LinkWaits {
   /**
    * Decides about a request that was reset and may be retried. While a link is down, a reset does not show whether the
    * server or a link has failed. A session therefore fails over only if gossip reports that its server is unhealthy, or
-   * if that server is adopted and refuses it. On a detour, a refusal may also come from the third peer.
+   * if that server refuses it. Among older peers, a refusal on a detour may also come from the third peer.
    */
   reset(request: WaitingRequest, instance: string, code: ResetCode): Verdict {
     const { presence, view } = this.#parts;
@@ -93,7 +94,9 @@ export class LinkWaits {
       return mayBeClosing && request.resends++ === 0 ? 'stay' : 'fail-over';
     }
     if (request.resends++ < linkWaitLimits.resendsMax) return 'stay';
-    if (code === 'refused' && presence.hasAdoptedWebServer(instance)) return 'fail-over';
+    const isFromServer =
+      view().level >= featureLevels.unrelayedResets || presence.hasAdoptedWebServer(instance);
+    if (code === 'refused' && isFromServer) return 'fail-over';
     const isHealthy = view().instances.get(instance)?.health === undefined;
     return isHealthy ? lastVerdict(request.route, instance) : 'fail-over';
   }

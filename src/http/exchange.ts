@@ -56,7 +56,9 @@ export type ResetCode =
   /** The client disconnected, or the requester gave up. */
   | 'cancelled'
   /** A limit was reached (body size, buffered bytes). */
-  | 'limit';
+  | 'limit'
+  /** The third peer of a detour could not pass the request on. Unlike `refused`, this says nothing about the instance. */
+  | 'unrelayed';
 
 /** The handle through which the serving component sends the response to the requester. */
 export interface ResponseReceiver {

@@ -4,6 +4,7 @@ import { HeaderBlock } from '../../src/http/index.ts';
 import { linkWaitLimits } from '../../src/http-proxy/limits.ts';
 import { explainHttp } from '../../src/diagnostics/explain/explain-http.ts';
 import { linkSilenceMs } from '../../src/testing/links.ts';
+import { announceLevel } from './announce-level.ts';
 import { ModuleSite } from './module-site.ts';
 import { WebSite, type Fetch } from './web-site.ts';
 
@@ -128,8 +129,29 @@ describe('HTTP while the link between two live peers is down', () => {
     assert.ok(site.count('p2', 'http_slow_links', 'detour') > 0);
   });
 
-  it('does not move a session whose server refuses it, while gossip reports that server as healthy', () => {
+  it('lets a session fail over whose server refuses it', () => {
     const { site, cluster, cookies } = withSession();
+    cluster.cut('p1', 'p2');
+    site.stop('p1');
+    const { status, instance } = site.fetch('p2', '/page', cookies, 'order');
+    assert.equal(status, 200);
+    assert.notEqual(instance, 'p1');
+  });
+
+  it('does not move a session if the link of the third peer is full', (t) => {
+    const { site, cluster, cookies } = withSession();
+    cluster.cut('p1', 'p2');
+    const full = t.mock.method(cluster.peer('p3').core.world.links, 'openHttp', () => undefined);
+    const page = site.fetch('p2', '/page', cookies, 'order');
+    assert.deepEqual([page.status, page.cookies], [502, '']);
+    assert.equal(site.count('p2', 'http_resets', 'refused'), 1 + linkWaitLimits.resendsMax);
+    full.mock.restore();
+    assertKept(site.fetch('p2', '/page', cookies));
+  });
+
+  it('does not move a session whose refusal may come from an older third peer', () => {
+    const { site, cluster, cookies } = withSession();
+    announceLevel(cluster, 'p3', 7);
     cluster.cut('p1', 'p2');
     site.stop('p1');
     const before = site.deliveries.length;

@@ -77,7 +77,7 @@ export const clusterCounters: CounterTexts = {
   link_http_refusals: `HTTP requests that a link rejected.
     not_up congested unknown too_large exchanges_max`,
   link_http_resets: `HTTP requests that were reset on a link.
-    refused broken timeout cancelled limit handler_failed`,
+    refused broken timeout cancelled limit unrelayed handler_failed`,
   link_note_drops: `One-way messages to other peers, such as directory entries, that were dropped.
     not_up congested`,
   link_refusals: `Inbound links from other peers that were rejected.

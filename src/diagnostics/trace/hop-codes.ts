@@ -16,7 +16,7 @@ export type HopKind = 'given' | 'answered' | 'dropped' | 'sent';
  * Why an attempt to deliver an HTTP request failed: the exchange was reset, the instance was unreachable, or the client
  * disconnected.
  */
-export type HopFailure = ResetCode | 'unreached' | 'client-gone';
+export type HopFailure = Exclude<ResetCode, 'unrelayed'> | 'unreached' | 'client-gone';
 
 /**
  * The kinds of trace record. To save space, a `HopTable` stores a value's index in this list, or in the lists below,

@@ -130,13 +130,15 @@ export class Delivery implements MovableRequest {
   }
 
   /** Retries the request after its current attempt was reset, or fails it if it may not be retried. */
-  attemptFailed(code: ResetCode): void {
+  attemptFailed(cause: ResetCode): void {
+    // Only the decision to leave the instance depends on who has refused the request.
+    const code = cause === 'unrelayed' ? 'refused' : cause;
     this.serving = undefined;
     this.connection?.ended();
     this.connection = undefined;
     this.#host.context.counters.count('http_resets', code);
     this.#observer.attemptFailed(code);
-    const verdict = this.#mayTryAgain(code) ? this.#verdictOn(code) : 'reject';
+    const verdict = this.#mayTryAgain(code) ? this.#verdictOn(cause) : 'reject';
     if (verdict === 'reject')
       return this.#held === undefined ? this.#owner.fail(statusOfReset[code]) : this.#forwardHeld();
     if (verdict === 'stay') this.attempts?.repeat();

@@ -34,6 +34,7 @@ export const statusOfReset: Readonly<Record<ResetCode, number>> = {
   timeout: 504,
   cancelled: 502,
   limit: 503,
+  unrelayed: 502,
 };
 
 export const continueHead: ResponseHead = {

@@ -165,6 +165,7 @@ export const resetCodes: readonly ResetCode[] = [
   'timeout',
   'cancelled',
   'limit',
+  'unrelayed',
 ];
 
 /** The values of `FramingKind` in link.proto, numbered from 1. */
