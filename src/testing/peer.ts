@@ -307,8 +307,15 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   #createWorld(config: Config, epoch: number): World {
     const { clock, clocksAheadMs, network, links, membership, random } = this.environment;
     const { name, instance = name } = config;
-    const schedule: Clock['schedule'] = (atMs, callback) =>
-      clock.schedule(atMs, () => this.run(callback));
+    const schedule: Clock['schedule'] = (atMs, callback) => {
+      // A timer that has come due during a pause has left the clock, but can be cancelled until it runs.
+      let pending: (() => void) | undefined = callback;
+      const cancel = clock.schedule(atMs, () => this.run(() => pending?.()));
+      return () => {
+        pending = undefined;
+        cancel();
+      };
+    };
     const toApplication = (message: Buffer, envelope?: Envelope): boolean =>
       this.#deliver(instance, message, envelope);
     const send: World['sip']['send'] = ({ address, port }, message) =>
