@@ -9,6 +9,7 @@ import type { RequestHead, RequestReceiver, ResponseReceiver } from '../http/ind
 import type { Envelope } from '../routing/envelope.ts';
 import type { LinkHandler } from '../io/link/index.ts';
 import type { Clock } from './clock.ts';
+import { scheduleIn } from './simulated-process.ts';
 import { LinkExchange, type ExchangeEnd } from './link-exchange.ts';
 import type { Hop, Trace } from './trace.ts';
 
@@ -247,8 +248,7 @@ export class SimulatedLinks {
   #askOf(own: LinkEnd): World['links']['ask'] {
     const { name: from, counters } = own;
     const { clock, trace } = this.#options;
-    const schedule: Clock['schedule'] = (atMs, callback) =>
-      clock.schedule(atMs, () => own.run(callback));
+    const schedule = scheduleIn(clock, own);
     const queries = new Queries({
       limits: { ...linkLimits, ...transactionLimits },
       counters,

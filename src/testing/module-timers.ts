@@ -1,31 +1,33 @@
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
-import { originMs, type Appointment, type Clock } from './clock.ts';
-import { inThisProcess } from './simulated-process.ts';
+import { originMs, type Clock } from './clock.ts';
+import { scheduleIn, type Schedule } from './simulated-process.ts';
 
 /** The handle that the replaced `setTimeout`, `setInterval` and `setImmediate` return to a module. */
 class ModuleTimer {
   readonly #clock: Clock;
   readonly #delayMs: number;
   readonly #ring: () => void;
-  #appointment: Appointment | undefined;
+  readonly #schedule: Schedule;
+  #cancel: (() => void) | undefined;
 
   constructor(clock: Clock, delayMs: number, ring: () => void) {
     this.#clock = clock;
     this.#delayMs = delayMs >= 1 ? delayMs : 1;
-    this.#ring = inThisProcess(ring);
+    this.#ring = ring;
+    this.#schedule = scheduleIn(clock);
     this.refresh();
   }
 
   refresh(): this {
     this.close();
-    this.#appointment = this.#clock.after(this.#delayMs, this.#ring);
+    this.#cancel = this.#schedule(this.#clock.nowMs + this.#delayMs, this.#ring);
     return this;
   }
 
   close(): void {
-    this.#appointment?.cancel();
+    this.#cancel?.();
   }
 
   ref(): this {
@@ -110,8 +112,7 @@ function replaceAll(clock: Clock): () => void {
     timeout: (delayMs: number) => {
       const abort = new AbortController();
       const reason = new DOMException('The operation was aborted due to timeout', 'TimeoutError');
-      const ring = inThisProcess(() => abort.abort(reason));
-      clock.after(delayMs, ring);
+      scheduleIn(clock)(clock.nowMs + delayMs, () => abort.abort(reason));
       return abort.signal;
     },
   });

@@ -20,7 +20,7 @@ import type { LinkEnd, SimulatedLinks } from './links.ts';
 import type { GossipNode, SimulatedMembership } from './membership.ts';
 import type { Host, Network } from './network.ts';
 import { SimulatedServerSockets, type ServerNetwork } from './server-sockets.ts';
-import { SimulatedProcess } from './simulated-process.ts';
+import { scheduleIn, SimulatedProcess } from './simulated-process.ts';
 import type { Hop, Trace } from './trace.ts';
 
 /** The environment that all peers of a simulation share. */
@@ -307,15 +307,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   #createWorld(config: Config, epoch: number): World {
     const { clock, clocksAheadMs, network, links, membership, random } = this.environment;
     const { name, instance = name } = config;
-    const schedule: Clock['schedule'] = (atMs, callback) => {
-      // A timer that has come due during a pause has left the clock, but can be cancelled until it runs.
-      let pending: (() => void) | undefined = callback;
-      const cancel = clock.schedule(atMs, () => this.run(() => pending?.()));
-      return () => {
-        pending = undefined;
-        cancel();
-      };
-    };
+    const schedule = scheduleIn(clock, this);
     const toApplication = (message: Buffer, envelope?: Envelope): boolean =>
       this.#deliver(instance, message, envelope);
     const send: World['sip']['send'] = ({ address, port }, message) =>

@@ -1,13 +1,27 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Clock } from './clock.ts';
 
 const running = new AsyncLocalStorage<SimulatedProcess>();
 
+export type Schedule = Clock['schedule'];
+
 /**
- * Binds an action to the current simulated process, which may have stalled or ended by the time the action is called.
+ * Returns the function that sets the timers of a process, by default of the current one. A timer that comes due during a
+ * stall waits for its end, and can still be cancelled until it runs.
  */
-export function inThisProcess(action: () => void): () => void {
-  const current = running.getStore();
-  return current === undefined ? action : () => current.run(action);
+export function scheduleIn(
+  clock: Clock,
+  owner: Pick<SimulatedProcess, 'run'> | undefined = running.getStore(),
+): Schedule {
+  if (owner === undefined) return clock.schedule;
+  return (atMs, callback) => {
+    let pending: (() => void) | undefined = callback;
+    const cancel = clock.schedule(atMs, () => owner.run(() => pending?.()));
+    return () => {
+      pending = undefined;
+      cancel();
+    };
+  };
 }
 
 /** A simulated process, which can run, stall, resume and end. */
