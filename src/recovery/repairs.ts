@@ -131,9 +131,15 @@ export class Repairs {
       if (!isWanted()) return attempt.end('retry');
       if (response === undefined || response.status >= 300)
         return this.#failed(latest, task, response, attempt);
-      if (attempt.isFirst && !engine && lacksCandidates(response)) return attempt.end('retry');
+      const sdp = sdpOf(response);
+      this.#refreshTarget(latest, task, response);
+      if (attempt.isFirst && !engine && sdp !== undefined && lacksCandidates(sdp)) {
+        const repeated = { ...task, sequence: numbering.own, firstAnswer: savedSdp(sdp) };
+        calls.update(call.instance, call.key, { task: repeated });
+        return attempt.end('retry');
+      }
       const hasMoved = sessionOf(latest, this.#parts)?.engine !== engine;
-      this.#accepted(latest, task, response, hasNewPorts || hasMoved);
+      this.#accepted(latest, task, sdp, hasNewPorts || hasMoved);
       if (hasMoved) this.#restartOnce(latest, task);
       attempt.end('done');
     });
@@ -286,10 +292,21 @@ export class Repairs {
     return true;
   }
 
+  /** The Contact of a 2xx to a re-INVITE replaces the remote target (RFC 3261 section 12.2.1.2). */
+  #refreshTarget({ instance, key }: Call, { step }: Task, response: SipMessage): void {
+    const [responder, contact] = [otherSide[senderOf(step)], contactOf(response)];
+    if (contact !== undefined)
+      this.#parts.calls.update(instance, key, { [`${responder}Contact`]: contact });
+  }
+
   /** An answer that differs from its sender's former SDP must reach the other side too. */
-  #accepted(call: Call, { cause, step }: Task, response: SipMessage, hasNewPorts: boolean): void {
+  #accepted(
+    call: Call,
+    { cause, step }: Task,
+    written: string | undefined,
+    hasNewPorts: boolean,
+  ): void {
     const responder = otherSide[senderOf(step)];
-    const [written, contact] = [sdpOf(response), contactOf(response)];
     const translation = responder === 'server' ? this.#translationOf(call) : undefined;
     const sdp = written && savedSdp(withOrigin(written, translation ?? {}));
     const hasChanged =
@@ -297,7 +314,6 @@ export class Repairs {
     const goesOn = (hasNewPorts || hasChanged) && step + 1 < recoveryLimits.offersMax;
     this.#parts.calls.update(call.instance, call.key, {
       ...(sdp !== undefined && { [`${responder}Sdp`]: sdp }),
-      ...(contact !== undefined && { [`${responder}Contact`]: contact }),
       task: goesOn ? { cause, step: step + 1 } : null,
     });
     if (step === 1) this.#succeeded(call, cause);
@@ -355,6 +371,9 @@ export class Repairs {
   }
 
   #rejected(call: Call, task: Task, response: SipMessage | undefined): void {
+    // A failed re-INVITE leaves the session as the previous answer has set it up (RFC 3261 section 14.1).
+    if (joinsNewServer(task) && task.firstAnswer !== undefined && response?.status !== 481)
+      return this.#accepted(call, task, task.firstAnswer, false);
     if (joinsNewServer(task)) return this.#drop(call, 'unreachable', true, response);
     this.#parts.calls.update(call.instance, call.key, { task: null });
     if (response?.status === 481 && !this.#mayPass(call, task, response)) this.#stopCounting(call);
@@ -439,8 +458,7 @@ export function isRefusal(response: SipMessage | undefined): boolean {
 }
 
 /** JsSIP answers an ICE restart before it has gathered candidates. A server needs them, and a second offer brings them. */
-function lacksCandidates(answer: SipMessage): boolean {
-  const sdp = sdpOf(answer) ?? '';
+function lacksCandidates(sdp: string): boolean {
   return /^a=ice-ufrag:/mu.test(sdp) && !/^a=candidate:/mu.test(sdp);
 }
 

@@ -67,6 +67,8 @@ export interface Task {
   readonly sequence?: number;
   /** Set if an engine has had the time to lose the session since the previous offer. */
   readonly isLate?: true;
+  /** The SDP of an answer without ICE candidates, while the offer is repeated to get them. Older peers ignore it. */
+  readonly firstAnswer?: string;
 }
 
 export interface Facts {

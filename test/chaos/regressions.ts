@@ -790,6 +790,20 @@ const table: readonly Regression[] = [
       ['server-crash', 12688, 5303, 4, 0],
     ],
   },
+  {
+    name: 'a partition blocks the second offer to a browser that has accepted its new server',
+    losses: ['split-conference', 'left-ringing'],
+    seed: 4900300,
+    row: 'transport=ws,key=rule,attempt=lost,logs=on,lostCalls=recover',
+    hostCount: 3,
+    shutdown: 'handover',
+    lull: { atMs: 10000, forMs: 43219 },
+    hasResumePoints: true,
+    faults: [
+      ['partition', 4345, 56794, 2, 0],
+      ['server-crash', 3634, 4688, 1, 2],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect. */

@@ -251,3 +251,22 @@ it('A transfer names a recovered call by the tag of its new server', () => {
   const [refer] = rig.requestsAt('server', second!.callId, 'REFER');
   assert.equal(refer!.first('refer-to'), target(real));
 });
+
+for (const [status, legCount] of [
+  [488, 1],
+  [503, 1],
+  [481, 0],
+] as const)
+  it(`A browser without candidates ${legCount > 0 ? 'keeps' : 'loses'} its call if it rejects the second offer with ${status}`, () => {
+    const rig = new RecoverySite();
+    const phone = rig.phone('browser', 'TCP');
+    const call = phone.call('sip:room1@example.com');
+    rig.run(2_000);
+    rig.changeSdp(rig.dialogOf(call), 'a=ice-ufrag:new');
+    rig.crash(rig.legOf(call).name);
+    rig.untilAudio([call], 5_000);
+    reject(phone, status, ({ method }) => method === 'INVITE');
+    rig.run(40_000);
+    assert.equal(rig.legsOf(call.callId).length, legCount);
+    if (legCount > 0) assert.match(rig.legOf(call).dialog.remoteSdp!, /a=ice-ufrag:new/u);
+  });

@@ -108,7 +108,7 @@ describe('An alarm', () => {
   for (const written of ['count', 'other'])
     for (const isPeriodic of [false, true])
       it(`counts once if a request writes "${written}" while its ${isPeriodic ? 'periodic' : 'only'} run is paused`, async () => {
-        const add = (session: Session, name: string) =>
+        const add = (session: Session, name: string): void =>
           session.set(name, Number(session.get(name) ?? 0) + 1);
         const { cluster, time, act, set } = await site(async (session, name) => {
           await sleep(4_000);
@@ -122,7 +122,7 @@ describe('An alarm', () => {
         assert.notEqual((await act((it) => add(it, written))).instance, instance);
         await time.run(25_000);
         assert.equal((await act((it) => it.get('count'))).result, written === 'count' ? 2 : 1);
-        assert.equal((await act((it) => it.getAlarm('x'))).result !== undefined, isPeriodic);
+        assert.equal((await act((it) => it.getAlarm('x') !== undefined)).result, isPeriodic);
       });
 
   it('is repeated with a growing delay while its handler throws', async (t) => {
