@@ -21,8 +21,8 @@ export class RequestFence {
   /** Whether the request is an open INVITE. Its answer may come after many moves, so each of its writes is watched. */
   awaitsAnswer = false;
 
-  /** Returns whether another instance has completed the same work, so that a write would apply it twice. */
-  isObsolete: (() => boolean) | undefined;
+  /** Decides whether a write of an alarm's handler is applied. It may also throw to end that handler. */
+  admitsWrite: (() => boolean) | undefined;
 
   /** Must be called when the request reaches the module. */
   constructor(store: SessionStore, key: KeyDigest) {
@@ -48,7 +48,7 @@ export class RequestFence {
       this.hasLostOwnWrite = true;
       return store.discarded(key);
     }
-    if (this.isObsolete?.() === true) return;
+    if (this.admitsWrite?.() === false) return;
     const mark = store.mark();
     apply();
     const held = this.awaitsAnswer ? store.find(key) : undefined;

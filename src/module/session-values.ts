@@ -8,10 +8,6 @@ import type { HeldSession } from '../replication/store.ts';
 const valuePrefix = 'v:';
 const expiryPrefix = 't:';
 
-export function isValueEntry(entry: string): boolean {
-  return entry.startsWith(valuePrefix);
-}
-
 /** Returns a value, or undefined if it does not exist or has expired. */
 export function readValue(held: HeldSession | undefined, name: string, unixMs: number): unknown {
   const text = held?.get(valuePrefix + name);

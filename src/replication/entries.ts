@@ -162,38 +162,12 @@ export class Entries {
     });
   }
 
-  /** Returns the names that another instance has changed after a logical time, but whose local text would win a merge. */
-  wouldReject(changes: readonly EntryChange[], sinceClock: number): readonly string[] {
-    const isRejected = (change: EntryChange): boolean => {
-      const own = this.#changes.get(change[0]);
-      return own !== undefined && change[1] > sinceClock && isLater(own, change);
-    };
-    return changes.filter(isRejected).map(([name]) => name);
-  }
-
-  /** Returns another instance's changes with the local texts of some entries, dated so that these win on all instances. */
-  overrule(changes: readonly EntryChange[], names: readonly string[]): readonly EntryChange[] {
-    return changes.map((change) => {
-      const [name, clock, text] = change;
-      const own = names.includes(name) ? this.get(name) : undefined;
-      return own === undefined || own === text ? change : [name, clock + 1, own];
-    });
-  }
-
   /** Returns the local changes that another instance's full snapshot lacks or has only in an older version. */
   beyond(all: readonly EntryChange[]): readonly EntryChange[] {
     const others = new Map(all.map((change) => [change[0], change]));
     return [...this.#changes.values()].filter((own) => {
       const other = others.get(own[0]);
       return other === undefined ? own[2] !== null : isLater(own, other);
-    });
-  }
-
-  /** Returns the local changes of which another instance's full snapshot has a later version. */
-  behind(all: readonly EntryChange[]): readonly EntryChange[] {
-    return all.flatMap((other) => {
-      const own = this.#changes.get(other[0]);
-      return own !== undefined && isLater(other, own) ? [own] : [];
     });
   }
 

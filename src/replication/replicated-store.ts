@@ -168,6 +168,12 @@ export class ReplicatedStore implements SessionStore {
     return this.#records.get(key)?.wasOvertaken === true;
   }
 
+  mayBeReplaced(key: KeyDigest): boolean {
+    const record = this.#records.get(key);
+    if (record?.held === undefined || record.copies.size === 0) return false;
+    return this.roles.isResuming && this.roles.mayBeStale(record);
+  }
+
   takeBack(former: HeldSession): void {
     const record = this.#records.get(former.key);
     if (record === undefined || !(former instanceof PrimarySession && former.isOf(record))) return;
@@ -559,12 +565,8 @@ export class ReplicatedStore implements SessionStore {
   }
 
   #mergeEntries(record: SessionRecord, changes: readonly EntryChange[]): boolean {
-    if (changes.length === 0) return false;
-    const { key, held, entries, blindWrites, ownSince, lastWrite } = record;
-    const dated = blindWrites?.giveWay(changes, entries) ?? changes;
-    const lostNames = entries.wouldReject(dated, ownSince);
-    const unfinished = held && this.#owner?.unfinishedWork?.(held, lostNames);
-    const theirs = entries.overrule(dated, unfinished ?? []);
+    const { key, entries, blindWrites, ownSince, lastWrite } = record;
+    const theirs = blindWrites?.giveWay(changes, entries) ?? changes;
     if (entries.wouldUndo(theirs, ownSince)) this.#departures.discarded(key, lastWrite);
     return entries.merge(theirs);
   }
@@ -660,8 +662,6 @@ export class ReplicatedStore implements SessionStore {
     const { entries } = known;
     if (item.since === 0 && isSame) entries.forget(item.entries, item.forgottenTo);
     const more = item.since === 0 ? entries.beyond(item.entries) : [];
-    // A new primary must see whether it gets only a part of its predecessor's changes.
-    const rejected = isSame || more.length === 0 ? [] : entries.behind(item.entries);
     const copies = [...known.copies.keys()];
     const formerPrimaries = isSame || known.isOver ? [] : [known.holder.instance];
     entries.advance(item.clock);
@@ -683,6 +683,6 @@ export class ReplicatedStore implements SessionStore {
     }
     const isFull = item.homes.length >= sessionLimits.homesMax;
     const missing = isFull ? [] : known.homes.filter((name) => !item.homes.includes(name));
-    return { result: 'kept', homes: missing, copies, entries: [...more, ...rejected] };
+    return { result: 'kept', homes: missing, copies, entries: more };
   }
 }

@@ -23,11 +23,6 @@ export interface SessionOwner {
   resumed(session: HeldSession): void;
   /** Called when another instance has become the primary. The application must stop acting for the session. */
   lost(session: HeldSession): void;
-  /**
-   * Called before a merge in which changes of another primary lose. Returns the entries that stand for the work which may
-   * have made these changes. They keep their local text, so that the work is done here.
-   */
-  unfinishedWork?(session: HeldSession, lostNames: readonly string[]): readonly string[];
   /** Called when entries from another primary have been merged in. */
   merged(session: HeldSession): void;
   /** Ends an unused session to free capacity for another one. Returns false if there is none to end. */
@@ -85,6 +80,8 @@ export interface SessionStore {
   hasDiscardedSince(key: KeyDigest, mark: number): boolean;
   /** Returns whether another instance has taken a session from this healthy one, without waiting for its handlers. */
   wasOvertaken(key: KeyDigest): boolean;
+  /** Whether this process has just resumed from a stall, and does not know yet if a replica has taken a session over. */
+  mayBeReplaced(key: KeyDigest): boolean;
   /** Takes a moved or offered session back at once, if a former handle on it still shows the entries of this instance's replica. */
   takeBack(former: HeldSession): void;
   /** Asks for a session back, and calls `done` when it has come or the wait has timed out. */

@@ -55,6 +55,10 @@ export class LocalSessions implements SessionStore {
     return 0;
   }
 
+  mayBeReplaced(): boolean {
+    return false;
+  }
+
   wasOvertaken(): boolean {
     return false;
   }

@@ -105,7 +105,7 @@ describe('An alarm', () => {
     });
   }
 
-  for (const written of ['count', 'other'])
+  for (const written of ['count', 'last', 'other'])
     for (const isPeriodic of [false, true])
       it(`counts once if a request writes "${written}" while its ${isPeriodic ? 'periodic' : 'only'} run is paused`, async () => {
         const add = (session: Session, name: string): void =>
@@ -113,6 +113,7 @@ describe('An alarm', () => {
         const { cluster, time, act, set } = await site(async (session, name) => {
           await sleep(4_000);
           add(session, 'count');
+          session.set('last', Date.now());
           if (isPeriodic) session.setAlarm(name, Date.now() + 60_000);
         });
         const { instance } = await set('x', 0);
@@ -124,6 +125,22 @@ describe('An alarm', () => {
         assert.equal((await act((it) => it.get('count'))).result, written === 'count' ? 2 : 1);
         assert.equal((await act((it) => it.getAlarm('x') !== undefined)).result, isPeriodic);
       });
+
+  for (const [peers, runCount] of [
+    [1, 1],
+    [3, 2],
+  ])
+    it(`writes once if a short pause meets each of its runs among ${peers} peers`, async () => {
+      const { cluster, time, runs, logs, act, set } = await site(async (session) => {
+        cluster.standStill(runs[0].instance, 1_800, 3_000);
+        await sleep(500);
+        session.set('count', Number(session.get('count') ?? 0) + 1);
+      }, peers);
+      await set('x', 100);
+      await time.run(25_000);
+      assert.deepEqual([runs.length, logs], [runCount, []]);
+      assert.equal((await act((it) => it.get('count'))).result, 1);
+    });
 
   it('is repeated with a growing delay while its handler throws', async (t) => {
     lowerLimits(t, applicationLimits, { alarmRetryMsMax: 4_000 });

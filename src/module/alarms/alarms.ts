@@ -14,6 +14,9 @@ import { alarmCount, alarmNames, readAlarm, writeAlarm, type StoredAlarm } from 
  * 2. The handler runs, while the alarm stays in the session. A new primary therefore fires it again.
  * 3. The alarm is deleted in the turn in which the handler ends, so it is replicated with the handler's last writes. If
  *    the handler has failed, the alarm gets a later time instead.
+ *
+ * A merge with a successor decides each entry alone, so it could keep the deletion but not the writes. A handler that
+ * writes just after a stall is therefore interrupted, and runs again at whichever instance turns out to be the primary.
  */
 
 export interface AlarmsOptions extends AlarmClock {
@@ -35,6 +38,9 @@ interface Firing {
   readonly fence: RequestFence;
   /** The ID that this instance has last stored under the name, or undefined if it has deleted the alarm. */
   storedId: string | undefined;
+  /** Whether the handler has begun or written since its last `await`. An interruption must not divide such a step. */
+  isInStep?: boolean;
+  isInterrupted?: boolean;
 }
 
 export class Alarms {
@@ -42,6 +48,8 @@ export class Alarms {
   readonly #queue: AlarmQueue;
   /** The running handlers, by the key of their session followed by the alarm's name. */
   readonly #firing = new Map<string, Firing>();
+  /** The alarms whose latest run was interrupted. The next one is not, because the handler may cause the stall itself. */
+  readonly #interrupted = new WeakMap<HeldSession, Set<string>>();
   #wasUsed = false;
   #isStopped = false;
 
@@ -157,8 +165,9 @@ export class Alarms {
     const { key, name, alarm, fence } = firing;
     const { id, failures } = alarm;
     this.#firing.set(key + name, firing);
-    // A former primary may resume from a pause and finish its own run first.
-    fence.isObsolete = () => readAlarm(this.#heldOf(key), name)?.id !== firing.storedId;
+    const mayInterrupt = this.#interrupted.get(fence.session!)?.delete(name) !== true;
+    fence.admitsWrite = () => this.#admitsWrite(firing, mayInterrupt);
+    beginStep(firing);
     count('fired');
     let hasFailed = false;
     try {
@@ -166,11 +175,27 @@ export class Alarms {
       if (result !== undefined) await this.#withTimeLimit(result);
     } catch (error) {
       hasFailed = true;
-      count('handler-error');
-      report(`the application failed on the alarm ${JSON.stringify(name)}`, error);
+      if (firing.isInterrupted !== true) {
+        count('handler-error');
+        report(`the application failed on the alarm ${JSON.stringify(name)}`, error);
+      }
     }
     this.#firing.delete(key + name);
     this.#finish(firing, hasFailed || fence.hasLostOwnWrite);
+  }
+
+  #admitsWrite(firing: Firing, mayInterrupt: boolean): boolean {
+    const { key, name, alarm, storedId, isInStep } = firing;
+    // Another primary may have finished its own run first.
+    if (readAlarm(this.#heldOf(key), name)?.id !== storedId) return false;
+    const canRepeat = mayInterrupt && storedId === alarm.id && isInStep !== true;
+    firing.isInterrupted ||= canRepeat && this.#options.store.mayBeReplaced(key);
+    if (firing.isInterrupted)
+      throw new Error(
+        `The alarm "${name}" cannot write, because the peer was paused during its handler; let the handler end, and it will run again`,
+      );
+    beginStep(firing);
+    return true;
   }
 
   #withTimeLimit(result: Promise<void>): Promise<void> {
@@ -188,12 +213,15 @@ export class Alarms {
     return Promise.race([result, promise]).finally(cancel);
   }
 
-  #finish({ key, name, alarm, fence }: Firing, mustRepeat: boolean): void {
+  #finish({ key, name, alarm, fence, isInterrupted }: Firing, mustRepeat: boolean): void {
     const held = this.#heldOf(key);
-    fence.session = fence.isObsolete = undefined;
+    fence.session = fence.admitsWrite = undefined;
     if (held === undefined) return;
     if (readAlarm(held, name)?.id !== alarm.id) this.#arm(held, name);
-    else if (mustRepeat) this.#repeat(held, name, alarm);
+    else if (isInterrupted === true) {
+      this.#interrupted.set(held, (this.#interrupted.get(held) ?? new Set<string>()).add(name));
+      this.#arm(held, name);
+    } else if (mustRepeat) this.#repeat(held, name, alarm);
     else this.set(held, name, undefined);
     this.#options.settle(key);
   }
@@ -206,4 +234,10 @@ export class Alarms {
     hasRoom(() => writeAlarm(held, name, { atUnixMs, id, failures: failures + 1 }));
     this.#arm(held, name, delayMs);
   }
+}
+
+function beginStep(firing: Firing): void {
+  if (firing.isInStep === true) return;
+  firing.isInStep = true;
+  queueMicrotask(() => (firing.isInStep = false));
 }

@@ -27,13 +27,6 @@ export function alarmNames(held: HeldSession): string[] {
   return Array.from(held.namesWith(prefix), (entry) => entry.slice(prefix.length));
 }
 
-/** Returns the entries of the alarms that are running or about to run. */
-export function dueAlarmEntries(held: HeldSession, unixMs: number): string[] {
-  return alarmNames(held)
-    .filter((name) => readAlarm(held, name)!.atUnixMs <= unixMs)
-    .map((name) => prefix + name);
-}
-
 export function alarmCount(held: HeldSession): number {
   return held.namesWith(prefix).size;
 }

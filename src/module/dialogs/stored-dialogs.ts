@@ -22,8 +22,7 @@ import type { Dialog, EmbeddedApplication } from '../interface.ts';
 import type { Clock } from '../../base/clock.ts';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { RequestFence } from '../request-fence.ts';
-import { dueAlarmEntries } from '../alarms/stored-alarm.ts';
-import { expireValues, isValueEntry } from '../session-values.ts';
+import { expireValues } from '../session-values.ts';
 import { SessionView, type SessionParts, type SessionUser } from '../session-view.ts';
 import { Timer } from '../../base/timer.ts';
 
@@ -320,11 +319,6 @@ export class StoredDialogs implements SessionOwner {
       this.#endIfLeftAlone(dialog);
     }
     this.settle(held.key);
-  }
-
-  /** An alarm ends together with its handler's writes, so another primary's run does not count if they may be lost. */
-  unfinishedWork(held: HeldSession, lostNames: readonly string[]): readonly string[] {
-    return lostNames.some(isValueEntry) ? dueAlarmEntries(held, this.#options.unixMs()) : [];
   }
 
   merged(held: HeldSession): void {
