@@ -250,9 +250,57 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
     const rules: SiteOptions['rules'] = {
       kind: 'rule',
-      sipKey: (subject) => subject.header('Call-ID') ?? null,
+      sipKey: (subject) => `room-${subject.header('Call-ID')}`,
       httpKey: () => null,
     };
+
+    it('takes its routing key to the server of a peer that it cannot reach, once it has adopted that server', () => {
+      const scene = rejectedBesideLastServer({ peers: 2, rules });
+      scene.site.cluster.cut('p1', 'p2');
+      const phone = scene.site.client('phone', transport);
+      for (let second = 0; second < 15; second++) {
+        scene.calls = Array.from({ length: 4 }, () => phone.call('sip:callee@example.com'));
+        scene.run(1_000);
+      }
+      assert.deepEqual(statusesOf(scene), new Set([200]));
+    });
+
+    it('fails soon if it is an emergency call that has left its routing key for a frozen server', () => {
+      const scene = rejectedBesideLastServer({ peers: 2, rules });
+      scene.site.servers.get('p2')!.standStill();
+      const phone = scene.site.client('phone', transport);
+      const calls = Array.from({ length: 10 }, () => phone.call('sip:911@example.com'));
+      scene.run(200);
+      scene.calls = calls.filter((call) => scene.legsOf(call).length > 0);
+      scene.run(8_000);
+      assert.deepEqual(statusesOf(scene), new Set([500]));
+    });
+
+    it('reaches a last server on TCP that has hung and restarted', () => {
+      const scene = rejectedBesideLastServer({ ...overTcp, peers: 2 });
+      const server = scene.site.servers.get('p2')!;
+      server.standStill();
+      scene.call(transport, 10);
+      scene.run(1_000);
+      scene.calls = scene.calls.filter((call) => scene.legsOf(call).length > 0);
+      server.crash();
+      scene.site.wire.close('TCP', server.address, server);
+      server.start();
+      scene.run(5_000);
+      assert.deepEqual(statusesOf(scene), new Set([200]));
+    });
+
+    it('gets 408 at Timer C if the healthy last server ignores it', () => {
+      const scene = rejectedBesideLastServer({ ...overTcp, peers: 2 });
+      scene.site.servers.get('p2')!.behaviour = (_, { method }) => ({
+        isSilent: method === 'INVITE',
+      });
+      scene.call(transport, 10);
+      scene.run(200);
+      scene.calls = scene.calls.filter((call) => scene.legsOf(call).length > 0);
+      scene.run(205_000);
+      assert.deepEqual(statusesOf(scene), new Set([408]));
+    });
 
     for (const remoteServers of [0, 2, 3])
       for (const user of ['callee', '911'])

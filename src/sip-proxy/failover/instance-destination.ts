@@ -96,7 +96,7 @@ export class InstanceDestination implements Destination {
     this.#bond = attempt.hasKey ? new KeyBond(route.located.keyDigest, instance, tools) : undefined;
     this.#isServer = attempt.isServer;
     this.#isExtraChance =
-      attempt.isRetry && (attempt.hasKey || tools.options.presence.ofLink(instance) === 'down');
+      attempt.isRetry && (attempt.hadKey || tools.options.presence.ofLink(instance) === 'down');
     this.#failover = failover;
     this.rejectedBy = rejectedBy;
     this.isRetry = attempt.isRetry;
@@ -294,8 +294,11 @@ export class InstanceDestination implements Destination {
       .filter((name) => !rejectedBy.includes(name))
       .slice(0, this.#keepsKey ? 1 : undefined);
     // A rejection lets the caller try another site at once, which is better than a wait at a silent server.
-    if (cause === 'status' && this.hadKey)
-      return untried.filter((name) => options.presence.silenceOf(name) === 'none');
+    // However, a call must follow the routing key that it has already moved.
+    const isSilent = (name: string): boolean =>
+      !acceptsNewSessions(options.view(), name) && options.presence.silenceOf(name) !== 'none';
+    if (cause === 'status' && this.hadKey && this.#bond?.release !== 'with-key')
+      return untried.filter((name) => !isSilent(name));
     if (cause !== 'silence') return untried;
     // A server with a long queue seems to hang too, so a second copy of the call goes only to one that responds in time.
     const isTimely = (name: string): boolean =>

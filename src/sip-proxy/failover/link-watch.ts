@@ -1,3 +1,4 @@
+import { sipTimers } from '../../sip/limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
@@ -10,12 +11,15 @@ const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
  * server's peer, or this peer's own connection to the server, has been replaced, or once this peer has adopted the server.
  * A re-INVITE has no failover policy, so it is also sent again when its server is down.
  *
+ * A later attempt is also repeated while its instance seems healthy, because its caller's Timer B may have stopped. A
+ * peer that has resumed may have dropped it, or its server may have restarted.
+ *
  * @param isLaterAttempt whether the request has failed over, so that a UDP sender may have stopped retransmitting
  */
 export function watchLink(
   { message, arrival }: SipRequest,
   instance: string,
-  { presence, view }: PipelineOptions,
+  { presence, view, now }: PipelineOptions,
   isLaterAttempt = false,
 ): (() => boolean) | undefined {
   const isRepeated = arrival.transport === 'UDP' && !isLaterAttempt;
@@ -26,11 +30,16 @@ export function watchLink(
   const end = target.isServer === true || instance === view().instance ? 'server' : 'peer';
   const isReInvite = message.method === 'INVITE' && message.toTag !== undefined;
   let link = presence.latestLinkTo(instance, end);
+  let repeatAtMs = isLaterAttempt ? now() + sipTimers.t2Ms : Infinity;
   return () => {
     const former = link;
     link = presence.latestLinkTo(instance, end);
     if (link > former) return true;
     const silence = presence.silenceOf(instance);
+    if (silence === 'none' && now() >= repeatAtMs) {
+      repeatAtMs = now() + sipTimers.t2Ms;
+      return true;
+    }
     const isAdopted = end === 'peer' && view().instances.get(instance)?.isServer === true;
     return isAdopted ? silence === 'none' : silence === 'down' && isReInvite;
   };

@@ -138,6 +138,8 @@ export class Transaction extends StoredRequest implements Stored {
   #endAtMs = Infinity;
   /** The time at which the running attempt timed out, if its call is still to get 408. */
   #timedOutAtMs: number | undefined;
+  /** Whether its instance has been reported as silent or down since then. */
+  #hasFailedInstance = false;
 
   constructor(name: string, request: SipRequest, to: Destination, tools: TransactionTools) {
     super(name, request, tools.options);
@@ -659,15 +661,18 @@ export class Transaction extends StoredRequest implements Stored {
   }
 
   /**
-   * Deletes the transaction. A stranded call first gets 408 if its instance has failed (RFC 3261 section 16.8), whereas any
+   * Deletes the transaction. A stranded call first gets 408 (RFC 3261 section 16.8), whereas any
    * other sender has its own timeout (RFC 4320 section 4.1).
    */
   #expire(nowMs: number): void {
-    if (this.destination.isSuspect?.() === true) this.#timedOutAtMs ??= nowMs;
-    if (!this.#isStranded || this.#timedOutAtMs === undefined) return this.delete();
+    if (!this.#isStranded) return this.delete();
+    this.#timedOutAtMs ??= nowMs;
+    this.#hasFailedInstance ||= this.destination.isSuspect?.() === true;
     const wasPaused = nowMs - this.#endAtMs > t1Ms;
-    // A peer that is out of reach sends responses directly to a UDP caller, so that call gets the time of Timer C.
-    const mayRing = !this.isSenderReliable && this.#tools.options.peer.hasAwayPeers();
+    // A call that may be ringing gets the time of Timer C. Some healthy servers send no provisional response, and a peer
+    // that is out of reach sends responses directly to a UDP caller.
+    const mayBeBypassed = !this.isSenderReliable && this.#tools.options.peer.hasAwayPeers();
+    const mayRing = !this.#hasFailedInstance || mayBeBypassed;
     const isOverdue = nowMs - this.#timedOutAtMs >= inviteTimeoutMs - timeoutMs;
     const waits = wasPaused || (mayRing && !this.#isCancelled && !isOverdue);
     this.#retransmitAtMs = this.#failOverAtMs = Infinity;
@@ -694,6 +699,7 @@ export class Transaction extends StoredRequest implements Stored {
     this.#failOverAtMs = nowMs + silenceMs;
     this.#endAtMs = nowMs + timeoutMs;
     this.#timedOutAtMs = undefined;
+    this.#hasFailedInstance = false;
     // A provisional response of an earlier attempt has stopped the sender's Timer B, so the peer must end a silent one.
     const isTimed = this.#timeoutText !== '';
     const waitMs = progressMs + (silenceMs < Infinity ? silenceMs : 0);
