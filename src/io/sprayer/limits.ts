@@ -14,6 +14,8 @@ export const sprayerLimits = {
    * refuses new ones, so only a new connection takes it out of the rotation before it rejects new calls.
    */
   recheckMs: 1_000,
+  /** The time for which a peer that has returned is only a last resort. Its ports open before it has joined the cluster. */
+  joinMs: 3_000,
   /** The receive buffer size requested for each UDP socket. */
   receiveBufferBytes: 1_048_576,
   /** The number of attempts to find a port that is free for both UDP and TCP. */

@@ -1,6 +1,8 @@
 /** A target that the round robin can select. */
 export interface Candidate {
   readonly isAlive: boolean;
+  /** Whether it has only just returned, and may still reject requests. */
+  readonly mayBeJoining?: boolean;
 }
 
 /**
@@ -22,13 +24,14 @@ export class Rotation<T extends Candidate> {
     return this.order()[0];
   }
 
-  /** Advances the rotation and returns every candidate once, live candidates first. */
+  /** Advances the rotation and returns every candidate once: the live ones first, and among them those that have joined. */
   order(): [T, ...T[]] {
     const count = this.#all.length;
     const turn = this.#all.map((_, at) => this.#all[(this.#next + at) % count]!);
     const living = turn.filter((candidate) => candidate.isAlive);
     const [first = turn[0]!, ...others] = [
-      ...living,
+      ...living.filter((candidate) => candidate.mayBeJoining !== true),
+      ...living.filter((candidate) => candidate.mayBeJoining === true),
       ...turn.filter((candidate) => !candidate.isAlive),
     ];
     this.#next = (this.#all.indexOf(first) + 1) % count;

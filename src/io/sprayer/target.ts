@@ -28,6 +28,7 @@ export class Target implements Candidate {
   readonly sip: Endpoint;
   readonly http: Endpoint;
   #isAlive = true;
+  #returnedAtMs = -Infinity;
   #watch: Socket | undefined;
   #retry: NodeJS.Timeout | undefined;
   #isStopped = false;
@@ -40,6 +41,10 @@ export class Target implements Candidate {
   /** Whether the peer is alive: false after a connection attempt fails, and true again when one succeeds. */
   get isAlive(): boolean {
     return this.#isAlive;
+  }
+
+  get mayBeJoining(): boolean {
+    return performance.now() - this.#returnedAtMs < sprayerLimits.joinMs;
   }
 
   start(): void {
@@ -63,6 +68,7 @@ export class Target implements Candidate {
     socket.on('connect', () => {
       if (rejectSelfConnection(socket)) return;
       isConnected = true;
+      if (!this.#isAlive) this.#returnedAtMs = performance.now();
       this.#isAlive = true;
       socket.setTimeout(sprayerLimits.recheckMs);
     });

@@ -23,6 +23,14 @@ describe('the rotation', () => {
     assert.deepEqual(names(rotation, 4), [0, 1, 2, 0]);
   });
 
+  it('uses one that may be joining only if no other one lives', () => {
+    const all = [...peers(true, false), { name: 2, isAlive: true, mayBeJoining: true }];
+    const rotation = new Rotation(all);
+    assert.deepEqual(names(rotation, 2), [0, 0]);
+    all[0]!.isAlive = false;
+    assert.deepEqual(names(rotation, 2), [2, 2]);
+  });
+
   it('goes on when none is known to live', () => {
     assert.deepEqual(names(new Rotation(peers(false, false)), 3), [0, 1, 0]);
   });

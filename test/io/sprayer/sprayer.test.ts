@@ -10,6 +10,7 @@ import type { TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Counters } from '../../../src/base/counters.ts';
 import { parseHostPort } from '../../../src/config/address.ts';
+import { sprayerLimits } from '../../../src/io/sprayer/limits.ts';
 import { Rotation } from '../../../src/io/sprayer/rotation.ts';
 import type { SprayerAddresses, SprayerMode } from '../../../src/io/sprayer/sprayer.ts';
 import { Sprayer } from '../../../src/io/sprayer/sprayer.ts';
@@ -183,7 +184,10 @@ describe('the sprayer, datagrams', () => {
   });
 
   for (const mode of ['per-packet', 'flow'] as const)
-    it(`${mode}: a peer that died is avoided, and used again when it is back`, async (t) => {
+    it(`${mode}: a peer that died is avoided, and used again when it has had time to join`, async (t) => {
+      const { joinMs } = sprayerLimits;
+      Object.assign(sprayerLimits, { joinMs: Infinity });
+      t.after(() => Object.assign(sprayerLimits, { joinMs }));
       const { addresses, peers, sprayer } = await setUp(t, mode);
       const client = new Client(t, addresses.sip.udp);
       const victim = peers[mode === 'flow' ? 0 : 1]!;
@@ -204,6 +208,9 @@ describe('the sprayer, datagrams', () => {
         () => sprayer.livingPeers === 3,
       );
       if (mode === 'flow') return;
+      const early = await client.askAll(['1', '2', '3']);
+      assert.ok(!early.some((answer) => answer.startsWith(victim.name)), early.join());
+      Object.assign(sprayerLimits, { joinMs: 0 });
       const later = await client.askAll(['1', '2', '3']);
       assert.ok(
         later.some((answer) => answer.startsWith(victim.name)),
