@@ -67,6 +67,7 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
       [name]: [0, atMs, { ...(saved.answerSent[2] as object), wasOutgoing: true }],
     })),
     { hasUriHeaders: [0, 0, true], task: [0, atMs, { cause: 'server', step: 1, isLate: true }] },
+    { task: [0, atMs, { cause: 'server', step: 1, firstAnswer: 'v=0\r\n' }] },
     { isOver: [0, 0, true] },
     { endedTag: [0, atMs, '2a9n7cln8s8lg'] },
   ],
