@@ -23,6 +23,8 @@ export class CatchUp {
   readonly #random: () => number;
   #members: readonly AnnouncedState[] = [];
   #dueMs = Infinity;
+  /** The announcement that the latest sync has yet to settle. Only such a sync delays the next one. */
+  #requested: AnnouncedState | undefined;
 
   /** @param random returns a number from 0 up to but excluding 1 */
   constructor(state: KnownStates, random: () => number) {
@@ -52,10 +54,13 @@ export class CatchUp {
   }
 
   stateChanged(nowMs: number): void {
-    if (this.isCaughtUp) {
-      this.#dueMs = Infinity;
-      return;
-    }
+    const ahead = this.#ahead();
+    const isRequested = ({ name, digest }: AnnouncedState): boolean =>
+      name === this.#requested?.name && digest === this.#requested.digest;
+    const isSettled = this.#requested !== undefined && !ahead.some(isRequested);
+    if (isSettled) this.#requested = undefined;
+    if (isSettled || ahead.length === 0) this.#dueMs = Infinity;
+    if (ahead.length === 0) return;
     const { syncSpreadPerMemberMs, syncSpreadMaxMs } = clusterLimits;
     const spreadMs = Math.min(this.#members.length * syncSpreadPerMemberMs, syncSpreadMaxMs);
     if (this.#dueMs === Infinity) this.#dueMs = nowMs + this.#random() * spreadMs;
@@ -68,6 +73,7 @@ export class CatchUp {
     const chosen = ahead[Math.floor(this.#random() * ahead.length)];
     const retryMs = clusterLimits.syncRetryMs * (1 + this.#random());
     this.#dueMs = chosen === undefined ? Infinity : nowMs + retryMs;
+    this.#requested = chosen;
     return chosen?.name;
   }
 
