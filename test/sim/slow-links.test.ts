@@ -290,6 +290,18 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual(statusesOf(scene), new Set([200]));
     });
 
+    it('is not repeated while it rings beyond a broken link', () => {
+      const scene = rejectedBesideLastServer({ ...overTcp, peers: 2 });
+      const slow = { omitsTrying: true, delayMs: 500, ringMs: 20_000 };
+      scene.site.servers.get('p2')!.behaviour = () => slow;
+      scene.call(transport, 10);
+      scene.run(200);
+      scene.calls = scene.calls.filter((call) => scene.legsOf(call).length === 2);
+      scene.site.cluster.cut('p1', 'p2');
+      scene.run(25_000);
+      assert.deepEqual(statusesOf(scene), new Set([200]));
+    });
+
     it('gets 408 at Timer C if the healthy last server ignores it', () => {
       const scene = rejectedBesideLastServer({ ...overTcp, peers: 2 });
       scene.site.servers.get('p2')!.behaviour = (_, { method }) => ({
@@ -298,7 +310,12 @@ for (const transport of ['UDP', 'TCP'] as const) {
       scene.call(transport, 10);
       scene.run(200);
       scene.calls = scene.calls.filter((call) => scene.legsOf(call).length > 0);
-      scene.run(205_000);
+      scene.run(41_000);
+      const cancelled = scene.calls.pop()!;
+      cancelled.cancel();
+      scene.run(100);
+      assert.equal(cancelled.status, 487);
+      scene.run(164_000);
       assert.deepEqual(statusesOf(scene), new Set([408]));
     });
 

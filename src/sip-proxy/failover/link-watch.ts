@@ -12,7 +12,7 @@ const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
  * A re-INVITE has no failover policy, so it is also sent again when its server is down.
  *
  * A later attempt is also repeated while its instance seems healthy, because its caller's Timer B may have stopped. A
- * peer that has resumed may have dropped it, or its server may have restarted.
+ * peer that has resumed may have dropped it, or its server may have restarted. Without a link, the call may be ringing unseen.
  *
  * @param isLaterAttempt whether the request has failed over, so that a UDP sender may have stopped retransmitting
  */
@@ -36,7 +36,7 @@ export function watchLink(
     link = presence.latestLinkTo(instance, end);
     if (link > former) return true;
     const silence = presence.silenceOf(instance);
-    if (silence === 'none' && now() >= repeatAtMs) {
+    if (silence === 'none' && presence.ofLink(instance) === 'up' && now() >= repeatAtMs) {
       repeatAtMs = now() + sipTimers.t2Ms;
       return true;
     }

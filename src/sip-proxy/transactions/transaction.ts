@@ -350,6 +350,7 @@ export class Transaction extends StoredRequest implements Stored {
     if (mayOvertake || this.#tools.own.has(running)) {
       this.cancel();
       this.#tools.answer(cancel, cancelAccepted);
+      if (this.#isStranded && this.#timedOutAtMs !== undefined) this.#endStranded(terminated);
       return true;
     }
     if (running.destination.isPinned) this.#tools.track(cancel, withoutFailover(this.destination));
