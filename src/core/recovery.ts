@@ -260,7 +260,7 @@ export class Recovery implements SipFeature {
       ...{ ...parts, probes: audit.probes, wake: this.#wake },
       ...{ senses: this.#senses, witness: this.#witness },
       repairs: new Repairs({
-        ...{ ...parts, standIn, log, onOutcome: this.#onOutcome },
+        ...{ ...parts, standIn, presence, log, onOutcome: this.#onOutcome },
         onMoved: (call) => this.#watches.get(call.instance)?.engines.verifyMove(call),
         onCancelled: (instance) => this.repairLog.add(instance, 'cancelled', world.clock.now()),
       }),

@@ -4,6 +4,7 @@ import { dialogOf } from '../calls/call-names.ts';
 import type { CallTracker } from '../calls/call-tracker.ts';
 import { legOf, stages } from '../calls/legs.ts';
 import { RecentNames } from '../calls/recent-names.ts';
+import type { Presence } from '../cluster/presence/index.ts';
 import { sdpOf } from '../media/sdp-body.ts';
 import { locateStamped } from '../routing/locate.ts';
 import { addressOf } from '../sip-proxy/addressed.ts';
@@ -53,6 +54,7 @@ interface SentOffer {
 export interface RepairParts extends MediaParts {
   readonly standIn: StandIn;
   readonly tracker: Pick<CallTracker, 'of'>;
+  readonly presence: Pick<Presence, 'awayPeers' | 'hasEnded'>;
   readonly log: Log<'info' | 'warn'>;
   /** For `recovered`, it runs when a server has answered, because only that peer knows both instances. */
   readonly onOutcome: (
@@ -67,6 +69,8 @@ export interface RepairParts extends MediaParts {
 
 /** The responses after which a request may succeed later, such as those for a party that has yet to reconnect. */
 const passingStatuses: readonly number[] = [408, 430, 480, 482, 491, 500, 503, 504];
+/** Those of them that a peer or proxy sends in place of a party that it cannot reach. */
+const unreachedStatuses: readonly number[] = [408, 430, 480, 503, 504];
 
 /** The steps that repair one call. Each saves its result, so that the next step can run at any peer. */
 export class Repairs {
@@ -371,13 +375,23 @@ export class Repairs {
   }
 
   #rejected(call: Call, task: Task, response: SipMessage | undefined): void {
-    // A failed re-INVITE leaves the session as the previous answer has set it up (RFC 3261 section 14.1).
-    if (joinsNewServer(task) && task.firstAnswer !== undefined && response?.status !== 481)
+    if (joinsNewServer(task) && task.firstAnswer !== undefined && this.#keepsDialog(response))
       return this.#accepted(call, task, task.firstAnswer, false);
     if (joinsNewServer(task)) return this.#drop(call, 'unreachable', true, response);
     this.#parts.calls.update(call.instance, call.key, { task: null });
     if (response?.status === 481 && !this.#mayPass(call, task, response)) this.#stopCounting(call);
     if (task.step <= 1) this.#report(call, 'not-moved', response);
+  }
+
+  /**
+   * A rejected re-INVITE leaves its session as it was, unless the party is gone (RFC 3261 section 14.1). A party that
+   * cannot be reached may only be connected to a peer beyond a partition.
+   */
+  #keepsDialog(response: SipMessage | undefined): boolean {
+    const { presence } = this.#parts;
+    const status = response?.status ?? 408;
+    if (!unreachedStatuses.includes(status)) return status !== 481;
+    return presence.awayPeers().some((peer) => !presence.hasEnded(peer));
   }
 
   #giveUp(call: Call, outcome: Outcome, loss: Loss, response?: SipMessage): void {

@@ -254,7 +254,8 @@ it('A transfer names a recovered call by the tag of its new server', () => {
 
 for (const [status, legCount] of [
   [488, 1],
-  [503, 1],
+  [491, 1],
+  [408, 0],
   [481, 0],
 ] as const)
   it(`A browser without candidates ${legCount > 0 ? 'keeps' : 'loses'} its call if it rejects the second offer with ${status}`, () => {
