@@ -239,5 +239,5 @@ export class Alarms {
 function beginStep(firing: Firing): void {
   if (firing.isInStep === true) return;
   firing.isInStep = true;
-  queueMicrotask(() => (firing.isInStep = false));
+  void Promise.resolve().then(() => (firing.isInStep = false));
 }
