@@ -17,6 +17,7 @@ export class IsolationDetector {
   /** The time of the last check for a stall, or undefined before the start. */
   #tickMs: number | undefined;
   #stall: Stall = { startMs: -Infinity, endMs: -Infinity };
+  #pausedUntilMs = -Infinity;
   #cutOffMs = -Infinity;
 
   constructor(ports: Pick<SessionPorts, 'now' | 'after'>, isConnected: () => boolean) {
@@ -42,6 +43,12 @@ export class IsolationDetector {
     return this.#stall;
   }
 
+  /** The end of the latest pause in which gossip may have suspected this process. */
+  get pausedUntilMs(): number {
+    this.#checkStall();
+    return this.#pausedUntilMs;
+  }
+
   /** The last time at which a link was found to be down. */
   get cutOffMs(): number {
     this.#checkLinks();
@@ -51,6 +58,7 @@ export class IsolationDetector {
   #checkStall(): void {
     if (this.#tickMs === undefined) return;
     const nowMs = this.#ports.now();
+    if (nowMs - this.#tickMs >= sessionLimits.suspectedMs) this.#pausedUntilMs = nowMs;
     if (nowMs - this.#tickMs >= sessionLimits.stillMs)
       this.#stall = { startMs: this.#tickMs, endMs: nowMs };
     this.#tickMs = nowMs;

@@ -63,11 +63,11 @@ export const sessionLimits = {
    * begun here during such a query.
    */
   mergeMs: 1_000,
-  /**
-   * The interval at which a primary checks whether its process has stalled. It is also the shortest pause of the
-   * process that counts as a stall.
-   */
-  stallCheckMs: 500,
+  /** The interval at which a primary checks whether its process has stalled. */
+  stallCheckMs: 250,
+  /** The shortest pause in which gossip can suspect the process, so that its new sessions begin at other instances. */
+  suspectedMs: 500,
+  /** The shortest pause that counts as a stall, in which replicas may be promoted. */
   stillMs: 1_500,
   /**
    * The time for which an instance that may have stalled waits for confirmation that it is still a session's primary.

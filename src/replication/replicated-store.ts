@@ -401,7 +401,7 @@ export class ReplicatedStore implements SessionStore {
     const { self, epoch } = this.#ports;
     // The routing keys of a draining instance already lead elsewhere.
     const isAway = this.#handover?.isDraining === true || this.leftAtMs(key) !== undefined;
-    const mayBeBehind = this.#admittedApart.delete(key) || isAway;
+    const mayBeBehind = this.#admittedApart.delete(key) || isAway || this.roles.hasPausedBriefly;
     // If another instance has begun the session too, the one that was in doubt gives way.
     const term = (former?.holder.term ?? 0) + (mayBeBehind || this.roles.isResuming ? 0 : 1);
     const holder = { instance: self, epoch, term };

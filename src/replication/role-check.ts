@@ -51,6 +51,12 @@ export class RoleCheck {
     return this.#ports.now() - this.#isolation.stall.endMs < sessionLimits.resumeMs;
   }
 
+  /** Whether the process has just paused too briefly to lose a session, but long enough for new ones to begin elsewhere. */
+  get hasPausedBriefly(): boolean {
+    const sinceMs = this.#ports.now() - this.#isolation.pausedUntilMs;
+    return sinceMs < sessionLimits.resumeMs && !this.isResuming;
+  }
+
   /** Must be called when this instance becomes a session's primary, before its clock advances. */
   began(record: SessionRecord, mayBeBehind: boolean): void {
     record.sureMs = this.isResuming ? this.#isolation.stall.startMs : this.#ports.now();

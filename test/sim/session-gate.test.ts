@@ -171,6 +171,22 @@ it('a peer without a replica does not begin the session of a lost primary anew',
   assert.equal((await post('id=b', third.name)).list, 'ab');
 });
 
+for (const pauseMs of [600, 900, 1_200, 1_400, 2_000])
+  it(`a session that begins elsewhere during a pause of ${pauseMs} ms keeps its acknowledged write`, async () => {
+    const { cluster, time, post, first } = await site('');
+    await time.run(60_000);
+    const slow = post('id=a&wait=300');
+    await time.run(20);
+    cluster.standStill(first, pauseMs, 3_000);
+    cluster.suspect(first, pauseMs + 300);
+    await time.run(400);
+    const quick = await post('id=b');
+    assert.deepEqual([quick.status, quick.instance === first], [200, false]);
+    const { status } = await slow;
+    await time.run(5_000);
+    assert.equal((await post()).list, status === 200 ? 'ba' : 'b');
+  });
+
 describe('A module with calls', () => {
   const rules = `<user-centric-rules>
     <sip-rules><header name="To" return="request.to.uri.user"><exist/></header></sip-rules>
