@@ -38,6 +38,8 @@ export class OwnRequests {
   readonly #clients = new ClientTransactions({ transactionsMax: forwardingLimits.transactionsMax });
   readonly #clientsByAttempt = new WeakMap<Attempt, ClientTransaction>();
   readonly #cancelled = new WeakSet<Attempt>();
+  /** The attempts whose INVITE has had a final response. */
+  readonly #completed = new WeakSet<Attempt>();
   /** The To tags of the unwanted dialogs that have been ended with a BYE. */
   readonly #endedTags = new WeakMap<Attempt, readonly string[]>();
   readonly #senders = new WeakMap<ClientTransaction, (bytes: Buffer) => void>();
@@ -88,6 +90,7 @@ export class OwnRequests {
   response(stored: StoredRequest, attempt: Attempt, message: SipMessage): void {
     const branch = this.#clientOf(stored, attempt)?.branch;
     if (branch === undefined) return;
+    if (message.cseqMethod === 'INVITE' && message.status >= 200) this.#completed.add(attempt);
     this.#apply(this.#clients.handle({ kind: 'response', message, branch }, this.#options.now()));
   }
 
@@ -156,7 +159,11 @@ export class OwnRequests {
     const adopted = this.#clients.adopt(parts, attempt.state !== 'silent', this.#options.now());
     if (adopted === undefined) return undefined;
     this.#clientsByAttempt.set(attempt, adopted.transaction);
-    this.#senders.set(adopted.transaction, this.#senderFor(stored, attempt));
+    const send = this.#senderFor(stored, attempt);
+    // A CANCEL has no effect after the final response (RFC 3261 section 9.1), and another peer may be getting its 200.
+    this.#senders.set(adopted.transaction, (bytes) => {
+      if (!this.#completed.has(attempt) || messageOf(bytes).method !== 'CANCEL') send(bytes);
+    });
     this.#apply(adopted.effects);
     return adopted.transaction;
   }
