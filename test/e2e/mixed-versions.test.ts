@@ -26,6 +26,7 @@ import { asked } from '../support/waiting.ts';
 const looksMax = 800;
 /** Peers that have just started are slow: nothing is replaced before they have served so many. */
 const warmUpRequests = 200;
+const callsMin = 50;
 
 const names = ['peer-1', 'peer-2', 'peer-3'] as const;
 const rules = readFileSync(join(import.meta.dirname, '../../dcr-examples/conference.xml'), 'utf8');
@@ -193,6 +194,7 @@ async function underLoad(
   const visitors = Array.from({ length: 6 }, () => browse(`http://${http}`, count));
   while (requests < warmUpRequests) await pause(50);
   await work();
+  for (const sipp of sipps) await asked(async () => (await sipp.counts()).calls > callsMin);
   const hasLoadLasted = sipps.every((sipp) => !sipp.hasEnded());
   isOver = true;
   const outcomes = await Promise.all(sipps.map((sipp) => sipp.finish()));
@@ -204,7 +206,7 @@ async function underLoad(
     assert.deepEqual(faults, []);
     for (const { failed, successful, complaints } of outcomes) {
       assert.equal(failed, 0, complaints);
-      assert.ok(successful > 50);
+      assert.ok(successful > callsMin);
     }
   });
 }

@@ -32,6 +32,8 @@ export interface SippProcess {
   /** Settles when the process has ended. */
   readonly done: Promise<SippOutcome>;
   readonly hasEnded: () => boolean;
+  /** Returns the counts so far, which SIPp writes every second. */
+  readonly counts: () => Promise<SippCounts>;
   /** Lets running calls end, then the process. */
   readonly finish: () => Promise<SippOutcome>;
   /** Calls by its message log; only of a process started with `logMessages`. */
@@ -95,6 +97,7 @@ export async function startSipp(t: TestContext, options: SippOptions): Promise<S
     pid: child.pid ?? 0,
     done,
     hasEnded: () => hasEnded(child),
+    counts: async () => counts(await readFile(file('statistics.csv'), 'utf8').catch(() => '')),
     finish: () => {
       child.kill('SIGUSR1');
       return done;

@@ -263,10 +263,15 @@ describe('a server that freezes at low traffic', () => {
     }
   }
 
-  it('keeps a call with a routing key, and all calls if failover is turned off', () => {
+  it('loses a call whose routing key is not in use', () => {
+    const { site, slowestMs } = freezeDuringCalls(remote, rulesByCallee());
+    assert.ok(site.count('sip_failovers', 'silent') > 0);
+    assert.ok(slowestMs <= 8_000, `a caller waited for ${slowestMs} ms`);
+  });
+
+  it('keeps all calls if failover is turned off', () => {
     const off = (failover: object): Layout => ({ ...remote, config: { sip: { failover } } });
     for (const { site, slowestMs } of [
-      freezeDuringCalls(remote, rulesByCallee()),
       freezeDuringCalls(off({ silenceMs: 0 })),
       freezeDuringCalls(off({ statuses: [] })),
     ]) {
