@@ -17,7 +17,7 @@ export class IsolationDetector {
   /** The time of the last check for a stall, or undefined before the start. */
   #tickMs: number | undefined;
   #stall: Stall = { startMs: -Infinity, endMs: -Infinity };
-  #pausedUntilMs = -Infinity;
+  #pause = this.#stall;
   #cutOffMs = -Infinity;
 
   constructor(ports: Pick<SessionPorts, 'now' | 'after'>, isConnected: () => boolean) {
@@ -43,10 +43,10 @@ export class IsolationDetector {
     return this.#stall;
   }
 
-  /** The end of the latest pause in which gossip may have suspected this process. */
-  get pausedUntilMs(): number {
+  /** The latest pause in which gossip may have suspected this process. It can be shorter than a stall. */
+  get pause(): Stall {
     this.#checkStall();
-    return this.#pausedUntilMs;
+    return this.#pause;
   }
 
   /** The last time at which a link was found to be down. */
@@ -58,9 +58,9 @@ export class IsolationDetector {
   #checkStall(): void {
     if (this.#tickMs === undefined) return;
     const nowMs = this.#ports.now();
-    if (nowMs - this.#tickMs >= sessionLimits.suspectedMs) this.#pausedUntilMs = nowMs;
-    if (nowMs - this.#tickMs >= sessionLimits.stillMs)
-      this.#stall = { startMs: this.#tickMs, endMs: nowMs };
+    if (nowMs - this.#tickMs >= sessionLimits.suspectedMs)
+      this.#pause = { startMs: this.#tickMs, endMs: nowMs };
+    if (nowMs - this.#tickMs >= sessionLimits.stillMs) this.#stall = this.#pause;
     this.#tickMs = nowMs;
   }
 

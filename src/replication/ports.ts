@@ -36,6 +36,8 @@ export interface SessionPorts {
   detourTo(instance: string): 'open' | 'searching' | 'none';
   /** Returns whether an instance has left or is leaving on purpose, as opposed to having failed. */
   hasLeft(instance: string): boolean;
+  /** Returns whether the ring maps a routing key to another instance that is unavailable. */
+  standsIn?(key: KeyDigest): boolean;
   /**
    * Sends updates to another instance. Messages to one instance arrive in order or not at all.
    *

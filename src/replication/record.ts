@@ -66,6 +66,8 @@ export class SessionRecord {
   sureMs: number;
   /** On the primary, set while another instance may have changes from before this one took the role. */
   blindWrites: BlindWrites | undefined;
+  /** On the primary, whether it has begun the session just after a pause, and its replicas have yet to reply. */
+  mayExistElsewhere = false;
   /** On the primary, the logical time after which the changes are its own. */
   ownSince = 0;
   /** On a former primary, whether another instance took the session without a failure and without an offer. */

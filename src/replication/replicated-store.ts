@@ -401,12 +401,15 @@ export class ReplicatedStore implements SessionStore {
     const { self, epoch } = this.#ports;
     // The routing keys of a draining instance already lead elsewhere.
     const isAway = this.#handover?.isDraining === true || this.leftAtMs(key) !== undefined;
-    const mayBeBehind = this.#admittedApart.delete(key) || isAway || this.roles.hasPausedBriefly;
+    const mayBeBehind = this.#admittedApart.delete(key) || isAway;
+    const mayExistElsewhere = this.roles.hasJustPaused && this.#ports.standsIn?.(key) !== true;
     // If another instance has begun the session too, the one that was in doubt gives way.
-    const term = (former?.holder.term ?? 0) + (mayBeBehind || this.roles.isResuming ? 0 : 1);
+    const givesWay = mayBeBehind || mayExistElsewhere || this.roles.isResuming;
+    const term = (former?.holder.term ?? 0) + (givesWay ? 0 : 1);
     const holder = { instance: self, epoch, term };
     const record = former ?? new SessionRecord(own(key), holder);
     record.holder = holder;
+    record.mayExistElsewhere = mayExistElsewhere;
     record.homes = [self];
     record.deaths = [];
     this.#records.set(record.key, record);

@@ -16,7 +16,8 @@ import type { Replicator } from './replicator.ts';
  * | `cut-off` | The link to a replica is down. A rival would replicate to the same stand-in. | The replicas or their stand-ins |
  *
  * The later change of an entry wins a merge. A primary that may be replaced or behind therefore only counts its clock
- * up, so that a write which rests on old entries cannot undo one that another primary has acknowledged.
+ * up, so that a write which rests on old entries cannot undo one that another primary has acknowledged. For the same
+ * reason, the first writes of a session that begins just after a short pause are dated back to the start of that pause.
  */
 
 type Doubt = 'resuming' | 'replaced' | 'behind' | 'cut-off';
@@ -51,10 +52,9 @@ export class RoleCheck {
     return this.#ports.now() - this.#isolation.stall.endMs < sessionLimits.resumeMs;
   }
 
-  /** Whether the process has just paused too briefly to lose a session, but long enough for new ones to begin elsewhere. */
-  get hasPausedBriefly(): boolean {
-    const sinceMs = this.#ports.now() - this.#isolation.pausedUntilMs;
-    return sinceMs < sessionLimits.resumeMs && !this.isResuming;
+  /** Whether the process has just paused for long enough that its new sessions may have begun elsewhere. */
+  get hasJustPaused(): boolean {
+    return this.#ports.now() - this.#isolation.pause.endMs < sessionLimits.resumeMs;
   }
 
   /** Must be called when this instance becomes a session's primary, before its clock advances. */
@@ -83,7 +83,10 @@ export class RoleCheck {
     const { originMs } = this.#ports;
     const nowMs = this.#ports.now();
     if (nowMs < record.offeredUntilMs) return 0;
-    if (!this.mayBeStale(record)) return originMs + nowMs;
+    if (!this.mayBeStale(record)) {
+      record.mayExistElsewhere &&= this.hasJustPaused && !isAcknowledged(record);
+      return originMs + (record.mayExistElsewhere ? this.#isolation.pause.startMs : nowMs);
+    }
     return record.blindWrites === undefined ? originMs + record.sureMs : 0;
   }
 
@@ -139,4 +142,8 @@ function limitMsOf(doubt: Doubt, { conflict }: SessionRecord): number {
   const { sureMs, resumeMs, retryMs, mergeMs } = sessionLimits;
   if (doubt !== 'replaced') return mergeMs;
   return conflict === undefined ? sureMs - resumeMs : sureMs + retryMs + mergeMs;
+}
+
+function isAcknowledged({ copies }: SessionRecord): boolean {
+  return copies.size > 0 && [...copies.values()].every(({ acked }) => acked > 0);
 }

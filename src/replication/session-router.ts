@@ -145,6 +145,10 @@ export class SessionRouter {
         const isLeaving = announced?.status === 'draining' || announced?.status === 'disabled';
         return state === 'left' || isLeaving;
       },
+      standsIn: (key) => {
+        const owner = ownerOf(key, cluster.view) ?? self;
+        return owner !== self && cluster.view.unavailable.has(owner);
+      },
       send: (instance, keeps, answered) => this.#send(instance, keeps, answered),
       ...this.#time,
     });

@@ -20,6 +20,7 @@ const ledger: CreateApplication = ({ instance }) => ({
   async http({ target, session }) {
     const query = new URLSearchParams(target.split('?')[1]);
     if (query.has('wait')) await sleep(Number(query.get('wait')));
+    if (query.has('clear')) session.set('list', undefined);
     if (query.has('id')) session.set('list', [...listOf(session), query.get('id')]);
     return { status: 200, body: `${instance} ${listOf(session).join('')}` };
   },
@@ -175,6 +176,10 @@ for (const pauseMs of [600, 900, 1_200, 1_400, 2_000])
   it(`a session that begins elsewhere during a pause of ${pauseMs} ms keeps its acknowledged write`, async () => {
     const { cluster, time, post, first } = await site('');
     await time.run(60_000);
+    // The stand-in has just had a pause of its own.
+    for (const { name } of cluster.running)
+      if (name !== first) cluster.standStill(name, 700, 3_000);
+    await time.run(1_000);
     const slow = post('id=a&wait=300');
     await time.run(20);
     cluster.standStill(first, pauseMs, 3_000);
@@ -186,6 +191,16 @@ for (const pauseMs of [600, 900, 1_200, 1_400, 2_000])
     await time.run(5_000);
     assert.equal((await post()).list, status === 200 ? 'ba' : 'b');
   });
+
+it('a session that has ended begins again just after a short pause', async () => {
+  const { cluster, time, post, first } = await site();
+  await post('clear');
+  await time.run(60_000);
+  cluster.standStill(first, 700, 3_000);
+  await time.run(800);
+  assert.equal((await post('id=b')).status, 200);
+  assert.equal((await post()).list, 'b');
+});
 
 describe('A module with calls', () => {
   const rules = `<user-centric-rules>
