@@ -10,7 +10,6 @@ import { anchoredMedia, refreshMedia } from './media-checks.ts';
 import { legsMeet, resumedCalls, resumeTraffic } from './resume-checks.ts';
 import { liveRingingCalls, lostRingingCalls } from './ringing-checks.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
-import { registrarAt } from './service-checks.ts';
 import { isRecovered, type TrackedCall } from './workload.ts';
 import { topologyLeaks } from '../scenarios/invariants/topology.ts';
 
@@ -191,9 +190,12 @@ async function* newCallers(evidence: Evidence): Violations {
     const homes = subscriber
       ? [subscriber.binding.registrar.name]
       : instancesOf(calls, 'running', 'unclear');
-    // A paused server still accepts its copy of a REGISTER that has failed over, and then has the latest binding.
-    const latest = subscriber && registrarAt(Infinity, key, evidence.rig.journal.exchanges);
-    if (latest && !homes.includes(latest.name)) homes.push(latest.name);
+    // A paused server still accepts its copy of a REGISTER that has failed over, and then has that binding too.
+    const register = evidence.rig.journal.exchanges.findLast(
+      (it) => it.method === 'REGISTER' && it.message.first('to').includes(`:${key}@`),
+    );
+    const latest = register?.replies.findLast(({ message }) => message.status === 200)?.party;
+    if (subscriber && latest && !homes.includes(latest.name)) homes.push(latest.name);
     // A user's registration may take precedence over calls that only ring.
     const user = workload.subscribers.find(({ address }) => address.user === key);
     const isAnswered = calls.some((it) => it.state !== 'over' && it.call.call.dialogs.size > 0);

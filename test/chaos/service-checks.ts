@@ -107,7 +107,7 @@ function expectedStatuses(exchange: Exchange, all: readonly Exchange[]): number[
 }
 
 /** Returns the server that was the last before a given time to accept a REGISTER of a user. */
-export function registrarAt(
+function registrarAt(
   atMs: number,
   user: string,
   exchanges: readonly Exchange[],

@@ -263,7 +263,7 @@ describe('a server that freezes at low traffic', () => {
     }
   }
 
-  it('loses a call whose routing key is not in use', () => {
+  it('lets a call fail over whose routing key is not in use', () => {
     const { site, slowestMs } = freezeDuringCalls(remote, rulesByCallee());
     assert.ok(site.count('sip_failovers', 'silent') > 0);
     assert.ok(slowestMs <= 8_000, `a caller waited for ${slowestMs} ms`);
