@@ -399,9 +399,7 @@ export class ReplicatedStore implements SessionStore {
   #begin(key: KeyDigest, former: SessionRecord | undefined): HeldSession | undefined {
     if (!this.#hasRoom(0)) return undefined;
     const { self, epoch } = this.#ports;
-    // The routing keys of a draining instance already lead elsewhere.
-    const isAway = this.#handover?.isDraining === true || this.leftAtMs(key) !== undefined;
-    const mayBeBehind = this.#admittedApart.delete(key) || isAway;
+    const mayBeBehind = this.#admittedApart.delete(key) || this.#leadsElsewhere(key);
     const mayExistElsewhere = this.roles.hasJustPaused && this.#ports.standsIn?.(key) !== true;
     // If another instance has begun the session too, the one that was in doubt gives way.
     const givesWay = mayBeBehind || mayExistElsewhere || this.roles.isResuming;
@@ -414,6 +412,11 @@ export class ReplicatedStore implements SessionStore {
     record.deaths = [];
     this.#records.set(record.key, record);
     return this.#hold(record, mayBeBehind);
+  }
+
+  /** The routing keys of a draining instance already lead to other instances, and so does that of a session which has left. */
+  #leadsElsewhere(key: KeyDigest): boolean {
+    return this.#handover?.isDraining === true || this.leftAtMs(key) !== undefined;
   }
 
   #hasRoom(characters: number): boolean {
