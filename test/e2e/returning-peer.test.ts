@@ -86,7 +86,7 @@ describe('Calls that ring while a peer is away', () => {
 
     await endPeerProcess(third, 'SIGKILL');
     await sees('dead');
-    const calls = 12;
+    const calls = 40;
     const caller = await startSipp(t, {
       scenario: 'hung-up-on',
       target: (await startSprayer(t, others)).sip.udp,
