@@ -302,6 +302,21 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual(statusesOf(scene), new Set([200]));
     });
 
+    it('is cancelled after its timeout at a server that has sent no response', () => {
+      const scene = rejectedBesideLastServer({ ...overTcp, peers: 2 });
+      const slow = { omitsTrying: true, delayMs: 45_000, ringMs: 0 };
+      scene.site.servers.get('p2')!.behaviour = () => slow;
+      scene.call(transport, 10);
+      scene.run(40_000);
+      scene.calls = scene.calls.filter((call) => scene.legsOf(call).length === 2);
+      for (const call of scene.calls) call.cancel();
+      scene.run(1_000);
+      assert.deepEqual(statusesOf(scene), new Set([487]));
+      const { received } = scene.site.servers.get('p2')!;
+      const legs = received.filter((leg) => scene.calls.some((it) => it.callId === leg.callId));
+      assert.deepEqual(new Set(legs.map(({ endedBy }) => endedBy)), new Set(['cancel']));
+    });
+
     it('gets 408 at Timer C if the healthy last server ignores it', () => {
       const scene = rejectedBesideLastServer({ ...overTcp, peers: 2 });
       scene.site.servers.get('p2')!.behaviour = (_, { method }) => ({

@@ -131,7 +131,7 @@ export class Delivery implements MovableRequest {
 
   /** Retries the request after its current attempt was reset, or fails it if it may not be retried. */
   attemptFailed(cause: ResetCode): void {
-    // Only the decision to leave the instance depends on who has refused the request.
+    // Only the decision to leave the instance depends on whether the server or a third peer has refused.
     const code = cause === 'unrelayed' ? 'refused' : cause;
     this.serving = undefined;
     this.connection?.ended();

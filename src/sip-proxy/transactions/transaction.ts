@@ -350,7 +350,11 @@ export class Transaction extends StoredRequest implements Stored {
     if (mayOvertake || this.#tools.own.has(running)) {
       this.cancel();
       this.#tools.answer(cancel, cancelAccepted);
-      if (this.#isStranded && this.#timedOutAtMs !== undefined) this.#endStranded(terminated);
+      if (this.#isStranded && this.#timedOutAtMs !== undefined) {
+        // After so long, a CANCEL cannot overtake its INVITE, and the server may never send a provisional response.
+        this.#tools.own.cancelSilent(this, running);
+        this.#endStranded(terminated);
+      }
       return true;
     }
     if (running.destination.isPinned) this.#tools.track(cancel, withoutFailover(this.destination));
