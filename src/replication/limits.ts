@@ -49,8 +49,8 @@ export const sessionLimits = {
    */
   tombstonesMax: 16_384,
   /**
-   * The longest time for which a response waits until its session's changes are replicated. An instance that takes
-   * longer to acknowledge them is skipped, and another one stands in for it.
+   * The longest time for which a response waits until its session's changes are replicated, except just after a stall.
+   * An instance that takes longer to acknowledge them is skipped, and another one stands in for it.
    */
   keptMs: 100,
   /**

@@ -223,7 +223,7 @@ export class ReplicatedStore implements SessionStore {
   whenReplicated(session: HeldSession, done: () => void): void {
     const record = this.#recordOf(session);
     if (record === undefined) return done();
-    this.#replicator.wait(record, 'awaited', sessionLimits.keptMs, (isInTime) => {
+    this.roles.awaitReplicas(record, (isInTime) => {
       if (!isInTime) this.#count('late');
       if (session.isHeld && this.roles.mayBeStale(record)) this.roles.confirm(record, done);
       else done();

@@ -18,6 +18,9 @@ import type { Replicator } from './replicator.ts';
  * The later change of an entry wins a merge. A primary that may be replaced or behind therefore only counts its clock
  * up, so that a write which rests on old entries cannot undo one that another primary has acknowledged. For the same
  * reason, the first writes of a session that begins just after a short pause are dated back to the start of that pause.
+ *
+ * Just after a stall, a confirmation does not last, because a replica may still declare this instance dead, close its
+ * link and take over. For `resumeMs`, all writes are therefore dated back, and no live replica is skipped or stood in for.
  */
 
 type Doubt = 'resuming' | 'replaced' | 'behind' | 'cut-off';
@@ -83,11 +86,18 @@ export class RoleCheck {
     const { originMs } = this.#ports;
     const nowMs = this.#ports.now();
     if (nowMs < record.offeredUntilMs) return 0;
-    if (!this.mayBeStale(record)) {
-      record.mayExistElsewhere &&= this.hasJustPaused && !isAcknowledged(record);
-      return originMs + (record.mayExistElsewhere ? this.#isolation.pause.startMs : nowMs);
-    }
-    return record.blindWrites === undefined ? originMs + record.sureMs : 0;
+    if (this.mayBeStale(record))
+      return record.blindWrites === undefined ? originMs + record.sureMs : 0;
+    record.mayExistElsewhere &&= this.hasJustPaused && !isAcknowledged(record);
+    const isDatedBack = record.mayExistElsewhere || this.isResuming;
+    return originMs + (isDatedBack ? this.#isolation.pause.startMs : nowMs);
+  }
+
+  /** Calls back once a session's changes are replicated, or with false once its replicas have taken too long. */
+  awaitReplicas(record: SessionRecord, done: (isInTime: boolean) => void): void {
+    const { keptMs, resumeMs } = sessionLimits;
+    const leftMs = this.#isolation.stall.endMs + resumeMs - this.#ports.now();
+    this.#replicator.wait(record, leftMs > 0 ? 'live' : 'awaited', Math.max(keptMs, leftMs), done);
   }
 
   /** Calls back once the role is confirmed or lost. Availability takes precedence, so a timeout confirms it too. */
@@ -130,7 +140,8 @@ export class RoleCheck {
     if (sureMs < this.#isolation.stall.endMs) return this.isResuming ? 'resuming' : 'replaced';
     if (blindWrites !== undefined) return 'behind';
     const isCutOff = copies.size > 0 && sureMs < sinceMs && sureMs < this.#isolation.cutOffMs;
-    return isCutOff ? 'cut-off' : undefined;
+    if (!isCutOff) return undefined;
+    return this.isResuming ? 'resuming' : 'cut-off';
   }
 }
 

@@ -26,11 +26,11 @@ const ledger: CreateApplication = ({ instance }) => ({
   },
 });
 
-/** Starts three peers and one session with the list `a`. Requests enter at a peer other than its first primary. */
-async function site(firstQuery = 'id=a') {
+/** Starts the peers and one session with the list `a`. Requests enter at a peer other than its first primary. */
+async function site(firstQuery = 'id=a', { seed = 1, peers = 3 } = {}) {
   const config = () => ({ ...moduleConfig(), http: { affinityKeys: ['room'] } });
   const cluster = new SimulatedCluster<HostedModule>(
-    { seed: 1, sprayer: 'per-packet', peers: 3, config },
+    { seed, sprayer: 'per-packet', peers, config },
     hostModule(ledger, () => undefined),
   );
   const time = new VirtualTime(cluster.clock);
@@ -111,6 +111,37 @@ it('the handler of a paused primary undoes no write of its successor, and report
   await time.run(3_000);
   assert.equal((await post()).list, 'ab');
 });
+
+for (const [peers, seed, pauseMs] of [
+  [2, 5, 3_001],
+  [2, 19, 3_030],
+  [3, 14, 3_030],
+  [3, 17, 3_100],
+])
+  it(`no acknowledged write is lost if one of ${peers} peers is declared dead just after it has resumed, seed ${seed}`, async () => {
+    const { cluster, time, post, first } = await site('id=a', { seed, peers });
+    await time.run(15_000);
+    // Gossip delays the report of the death, so it can reach a replica after the pause.
+    cluster.standStill(first, pauseMs, 3_000);
+    await time.run(pauseMs);
+    const writes = [];
+    for (let count = 0; count < 30; count++) {
+      for (const through of [first, undefined]) {
+        const id = `[${writes.length}]`;
+        writes.push(post(`id=${id}`, through).then(({ status }) => ({ id, status })));
+      }
+      await time.run(10);
+    }
+    const acknowledged = (await Promise.all(writes)).filter(({ status }) => status === 200);
+    await time.run(15_000);
+    const { list } = await post();
+    assert.deepEqual(
+      acknowledged.filter(({ id }) => !list.includes(id)),
+      [],
+    );
+    // Only the requests that are on the link when it closes can fail.
+    assert.ok(acknowledged.length >= writes.length - 3, `${acknowledged.length} succeeded`);
+  });
 
 it('a request that only reads outlasts the pause of its primary', async () => {
   const { cluster, time, post, first } = await site();
