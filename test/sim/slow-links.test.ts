@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { leakIn } from '../scenarios/invariants/topology.ts';
+import { account } from './site/account-carrier.ts';
 import type { ClientTransport } from './site/peer-sockets.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Behaviour, Call, Dialog } from './site/strict-agent.ts';
+import { TrunkSite } from './site/trunk-site.ts';
 
 /** A cluster whose packets enter at random peers, and calls from as many phones. */
 class Scene {
@@ -374,6 +377,61 @@ for (const transport of ['UDP', 'TCP'] as const) {
         scene.run(1_000);
         scene.assertAllEnded();
       });
+  });
+}
+
+for (const transport of ['UDP', 'TCP'] as const) {
+  describe(`a call from a ${transport} trunk that waits at the last server of its pool`, () => {
+    /** The server of p1 rejects the calls, that of p2 has them, and that of p3 is in another pool. */
+    function waitingInPool(behaviour: Behaviour): Scene {
+      const trunk = { name: 'acme', sources: ['198.51.100.0/24'], hideTopology: true };
+      const scene = new Scene(1, behaviour, {
+        publicSpread: 'floating',
+        serverTransport: 'TCP',
+        rules: { kind: 'rule', sipKey: () => null, httpKey: () => null, sipPool: () => 'blue' },
+        config: (peer) => ({ pool: peer === 'p3' ? 'default' : 'blue', trunks: [trunk] }),
+      });
+      scene.site.servers.get('p1')!.behaviour = () => ({ rejection: 503 });
+      const gateway = scene.site.client('gateway', transport);
+      gateway.admits = (message) => (assert.equal(leakIn(message), undefined), true);
+      const calls = Array.from({ length: 10 }, () => gateway.call('sip:callee@example.com'));
+      scene.run(200);
+      scene.calls = calls.filter((call) => scene.legsOf(call).length === 2);
+      return scene;
+    }
+
+    function assertCancelled(scene: Scene, status: number): void {
+      const outcomes = scene.calls.map((call) => [
+        call.status,
+        ...scene.legsOf(call).map(({ endedBy }) => endedBy),
+      ]);
+      assert.deepEqual(new Set(outcomes.map(String)), new Set([`${status},rejection,cancel`]));
+      assert.equal(scene.site.servers.get('p3')!.received.length, 0);
+    }
+
+    it('is cancelled there after its timeout', () => {
+      const scene = waitingInPool({ omitsTrying: true, delayMs: 80_000 });
+      scene.run(38_000);
+      for (const call of scene.calls) call.cancel();
+      scene.run(2_000);
+      assertCancelled(scene, 487);
+    });
+  });
+
+  it(`cancels a call at the silent second gateway of a ${transport} trunk without a leak`, () => {
+    const rig = new TrunkSite({ transport, trunk: { credentials: account, hideTopology: true } });
+    rig.carrier.needsRegistration = false;
+    rig.gateways[0]!.behaviour = () => ({ rejection: 503 });
+    rig.gateways[1]!.behaviour = () => ({ omitsTrying: true, delayMs: 10_000, ringMs: 0 });
+    const calls = Array.from({ length: 6 }, () => rig.callOut());
+    rig.run(1_000);
+    for (const call of calls) call.cancel();
+    rig.run(15_000);
+    const legs = rig.gateways.flatMap(({ received }) => received);
+    assert.ok(rig.gateways[0]!.received.length > 0 && rig.carrier.of('CANCEL').length > 0);
+    assert.deepEqual(new Set(legs.map(({ state }) => state)), new Set(['ended']));
+    const leaks = rig.atCarrier.filter((it) => leakIn(it) ?? it.head.includes(account.password));
+    assert.deepEqual(leaks, []);
   });
 }
 
