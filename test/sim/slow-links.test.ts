@@ -416,6 +416,21 @@ for (const transport of ['UDP', 'TCP'] as const) {
       scene.run(2_000);
       assertCancelled(scene, 487);
     });
+
+    it('is cancelled there after its timeout although the link has broken', () => {
+      const scene = waitingInPool({ omitsTrying: true, delayMs: 80_000 });
+      scene.site.cluster.cut('p1', 'p2');
+      scene.run(38_000);
+      for (const call of scene.calls) call.cancel();
+      scene.run(2_000);
+      assertCancelled(scene, 487);
+    });
+
+    it('is cancelled there when its caller gets 408', () => {
+      const scene = waitingInPool({ omitsTrying: true, delayMs: 240_000 });
+      scene.run(205_000);
+      assertCancelled(scene, 408);
+    });
   });
 
   it(`cancels a call at the silent second gateway of a ${transport} trunk without a leak`, () => {

@@ -754,20 +754,26 @@ export class Transaction extends StoredRequest implements Stored {
     this.#tools.respond(fromText(this.#finalText));
   }
 
+  /** A stranded call that has timed out is followed up on a connection too, because a broken link loses its first CANCEL. */
+  #needsProbes(attempt: Attempt): boolean {
+    const hasTimedOut = attempt === this.#running && this.#timedOutAtMs !== undefined;
+    return attempt.state === 'silent' && (!attempt.destination.isReliable || hasTimedOut);
+  }
+
   /** Schedules the further retransmissions for a running attempt that is being given up. */
   #probeIfSilent(delayMs: number = t2Ms): void {
-    if (!this.isInvite || !isSilentOnUdp(this.#running)) return;
+    if (!this.isInvite || !this.#needsProbes(this.#running)) return;
     this.#abandonedAtMs = this.#nowMs;
     this.#probeAtMs = this.#abandonedAtMs + delayMs;
   }
 
   /**
-   * Follows up the UDP attempts that were given up for their silence, which may be ringing although their provisional
+   * Follows up the attempts that were given up for their silence, which may be ringing although their provisional
    * response was lost. While the sender waits, a target gets the INVITE again, because it can still take the call.
    */
   #probeAbandoned(nowMs: number): void {
     const abandoned = this.#attempts.filter((it) => it !== this.#running || it.isGivenUp);
-    const silent = abandoned.filter(isSilentOnUdp);
+    const silent = abandoned.filter((it) => this.#needsProbes(it));
     const goesOn = silent.length > 0 && nowMs + t2Ms < this.#abandonedAtMs + timeoutMs;
     this.#probeAtMs = goesOn ? nowMs + t2Ms : Infinity;
     this.#schedule();
@@ -880,8 +886,4 @@ function markResponded(attempt: Attempt): void {
 
 function isDeferred({ deferredText, state }: Attempt): boolean {
   return deferredText !== undefined && state === 'silent';
-}
-
-function isSilentOnUdp({ state, destination }: Attempt): boolean {
-  return state === 'silent' && !destination.isReliable;
 }
