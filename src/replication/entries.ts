@@ -162,12 +162,15 @@ export class Entries {
     });
   }
 
-  /** Returns the local changes that another instance's full snapshot lacks or has only in an older version. */
-  beyond(all: readonly EntryChange[]): readonly EntryChange[] {
+  /**
+   * Returns the local changes that another instance's full snapshot lacks or has only in an older version. A missing
+   * tombstone counts only if it is later than that instance's clock, because it would undo that instance's next write.
+   */
+  beyond(all: readonly EntryChange[], clock: number): readonly EntryChange[] {
     const others = new Map(all.map((change) => [change[0], change]));
     return [...this.#changes.values()].filter((own) => {
       const other = others.get(own[0]);
-      return other === undefined ? own[2] !== null : isLater(own, other);
+      return other === undefined ? own[2] !== null || own[1] > clock : isLater(own, other);
     });
   }
 

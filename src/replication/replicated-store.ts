@@ -532,13 +532,14 @@ export class ReplicatedStore implements SessionStore {
 
   /**
    * Demotes this instance to a replica of another primary. The other's entries show whether a write is lost. After a
-   * stall or a lost link they may be out of date, so any write may be.
+   * pause or a lost link they may be out of date, so any write may be.
    */
   #lose(record: SessionRecord, holder: Primary, theirs?: readonly EntryChange[]): void {
     const { held, entries } = record;
     const isHandedOver = this.#ports.now() < record.offeredUntilMs;
     record.wasOvertaken = !isHandedOver && this.roles.wasPresent(record);
-    const isKept = record.wasOvertaken && theirs && record.survives(holder.instance, theirs);
+    const isCurrent = record.wasOvertaken && !this.roles.hasJustPaused;
+    const isKept = isCurrent && theirs && record.survives(holder.instance, theirs);
     entries.merge(theirs ?? []);
     record.held = undefined;
     record.conflict = undefined;
@@ -654,6 +655,8 @@ export class ReplicatedStore implements SessionStore {
       const isLater = precedes(known.holder, holder) || known.entries.clock > clock;
       if (isHeld || (isLater && this.#isAlive(known.holder))) return { result: 'kept' };
     }
+    // The sender's tombstones keep their times. Those that `clear` creates are later, and could undo the sender's next write.
+    known.entries.merge(entries);
     known.entries.advance(clock);
     known.entries.clear(0);
     known.holder = holder;
@@ -667,7 +670,7 @@ export class ReplicatedStore implements SessionStore {
     const isSame = isSameProcess(known.holder, holder);
     const { entries } = known;
     if (item.since === 0 && isSame) entries.forget(item.entries, item.forgottenTo);
-    const more = item.since === 0 ? entries.beyond(item.entries) : [];
+    const more = item.since === 0 ? entries.beyond(item.entries, item.clock) : [];
     const copies = [...known.copies.keys()];
     const formerPrimaries = isSame || known.isOver ? [] : [known.holder.instance];
     entries.advance(item.clock);

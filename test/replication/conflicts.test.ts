@@ -128,3 +128,33 @@ describe('the end of a session at one of two primaries', () => {
     });
   }
 });
+
+it("a replica's tombstone does not undo the first write of a session that begins again", () => {
+  const clock = new Clock();
+  const storeOf = (self: string, other: string) =>
+    new ReplicatedStore({
+      self,
+      epoch: 1,
+      counters: new Counters(),
+      placesOf: () => [other],
+      seen: () => ({ epoch: 1, isServing: true, isLinked: true }),
+      detourTo: () => 'none',
+      hasLeft: () => false,
+      send: (_, keeps, answered) =>
+        clock.after(1, () => answered(replica.receive({ from: self, epoch: 1, keeps }))),
+      // With a clock that stands still, the primary only counts up, as it does while its role is in doubt.
+      now: () => 0,
+      originMs: 1_700_000_000_000,
+      after: (delayMs, callback) => clock.schedule(clock.nowMs + delayMs, callback),
+    });
+  const [primary, replica] = [storeOf('primary', 'replica'), storeOf('replica', 'primary')];
+  const former = primary.open('room')!;
+  former.set('topic', 'sailing');
+  clock.run(50);
+  primary.release(former);
+  clock.run(50);
+  const session = primary.open('room')!;
+  session.set('topic', 'rowing');
+  clock.run(50);
+  assert.deepEqual([session.get('topic'), replica.peek('room')], ['rowing', ['topic']]);
+});

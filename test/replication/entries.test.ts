@@ -53,7 +53,7 @@ describe('the entries of a session', () => {
     other.merge(one.after(0).entries.filter(([name]) => name === 'removed'));
     other.set('removed', undefined, 300);
     one.set('own', '1', 400);
-    assert.deepEqual(one.beyond(other.after(0).entries), [['own', 400, '1']]);
+    assert.deepEqual(one.beyond(other.after(0).entries, Infinity), [['own', 400, '1']]);
     assert.equal(one.merge(other.after(0).entries), true);
     assert.equal(one.merge(other.after(0).entries), false);
     assert.equal(one.get('both'), 'late');
@@ -109,7 +109,7 @@ describe('the entries of a session', () => {
     other.set('new', '3', 500);
     holder.set('early', undefined, 200);
     holder.clear(300);
-    other.merge(holder.beyond(other.after(0).entries));
+    other.merge(holder.beyond(other.after(0).entries, other.clock));
     assert.deepEqual(other.names(), ['new']);
   });
 });

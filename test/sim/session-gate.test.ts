@@ -20,6 +20,7 @@ const ledger: CreateApplication = ({ instance }) => ({
   async http({ target, session }) {
     const query = new URLSearchParams(target.split('?')[1]);
     if (query.has('wait')) await sleep(Number(query.get('wait')));
+    if (query.has('other')) session.set('other', true);
     if (query.has('clear')) session.set('list', undefined);
     if (query.has('id')) session.set('list', [...listOf(session), query.get('id')]);
     return { status: 200, body: `${instance} ${listOf(session).join('')}` };
@@ -231,6 +232,38 @@ it('a session that has ended begins again just after a short pause', async () =>
   await time.run(800);
   assert.equal((await post('id=b')).status, 200);
   assert.equal((await post()).list, 'b');
+});
+
+it('a write just after a stall outlasts the tombstone of a session that ended meanwhile', async () => {
+  const { cluster, time, post, first } = await site('');
+  await time.run(60_000);
+  cluster.standStill(first, 8_000, 3_000);
+  await time.run(7_600);
+  await post('id=a');
+  await post('clear');
+  await time.run(2_000);
+  await post('other', first);
+  assert.equal((await post('id=b', first)).status, 200);
+  cluster.disable(first);
+  await time.run(5_000);
+  assert.equal((await post()).list, 'b');
+});
+
+it("a resumed peer does not judge its write by the stand-in's oldest update", async () => {
+  const { cluster, time, post, first } = await site('');
+  await time.run(60_000);
+  cluster.standStill(first, 1_000, 3_000);
+  await time.run(100);
+  const waiting = post('id=a');
+  await time.run(400);
+  cluster.suspect(first, 600);
+  await time.run(250);
+  void post('other');
+  await time.run(150);
+  assert.equal((await post('id=b')).status, 200);
+  const { status } = await waiting;
+  await time.run(5_000);
+  assert.match((await post()).list, status === 200 ? /^(?:ab|ba)$/u : /^b$/u);
 });
 
 describe('A module with calls', () => {
