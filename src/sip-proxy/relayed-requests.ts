@@ -68,6 +68,7 @@ export class RelayedRequests {
     const isOurs = isForOwnInstance(message, envelope, view());
     const isDelivered = isOurs && ports.deliver(bytes, envelope, message, names.self);
     if (!isDelivered) return this.undelivered(bytes, view().instance);
+    if (message.method === 'INVITE') transactions.diverted.relayed(envelope);
     directory.learn(envelope);
     transactions.diverted.reportConflicts(envelope.transaction);
   }

@@ -29,3 +29,35 @@ describe('a module whose peer was paused', () => {
     assert.deepEqual(statuses, Array(12).fill(404));
   });
 });
+
+for (const peers of [2, 3, 4])
+  it(`a call that avoids its suspect primary among ${peers} peers is answered there once`, async () => {
+    const answers: string[] = [];
+    const site = new Site({
+      ...{ seed: 1, peers, remoteServers: 0, serverTransport: 'UDP', isEmbedded: true },
+      ...{ publicSpread: 'random', serverSpread: 'fixed', config: moduleConfig() },
+      rules: { kind: 'rule', sipKey: (subject) => subject.header('To'), httpKey: () => null },
+      host: hostModule(
+        () => ({
+          sip(request) {
+            request.session.set('isUsed', true);
+            if (request.method === 'INVITE') answers.push(request.accept().id);
+            else if (request.method === 'MESSAGE') request.respond({ status: 200 });
+          },
+        }),
+        () => undefined,
+      ),
+    });
+    const time = new VirtualTime(site.cluster.clock, 20);
+    const phone = site.client('anna', 'UDP');
+    const rooms = Array.from({ length: 60 }, (_, room) => `sip:${room}@example.com`);
+    await time.run(40_000);
+    for (const room of rooms) phone.send('MESSAGE', room, {}, () => undefined);
+    await time.run(5_000);
+    site.cluster.suspect('p1', 1_000);
+    await time.run(300);
+    const calls = rooms.map((room) => phone.call(room));
+    await time.run(5_000);
+    assert.deepEqual(new Set(calls.map(({ status }) => status)), new Set([200]));
+    assert.equal(answers.length, rooms.length);
+  });

@@ -19,6 +19,7 @@ import { branchOf } from '../../rewrite/branch.ts';
 import { isRetransmitted, readReturnPath } from '../../rewrite/return-path.ts';
 import type { Verdict } from '../../stage.ts';
 import { OwnRequests, type Attempt } from '../own-requests.ts';
+import { isSipServer } from '../../failover/instance-destination.ts';
 import { poolFailover } from '../../failover/pool-failover.ts';
 import { soleDestination, type Destination } from '../destination.ts';
 import { StoredRequest } from '../stored-request.ts';
@@ -75,6 +76,8 @@ export class DivertedInvites {
   #bytes = 0;
   /** The announcements of all peers, by the name of the transaction in the directory. */
   #announced: BoundedCache<readonly InviteDiverted[]> | undefined;
+  /** The hash of the ingress peer of each INVITE that a replica has forwarded to the local module, by transaction. */
+  #forwardedFrom: BoundedCache<InviteDiverted['peer']> | undefined;
 
   constructor(options: PipelineOptions, tools: DivertedTools) {
     this.#options = options;
@@ -145,6 +148,17 @@ export class DivertedInvites {
     return announcements.every((it) => it.instance !== instance && it.peer !== hash64(ingressPeer));
   }
 
+  /**
+   * Must be called for a relayed INVITE before the directory learns of it. An instance with a replica forwards a diverted
+   * INVITE to its session's primary, where it is the first copy and must not be reported as a second one.
+   */
+  relayed({ transaction, instance, reason, ingressPeer }: Envelope): void {
+    if (reason !== 'memory' || transaction === '' || isSipServer(instance, this.#options)) return;
+    if (this.#tools.directory.recall(transaction)?.instance === instance) return;
+    this.#forwardedFrom ??= new BoundedCache(slowLinkLimits.lookupsRemembered);
+    this.#forwardedFrom.set(own(transaction), hash64(ingressPeer));
+  }
+
   /** Notifies the peers that have diverted an INVITE if this peer has delivered it to another instance. */
   reportConflicts(transaction: string): void {
     const announcements = this.#announced?.peek(transaction);
@@ -159,6 +173,7 @@ export class DivertedInvites {
       const peer = peerByHash(this.#options.view(), hash);
       if (!isLoser || peer === undefined || peer === this.#options.names.self) continue;
       if (searcher.instanceOfCall(call) !== instance) continue;
+      if (this.#forwardedFrom?.peek(transaction) === hash) continue;
       this.#options.ports.notify(peer, { kind: 'invite-conflict', transaction, instance });
     }
   }
