@@ -125,7 +125,7 @@ for (const [peers, seed, pauseMs] of [
     // Gossip delays the report of the death, so it can reach a replica after the pause.
     cluster.standStill(first, pauseMs, 3_000);
     await time.run(pauseMs);
-    const writes = [];
+    const writes: Promise<{ id: string; status: number | undefined }>[] = [];
     for (let count = 0; count < 30; count++) {
       for (const through of [first, undefined]) {
         const id = `[${writes.length}]`;

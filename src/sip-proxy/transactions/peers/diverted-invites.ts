@@ -19,7 +19,6 @@ import { branchOf } from '../../rewrite/branch.ts';
 import { isRetransmitted, readReturnPath } from '../../rewrite/return-path.ts';
 import type { Verdict } from '../../stage.ts';
 import { OwnRequests, type Attempt } from '../own-requests.ts';
-import { isSipServer } from '../../failover/instance-destination.ts';
 import { poolFailover } from '../../failover/pool-failover.ts';
 import { soleDestination, type Destination } from '../destination.ts';
 import { StoredRequest } from '../stored-request.ts';
@@ -153,8 +152,9 @@ export class DivertedInvites {
    * INVITE to its session's primary, where it is the first copy and must not be reported as a second one.
    */
   relayed({ transaction, instance, reason, ingressPeer }: Envelope): void {
-    if (reason !== 'memory' || transaction === '' || isSipServer(instance, this.#options)) return;
-    if (this.#tools.directory.recall(transaction)?.instance === instance) return;
+    if (reason !== 'memory' || transaction === '') return;
+    const isModule = this.#options.view().instances.get(instance)?.applications.length === 0;
+    if (!isModule || this.#tools.directory.recall(transaction)?.instance === instance) return;
     this.#forwardedFrom ??= new BoundedCache(slowLinkLimits.lookupsRemembered);
     this.#forwardedFrom.set(own(transaction), hash64(ingressPeer));
   }
@@ -170,12 +170,16 @@ export class DivertedInvites {
     const isDiverted = announcements.some((it) => it.instance === instance);
     for (const { call, peer: hash, instance: other } of announcements) {
       const isLoser = isDiverted ? other > instance : other !== instance;
-      const peer = peerByHash(this.#options.view(), hash);
-      if (!isLoser || peer === undefined || peer === this.#options.names.self) continue;
-      if (searcher.instanceOfCall(call) !== instance) continue;
-      if (this.#forwardedFrom?.peek(transaction) === hash) continue;
-      this.#options.ports.notify(peer, { kind: 'invite-conflict', transaction, instance });
+      if (isLoser && searcher.instanceOfCall(call) === instance)
+        this.#report(hash, { kind: 'invite-conflict', transaction, instance });
     }
+  }
+
+  #report(peerHash: InviteDiverted['peer'], conflict: InviteConflict): void {
+    const { view, names, ports } = this.#options;
+    const peer = peerByHash(view(), peerHash);
+    const isSameCopy = this.#forwardedFrom?.peek(conflict.transaction) === peerHash;
+    if (peer !== undefined && peer !== names.self && !isSameCopy) ports.notify(peer, conflict);
   }
 
   /** Cancels one of the two copies of an INVITE. */
