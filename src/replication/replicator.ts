@@ -291,8 +291,7 @@ export class Replicator {
 
   #apply(name: string, item: Item, answer: ReplicationReply | undefined): void {
     const { record, replica, update } = item;
-    if (update.order === 'take' || (update.order === 'drop' && answer?.result === 'held'))
-      withdrawOrder(replica, update.clock);
+    if (update.order === 'take' || update.order === 'drop') withdrawOrder(replica, update.clock);
     if (answer?.result === 'kept') this.#kept(name, item, answer);
     else if (answer?.result === 'held') this.#conflicted(name, item, answer.by);
     else if (answer?.result === 'whole') record.copies.set(name, newReplica(replica.epoch));
@@ -315,7 +314,7 @@ export class Replicator {
   }
 }
 
-/** Makes a replica an ordinary one again after it has replied to an offer or has rejected a `drop` order. */
+/** Makes a replica an ordinary one again after its reply to an order, so that it gets further updates if it keeps its copy. */
 function withdrawOrder(replica: Replica, clock: number): void {
   replica.order = undefined;
   replica.sent = clock;

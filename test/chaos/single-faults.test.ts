@@ -132,6 +132,7 @@ describe('one fault loses no write and no call of an embedded module', () => {
     singleFaultHistory(80158), // A lease from a partition leads to an instance without a replica.
     singleFaultHistory(4600036), // A resumed primary accepts a cancelled call, and then loses its session.
     singleFaultHistory(4800113), // The write of a resumed primary's alarm loses against a request at its successor.
+    singleFaultHistory(5300134), // A former primary replies to a `drop` order with an outdated entry, and stays a replica.
     ...rareSeeds.map(singleFaultHistory).map(withoutWorker),
   ]) {
     it(`${nameOfFault(history.faults[0]!)}, ${describeSite(history)}`, async () => {
