@@ -105,11 +105,12 @@ const needsSource = [
   'e2e/{carrier-bridge,chat-example,module-errors,module-start,rtpengine-example}',
 ];
 
-/** These files judge losses under load, so no other test may compete with their peers. */
+/** These files judge losses under load or run many peers at once, so no other test may compete with their peers. */
 const underLoad = [
   'e2e/{alarms,conference,dialogs,faults,faults-crowd,mixed-versions,outliving,rolling-restart,runbook,upstream}',
   'e2e/comparison/comparison',
-  'e2e/containers/module-deployment',
+  'e2e/containers/{kubernetes,module-deployment}',
+  'scenarios/real-processes',
 ];
 
 /** The quick suite runs the files of each entry in one process, which saves loading and optimising the source for each of them. */
