@@ -26,7 +26,7 @@ configuration, alerts and a Grafana dashboard.
 - Label values never come from client input. Only members, pools, certificates, and ring or rule changes add series.
 - \`served_by\` is the name of an instance (backend), and \`peer\` is the name of another peer. Prometheus adds its own
   \`instance\` label with the address of the scraped peer.
-- A retransmitted request counts once in \`sailring_requests_total\`, but each time in the other counters.
+- A retransmitted request counts once in \`sailring_requests_total\` at each peer that it enters, but each time in the other counters.
 - Each instance adds about 200 series to each peer. To reduce that, drop \`sailring_response_seconds_bucket\` with
   \`metric_relabel_configs\`.
 - The standard \`process_*\` and \`nodejs_*\` metrics are exported too. \`nodejs_eventloop_lag_p99_seconds\` shows whether a peer is
