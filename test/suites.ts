@@ -26,7 +26,7 @@ const longComputations = [
   'sim/{gossip,overload}/*',
   'sim/{bans,broken,call-probes,call-records,differing-views,failover,held-keys,http-overload,http-pools,instances}',
   'sim/{key-schemes,long-ringing,matrix,media-calls,media-engines,notices,overview,paths,polled-rooms,pool-histories,random}',
-  'sim/{restart,rooms,sessions,shared-state,site-hops,site-status,slow-links,suspicion,trunk-accounts,trunk-limits}',
+  'sim/{restart,rooms,sessions,shared-state,silent-home,site-hops,site-status,slow-links,suspicion,trunk-accounts,trunk-limits}',
 ];
 
 /** These files take seconds on real sockets, or start real peers, which rightly fail over if the machine stalls. */

@@ -248,7 +248,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
     it('fails soon if it has taken a detour to that host', () => {
       const scene = strand(overTcp, true);
       scene.run(6_000);
-      assert.deepEqual(statusesOf(scene), new Set([500]));
+      assert.deepEqual(statusesOf(scene), new Set([503]));
     });
 
     const rules: SiteOptions['rules'] = {
@@ -275,8 +275,8 @@ for (const transport of ['UDP', 'TCP'] as const) {
       const calls = Array.from({ length: 10 }, () => phone.call('sip:911@example.com'));
       scene.run(200);
       scene.calls = calls.filter((call) => scene.legsOf(call).length > 0);
-      scene.run(8_000);
-      assert.deepEqual(statusesOf(scene), new Set([500]));
+      scene.run(4_000);
+      assert.deepEqual(statusesOf(scene), new Set([503]));
     });
 
     it('reaches a last server on TCP that has hung and restarted', () => {
@@ -356,8 +356,8 @@ for (const transport of ['UDP', 'TCP'] as const) {
     for (const serverTransport of ['UDP', 'TCP'] as const)
       it(`fails soon if it has taken its routing key to that host, with ${serverTransport} servers`, () => {
         const scene = strand({ peers: 2, serverTransport, rules });
-        scene.run(8_000);
-        assert.deepEqual(statusesOf(scene), new Set([500]));
+        scene.run(4_000);
+        assert.deepEqual(statusesOf(scene), new Set([503]));
       });
 
     for (const [pauseMs, status] of [

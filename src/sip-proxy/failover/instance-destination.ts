@@ -111,6 +111,15 @@ export class InstanceDestination implements Destination {
     return this.#bond !== undefined && this.#bond.release === undefined;
   }
 
+  get isReturn(): boolean {
+    return this.rejectedBy[0] === this.#instance;
+  }
+
+  /** The instances that must not get a retransmission of this attempt. */
+  get otherRejecters(): readonly string[] {
+    return this.rejectedBy.filter((name) => name !== this.#instance);
+  }
+
   get failoverStatuses(): readonly number[] {
     return this.isBound ? none : this.#failover.statuses;
   }
@@ -159,9 +168,9 @@ export class InstanceDestination implements Destination {
 
   /** An extra chance must not delay the rejection for long. Any other attempt waits, because a frozen host may still answer. */
   isHopeless(): boolean {
-    if (!this.#isExtraChance) return false;
     const silence = this.#tools.options.presence.silenceOf(this.#instance);
-    if (silence === 'none' || silence === 'short') return false;
+    if (this.isReturn) return silence === 'down';
+    if (!this.#isExtraChance || silence === 'none') return false;
     return this.#isLastAttempt || this.#candidates('silence').length === 0;
   }
 
@@ -185,7 +194,9 @@ export class InstanceDestination implements Destination {
       return isExhausted === true ? none : this.#candidates('status');
     };
     if (isRejected && this.#awaitsDetour(candidates(), done)) return true;
-    return this.#bond?.loosen(request, () => candidates()[0], done) === true;
+    const next = (): string | undefined =>
+      candidates()[0] ?? (isRejected ? this.#silentHome(request()) : undefined);
+    return this.#bond?.loosen(request, next, done) === true;
   }
 
   /** Has a detour confirmed for this call, which would otherwise wait at a dead host instead of getting its rejection. */
@@ -216,20 +227,45 @@ export class InstanceDestination implements Destination {
     const { windows, counters } = this.#tools.options;
     // The 487 of a call that the peer cancels does not show that the instance accepts calls.
     if (cause === 'no-progress') this.#isSettled = true;
-    const stays =
-      cause === 'key-moved' ? isEmergencyCall(request) : this.#isLastAttempt || this.isBound;
-    if (stays) return false;
-    const candidates = this.#candidates(cause).filter(
-      (name) => windows?.hasRoom(name, request) !== false,
+    if (cause === 'key-moved' ? isEmergencyCall(request) : this.isBound) return false;
+    const home = rejection === undefined ? undefined : this.#silentHome(request);
+    const mayGoOn = cause === 'key-moved' || !this.#isLastAttempt;
+    const candidates = (mayGoOn ? this.#candidates(cause) : none).filter(
+      (name) => name !== home && windows?.hasRoom(name, request) !== false,
     );
+    if (this.#moveToAny(candidates, request, rejection)) {
+      counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
+      return true;
+    }
+    return (
+      home !== undefined && this.#moveTo(home, request, { isRetry: false, takesDetour: false })
+    );
+  }
+
+  /**
+   * Returns the silent instance that the call or its routing key has left, if it may still answer. A wait there is better
+   * than a rejection, so `attemptsMax` and the retry budget do not apply.
+   */
+  #silentHome(request: SipRequest): string | undefined {
+    const { options, transactions, keyMoves } = this.#tools;
+    if (!this.hadKey) return undefined;
+    const mayReturn = transactions.of(request)?.leftBehind !== undefined;
+    const home = mayReturn
+      ? this.rejectedBy[0]
+      : keyMoves.leftBehind(this.#route.located.keyDigest);
+    if (home === undefined || options.presence.silenceOf(home) === 'down') return undefined;
+    const isUntried = home !== this.#instance && !this.rejectedBy.includes(home);
+    const isSilent = options.presence.silenceOf(home) !== 'none';
+    return mayReturn || (isUntried && isSilent) ? home : undefined;
+  }
+
+  #moveToAny(candidates: readonly string[], request: SipRequest, rejection?: SipMessage): boolean {
     const isRetry = rejection !== undefined;
     if (isRetry && candidates.length > 0 && !this.#mayRetry(request, rejection)) return false;
     const unlinked = isRetry ? this.#onlyByDetour(candidates) : undefined;
     const takesCall = (instance: string): boolean =>
       this.#moveTo(instance, request, { isRetry, takesDetour: instance === unlinked });
-    if (!candidates.some(takesCall)) return false;
-    counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
-    return true;
+    return candidates.some(takesCall);
   }
 
   get #keepsKey(): boolean {
@@ -242,8 +278,12 @@ export class InstanceDestination implements Destination {
     { isRetry, takesDetour }: { readonly isRetry: boolean; readonly takesDetour: boolean },
   ): boolean {
     const { options, transactions, directory } = this.#tools;
-    const moved = { ...this.#route.located, instance };
-    const located = this.#bond?.release === 'alone' ? withoutKey(request.message, moved) : moved;
+    const first = transactions.of(request)?.leftBehind;
+    // A call that has left alone gets its routing key back when it returns.
+    const isReturn = first instanceof InstanceDestination && first.#instance === instance;
+    const moved = { ...(isReturn ? first : this).#route.located, instance };
+    const isAlone = this.#bond?.release === 'alone' && !isReturn;
+    const located = isAlone ? withoutKey(request.message, moved) : moved;
     // Only a request that is bound to its instance takes a detour.
     const reason = takesDetour ? 'memory' : located.reason;
     const route = { ...this.#route, located: { ...located, reason } };
@@ -254,7 +294,7 @@ export class InstanceDestination implements Destination {
       isReliable: isReliableTo(instance, request, options),
       isServer: isSipServer(instance, options),
       failover: this.#failover,
-      hasKey: this.#keepsKey,
+      hasKey: this.#keepsKey || isReturn,
       hadKey: this.hadKey,
       rejectedBy,
       isRetry,
@@ -265,7 +305,7 @@ export class InstanceDestination implements Destination {
     transactions.track(request, next);
     transactions.diverted.moved(request, instance);
     directory.remember(request, route, instance);
-    if (!next.#deliver(request, route)) return false;
+    if (!next.#deliver(request, route) && !isReturn) return false;
     options.callCounts.assigned(instance);
     transactions.moved(request.message, route.transaction, { instance, keyDigest });
     return true;

@@ -18,6 +18,9 @@ import type { PipelineOptions } from '../ports.ts';
  *    there, and moves its waiting calls there when the former instance responds to them.
  * 3. If a call has rung between the two queries, its ingress peer objects, and the move is withdrawn. It is also
  *    withdrawn if the moved call fails, or if the key's phone registers at another instance.
+ *
+ * If the other instances reject the call, it takes the key back to the silent one. The key then stays there, because that
+ * call could not follow it again: a server would take the second INVITE for a retransmission.
  */
 
 /** The wish to take a routing key away from an instance. */
@@ -31,6 +34,8 @@ interface Rung {
 
 interface Moved {
   readonly call: string;
+  /** The silent instance that the routing key has left in this move or a recent one. */
+  readonly left: string | undefined;
   readonly from: string;
   readonly to: string;
   readonly atMs: number;
@@ -69,10 +74,18 @@ export class KeyMoves {
       (tracked.settledKeyStateAt(instance, digest) ?? 'unused') !== 'unused';
     // HTTP requests do not follow a move, so a browser may have opened the room after the moved call has ended.
     if (!isSilent && isUsedAt(moved.from) && !isUsedAt(moved.to)) return undefined;
-    const lifeMs = isSilent ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
+    const isLasting = isSilent || moved.to === moved.left;
+    const lifeMs = isLasting ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
     return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
       ? moved.to
       : undefined;
+  }
+
+  /** Returns the instance that a routing key has lately left for its silence. */
+  leftBehind(digest: KeyDigest): string | undefined {
+    const moved = this.#moved.peek(digest)?.at(-1);
+    const sinceMs = this.#options.now() - transactionLimits.timeoutMs;
+    return moved !== undefined && moved.atMs > sinceMs ? moved.left : undefined;
   }
 
   /** Withdraws the moves that would lead a phone's calls past the instance at which it has just registered. */
@@ -100,9 +113,16 @@ export class KeyMoves {
     const { tracked, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) === instance) return true;
     if (this.ringsAt(instance, digest)) return true;
+    if (isSilent && this.#hasReturned(digest, instance)) return true;
     const state = tracked.settledKeyStateAt(instance, digest);
     if (state === undefined) return tracked.keepersOf(instance).includes(view().self);
     return state !== 'unused' || (!isSilent && tracked.hasOtherCall(instance, digest, call));
+  }
+
+  #hasReturned(digest: KeyDigest, instance: string): boolean {
+    return (
+      this.leftBehind(digest) === instance && this.#moved.peek(digest)?.at(-1)?.to === instance
+    );
   }
 
   /** Whether a call with a routing key rings at an instance through this peer. */
@@ -147,7 +167,8 @@ export class KeyMoves {
     if (to !== from && this.#isInUse(query)) return true;
     if (to === '') return false;
     const others = this.#moved.peek(digest)?.filter((it) => it.call !== call) ?? [];
-    const added = to === from ? [] : [{ call, from, to, atMs: this.#options.now() }];
+    const left = query.isSilent ? from : this.leftBehind(digest);
+    const added = to === from ? [] : [{ call, left, from, to, atMs: this.#options.now() }];
     this.#moved.set(digest, [...others, ...added].slice(-leaseLimits.ringingCallsMax));
     return false;
   }

@@ -28,7 +28,7 @@ const fixed = { failover: noFailover, hasKey: false };
 
 /** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
 export function rejectersOf(request: SipRequest, transactions: Transactions): readonly string[] {
-  return laterAttemptOf(request, transactions)?.rejectedBy ?? none;
+  return laterAttemptOf(request, transactions)?.otherRejecters ?? none;
 }
 
 function laterAttemptOf(

@@ -16,6 +16,8 @@ export interface Destination {
   readonly pinnedFlow?: string;
   /** Whether an earlier destination that was only slow gets the call back until this one rings. */
   readonly isSpare?: boolean;
+  /** Whether this is the silent destination of the first attempt again, which that attempt then continues. */
+  readonly isReturn?: boolean;
   /** The time without any response after which the next destination is tried; `Infinity` for never. */
   readonly silenceMs: number;
   /** The time after 100 Trying without a further response after which an INVITE is given up; `Infinity` for never. */

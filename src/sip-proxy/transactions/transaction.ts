@@ -56,7 +56,8 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  *   call. The silent attempts over UDP get a CANCEL instead.
  * - If a call has failed over to an instance that has failed too, the peer sends the final response.
  * - An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers. However, a target outside the
- *   cluster that was only slow becomes the running attempt again if it responds before its successor.
+ *   cluster that was only slow becomes the running attempt again if it responds before its successor. So does the silent
+ *   instance of a routing key if the other instances reject the call.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
  *   this peer yields: it begins no further attempt, and only ends its own.
  * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180 or after 32 s.
@@ -65,6 +66,8 @@ type State = 'calling' | 'proceeding' | 'completed';
 
 /** One try to deliver a request: a branch in the words of RFC 3261 section 16.6. */
 interface Attempt {
+  /** The ID of its first destination. That of a return differs, and the responses may have either one. */
+  readonly firstId: string;
   destination: Destination;
   /** `ringing` means that a provisional response other than 100 Trying has been forwarded. */
   state: 'silent' | 'responded' | 'ringing';
@@ -120,6 +123,8 @@ export class Transaction extends StoredRequest implements Stored {
   #isClaiming = false;
   #hasYielded = false;
 
+  /** The response for a call whose last destination is hopeless. It has the status of the latest rejection. */
+  #lastResort = noInstance;
   #finalStatus = 0;
   /** The final response as it was received, if the peer may have to repeat it. */
   #finalText = '';
@@ -163,6 +168,13 @@ export class Transaction extends StoredRequest implements Stored {
 
   get isRetransmitting(): boolean {
     return Math.min(this.#retransmitAtMs, this.#failOverAtMs) < Infinity;
+  }
+
+  /** The first destination, if the request has left it once and it has not responded since. */
+  get leftBehind(): Destination | undefined {
+    const first = this.#attempts[0]!;
+    const isUnchanged = first.state === 'silent' && first.destination.id === first.firstId;
+    return isUnchanged && first !== this.#running ? first.destination : undefined;
   }
 
   /** The time at which the request was sent to its last destination, or the current time if others are left to try. */
@@ -254,7 +266,10 @@ export class Transaction extends StoredRequest implements Stored {
   /** Records a further transmission. A destination with a new ID begins a new attempt. */
   forwarded(destination: Destination): void {
     if (!this.#isOpen) return;
-    if (this.destination.id === destination.id) {
+    if (destination.isReturn === true && this.leftBehind !== undefined) {
+      this.#running = this.#attempts[0]!;
+      this.#running.destination = destination;
+    } else if (this.destination.id === destination.id) {
       if (this.#hasYielded) return;
       const isSameKind = this.destination.isReliable === destination.isReliable;
       this.#running.destination = destination;
@@ -488,7 +503,7 @@ export class Transaction extends StoredRequest implements Stored {
     const number = mayHaveNumber ? viaParameter(parameters, attemptParameter) : undefined;
     const ofNumber = number === undefined ? '' : `;${attemptParameter}=${number}`;
     const id = dot < 0 ? ofNumber : branch.slice(dot);
-    return this.#attempts.find(({ destination }) => destination.id === id);
+    return this.#attempts.find((it) => it.destination.id === id || it.firstId === id);
   }
 
   #receive(attempt: Attempt, response: SipMessage): boolean {
@@ -563,6 +578,7 @@ export class Transaction extends StoredRequest implements Stored {
   #failsOverOn(response: SipMessage): boolean {
     const { destination } = this;
     if (this.#isCancelled || !destination.failoverStatuses.includes(response.status)) return false;
+    this.#lastResort = { ...noInstance, status: response.status };
     return destination.failOver(this.request(), 'status', response);
   }
 
@@ -722,14 +738,16 @@ export class Transaction extends StoredRequest implements Stored {
   #nextIntervalMs(): number {
     if (this.#isOpen && this.destination.isHeld?.() === true) return t1Ms;
     if (this.#isStranded && !this.#needsRetransmissions) return t1Ms;
-    return Math.min(2 * this.#intervalMs, this.isInvite && this.#isOpen ? Infinity : t2Ms);
+    // A returned call must notice when its instance is declared down.
+    const isTimerA = this.isInvite && this.#isOpen && this.destination.isReturn !== true;
+    return Math.min(2 * this.#intervalMs, isTimerA ? Infinity : t2Ms);
   }
 
   #retransmit(): void {
     const { destination, state } = this.#running;
     const isWatched = destination.needsResend !== undefined && !this.#needsRetransmissions;
     const isOver = (isWatched && this.#isCancelled) || destination.isHopeless?.() === true;
-    if (isOver && this.#isStranded) return this.#endStranded(noInstance);
+    if (isOver && this.#isStranded) return this.#endStranded(this.#lastResort);
     if (isWatched && (state !== 'silent' || !destination.needsResend())) return;
     if (this.#isEnded) return this.#cancelInsteadOfInvite();
     this.#tools.options.counters.count('sip_transactions', 'request-retransmitted');
@@ -877,7 +895,7 @@ export class Transaction extends StoredRequest implements Stored {
 }
 
 function attemptAt(destination: Destination): Attempt {
-  return { destination, state: 'silent', isGivenUp: false };
+  return { firstId: destination.id, destination, state: 'silent', isGivenUp: false };
 }
 
 function markResponded(attempt: Attempt): void {

@@ -1,0 +1,162 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { Site, type SiteOptions } from './site/site.ts';
+import type { Call, Dialog } from './site/strict-agent.ts';
+
+type Transport = 'UDP' | 'TCP';
+
+/** A site with one routing key. The server that owns it is the home, and all other servers reject every call. */
+class Scene {
+  readonly site: Site;
+  readonly homeName: string;
+  readonly calls: Call[] = [];
+  readonly #transport: Transport;
+
+  constructor(transport: Transport, options: Partial<SiteOptions>) {
+    this.#transport = transport;
+    this.site = new Site({
+      seed: 1,
+      peers: 3,
+      remoteServers: 0,
+      serverTransport: 'UDP',
+      publicSpread: 'floating',
+      serverSpread: 'fixed',
+      // The first peer receives all calls, so it must not own the room.
+      rules: { kind: 'rule', sipKey: () => 'room5', httpKey: () => null },
+      ...options,
+    });
+    for (const { core } of this.site.cluster.peers.values())
+      Object.assign(core.world, { probePort: (_: unknown, done: () => void) => done() });
+    this.run(40_000);
+    const { servers } = this.site;
+    for (const server of servers.values()) server.behaviour = () => ({ rejection: 486 });
+    this.site.client('scout', transport).call('sip:room@example.com');
+    this.run(40_000);
+    this.homeName = [...servers].find(([, { received }]) => received.length > 0)![0];
+    for (const server of servers.values())
+      server.behaviour = () => (server === this.home ? { ringMs: 100 } : { rejection: 503 });
+  }
+
+  get home() {
+    return this.site.servers.get(this.homeName)!;
+  }
+
+  get statuses(): (number | undefined)[] {
+    return this.calls.map(({ status }) => status);
+  }
+
+  call(user = 'room'): Call {
+    const phone = this.site.client(`phone${this.calls.length}`, this.#transport);
+    this.calls.push(phone.call(`sip:${user}@example.com`));
+    return this.calls.at(-1)!;
+  }
+
+  run(durationMs: number): void {
+    this.site.cluster.clock.run(durationMs);
+  }
+
+  legsOf({ callId }: Call): Dialog[] {
+    const legs = [...this.site.servers.values()].flatMap(({ received }) => received);
+    return legs.filter((it) => it.callId === callId);
+  }
+
+  /** Begins a call, and waits until another server has rejected it. */
+  callAndBeRejected(user?: string): Call {
+    const call = this.call(user);
+    this.run(9_000);
+    assert.ok(this.legsOf(call).some(({ endedBy }) => endedBy === 'rejection'));
+    return call;
+  }
+
+  /** Checks that all calls are up at the home and nowhere else, and that they end there. */
+  assertAnsweredAtHome(): void {
+    assert.deepEqual(new Set(this.statuses), new Set([200]));
+    this.run(40_000);
+    for (const call of this.calls) {
+      const live = this.legsOf(call).filter(({ state }) => state !== 'ended');
+      assert.ok(live.length === 1 && this.home.received.includes(live[0]!));
+      for (const dialog of call.dialogs.values()) dialog.hangUp();
+      this.run(1_000);
+      assert.equal(live[0]!.endedBy, 'remote-bye');
+    }
+  }
+}
+
+for (const transport of ['UDP', 'TCP'] as const)
+  for (const serverTransport of ['UDP', 'TCP'] as const)
+    describe(`a ${transport} call that has left its silent ${serverTransport} server, and that the others reject`, () => {
+      function frozen(options: Partial<SiteOptions> = {}): Scene {
+        const scene = new Scene(transport, { serverTransport, ...options });
+        scene.home.standStill();
+        return scene;
+      }
+
+      for (const user of ['room', '911']) {
+        for (const remoteServers of [0, 2, 5])
+          it(`is answered when that server resumes (${user}, ${remoteServers} remote servers)`, () => {
+            const scene = frozen({ remoteServers });
+            scene.callAndBeRejected(user);
+            scene.run(6_000);
+            scene.home.goOn();
+            scene.run(1_000);
+            scene.assertAnsweredAtHome();
+          });
+
+        it(`is answered when that server's host resumes (${user})`, () => {
+          const scene = new Scene(transport, { serverTransport, isLoopback: true });
+          scene.site.pause(scene.homeName, 15_000);
+          scene.callAndBeRejected(user);
+          scene.run(12_000);
+          scene.assertAnsweredAtHome();
+        });
+      }
+
+      it('returns although it has had all its attempts', () => {
+        const scene = frozen({ config: { sip: { failover: { attemptsMax: 2 } } } });
+        const call = scene.callAndBeRejected();
+        scene.home.goOn();
+        scene.run(1_000);
+        assert.equal(scene.legsOf(call).length, 2);
+        scene.assertAnsweredAtHome();
+      });
+
+      it('meets the later callers of its room there, even if another server has recovered', () => {
+        const scene = frozen();
+        scene.callAndBeRejected();
+        for (const server of scene.site.servers.values())
+          server.behaviour = () => ({ ringMs: 100 });
+        scene.call();
+        scene.run(8_000);
+        scene.home.goOn();
+        scene.run(1_000);
+        scene.assertAnsweredAtHome();
+      });
+
+      it('can be cancelled while it waits', () => {
+        const scene = frozen();
+        const call = scene.callAndBeRejected();
+        call.cancel();
+        scene.run(4_500);
+        assert.equal(call.status, 487);
+        scene.home.goOn();
+        scene.run(5_000);
+        assert.deepEqual(new Set(scene.legsOf(call).map(({ state }) => state)), new Set(['ended']));
+      });
+
+      it('gets the rejection once that server is declared down', () => {
+        const scene = frozen({ config: { health: { pauseMs: 15_000 } } });
+        scene.callAndBeRejected();
+        assert.deepEqual(scene.statuses, [undefined]);
+        scene.run(12_000);
+        assert.deepEqual(scene.statuses, [503]);
+      });
+
+      it('gets the rejection of that server, and returns only once', () => {
+        const scene = frozen();
+        const call = scene.callAndBeRejected();
+        scene.home.behaviour = () => ({ rejection: 503 });
+        scene.home.goOn();
+        scene.run(1_000);
+        assert.deepEqual([call.status, scene.legsOf(call).length], [503, 3]);
+      });
+    });
