@@ -11,7 +11,9 @@ const isSprayed = ({ transport, sprayer }: Row): boolean =>
   transport === 'udp' && sprayer === 'per-packet';
 const isRetransmitted = ({ attempt }: Row, scenario: string): boolean =>
   attempt === 'lost' ||
-  ['slow-message', 'frozen-server', 'burst', 'trunk-burst', 'hot-key'].includes(scenario);
+  ['slow-message', 'frozen-server', 'frozen-home', 'burst', 'trunk-burst', 'hot-key'].includes(
+    scenario,
+  );
 
 const knownFaults: readonly KnownFault[] = [
   {

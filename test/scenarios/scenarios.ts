@@ -6,6 +6,7 @@ import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';
 import type { Row } from './options.ts';
 import type { Member, Party } from './rig/deployment.ts';
+import { hasFailedOver } from './rig/journal.ts';
 import { closeLaterMs } from './rig/module-agent.ts';
 import { Office } from './rig/office.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
@@ -665,6 +666,28 @@ scenario('frozen-server', async (rig) => {
   { instances: 'embedded' },
   { attempt: 'rejected' },
   { attempt: 'stalled' },
+);
+
+scenario('frozen-home', async (rig) => {
+  const frozen = rig.servers[0]!;
+  let rejectionCount = 0;
+  // The other servers have room only for their own routing keys.
+  rig.rejections.push((party, request) => {
+    if (party.role !== 'server' || party === frozen || !hasFailedOver(request)) return undefined;
+    rig.journal.unhealthy.add(party);
+    rejectionCount++;
+    return 503;
+  });
+  rig.freeze(frozen, 8_000);
+  const conversations = await rig.establish(rig.dialIn(2 * several));
+  rig.expect(rejectionCount > 0, `no call has left the frozen ${frozen.name}`);
+  await rig.expectCallCounts(conversations);
+  await rig.hangUp(conversations);
+}).without(
+  ...similar,
+  ...(['lost', 'rejected', 'stalled'] as const).map((attempt) => ({ attempt })),
+  { instances: 'embedded' },
+  { key: 'none' },
 );
 
 scenario('drain', async (rig) => {

@@ -34,6 +34,8 @@ export interface SeenRoute {
   readonly destination?: string;
   readonly engine?: string | undefined;
   readonly trunk?: string | undefined;
+  /** Set if the request went to this instance in a failover. */
+  readonly isFailover?: true;
 }
 
 /** A final response as it was returned to the sender of the request. */
@@ -130,7 +132,12 @@ function union<Seen extends { readonly atMs: number }>(
     .slice(0, recordLimits.branchesMax);
 }
 
-function isSameRoute(one: SeenRoute, other: SeenRoute): boolean {
+/** A call that returns to its first instance gets a further route, so that this instance is the last one tried. */
+function isSameRoute(later: SeenRoute, earlier: SeenRoute): boolean {
+  return isSamePlace(later, earlier) && (earlier.isFailover === true || later.isFailover !== true);
+}
+
+function isSamePlace(one: SeenRoute, other: SeenRoute): boolean {
   return one.instance === other.instance && one.destination === other.destination;
 }
 
@@ -167,7 +174,7 @@ export function routingOf(facts: Facts): Record<string, string | number | undefi
     instance: instance ?? sender,
     destination,
     reason: routes[0]?.reason,
-    attempts: request && routes.length,
+    attempts: request && union([], routes, isSamePlace).length,
   };
 }
 

@@ -63,8 +63,9 @@ export class SipObserver implements Partial<SipEvents> {
   delivering(request: SipRequest, { reason }: Located, instance: string): void {
     // The further copies of a CANCEL are no attempts, and their instances do not have the call.
     if (request.isFurtherCopy) return;
-    const route = { atMs: this.#parts.unixMs(), instance, reason, engine: request.media?.engine };
-    this.#report(request.message, { routes: [route] });
+    const { message, media, attempt } = request;
+    const route = { atMs: this.#parts.unixMs(), instance, reason, engine: media?.engine };
+    this.#report(message, { routes: [attempt === '' ? route : { ...route, isFailover: true }] });
   }
 
   sent({ message, media }: SipRequest, destination: string, trunk: string | undefined): void {

@@ -1,4 +1,5 @@
 import type { SipSubject } from '../../../src/dcr/index.ts';
+import { attemptParameter } from '../../../src/sip/index.ts';
 import type { TextMessage } from '../../sim/site/text-message.ts';
 import type { Observer, Page, Party } from './deployment.ts';
 
@@ -62,9 +63,12 @@ export class Exchange {
     return this.responses.find(({ message, isLost }) => message.status >= 200 && !isLost);
   }
 
-  /** The parties to which the request was delivered, in the order of the attempts. */
+  /** The parties to which the request was delivered, in the order of the attempts. A server to which it has returned comes last. */
   get receivers(): Party[] {
-    return [...new Set(this.copies.map(({ party }) => party))];
+    const [first, ...others] = new Set(this.copies.map(({ party }) => party));
+    if (first === undefined) return [];
+    const hasReturned = this.copies.some((it) => it.party === first && hasFailedOver(it.message));
+    return hasReturned ? [...others, first] : [first, ...others];
   }
 
   /** Returns the final response that one of the receivers sent. */
@@ -75,6 +79,11 @@ export class Exchange {
   toString(): string {
     return `${this.method} ${this.sequence} of ${this.callId}`;
   }
+}
+
+/** Whether a request that a server has received is a later attempt. */
+export function hasFailedOver(request: TextMessage): boolean {
+  return request.first('via')?.includes(`;${attemptParameter}=`) === true;
 }
 
 /** A request as the rules read it. */
