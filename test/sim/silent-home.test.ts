@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Site, type SiteOptions } from './site/site.ts';
-import type { Call, Dialog } from './site/strict-agent.ts';
+import type { Call, Dialog, StrictAgent } from './site/strict-agent.ts';
 
 type Transport = 'UDP' | 'TCP';
 
@@ -10,6 +10,8 @@ class Scene {
   readonly site: Site;
   readonly homeName: string;
   readonly calls: Call[] = [];
+  /** Decides whether a phone receives a message. */
+  admits: StrictAgent['admits'] = () => true;
   readonly #transport: Transport;
 
   constructor(transport: Transport, options: Partial<SiteOptions>) {
@@ -47,6 +49,7 @@ class Scene {
 
   call(user = 'room'): Call {
     const phone = this.site.client(`phone${this.calls.length}`, this.#transport);
+    phone.admits = this.admits;
     this.calls.push(phone.call(`sip:${user}@example.com`));
     return this.calls.at(-1)!;
   }
@@ -132,6 +135,35 @@ for (const transport of ['UDP', 'TCP'] as const)
         scene.assertAnsweredAtHome();
       });
 
+      it('meets a second caller at one server, whenever that caller is accepted elsewhere', () => {
+        for (const delayMs of [0, 100, 200, 300, 2_660, 2_700, 2_740, 2_780]) {
+          const scene = frozen({ remoteServers: 3 });
+          const first = scene.call();
+          const others = [...scene.site.servers.values()].filter((it) => it !== scene.home);
+          for (const server of others)
+            server.behaviour = (_, request) =>
+              request.first('call-id') === first.callId ? { rejection: 503 } : { ringMs: 100 };
+          scene.run(delayMs);
+          scene.call();
+          scene.run(12_000);
+          scene.home.goOn();
+          scene.run(1_000);
+          const rooms = [scene.home, ...others].filter(({ received }) =>
+            received.some(({ state }) => state === 'established'),
+          );
+          assert.equal(rooms.length, 1, `after ${delayMs} ms`);
+        }
+      });
+
+      it('waits longer than progressMs', () => {
+        const scene = frozen({ config: { sip: { failover: { progressMs: 3_000 } } } });
+        scene.callAndBeRejected();
+        scene.run(6_000);
+        scene.home.goOn();
+        scene.run(1_000);
+        scene.assertAnsweredAtHome();
+      });
+
       it('can be cancelled while it waits', () => {
         const scene = frozen();
         const call = scene.callAndBeRejected();
@@ -150,6 +182,16 @@ for (const transport of ['UDP', 'TCP'] as const)
         scene.run(12_000);
         assert.deepEqual(scene.statuses, [503]);
       });
+
+      if (transport === 'UDP')
+        it('gets that rejection again if it is lost', () => {
+          const scene = frozen({ config: { health: { pauseMs: 15_000 } } });
+          let count = 0;
+          scene.admits = ({ status }) => status !== 503 || ++count > 1;
+          scene.callAndBeRejected();
+          scene.run(13_000);
+          assert.deepEqual([scene.statuses, count], [[503], 2]);
+        });
 
       it('gets the rejection of that server, and returns only once', () => {
         const scene = frozen();

@@ -111,6 +111,7 @@ export class InstanceDestination implements Destination {
     return this.#bond !== undefined && this.#bond.release === undefined;
   }
 
+  /** The first entry of `rejectedBy` is the instance of the first attempt. */
   get isReturn(): boolean {
     return this.rejectedBy[0] === this.#instance;
   }
@@ -166,7 +167,10 @@ export class InstanceDestination implements Destination {
     return this.#tools.options.presence.silenceOf(this.#instance) !== 'none';
   }
 
-  /** An extra chance must not delay the rejection for long. Any other attempt waits, because a frozen host may still answer. */
+  /**
+   * An extra chance must not delay the rejection for long, and a return ends when its instance is declared down. Any other
+   * attempt waits, because a frozen host may still answer.
+   */
   isHopeless(): boolean {
     const silence = this.#tools.options.presence.silenceOf(this.#instance);
     if (this.isReturn) return silence === 'down';
@@ -249,14 +253,11 @@ export class InstanceDestination implements Destination {
   #silentHome(request: SipRequest): string | undefined {
     const { options, transactions, keyMoves } = this.#tools;
     if (!this.hadKey) return undefined;
-    const mayReturn = transactions.of(request)?.leftBehind !== undefined;
-    const home = mayReturn
-      ? this.rejectedBy[0]
-      : keyMoves.leftBehind(this.#route.located.keyDigest);
-    if (home === undefined || options.presence.silenceOf(home) === 'down') return undefined;
-    const isUntried = home !== this.#instance && !this.rejectedBy.includes(home);
-    const isSilent = options.presence.silenceOf(home) !== 'none';
-    return mayReturn || (isUntried && isSilent) ? home : undefined;
+    const first = transactions.of(request)?.returnTarget;
+    if (first instanceof InstanceDestination)
+      return options.presence.silenceOf(first.#instance) === 'down' ? undefined : first.#instance;
+    const origin = keyMoves.silentOriginOf(this.#route.located.keyDigest);
+    return [...this.rejectedBy, this.#instance].some((it) => it === origin) ? undefined : origin;
   }
 
   #moveToAny(candidates: readonly string[], request: SipRequest, rejection?: SipMessage): boolean {
@@ -278,7 +279,7 @@ export class InstanceDestination implements Destination {
     { isRetry, takesDetour }: { readonly isRetry: boolean; readonly takesDetour: boolean },
   ): boolean {
     const { options, transactions, directory } = this.#tools;
-    const first = transactions.of(request)?.leftBehind;
+    const first = transactions.of(request)?.returnTarget;
     // A call that has left alone gets its routing key back when it returns.
     const isReturn = first instanceof InstanceDestination && first.#instance === instance;
     const moved = { ...(isReturn ? first : this).#route.located, instance };

@@ -32,12 +32,13 @@ export class KeyBond {
     this.#tools = tools;
   }
 
-  /** The instance to which another call has taken the routing key, if it accepts this call too. */
+  /** The instance to which another call has taken the routing key, if it accepts this call too or that call has returned there. */
   get movedTo(): string | undefined {
-    const home = this.#tools.keyMoves.homeOf(this.#digest) ?? this.#instance;
-    return home !== this.#instance && acceptsNewSessions(this.#tools.options.view(), home)
-      ? home
-      : undefined;
+    const { options, keyMoves } = this.#tools;
+    const home = keyMoves.homeOf(this.#digest) ?? this.#instance;
+    if (home === this.#instance) return undefined;
+    const isReturn = keyMoves.silentOriginOf(this.#digest) === home;
+    return isReturn || acceptsNewSessions(options.view(), home) ? home : undefined;
   }
 
   /** Returns the other instances at which the call would meet the further calls of its routing key, the likeliest first. */

@@ -19,8 +19,9 @@ import type { PipelineOptions } from '../ports.ts';
  * 3. If a call has rung between the two queries, its ingress peer objects, and the move is withdrawn. It is also
  *    withdrawn if the moved call fails, or if the key's phone registers at another instance.
  *
- * If the other instances reject the call, it takes the key back to the silent one. The key then stays there, because that
- * call could not follow it again: a server would take the second INVITE for a retransmission.
+ * If all other instances reject a call that has left a silent instance, the call returns there with its routing key. A call
+ * cannot follow the routing key to an instance that it has tried, because a server would take that INVITE for a
+ * retransmission. The peers therefore object to a return while another call is away, and to a departure after a return.
  */
 
 /** The wish to take a routing key away from an instance. */
@@ -35,7 +36,7 @@ interface Rung {
 interface Moved {
   readonly call: string;
   /** The silent instance that the routing key has left in this move or a recent one. */
-  readonly left: string | undefined;
+  readonly origin: string | undefined;
   readonly from: string;
   readonly to: string;
   readonly atMs: number;
@@ -74,18 +75,18 @@ export class KeyMoves {
       (tracked.settledKeyStateAt(instance, digest) ?? 'unused') !== 'unused';
     // HTTP requests do not follow a move, so a browser may have opened the room after the moved call has ended.
     if (!isSilent && isUsedAt(moved.from) && !isUsedAt(moved.to)) return undefined;
-    const isLasting = isSilent || moved.to === moved.left;
+    const isLasting = isSilent || moved.to === moved.origin;
     const lifeMs = isLasting ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
     return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
       ? moved.to
       : undefined;
   }
 
-  /** Returns the instance that a routing key has lately left for its silence. */
-  leftBehind(digest: KeyDigest): string | undefined {
-    const moved = this.#moved.peek(digest)?.at(-1);
-    const sinceMs = this.#options.now() - transactionLimits.timeoutMs;
-    return moved !== undefined && moved.atMs > sinceMs ? moved.left : undefined;
+  /** Returns the silent instance that a routing key has recently left, until that instance responds or is declared down. */
+  silentOriginOf(digest: KeyDigest): string | undefined {
+    const origin = this.#recentMovesOf(digest).at(-1)?.origin;
+    const silence = origin === undefined ? 'none' : this.#options.presence.silenceOf(origin);
+    return silence === 'short' || silence === 'long' ? origin : undefined;
   }
 
   /** Withdraws the moves that would lead a phone's calls past the instance at which it has just registered. */
@@ -113,16 +114,22 @@ export class KeyMoves {
     const { tracked, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) === instance) return true;
     if (this.ringsAt(instance, digest)) return true;
-    if (isSilent && this.#hasReturned(digest, instance)) return true;
     const state = tracked.settledKeyStateAt(instance, digest);
     if (state === undefined) return tracked.keepersOf(instance).includes(view().self);
     return state !== 'unused' || (!isSilent && tracked.hasOtherCall(instance, digest, call));
   }
 
-  #hasReturned(digest: KeyDigest, instance: string): boolean {
-    return (
-      this.leftBehind(digest) === instance && this.#moved.peek(digest)?.at(-1)?.to === instance
-    );
+  /** Whether a move would part a call from another one, because only one of them would wait for their silent instance. */
+  #wouldSplit({ digest, call, to }: KeyMoveQuery): boolean {
+    const origin = this.silentOriginOf(digest);
+    if (origin === undefined) return false;
+    const others = this.#recentMovesOf(digest).filter((it) => it.call !== call);
+    return others.some((it) => (it.to === origin) !== (to === origin));
+  }
+
+  #recentMovesOf(digest: KeyDigest): readonly Moved[] {
+    const sinceMs = this.#options.now() - transactionLimits.timeoutMs;
+    return this.#moved.peek(digest)?.filter((it) => it.atMs > sinceMs) ?? [];
   }
 
   /** Whether a call with a routing key rings at an instance through this peer. */
@@ -166,9 +173,10 @@ export class KeyMoves {
     const { digest, instance: from, to, call } = query;
     if (to !== from && this.#isInUse(query)) return true;
     if (to === '') return false;
+    if (to !== from && this.#wouldSplit(query)) return true;
     const others = this.#moved.peek(digest)?.filter((it) => it.call !== call) ?? [];
-    const left = query.isSilent ? from : this.leftBehind(digest);
-    const added = to === from ? [] : [{ call, left, from, to, atMs: this.#options.now() }];
+    const origin = this.silentOriginOf(digest) ?? (query.isSilent ? from : undefined);
+    const added = to === from ? [] : [{ call, origin, from, to, atMs: this.#options.now() }];
     this.#moved.set(digest, [...others, ...added].slice(-leaseLimits.ringingCallsMax));
     return false;
   }

@@ -119,7 +119,7 @@ export class Transactions {
   /** Returns the transaction of a request. That of a CANCEL is its own. */
   of(
     request: SipRequest,
-  ): Pick<Transaction, 'isCancelled' | 'hasOvertaken' | 'leftBehind' | 'resume'> | undefined {
+  ): Pick<Transaction, 'isCancelled' | 'hasOvertaken' | 'returnTarget' | 'resume'> | undefined {
     return this.#of(request);
   }
 

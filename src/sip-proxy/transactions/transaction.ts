@@ -66,7 +66,7 @@ type State = 'calling' | 'proceeding' | 'completed';
 
 /** One try to deliver a request: a branch in the words of RFC 3261 section 16.6. */
 interface Attempt {
-  /** The ID of its first destination. That of a return differs, and the responses may have either one. */
+  /** The ID with which the attempt began. It gets a second ID when the call returns, and a response may have either one. */
   readonly firstId: string;
   destination: Destination;
   /** `ringing` means that a provisional response other than 100 Trying has been forwarded. */
@@ -123,8 +123,6 @@ export class Transaction extends StoredRequest implements Stored {
   #isClaiming = false;
   #hasYielded = false;
 
-  /** The response for a call whose last destination is hopeless. It has the status of the latest rejection. */
-  #lastResort = noInstance;
   #finalStatus = 0;
   /** The final response as it was received, if the peer may have to repeat it. */
   #finalText = '';
@@ -132,6 +130,8 @@ export class Transaction extends StoredRequest implements Stored {
   #rejection: Rejection | undefined;
   /** The 408 that the sender gets if the last attempt exceeds `progressMs`, with our Via on top. */
   #timeoutText = '';
+  /** The latest rejection after which the call has failed over. The sender gets it if the last attempt is hopeless. */
+  #withheldText = '';
 
   #intervalMs = 0;
   #retransmitAtMs = Infinity;
@@ -170,8 +170,8 @@ export class Transaction extends StoredRequest implements Stored {
     return Math.min(this.#retransmitAtMs, this.#failOverAtMs) < Infinity;
   }
 
-  /** The first destination, if the request has left it once and it has not responded since. */
-  get leftBehind(): Destination | undefined {
+  /** The first destination, if the call has left it and it is still silent. A call returns at most once. */
+  get returnTarget(): Destination | undefined {
     const first = this.#attempts[0]!;
     const isUnchanged = first.state === 'silent' && first.destination.id === first.firstId;
     return isUnchanged && first !== this.#running ? first.destination : undefined;
@@ -266,7 +266,7 @@ export class Transaction extends StoredRequest implements Stored {
   /** Records a further transmission. A destination with a new ID begins a new attempt. */
   forwarded(destination: Destination): void {
     if (!this.#isOpen) return;
-    if (destination.isReturn === true && this.leftBehind !== undefined) {
+    if (destination.isReturn === true && this.returnTarget !== undefined) {
       this.#running = this.#attempts[0]!;
       this.#running.destination = destination;
     } else if (this.destination.id === destination.id) {
@@ -460,7 +460,7 @@ export class Transaction extends StoredRequest implements Stored {
     return isRunning && this.#preparesFailover(response.status, resume);
   }
 
-  #preparesFailover(cause: number | FailoverCause, done: () => void = () => undefined): boolean {
+  #preparesFailover(cause: number | FailoverCause, done: () => void): boolean {
     if (!this.#isOpen || this.#isCancelled) return false;
     return this.destination.prepareFailover?.(() => this.request(), cause, done) === true;
   }
@@ -578,8 +578,11 @@ export class Transaction extends StoredRequest implements Stored {
   #failsOverOn(response: SipMessage): boolean {
     const { destination } = this;
     if (this.#isCancelled || !destination.failoverStatuses.includes(response.status)) return false;
-    this.#lastResort = { ...noInstance, status: response.status };
-    return destination.failOver(this.request(), 'status', response);
+    if (!destination.failOver(this.request(), 'status', response)) return false;
+    const mayBeNeeded = this.destination.isHopeless !== undefined && this.#tools.store.has(this);
+    if (mayBeNeeded && this.#tools.store.grow(this, response.bytes))
+      this.#withheldText = textOf(response);
+    return true;
   }
 
   #proceed(response: SipMessage): void {
@@ -702,12 +705,30 @@ export class Transaction extends StoredRequest implements Stored {
     if (!waits) this.#endStranded(timedOut);
   }
 
-  /** Rejects a stranded call, unless another peer is further ahead with it. */
-  #endStranded(rejection: Rejection): void {
+  /** Rejects a stranded call, preferably with a stored response, unless another peer is further ahead with it. */
+  #endStranded(rejection: Rejection, responseText = ''): void {
     this.#claim((isOurs) => {
-      if (!isOurs) this.#yield();
-      else if (this.#isStranded) this.abandon(this.#isCancelled ? terminated : rejection);
+      if (!isOurs) return this.#yield();
+      if (!this.#isStranded) return;
+      if (this.#isCancelled) return this.abandon(terminated);
+      if (responseText === '') return this.abandon(rejection);
+      this.#giveUp(this.#running);
+      this.#endWith(responseText, t1Ms);
     });
+  }
+
+  #giveUp(attempt: Attempt): void {
+    attempt.isGivenUp = true;
+    this.#tools.own.cancel(this, attempt);
+  }
+
+  /** Sends a stored failure response as if the running attempt had sent it. */
+  #endWith(responseText: string, probeDelayMs: number): void {
+    const response = fromText(responseText);
+    this.#probeIfSilent(probeDelayMs);
+    this.#complete(response.status, this.isSenderReliable ? undefined : response);
+    this.#tools.ringing.rejected(this.request().message);
+    this.#tools.respond(response);
   }
 
   /** Starts Timers A and B, or E and F, of the running attempt (RFC 3261 section 17.1). */
@@ -722,7 +743,7 @@ export class Transaction extends StoredRequest implements Stored {
     this.#timedOutAtMs = undefined;
     this.#hasFailedInstance = false;
     // A provisional response of an earlier attempt has stopped the sender's Timer B, so the peer must end a silent one.
-    const isTimed = this.#timeoutText !== '';
+    const isTimed = this.#timeoutText !== '' && this.destination.isReturn !== true;
     const waitMs = progressMs + (silenceMs < Infinity ? silenceMs : 0);
     this.#progressAtMs = isTimed ? nowMs + Math.min(waitMs, timeoutMs - t2Ms) : Infinity;
     this.#schedule();
@@ -747,7 +768,7 @@ export class Transaction extends StoredRequest implements Stored {
     const { destination, state } = this.#running;
     const isWatched = destination.needsResend !== undefined && !this.#needsRetransmissions;
     const isOver = (isWatched && this.#isCancelled) || destination.isHopeless?.() === true;
-    if (isOver && this.#isStranded) return this.#endStranded(this.#lastResort);
+    if (isOver && this.#isStranded) return this.#endStranded(noInstance, this.#withheldText);
     if (isWatched && (state !== 'silent' || !destination.needsResend())) return;
     if (this.#isEnded) return this.#cancelInsteadOfInvite();
     this.#tools.options.counters.count('sip_transactions', 'request-retransmitted');
@@ -810,13 +831,21 @@ export class Transaction extends StoredRequest implements Stored {
     // A much later hang does not explain the silence. This copy was probably lost, and another peer has forwarded the next.
     const overdueMs = nowMs - (this.#endAtMs - timeoutMs) - running.destination.silenceMs;
     const patienceMs = forwardingLimits.hangCheckMs + (options.config.health?.silentMs ?? 0);
-    if (isConfirmed) this.#preparesFailover('silence');
+    if (isConfirmed) this.#preparesFailover('silence', () => this.#checkSilenceNow(running));
     const isOver = isConfirmed
       ? running.destination.isBound !== true
       : !this.isSenderReliable && overdueMs >= patienceMs;
     this.#failOverAtMs = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
     this.#schedule();
     if (isConfirmed && isOver) this.#claim((...result) => this.#leaveSilent(...result));
+  }
+
+  /** Lets a call follow its routing key at once, because further calls already do and the next instance may stop accepting calls. */
+  #checkSilenceNow(attempt: Attempt): void {
+    const isWaiting = this.#running === attempt && this.#failOverAtMs < Infinity;
+    if (!isWaiting || !this.#tools.store.has(this)) return;
+    this.#failOverAtMs = this.#nowMs;
+    this.#schedule();
   }
 
   /** Claims the running attempt, and calls back only if it is still silent. */
@@ -873,16 +902,10 @@ export class Transaction extends StoredRequest implements Stored {
       this.#wasMovedByOtherPeer ||
       (!this.#isCancelled && running.destination.failOver(request, 'no-progress'));
     if (!hasMoved && isEmergencyCall(request) && this.#waitsToTheEnd()) return;
-    running.isGivenUp = true;
-    this.#tools.own.cancel(this, running);
+    this.#giveUp(running);
     counters.count('sip_progress_timeouts', hasMoved ? 'failed-over' : 'rejected');
-    if (hasMoved) return;
     // The peer acts as if it had received a 408 (RFC 3261 section 16.8).
-    const timeout = fromText(this.#timeoutText);
-    this.#probeIfSilent();
-    this.#complete(timeout.status, this.isSenderReliable ? undefined : timeout);
-    this.#tools.ringing.rejected(request.message);
-    this.#tools.respond(timeout);
+    if (!hasMoved) this.#endWith(this.#timeoutText, t2Ms);
   }
 
   /** Puts the 408 off until the transaction is about to expire. Returns false if that time has come. */
