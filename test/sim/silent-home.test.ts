@@ -155,6 +155,19 @@ for (const transport of ['UDP', 'TCP'] as const)
         }
       });
 
+      it('is not answered there after the next caller has left because that server was declared down', () => {
+        const scene = frozen({ config: { health: { pauseMs: 15_000 } } });
+        scene.callAndBeRejected();
+        for (const server of scene.site.servers.values())
+          server.behaviour = () => ({ ringMs: 100 });
+        const next = scene.call();
+        for (let tenth = 0; tenth < 200 && next.status === undefined; tenth++) scene.run(100);
+        scene.run(300);
+        scene.home.goOn();
+        scene.run(1_000);
+        assert.deepEqual(scene.statuses, [503, 200]);
+      });
+
       it('waits longer than progressMs', () => {
         const scene = frozen({ config: { sip: { failover: { progressMs: 3_000 } } } });
         scene.callAndBeRejected();

@@ -674,7 +674,8 @@ export class Transaction extends StoredRequest implements Stored {
     if (nowMs >= this.#progressAtMs) return this.#checkProgress(nowMs);
     if (nowMs >= this.#endAtMs) return this.#expire(nowMs);
     if (nowMs >= this.#probeAtMs) return this.#probeAbandoned(nowMs);
-    if (nowMs >= this.#failOverAtMs) return this.#checkSilence(nowMs);
+    if (nowMs >= this.#failOverAtMs)
+      return this.destination.isReturn ? this.#checkReturn(nowMs) : this.#checkSilence(nowMs);
     // `passesThrough` stops a timer without rescheduling the transaction.
     if (nowMs < this.#retransmitAtMs) return this.#schedule();
     this.#intervalMs = this.#nextIntervalMs();
@@ -759,7 +760,7 @@ export class Transaction extends StoredRequest implements Stored {
   #nextIntervalMs(): number {
     if (this.#isOpen && this.destination.isHeld?.() === true) return t1Ms;
     if (this.#isStranded && !this.#needsRetransmissions) return t1Ms;
-    // A returned call must notice when its instance is declared down.
+    // The peer of a returned call's instance may be paused too, and then discards the copies.
     const isTimerA = this.isInvite && this.#isOpen && this.destination.isReturn !== true;
     return Math.min(2 * this.#intervalMs, isTimerA ? Infinity : t2Ms);
   }
@@ -838,6 +839,14 @@ export class Transaction extends StoredRequest implements Stored {
     this.#failOverAtMs = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
     this.#schedule();
     if (isConfirmed && isOver) this.#claim((...result) => this.#leaveSilent(...result));
+  }
+
+  /** Ends a returned call once its instance is declared down, because the other calls of its routing key then leave. */
+  #checkReturn(nowMs: number): void {
+    const isOver = this.destination.isHopeless?.() === true;
+    this.#failOverAtMs = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
+    this.#schedule();
+    if (isOver) this.#endStranded(noInstance, this.#withheldText);
   }
 
   /** Lets a call follow its routing key at once, because further calls already do and the next instance may stop accepting calls. */

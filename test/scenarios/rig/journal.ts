@@ -83,7 +83,7 @@ export class Exchange {
 
 /** Whether a request that a server has received is a later attempt. */
 export function hasFailedOver(request: TextMessage): boolean {
-  return request.first('via')?.includes(`;${attemptParameter}=`) === true;
+  return request.first('via').includes(`;${attemptParameter}=`);
 }
 
 /** A request as the rules read it. */
