@@ -123,10 +123,19 @@ it('Each outage of the Asterisk site is named', { timeout: 1_800_000 }, async (t
       // Failed calls stay in the status for two minutes.
       await untilHealthy(office, 3 * noticedMsMax);
       for (const phone of office.phones) assert.equal(await phone.register(), 200);
+      await untilQualified(office);
       await callRound(office.phones);
     }
   }
 });
+
+/** After an outage that exceeds `qualify_timeout`, Asterisk calls a phone only once its next OPTIONS has succeeded. A REGISTER is not enough. */
+async function untilQualified({ site, hosts }: Office): Promise<void> {
+  const contactsAt = (host: number) => site.ssh(host, 'asterisk -rx "pjsip show contacts"');
+  const areAvailable = async (): Promise<boolean> =>
+    (await Promise.all([...hosts].map(contactsAt))).every((text) => !text.includes('Unavail'));
+  await site.network.until('Asterisk reaches all phones', areAvailable, noticedMsMax);
+}
 
 /** Waits until another host names the cause as its first problem, and returns what `status --check` prints there. */
 async function named(office: Office, host: number, { problem }: Fault): Promise<string> {
