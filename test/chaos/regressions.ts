@@ -804,6 +804,23 @@ const table: readonly Regression[] = [
       ['server-crash', 3634, 4688, 1, 2],
     ],
   },
+  {
+    name: 'a partition hides the peer through which a call rings at a paused server, and the next server crashes',
+    seed: 5600174,
+    row: 'sprayer=per-packet,pool=named,key=rule,caller=trunk,attempt=lost,from=account,logs=on,server=freeswitch,lostCalls=recover,web=rules',
+    hostCount: 5,
+    shutdown: 'handover',
+    hasOffice: true,
+    busyMs: 41982,
+    isLoopback: true,
+    hasResumePoints: true,
+    isUnprobed: false,
+    faults: [
+      ['server-pause', 4315, 37667, 3, 1],
+      ['partition', 5790, 1559, 4, 2],
+      ['server-crash', 16682, 3524, 1, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect. */

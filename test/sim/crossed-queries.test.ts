@@ -60,6 +60,49 @@ describe('two peers with copies of an INVITE that query each other at once', () 
     });
 });
 
+describe('a peer with the first copy of an INVITE whose responses pass another peer', () => {
+  /** The server responds to the second copy, and then hangs. */
+  function hungAfterResponse(phoneAdmits = () => true) {
+    const site = new Site({
+      ...{ seed: 1, peers: 2, remoteServers: 2, serverTransport: 'UDP' },
+      ...{ publicSpread: 'floating', serverSpread: 'fixed' },
+    });
+    const { clock } = site.cluster;
+    const servers = [...site.servers.values()];
+    const phone = site.client('phone', 'UDP');
+    phone.admits = phoneAdmits;
+    for (const server of servers) server.admits = () => false;
+    const { callId } = phone.call('sip:100@example.com');
+    const called = () =>
+      servers.filter(({ received }) => received.some((it) => it.callId === callId));
+    clock.run(100);
+    for (const server of servers) server.admits = () => true;
+    site.moveAddresses();
+    clock.run(700);
+    called()[0]!.standStill();
+    site.moveAddresses();
+    // Further calls reveal the hang.
+    for (let count = 0; count < 12; count++)
+      site.client(`phone${count}`, 'UDP').call('sip:100@example.com');
+    clock.run(400);
+    return { site, clock, called };
+  }
+
+  it('does not fail the call over if that peer has since been cut off', () => {
+    const { site, clock, called } = hungAfterResponse();
+    site.cluster.cut('p1', 'p2');
+    clock.run(15_000);
+    assert.equal(called().length, 1);
+  });
+
+  it('fails the call over if that peer has died, and the caller has missed the responses', () => {
+    const { site, clock, called } = hungAfterResponse(() => false);
+    site.kill('p2', 'process');
+    clock.run(15_000);
+    assert.equal(called().length, 2);
+  });
+});
+
 it('A peer with a copy does not fail over a call that rings through another peer when its server hangs', () => {
   const site = new Site({
     ...{ seed: 1, peers: 2, remoteServers: 2, serverTransport: 'UDP' },

@@ -88,8 +88,9 @@ export class Transactions {
     const ringing = (this.#ringing = new RingingCalls(options.now));
     const track = this.track.bind(this);
     const abandon = this.#abandon.bind(this);
+    const yieldIfCopy = (name: string): void => store.named(name)?.yieldIfCopy();
     this.#tools = { ...host, options, store, history, own, peers, ringing, track };
-    this.#silentCalls = new SilentCalls(options, { ...host, history, peers, abandon });
+    this.#silentCalls = new SilentCalls(options, { ...host, history, peers, abandon, yieldIfCopy });
     this.diverted = new DivertedInvites(options, { ...host, forget: (name) => this.forget(name) });
     this.strayCancels = new StrayCancels(options, host.searcher);
   }

@@ -39,6 +39,8 @@ export interface SilentCallTools {
   readonly peers: PeerQueries;
   /** Rejects a call, and cancels it if its destination responds later. */
   readonly abandon: (request: SipRequest, rejection: Rejection) => void;
+  /** Keeps this peer from failing over an INVITE whose response has passed another peer. */
+  readonly yieldIfCopy: (name: string) => void;
   /** Runs a request through the stages again, beginning with {@link SilentCalls.request}. */
   readonly retransmit: (request: SipRequest) => void;
   readonly guard: (step: () => void) => void;
@@ -284,7 +286,10 @@ export class SilentCalls {
 
   #step(call: SilentCall, hasResponded: boolean, isCertain: boolean): void {
     if (this.#calls.get(call.name) !== call) return;
-    if (hasResponded) return this.#settle(call.name);
+    if (hasResponded) {
+      this.#tools.yieldIfCopy(call.name);
+      return this.#settle(call.name);
+    }
     const isUdp = call.request.arrival.transport === 'UDP';
     if (!call.hasSentTrying)
       return isCertain || !isUdp ? this.#sendTrying(call, call.request) : this.#delete(call);

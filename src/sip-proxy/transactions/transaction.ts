@@ -59,7 +59,8 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  *   cluster that was only slow becomes the running attempt again if it responds before its successor. So does the silent
  *   instance of a routing key if the other instances reject the call.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
- *   this peer yields: it begins no further attempt, and only ends its own.
+ *   this peer yields: it begins no further attempt, and only ends its own. A silent copy at an instance yields as soon as
+ *   `silent-calls.ts` finds a response at another peer.
  * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180 or after 32 s.
  */
 type State = 'calling' | 'proceeding' | 'completed';
@@ -420,6 +421,12 @@ export class Transaction extends StoredRequest implements Stored {
     if (isAhead || (this.#isClaiming && this.#tools.options.names.self < otherPeer)) return true;
     this.#yield();
     return false;
+  }
+
+  /** Leaves a silent copy at its instance once the caller has had a response through another peer, which a later claim may not reach. */
+  yieldIfCopy(): void {
+    const isAtInstance = this.destination.hasMoved !== undefined;
+    if (isAtInstance && this.isSilent && !this.#hasFailedOver) this.#yield();
   }
 
   /** Ends a mere copy after a response to another peer. If that peer has moved the call, the first instance may still respond here. */
