@@ -113,6 +113,16 @@ const deaths = {
   },
 };
 
+/** Pauses only the module's process, so that its host still responds to probes of the link port. */
+function pauseProcess({ site, cluster, primary }: Rig, durationMs: number): void {
+  const probePort = (_: unknown, done: (cause?: string) => void) =>
+    cluster.clock.after(1, () =>
+      done(cluster.peer(primary).isRunning ? undefined : 'connection refused'),
+    );
+  for (const { core } of cluster.running) Object.assign(core.world, { probePort });
+  site.pause(primary, durationMs);
+}
+
 describe('The ringing legs of a module', () => {
   for (const [death, happen] of Object.entries(deaths))
     for (const transport of ['UDP', 'TCP'] as const)
@@ -133,13 +143,28 @@ describe('The ringing legs of a module', () => {
       assertEnded(rig);
     });
 
-  it('end after a long pause, also for the module that resumes', async () => {
+  for (const [fault, happen] of Object.entries({
+    'a long pause of the host': (rig: Rig) => rig.site.pause(rig.primary, 15_000),
+    'a pause of the process that exceeds health.pauseMs': (rig: Rig) => pauseProcess(rig, 40_000),
+  }))
+    it(`end after ${fault}, also for the module that resumes`, async () => {
+      const rig = await ringing();
+      happen(rig);
+      await rig.time.run(45_000);
+      assertEnded(rig);
+      assert.deepEqual(rig.events, ['INVITE', '487']);
+      const { activity } = rig.cluster.peer(rig.primary).core.sessions!.store;
+      assert.deepEqual([...activity!.work()], []);
+    });
+
+  it('end if the paused process is killed', async () => {
     const rig = await ringing();
-    rig.site.pause(rig.primary, 15_000);
-    await rig.time.run(20_000);
+    pauseProcess(rig, 40_000);
+    await rig.time.run(12_000);
+    assert.equal(rig.endings(), 0);
+    deaths.crash(rig);
+    await rig.time.run(6_000);
     assertEnded(rig);
-    assert.deepEqual(rig.events, ['INVITE', '487']);
-    assert.deepEqual([...rig.cluster.peer(rig.primary).core.sessions!.store.activity!.work()], []);
   });
 
   const othersOf = ({ primary }: Rig): string[] =>
@@ -148,6 +173,7 @@ describe('The ringing legs of a module', () => {
     'a drain': (rig: Rig) => rig.cluster.drain(rig.primary),
     'a broken link': (rig: Rig) => rig.cluster.cut(rig.primary, othersOf(rig)[0]!),
     'a short pause in which it is declared dead': (rig: Rig) => rig.site.pause(rig.primary, 7_000),
+    'a long pause of only the process': (rig: Rig) => pauseProcess(rig, 17_000),
     'the isolation of another peer': (rig: Rig) =>
       rig.cluster.divide([othersOf(rig)[0]!], 12_000, 3_000),
   }))

@@ -4,7 +4,12 @@ import type { Presence } from '../../cluster/presence/index.ts';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { Timer } from '../../base/timer.ts';
 import { featureLevels } from '../../cluster/features.ts';
-import { hashedShardOf, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
+import {
+  hashedShardOf,
+  hostOf,
+  type SharedTable,
+  type SharedTables,
+} from '../../cluster/tables/index.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { recoveryLimits } from '../limits.ts';
 import { cancelOf, rejectionOf } from '../unanswered-calls.ts';
@@ -30,7 +35,7 @@ export interface RingingLegsParts {
   readonly clock: Clock;
   readonly counters: Counters;
   readonly ended: EndedLegs;
-  readonly presence: Pick<Presence, 'ofProcess'>;
+  readonly presence: Pick<Presence, 'ofProcess' | 'absent'>;
 }
 
 /** Another process with ringing legs. */
@@ -137,8 +142,10 @@ export class RingingLegs {
     const [fate, nowMs] = [presence.ofProcess(watch.peer, watch.epoch), clock.now()];
     watch.deadAtMs = fate === 'alive' || fate === 'exiting' ? undefined : (watch.deadAtMs ?? nowMs);
     const deadMs = nowMs - (watch.deadAtMs ?? nowMs);
-    if (fate === 'alive' || (fate === 'declared-dead' && deadMs < recoveryLimits.legSilenceMs))
-      return;
+    // A process whose link port is still open is only paused, and can answer its calls when it resumes.
+    const mayResume = (): boolean =>
+      deadMs < recoveryLimits.legSilenceMs || presence.absent.isPaused(hostOf(watch.peer));
+    if (fate === 'alive' || (fate === 'declared-dead' && mayResume())) return;
     if (tables.owns(hashedShardOf(watch.peer)))
       this.#end(watch, deadMs >= recoveryLimits.legRejectionMs);
   }
