@@ -95,9 +95,16 @@ describe('a peer with the first copy of an INVITE whose responses pass another p
     assert.equal(called().length, 1);
   });
 
-  it('fails the call over if that peer has died, and the caller has missed the responses', () => {
-    const { site, clock, called } = hungAfterResponse(() => false);
+  it('fails the call over if that peer has exited', () => {
+    const { site, clock, called } = hungAfterResponse();
     site.kill('p2', 'process');
+    clock.run(15_000);
+    assert.equal(called().length, 2);
+  });
+
+  it('fails the call over if that peer has lost power, and the caller has missed the responses', () => {
+    const { site, clock, called } = hungAfterResponse(() => false);
+    site.kill('p2', 'host');
     clock.run(15_000);
     assert.equal(called().length, 2);
   });

@@ -206,6 +206,19 @@ for (const transport of ['UDP', 'TCP'] as const)
           assert.deepEqual([scene.statuses, count], [[503], 2]);
         });
 
+      it('gets only that rejection if the other servers have sent no 100 Trying', () => {
+        const scene = frozen({ config: { health: { pauseMs: 15_000 } } });
+        for (const server of scene.site.servers.values())
+          server.behaviour = () => ({ rejection: 503, omitsTrying: true });
+        const finals: number[] = [];
+        // A UDP caller misses the first copy, and has stopped retransmitting after the peer's 100 Trying.
+        scene.admits = ({ status }) =>
+          status < 200 || finals.push(status) > 1 || transport === 'TCP';
+        scene.callAndBeRejected();
+        scene.run(40_000);
+        assert.deepEqual([scene.statuses, new Set(finals)], [[503], new Set([503])]);
+      });
+
       it('gets the rejection of that server, and returns only once', () => {
         const scene = frozen();
         const call = scene.callAndBeRejected();

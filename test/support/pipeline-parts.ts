@@ -372,6 +372,7 @@ export function pipelineOptions(
       acceptsCalls: () => false,
       mayLackPeers: () => false,
       hasAwayPeers: () => false,
+      hasHiddenPeers: () => false,
       isEnding: () => false,
       isResuming,
       isResumingInCluster: own.isResumingInCluster,

@@ -88,9 +88,16 @@ export class Transactions {
     const ringing = (this.#ringing = new RingingCalls(options.now));
     const track = this.track.bind(this);
     const abandon = this.#abandon.bind(this);
-    const yieldIfCopy = (name: string): void => store.named(name)?.yieldIfCopy();
-    this.#tools = { ...host, options, store, history, own, peers, ringing, track };
-    this.#silentCalls = new SilentCalls(options, { ...host, history, peers, abandon, yieldIfCopy });
+    const foundResponse = (name: string): void => store.named(name)?.respondedElsewhere();
+    this.#silentCalls = new SilentCalls(options, {
+      ...host,
+      history,
+      peers,
+      abandon,
+      foundResponse,
+    });
+    const responded = this.#silentCalls.responded.bind(this.#silentCalls);
+    this.#tools = { ...host, options, store, history, own, peers, ringing, track, responded };
     this.diverted = new DivertedInvites(options, { ...host, forget: (name) => this.forget(name) });
     this.strayCancels = new StrayCancels(options, host.searcher);
   }

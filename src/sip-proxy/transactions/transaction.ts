@@ -59,8 +59,8 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  *   cluster that was only slow becomes the running attempt again if it responds before its successor. So does the silent
  *   instance of a routing key if the other instances reject the call.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
- *   this peer yields: it begins no further attempt, and only ends its own. A silent copy at an instance yields as soon as
- *   `silent-calls.ts` finds a response at another peer.
+ *   this peer yields: it begins no further attempt, and only ends its own. If another peer has already responded to the
+ *   caller, this one also yields if the claim may have missed that peer.
  * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180 or after 32 s.
  */
 type State = 'calling' | 'proceeding' | 'completed';
@@ -97,6 +97,8 @@ export interface TransactionTools extends TransactionHost {
   readonly peers: PeerQueries;
   readonly ringing: RingingCalls;
   readonly track: (request: SipRequest, destination: Destination) => void;
+  /** Ends the peer's own 100 Trying and 408 for an INVITE. `repeat` sends its failure response again. */
+  readonly responded: (name: string, repeat: (() => void) | undefined) => void;
 }
 
 const noProgress = { status: 408, reason: 'No Progress After Trying', toTag: noProgressTag };
@@ -123,6 +125,8 @@ export class Transaction extends StoredRequest implements Stored {
   /** Whether this peer's claim for a silent attempt is open. It may yield to another claim meanwhile. */
   #isClaiming = false;
   #hasYielded = false;
+  /** Whether the caller has had a response to the first attempt through another peer, and has not retransmitted since. */
+  #mayRingElsewhere = false;
 
   #finalStatus = 0;
   /** The final response as it was received, if the peer may have to repeat it. */
@@ -277,7 +281,7 @@ export class Transaction extends StoredRequest implements Stored {
       if (isSameKind || this.#running.state !== 'silent') return;
     } else {
       this.#probeIfSilent();
-      this.#hasYielded = false;
+      this.#hasYielded = this.#mayRingElsewhere = false;
       this.#running = attemptAt(destination);
       this.#attempts.push(this.#running);
     }
@@ -330,6 +334,7 @@ export class Transaction extends StoredRequest implements Stored {
     const { method } = request.message;
     if (method === 'ACK') return this.#absorbsAck(request);
     if (method === 'CANCEL') return this.#absorbsCancel(request);
+    this.#mayRingElsewhere = false;
     if (this.#isOpen && this.#isEnded) {
       this.#cancelInsteadOfInvite();
       return true;
@@ -423,10 +428,9 @@ export class Transaction extends StoredRequest implements Stored {
     return false;
   }
 
-  /** Leaves a silent copy at its instance once the caller has had a response through another peer, which a later claim may not reach. */
-  yieldIfCopy(): void {
-    const isAtInstance = this.destination.hasMoved !== undefined;
-    if (isAtInstance && this.isSilent && !this.#hasFailedOver) this.#yield();
+  /** Records that another peer has responded to the caller, so the call may be ringing at its instance although no response arrives here. */
+  respondedElsewhere(): void {
+    this.#mayRingElsewhere = this.destination.hasMoved !== undefined && !this.#hasFailedOver;
   }
 
   /** Ends a mere copy after a response to another peer. If that peer has moved the call, the first instance may still respond here. */
@@ -736,6 +740,7 @@ export class Transaction extends StoredRequest implements Stored {
     this.#probeIfSilent(probeDelayMs);
     this.#complete(response.status, this.isSenderReliable ? undefined : response);
     this.#tools.ringing.rejected(this.request().message);
+    this.#tools.responded(this.name, this.isSenderReliable ? undefined : () => this.#repeatFinal());
     this.#tools.respond(response);
   }
 
@@ -767,7 +772,7 @@ export class Transaction extends StoredRequest implements Stored {
   #nextIntervalMs(): number {
     if (this.#isOpen && this.destination.isHeld?.() === true) return t1Ms;
     if (this.#isStranded && !this.#needsRetransmissions) return t1Ms;
-    // The peer of a returned call's instance may be paused too, and then discards the copies.
+    // A call that has gone back to its first instance is repeated every T2, because a paused sidecar peer discards its old copies.
     const isTimerA = this.isInvite && this.#isOpen && this.destination.isReturn !== true;
     return Math.min(2 * this.#intervalMs, isTimerA ? Infinity : t2Ms);
   }
@@ -848,7 +853,7 @@ export class Transaction extends StoredRequest implements Stored {
     if (isConfirmed && isOver) this.#claim((...result) => this.#leaveSilent(...result));
   }
 
-  /** Ends a returned call once its instance is declared down, because the other calls of its routing key then leave. */
+  /** Rejects a call that has gone back to its first instance once that is declared down, because its routing key then moves on. */
   #checkReturn(nowMs: number): void {
     const isOver = this.destination.isHopeless?.() === true;
     this.#failOverAtMs = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
@@ -880,13 +885,19 @@ export class Transaction extends StoredRequest implements Stored {
   #leaveSilent(isOurs: boolean, silentPeers?: readonly string[]): void {
     const { destination } = this;
     if (this.#isCancelled || this.#hasYielded || this.#isAnswered) return;
-    if (!isOurs) return this.#yield();
+    if (!isOurs || this.#mayRingOutOfReach(silentPeers)) return this.#yield();
     // If the relaying peer has missed the query, the target may never have received the request.
     const isUnconfirmed =
       destination.isPinned && destination.isUnresponsive?.(silentPeers) === false;
     // A retransmission during the claim has replaced the destination, which may be bound again.
     if (isUnconfirmed || destination.isBound === true) this.#checkSilence(this.#nowMs);
     else destination.failOver(this.request(), 'silence');
+  }
+
+  /** Whether a claim may have missed the peer that has responded to the caller. A second attempt would duplicate that call. */
+  #mayRingOutOfReach(silentPeers: readonly string[] = []): boolean {
+    if (!this.#mayRingElsewhere) return false;
+    return silentPeers.length > 0 || this.#tools.options.peer.hasHiddenPeers();
   }
 
   /**
