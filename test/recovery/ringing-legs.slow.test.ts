@@ -20,6 +20,8 @@ interface Setup {
   readonly behaviour?: Behaviour;
   readonly level?: number;
   readonly peers?: number;
+  readonly workers?: number;
+  readonly callerName?: string;
 }
 
 /** Returns a site on which a module's bridge rings. */
@@ -29,6 +31,8 @@ async function ringing({
   behaviour = {},
   level,
   peers = 3,
+  workers = 1,
+  callerName = 'ann',
 }: Setup = {}) {
   const hosts = ['203.0.113.1', '203.0.113.2'];
   const lower = transport.toLowerCase();
@@ -36,26 +40,30 @@ async function ringing({
     callee === 'trunk' ? 'sip:100@acme.trunk.invalid' : `sip:100@${hosts[0]};transport=${lower}`;
   const events: string[] = [];
   let primary = '';
-  const module: CreateApplication = ({ instance }) => ({
-    credentials: () => account,
-    resumed: () => void events.push('resumed'),
-    async sip(request) {
-      primary ||= instance;
-      events.push(request.method);
-      events.push(String((await request.connect({ uri })).status));
-    },
-  });
+  const moduleAt =
+    (process: string): CreateApplication =>
+    () => ({
+      credentials: () => account,
+      resumed: () => void events.push('resumed'),
+      async sip(request) {
+        primary ||= process;
+        events.push(request.method);
+        events.push(String((await request.connect({ uri })).status));
+      },
+    });
   const trunk = { name: 'acme', sources: hosts, gateways: hosts, domain: 'acme.example' };
   const site = new Site({
     ...{
       seed: Number(process.env.SAILRING_SEED ?? 1),
       peers,
+      workers,
       remoteServers: 0,
       isEmbedded: true,
       hasSdp: true,
     },
     ...{ serverTransport: 'UDP', publicSpread: 'random', serverSpread: 'fixed' },
-    host: (peer) => hostModule(module, () => undefined)(peer as SimulatedPeer<HostedModule>),
+    host: (peer) =>
+      hostModule(moduleAt(peer.name), () => undefined)(peer as SimulatedPeer<HostedModule>),
     config: {
       ...moduleConfig(),
       sip: {
@@ -69,7 +77,7 @@ async function ringing({
   const time = new VirtualTime(cluster.clock);
   const gateways = site.carrier('acme.example', transport, ['gw1', 'gw2'], hosts);
   if (callee !== 'phone') new AccountCarrier(gateways, cluster.clock).needsRegistration = false;
-  const caller = site.client('ann', transport);
+  const caller = site.client(callerName, transport);
   const seen: TextMessage[] = [];
   let first: string | undefined;
   for (const agent of [caller, ...gateways]) {
@@ -114,13 +122,13 @@ const deaths = {
 };
 
 /** Pauses only the module's process, so that its host still responds to probes of the link port. */
-function pauseProcess({ site, cluster, primary }: Rig, durationMs: number): void {
+function pauseProcess({ cluster, primary }: Rig, durationMs: number): void {
   const probePort = (_: unknown, done: (cause?: string) => void) =>
     cluster.clock.after(1, () =>
       done(cluster.peer(primary).isRunning ? undefined : 'connection refused'),
     );
   for (const { core } of cluster.running) Object.assign(core.world, { probePort });
-  site.pause(primary, durationMs);
+  cluster.standStill(primary, durationMs, 3_000);
 }
 
 describe('The ringing legs of a module', () => {
@@ -165,6 +173,21 @@ describe('The ringing legs of a module', () => {
     deaths.crash(rig);
     await rig.time.run(6_000);
     assertEnded(rig);
+  });
+
+  it('end when the process resumes if the peers have hung up the callee that answered meanwhile', async () => {
+    const rig = await ringing({ behaviour: { ringMs: 6_500 } });
+    pauseProcess(rig, 17_000);
+    await rig.time.run(20_000);
+    assert.deepEqual([rig.call.status, rig.leg.endedBy], [487, 'remote-bye']);
+  });
+
+  it('ring on if only a further worker process has a long pause', async () => {
+    const rig = await ringing({ behaviour: { ringMs: 20_000 }, workers: 2, callerName: 'ann4' });
+    assert.match(rig.primary, /\.2$/);
+    pauseProcess(rig, 17_000);
+    await rig.time.run(25_000);
+    assert.deepEqual([rig.call.status, rig.leg.state, rig.endings()], [200, 'established', 0]);
   });
 
   const othersOf = ({ primary }: Rig): string[] =>

@@ -4,12 +4,7 @@ import type { Presence } from '../../cluster/presence/index.ts';
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { Timer } from '../../base/timer.ts';
 import { featureLevels } from '../../cluster/features.ts';
-import {
-  hashedShardOf,
-  hostOf,
-  type SharedTable,
-  type SharedTables,
-} from '../../cluster/tables/index.ts';
+import { hashedShardOf, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
 import type { SipMessage } from '../../sip/index.ts';
 import { recoveryLimits } from '../limits.ts';
 import { cancelOf, rejectionOf } from '../unanswered-calls.ts';
@@ -79,8 +74,12 @@ export class RingingLegs {
   /** Sees each message that the local module sends. */
   sent(message: SipMessage): void {
     const { method, cseqMethod, status, isRequest } = message;
-    if (method === 'ACK') return this.responded(message);
-    if (cseqMethod === 'CANCEL' && status === 481) return this.#cancelMissed(message);
+    if (method === 'ACK') {
+      this.#endMissed(() => outgoingKey(message));
+      return this.responded(message);
+    }
+    if (cseqMethod === 'CANCEL' && status === 481)
+      return this.#endMissed(() => incomingKey(message));
     if (cseqMethod !== 'INVITE') return;
     const { self, epoch, counters } = this.#parts;
     if (status >= 200) return this.#delete(() => incomingKey(message));
@@ -99,9 +98,10 @@ export class RingingLegs {
     this.#delete(() => outgoingKey(message));
   }
 
-  /** Ends a leg whose CANCEL has failed over to this module, because its process would ring on after a pause. */
-  #cancelMissed(response: SipMessage): void {
-    const key = incomingKey(response);
+  /** Ends a leg whose CANCEL or answer has failed over to this module, because its process would ring on after a pause. */
+  #endMissed(keyOf: () => string): void {
+    if (this.#watches.size === 0) return;
+    const key = keyOf();
     for (const { peer, epoch } of this.#watches.values()) {
       const ending = this.#table.get(hashedShardOf(peer), `${peer} ${key}`)?.[2];
       if (ending === undefined || this.#parts.presence.ofProcess(peer, epoch) !== 'declared-dead')
@@ -144,7 +144,7 @@ export class RingingLegs {
     const deadMs = nowMs - (watch.deadAtMs ?? nowMs);
     // A process whose link port is still open is only paused, and can answer its calls when it resumes.
     const mayResume = (): boolean =>
-      deadMs < recoveryLimits.legSilenceMs || presence.absent.isPaused(hostOf(watch.peer));
+      deadMs < recoveryLimits.legSilenceMs || presence.absent.isPaused(watch.peer);
     if (fate === 'alive' || (fate === 'declared-dead' && mayResume())) return;
     if (tables.owns(hashedShardOf(watch.peer)))
       this.#end(watch, deadMs >= recoveryLimits.legRejectionMs);
