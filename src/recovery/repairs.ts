@@ -54,7 +54,7 @@ interface SentOffer {
 export interface RepairParts extends MediaParts {
   readonly standIn: StandIn;
   readonly tracker: Pick<CallTracker, 'of'>;
-  readonly presence: Pick<Presence, 'awayPeers' | 'hasEnded'>;
+  readonly presence: Pick<Presence, 'hiddenPeers'>;
   readonly log: Log<'info' | 'warn'>;
   /** For `recovered`, it runs when a server has answered, because only that peer knows both instances. */
   readonly onOutcome: (
@@ -388,10 +388,9 @@ export class Repairs {
    * cannot be reached may only be connected to a peer beyond a partition.
    */
   #keepsDialog(response: SipMessage | undefined): boolean {
-    const { presence } = this.#parts;
     const status = response?.status ?? 408;
     if (!unreachedStatuses.includes(status)) return status !== 481;
-    return presence.awayPeers().some((peer) => !presence.hasEnded(peer));
+    return this.#parts.presence.hiddenPeers().length > 0;
   }
 
   #giveUp(call: Call, outcome: Outcome, loss: Loss, response?: SipMessage): void {

@@ -136,6 +136,7 @@ export interface PipelineOptions {
     | 'latestLinkTo'
     | 'waitsForSip'
     | 'silenceOf'
+    | 'hiddenPeers'
   >;
 
   /** The instance of each transaction that this peer has routed or holds a directory entry for. */

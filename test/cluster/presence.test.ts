@@ -130,9 +130,8 @@ describe('The states of this peer', () => {
     ['in a healthy cluster', { link: 'up' }, ''],
     ['after a stall', { ...stalled, link: 'up' }, 'isResuming isResumingInCluster'],
     ['after a stall of the only peer', { ...stalled, gossip: 'left' }, 'isResuming'],
-    ['while its links return', { ...stalled, afterMs: 1_999 }, 'isRelinking hasAwayPeers hasHiddenPeers mayLackPeers'],
-    ['if another peer has crashed', { link: 'refused', gossip: 'suspect', port: 'closed' }, 'hasAwayPeers mayLackPeers'],
-    ['if a link does not return', { ...stalled, afterMs: 2_000 }, 'hasAwayPeers hasHiddenPeers mayLackPeers'],
+    ['while its links return', { ...stalled, afterMs: 1_999 }, 'isRelinking hasAwayPeers mayLackPeers'],
+    ['if a link does not return', { ...stalled, afterMs: 2_000 }, 'hasAwayPeers mayLackPeers'],
   ];
   for (const [title, evidence, expected] of cases) {
     it(title, () => {

@@ -62,15 +62,19 @@ describe('two peers with copies of an INVITE that query each other at once', () 
 
 describe('a peer with the first copy of an INVITE whose responses pass another peer', () => {
   /** The server responds to the second copy, and then hangs. */
-  function hungAfterResponse(phoneAdmits = () => true) {
+  function hungAfterResponse({ phoneAdmits = true, hasDeadHost = false } = {}) {
     const site = new Site({
-      ...{ seed: 1, peers: 2, remoteServers: 2, serverTransport: 'UDP' },
+      ...{ seed: 1, peers: hasDeadHost ? 3 : 2, remoteServers: 2, serverTransport: 'UDP' },
       ...{ publicSpread: 'floating', serverSpread: 'fixed' },
     });
     const { clock } = site.cluster;
+    if (hasDeadHost) {
+      site.kill('p3', 'host');
+      clock.run(10_000);
+    }
     const servers = [...site.servers.values()];
     const phone = site.client('phone', 'UDP');
-    phone.admits = phoneAdmits;
+    phone.admits = () => phoneAdmits;
     for (const server of servers) server.admits = () => false;
     const { callId } = phone.call('sip:100@example.com');
     const called = () =>
@@ -95,15 +99,16 @@ describe('a peer with the first copy of an INVITE whose responses pass another p
     assert.equal(called().length, 1);
   });
 
-  it('fails the call over if that peer has exited', () => {
-    const { site, clock, called } = hungAfterResponse();
-    site.kill('p2', 'process');
-    clock.run(15_000);
-    assert.equal(called().length, 2);
-  });
+  for (const hasDeadHost of [false, true])
+    it(`fails the call over if that peer has exited${hasDeadHost ? ', although a third host has long been dead' : ''}`, () => {
+      const { site, clock, called } = hungAfterResponse({ hasDeadHost });
+      site.kill('p2', 'process');
+      clock.run(15_000);
+      assert.equal(called().length, 2);
+    });
 
   it('fails the call over if that peer has lost power, and the caller has missed the responses', () => {
-    const { site, clock, called } = hungAfterResponse(() => false);
+    const { site, clock, called } = hungAfterResponse({ phoneAdmits: false });
     site.kill('p2', 'host');
     clock.run(15_000);
     assert.equal(called().length, 2);

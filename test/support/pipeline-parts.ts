@@ -350,6 +350,7 @@ export function pipelineOptions(
       awaitDetour: () => false,
       latestLinkTo: () => 0,
       silenceOf: () => 'none',
+      hiddenPeers: () => [],
       waitsForSip: (instance, stake) =>
         ports.isSilent(instance) || (stake === 'session' && ports.expected.has(instance)),
     },
@@ -372,7 +373,6 @@ export function pipelineOptions(
       acceptsCalls: () => false,
       mayLackPeers: () => false,
       hasAwayPeers: () => false,
-      hasHiddenPeers: () => false,
       isEnding: () => false,
       isResuming,
       isResumingInCluster: own.isResumingInCluster,

@@ -190,6 +190,11 @@ export class Presence {
     return [...membership.failedPeers(), ...unlinked];
   }
 
+  /** Returns those of the {@link awayPeers} that may still be running, because they are not known to have exited. */
+  hiddenPeers(): string[] {
+    return this.awayPeers().filter((name) => !this.hasEnded(name));
+  }
+
   /** Whether most of the running peers are away. A peer that is cut off takes all the others for dead. */
   isInMinority(): boolean {
     return this.#lead() < 0;
@@ -250,7 +255,7 @@ export class Presence {
     const away = this.awayPeers();
     const living = livingPeers(this.#facts.membership.members());
     const reached = living.filter(({ name }) => !away.includes(name));
-    return reached.length - away.filter((name) => !this.hasEnded(name)).length;
+    return reached.length - this.hiddenPeers().length;
   }
 }
 

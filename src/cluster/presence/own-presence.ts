@@ -16,20 +16,13 @@ export interface OwnPresence {
   readonly isEnding: () => boolean;
   /** Whether a peer that gossip has not forgotten yet has failed or has no link. */
   readonly hasAwayPeers: () => boolean;
-  /** Whether such a peer may still be running, because it is not known to have exited. */
-  readonly hasHiddenPeers: () => boolean;
   /** Whether a peer is out of reach, or this one knows fewer than its seeds suggest, as after a start during a partition. */
   readonly mayLackPeers: () => boolean;
 }
 
 export function ownPresenceOf(
   facts: PresenceFacts,
-  others: {
-    ofLink(instance: string): LinkState;
-    awayPeers(): string[];
-    hasEnded(peer: string): boolean;
-    isAnyPeerAway: boolean;
-  },
+  others: { ofLink(instance: string): LinkState; awayPeers(): string[]; isAnyPeerAway: boolean },
 ): OwnPresence {
   const { config, world, view } = facts;
   const isResuming = (): boolean => world.sip.stalls.isResuming();
@@ -46,7 +39,6 @@ export function ownPresenceOf(
     isCatchingUp: () => facts.tables.isCatchingUp(),
     isEnding: () => facts.life.isEnding,
     hasAwayPeers: () => others.awayPeers().length > 0,
-    hasHiddenPeers: () => others.awayPeers().some((peer) => !others.hasEnded(peer)),
     mayLackPeers: () =>
       others.isAnyPeerAway ||
       facts.tables.isCopying ||

@@ -31,6 +31,7 @@ export function dryPresence({ isSilent }: Surroundings): PipelineOptions['presen
     awaitDetour: () => false,
     latestLinkTo: () => 0,
     silenceOf: () => 'none',
+    hiddenPeers: () => [],
     waitsForSip: isSilent,
   };
 }

@@ -88,7 +88,7 @@ export class Transactions {
     const ringing = (this.#ringing = new RingingCalls(options.now));
     const track = this.track.bind(this);
     const abandon = this.#abandon.bind(this);
-    const foundResponse = (name: string): void => store.named(name)?.respondedElsewhere();
+    const foundResponse = (name: string): void => store.named(name)?.foundResponse();
     this.#silentCalls = new SilentCalls(options, {
       ...host,
       history,

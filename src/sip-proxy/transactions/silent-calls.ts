@@ -39,7 +39,7 @@ export interface SilentCallTools {
   readonly peers: PeerQueries;
   /** Rejects a call, and cancels it if its destination responds later. */
   readonly abandon: (request: SipRequest, rejection: Rejection) => void;
-  /** Tells the transaction of an INVITE that another peer has forwarded a response to its caller, or its CANCEL. */
+  /** Tells the transaction of an INVITE that another peer has forwarded a response to the caller, or has forwarded the caller's CANCEL. */
   readonly foundResponse: (name: string) => void;
   /** Runs a request through the stages again, beginning with {@link SilentCalls.request}. */
   readonly retransmit: (request: SipRequest) => void;

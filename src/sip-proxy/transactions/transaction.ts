@@ -59,8 +59,8 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  *   cluster that was only slow becomes the running attempt again if it responds before its successor. So does the silent
  *   instance of a routing key if the other instances reject the call.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
- *   this peer yields: it begins no further attempt, and only ends its own. If another peer has already responded to the
- *   caller, this one also yields if the claim may have missed that peer.
+ *   this peer yields: it begins no further attempt, and only ends its own. It also yields if another peer has responded to
+ *   the caller and the claim may not have reached that peer.
  * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180 or after 32 s.
  */
 type State = 'calling' | 'proceeding' | 'completed';
@@ -125,8 +125,11 @@ export class Transaction extends StoredRequest implements Stored {
   /** Whether this peer's claim for a silent attempt is open. It may yield to another claim meanwhile. */
   #isClaiming = false;
   #hasYielded = false;
-  /** Whether the caller has had a response to the first attempt through another peer, and has not retransmitted since. */
-  #mayRingElsewhere = false;
+  /**
+   * The peers that were out of reach when another peer reported a response to the first attempt. It is undefined without
+   * such a report, and once the caller has retransmitted.
+   */
+  #hiddenAtResponse: readonly string[] | undefined;
 
   #finalStatus = 0;
   /** The final response as it was received, if the peer may have to repeat it. */
@@ -281,7 +284,8 @@ export class Transaction extends StoredRequest implements Stored {
       if (isSameKind || this.#running.state !== 'silent') return;
     } else {
       this.#probeIfSilent();
-      this.#hasYielded = this.#mayRingElsewhere = false;
+      this.#hasYielded = false;
+      this.#hiddenAtResponse = undefined;
       this.#running = attemptAt(destination);
       this.#attempts.push(this.#running);
     }
@@ -334,7 +338,7 @@ export class Transaction extends StoredRequest implements Stored {
     const { method } = request.message;
     if (method === 'ACK') return this.#absorbsAck(request);
     if (method === 'CANCEL') return this.#absorbsCancel(request);
-    this.#mayRingElsewhere = false;
+    this.#hiddenAtResponse = undefined;
     if (this.#isOpen && this.#isEnded) {
       this.#cancelInsteadOfInvite();
       return true;
@@ -429,8 +433,9 @@ export class Transaction extends StoredRequest implements Stored {
   }
 
   /** Records that another peer has responded to the caller, so the call may be ringing at its instance although no response arrives here. */
-  respondedElsewhere(): void {
-    this.#mayRingElsewhere = this.destination.hasMoved !== undefined && !this.#hasFailedOver;
+  foundResponse(): void {
+    if (this.destination.hasMoved === undefined || this.#hasFailedOver) return;
+    this.#hiddenAtResponse = this.#tools.options.presence.hiddenPeers();
   }
 
   /** Ends a mere copy after a response to another peer. If that peer has moved the call, the first instance may still respond here. */
@@ -896,8 +901,10 @@ export class Transaction extends StoredRequest implements Stored {
 
   /** Whether a claim may have missed the peer that has responded to the caller. A second attempt would duplicate that call. */
   #mayRingOutOfReach(silentPeers: readonly string[] = []): boolean {
-    if (!this.#mayRingElsewhere) return false;
-    return silentPeers.length > 0 || this.#tools.options.peer.hasHiddenPeers();
+    const before = this.#hiddenAtResponse;
+    if (before === undefined) return false;
+    const missed = [...silentPeers, ...this.#tools.options.presence.hiddenPeers()];
+    return missed.some((peer) => !before.includes(peer));
   }
 
   /**
