@@ -118,6 +118,9 @@ const repairedReport = {
   repairs: outcomes.map((outcome) => ({ ...repair, outcome })),
 };
 
+/** The routes in a report have marked a failover since 0.7.0. */
+const failover = { atMs: 1_800_000_000_000, instance: 'p3', reason: 'fallback', isFailover: true };
+
 export const requests = {
   ...recorded,
   'GET /trace': [
@@ -128,6 +131,7 @@ export const requests = {
     ...recorded['POST /log-reports'],
     { content: { log: 'calls', reports: [repairedReport] }, reply: true },
     { content: { log: 'calls', reports: [{ ...logged, login: 'acme' }] }, reply: true },
+    { content: { log: 'calls', reports: [{ ...logged, routes: [failover] }] }, reply: true },
   ],
   'POST /report': [
     ...reports,
