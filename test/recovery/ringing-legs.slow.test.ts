@@ -104,6 +104,9 @@ type Rig = Awaited<ReturnType<typeof ringing>>;
 
 function assertEnded({ call, leg, seen }: Rig): void {
   assert.deepEqual([call.status, leg.endedBy], [500, 'cancel']);
+  const tagsOf = (status: number) =>
+    seen.flatMap((it) => (it.status === status ? it.tag('to') : []));
+  assert.ok(!tagsOf(180).includes(tagsOf(500)[0]), 'the ACK of the 500 would fit the dialog');
   const { message, tag } = leg.invite!;
   const acks = seen.filter((it) => it.method === 'ACK' && it.tag('to') === tag);
   assert.ok(

@@ -59,6 +59,11 @@ describe('calls through a module whose instances die between any two hops', () =
     assert.deepEqual((await runSessions(50, { disturbance: 'partition' })).faults, []);
   });
 
+  it('end if the other side of a partition rejects a call that the module has just answered', async () => {
+    // With this seed, the 200 is lost, and the ACK of the other side's 500 reaches the module.
+    assert.deepEqual((await runSessions(74, { disturbance: 'partition' })).faults, []);
+  });
+
   it('are cut where nobody keeps the copies', async () => {
     let cut = 0;
     for (let seed = 1; seed <= 20; seed++) {

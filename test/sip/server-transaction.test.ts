@@ -350,6 +350,13 @@ describe('an accepted INVITE', () => {
     assert.deepEqual(bench.takeEvents(), ['deliver ACK']);
   });
 
+  it("repeats its 2xx after the ACK of a proxy's rejection", () => {
+    const bench = invited(200);
+    bench.receive(request({ method: 'ACK', toTag: 'proxy' }));
+    bench.advance(500);
+    assert.deepEqual(bench.take(), ['0:200', '500:200']);
+  });
+
   it('refuses a second final answer', () => {
     const bench = invited(200);
     assert.throws(() => {

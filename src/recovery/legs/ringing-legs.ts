@@ -5,8 +5,9 @@ import { OldestFirstMap } from '../../base/oldest-first-map.ts';
 import { Timer } from '../../base/timer.ts';
 import { featureLevels } from '../../cluster/features.ts';
 import { hashedShardOf, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
-import type { SipMessage } from '../../sip/index.ts';
+import { Edits, HeaderId, messageOf, type SipMessage } from '../../sip/index.ts';
 import { recoveryLimits } from '../limits.ts';
+import { withTag } from '../messages.ts';
 import { cancelOf, rejectionOf } from '../unanswered-calls.ts';
 import { incomingKey, outgoingKey, type EndedLegs } from './ended-legs.ts';
 
@@ -85,7 +86,7 @@ export class RingingLegs {
     if (status >= 200) return this.#delete(() => incomingKey(message));
     const key = isRequest ? outgoingKey(message) : incomingKey(message);
     if (this.#own.has(key)) return;
-    const ending = isRequest ? cancelOf(message) : rejectionOf(message);
+    const ending = isRequest ? cancelOf(message) : rejectionOf(withoutToTag(message));
     if (ending === undefined) return;
     if (ending.length > recoveryLimits.dialogBytesMax)
       return counters.count('recovery_limits', 'dialog');
@@ -161,4 +162,13 @@ export class RingingLegs {
       if (--left === 0) return;
     }
   }
+}
+
+/** The 500 needs a To tag of its own. A module that is only cut off would otherwise take its ACK for that of a 200 (RFC 3261 section 12.2.2). */
+function withoutToTag(provisional: SipMessage): SipMessage {
+  if (provisional.toTag === undefined) return provisional;
+  const [edits, line] = [new Edits(provisional), provisional.line(HeaderId.to)];
+  const to = withTag(provisional.first(HeaderId.to));
+  edits.replace(provisional.valueStart(line), provisional.valueEnd(line), to);
+  return messageOf(edits.toBuffer());
 }
