@@ -100,7 +100,7 @@ export class UnansweredCalls {
   }
 }
 
-/** Returns the 500 that follows a provisional response. It needs a To tag of its own only after a 100. */
+/** Returns the 500 that follows a provisional response. It keeps the To tag of that response, if there is one. */
 export function rejectionOf(provisional: SipMessage): string {
   const parts = { status: 500, reason: 'Server Lost', toTag: 'lost', headers: [lossReason] };
   return buildResponse(provisional, parts).toString('latin1');

@@ -398,10 +398,13 @@ export class ServerTransactions {
   #acknowledged(message: SipMessage, via: Via): Entry | undefined {
     const { toTag } = message;
     const byBranch = this.#byKey.get(this.#keyOf(message, via, 'INVITE'));
-    // After a 2xx, an ACK with this branch and another To tag is for a proxy's rejection (RFC 3261 section 17.1.1.3).
-    const needsDialog = byBranch?.acknowledgementKey !== undefined && toTag !== undefined;
+    // After a 2xx, an ACK with the INVITE's branch and another To tag is for a proxy's rejection (RFC 3261 section 17.1.1.3).
+    const isForProxy =
+      byBranch?.acknowledgementKey !== undefined &&
+      toTag !== undefined &&
+      toTag.toLowerCase() !== byBranch.toTag.toLowerCase();
     const fitsBranch = hasMagicCookie(via) || toTag === byBranch?.response?.toTag;
-    if (byBranch !== undefined && fitsBranch && !needsDialog) return byBranch;
+    if (byBranch !== undefined && fitsBranch && !isForProxy) return byBranch;
     return this.#byAcknowledgement.get(acknowledgementKey(message, toTag ?? ''));
   }
 

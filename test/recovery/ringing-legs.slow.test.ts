@@ -224,6 +224,18 @@ describe('The ringing legs of a module', () => {
       assert.deepEqual([call.status, rig.leg.state, rig.endings()], [200, 'established', 0]);
     });
 
+  it('include a re-INVITE, whose 500 keeps the To tag of its dialog', async () => {
+    const rig = await ringing({ behaviour: { ringMs: 1_100 } });
+    await rig.time.run(1_000);
+    for (const gateway of rig.gateways) gateway.admits = () => false;
+    [...rig.call.dialogs.values()][0]!.send('INVITE', [], () => undefined);
+    await rig.time.run(1_000);
+    deaths.crash(rig);
+    await rig.time.run(8_000);
+    const rejection = rig.seen.find(({ status }) => status === 500);
+    assert.equal(rejection?.tag('to'), rig.call.response!.tag('to'));
+  });
+
   it('hang up a callee whose 200 precedes the CANCEL', async () => {
     const rig = await ringing({ behaviour: { ringMs: 2_000 } });
     deaths.crash(rig);

@@ -86,7 +86,7 @@ export class RingingLegs {
     if (status >= 200) return this.#delete(() => incomingKey(message));
     const key = isRequest ? outgoingKey(message) : incomingKey(message);
     if (this.#own.has(key)) return;
-    const ending = isRequest ? cancelOf(message) : rejectionOf(withoutToTag(message));
+    const ending = isRequest ? cancelOf(message) : rejectionOf(withoutEarlyTag(message));
     if (ending === undefined) return;
     if (ending.length > recoveryLimits.dialogBytesMax)
       return counters.count('recovery_limits', 'dialog');
@@ -164,9 +164,12 @@ export class RingingLegs {
   }
 }
 
-/** The 500 needs a To tag of its own. A module that is only cut off would otherwise take its ACK for that of a 200 (RFC 3261 section 12.2.2). */
-function withoutToTag(provisional: SipMessage): SipMessage {
-  if (provisional.toTag === undefined) return provisional;
+/**
+ * Removes the To tag of an early dialog, so that the 500 gets its own. A module that is only cut off would otherwise take the ACK
+ * of the 500 for that of its 200. A 100 has only the tag of a re-INVITE, which the 500 must keep (RFC 3261 section 8.2.6.2).
+ */
+function withoutEarlyTag(provisional: SipMessage): SipMessage {
+  if (provisional.status === 100) return provisional;
   const [edits, line] = [new Edits(provisional), provisional.line(HeaderId.to)];
   const to = withTag(provisional.first(HeaderId.to));
   edits.replace(provisional.valueStart(line), provisional.valueEnd(line), to);
