@@ -107,6 +107,46 @@ describe('a peer with the first copy of an INVITE whose responses pass another p
       assert.equal(called().length, 2);
     });
 
+  it('fails the call over if that peer has lost power', () => {
+    const { site, clock, called } = hungAfterResponse();
+    site.kill('p2', 'host');
+    clock.run(5_000);
+    assert.equal(called().length, 2);
+  });
+
+  it('does not fail the call over during or after a short partition', () => {
+    const { site, clock, called } = hungAfterResponse();
+    site.cluster.divide(['p1'], 2_000, 3_000);
+    clock.run(60_000);
+    assert.equal(called().length, 1);
+  });
+
+  it('fails the call over if the host of that peer and of its sidecar server has lost power', () => {
+    const site = new Site({
+      ...{ seed: 97, peers: 3, remoteServers: 0, serverTransport: 'UDP' },
+      ...{ publicSpread: 'floating', serverSpread: 'fixed' },
+      rules: { kind: 'rule', sipKey: () => null, httpKey: () => null },
+    });
+    const { clock, running } = site.cluster;
+    const probePort = (_: unknown, done: (cause: string) => void) =>
+      clock.after(2_000, () => done('no response'));
+    for (const { core } of running) Object.assign(core.world, { probePort });
+    const servers = [...site.servers.values()];
+    for (const server of servers) {
+      server.admits = () => false;
+      server.behaviour = () => ({ ringMs: 4_000 });
+    }
+    const call = site.client('phone', 'UDP').call('sip:100@example.com');
+    clock.run(100);
+    for (const server of servers) server.admits = () => true;
+    site.moveAddresses();
+    clock.run(1_100);
+    assert.equal(site.servers.get('p2')!.received.length, 1);
+    site.kill('p2', 'host');
+    clock.run(9_000);
+    assert.equal(call.status, 200);
+  });
+
   it('fails the call over if that peer has lost power, and the caller has missed the responses', () => {
     const { site, clock, called } = hungAfterResponse({ phoneAdmits: false });
     site.kill('p2', 'host');

@@ -1,5 +1,6 @@
 import { own } from '../../base/bounded-cache.ts';
 import type { Reservation } from '../../base/source-quota.ts';
+import { peersOf } from '../../cluster/view/index.ts';
 import {
   attemptParameter,
   buildResponse,
@@ -59,8 +60,8 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  *   cluster that was only slow becomes the running attempt again if it responds before its successor. So does the silent
  *   instance of a routing key if the other instances reject the call.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
- *   this peer yields: it begins no further attempt, and only ends its own. It also yields if another peer has responded to
- *   the caller and the claim may not have reached that peer.
+ *   this peer yields: it begins no further attempt, and only ends its own. It repeats a claim that may have missed a peer
+ *   which has responded to the caller.
  * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180 or after 32 s.
  */
 type State = 'calling' | 'proceeding' | 'completed';
@@ -890,7 +891,11 @@ export class Transaction extends StoredRequest implements Stored {
   #leaveSilent(isOurs: boolean, silentPeers?: readonly string[]): void {
     const { destination } = this;
     if (this.#isCancelled || this.#hasYielded || this.#isAnswered) return;
-    if (!isOurs || this.#mayRingOutOfReach(silentPeers)) return this.#yield();
+    if (!isOurs) return this.#yield();
+    if (this.#mayRingOutOfReach(silentPeers)) {
+      this.#failOverAtMs = this.#nowMs + forwardingLimits.silenceCheckMs;
+      return this.#schedule();
+    }
     // If the relaying peer has missed the query, the target may never have received the request.
     const isUnconfirmed =
       destination.isPinned && destination.isUnresponsive?.(silentPeers) === false;
@@ -899,12 +904,16 @@ export class Transaction extends StoredRequest implements Stored {
     else destination.failOver(this.request(), 'silence');
   }
 
-  /** Whether a claim may have missed the peer that has responded to the caller. A second attempt would duplicate that call. */
+  /**
+   * Whether a claim may have missed the peer that has responded to the caller, so that a second attempt could duplicate the
+   * call. A peer that gossip has declared dead no longer counts, because nobody else would fail its call over.
+   */
   #mayRingOutOfReach(silentPeers: readonly string[] = []): boolean {
     const before = this.#hiddenAtResponse;
     if (before === undefined) return false;
-    const missed = [...silentPeers, ...this.#tools.options.presence.hiddenPeers()];
-    return missed.some((peer) => !before.includes(peer));
+    const { presence, view } = this.#tools.options;
+    const missed = [...silentPeers, ...presence.hiddenPeers()];
+    return peersOf(view()).some((peer) => missed.includes(peer) && !before.includes(peer));
   }
 
   /**
