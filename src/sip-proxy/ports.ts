@@ -136,7 +136,6 @@ export interface PipelineOptions {
     | 'latestLinkTo'
     | 'waitsForSip'
     | 'silenceOf'
-    | 'hiddenPeers'
   >;
 
   /** The instance of each transaction that this peer has routed or holds a directory entry for. */

@@ -62,21 +62,22 @@ describe('two peers with copies of an INVITE that query each other at once', () 
 
 describe('a peer with the first copy of an INVITE whose responses pass another peer', () => {
   /** The server responds to the second copy, and then hangs. */
-  function hungAfterResponse({ phoneAdmits = true, hasDeadHost = false } = {}) {
+  function hungAfterResponse({ phoneAdmits = true, hasKey = false } = {}) {
     const site = new Site({
-      ...{ seed: 1, peers: hasDeadHost ? 3 : 2, remoteServers: 2, serverTransport: 'UDP' },
+      ...{ seed: 1, peers: 2, remoteServers: 2, serverTransport: 'UDP' },
       ...{ publicSpread: 'floating', serverSpread: 'fixed' },
+      rules: {
+        kind: 'rule',
+        sipKey: (message) => (hasKey && message.header('To')?.includes('room') ? 'room' : null),
+        httpKey: () => null,
+      },
     });
     const { clock } = site.cluster;
-    if (hasDeadHost) {
-      site.kill('p3', 'host');
-      clock.run(10_000);
-    }
     const servers = [...site.servers.values()];
     const phone = site.client('phone', 'UDP');
     phone.admits = () => phoneAdmits;
     for (const server of servers) server.admits = () => false;
-    const { callId } = phone.call('sip:100@example.com');
+    const { callId } = phone.call('sip:room@example.com');
     const called = () =>
       servers.filter(({ received }) => received.some((it) => it.callId === callId));
     clock.run(100);
@@ -92,36 +93,32 @@ describe('a peer with the first copy of an INVITE whose responses pass another p
     return { site, clock, called };
   }
 
-  it('does not fail the call over if that peer has since been cut off', () => {
-    const { site, clock, called } = hungAfterResponse();
+  it('keeps a call with a routing key at its server if that peer has since been cut off', () => {
+    const { site, clock, called } = hungAfterResponse({ hasKey: true });
     site.cluster.cut('p1', 'p2');
     clock.run(15_000);
     assert.equal(called().length, 1);
   });
 
-  for (const hasDeadHost of [false, true])
-    it(`fails the call over if that peer has exited${hasDeadHost ? ', although a third host has long been dead' : ''}`, () => {
-      const { site, clock, called } = hungAfterResponse({ hasDeadHost });
-      site.kill('p2', 'process');
-      clock.run(15_000);
-      assert.equal(called().length, 2);
-    });
-
-  it('fails the call over if that peer has lost power', () => {
-    const { site, clock, called } = hungAfterResponse();
-    site.kill('p2', 'host');
-    clock.run(5_000);
-    assert.equal(called().length, 2);
-  });
-
-  it('does not fail the call over during or after a short partition', () => {
-    const { site, clock, called } = hungAfterResponse();
-    site.cluster.divide(['p1'], 2_000, 3_000);
+  it('keeps a call with a routing key at its server during and after a partition', () => {
+    const { site, clock, called } = hungAfterResponse({ hasKey: true });
+    site.cluster.divide(['p1'], 15_000, 3_000);
     clock.run(60_000);
     assert.equal(called().length, 1);
   });
 
-  it('fails the call over if the host of that peer and of its sidecar server has lost power', () => {
+  for (const [fault, what] of [
+    ['exited', 'process'],
+    ['lost power', 'host'],
+  ] as const)
+    it(`fails a call without a routing key over if that peer has ${fault}`, () => {
+      const { site, clock, called } = hungAfterResponse();
+      site.kill('p2', what);
+      clock.run(3_000);
+      assert.equal(called().length, 2);
+    });
+
+  it('fails a call without a routing key over if that peer has lost power together with its sidecar server', () => {
     const site = new Site({
       ...{ seed: 97, peers: 3, remoteServers: 0, serverTransport: 'UDP' },
       ...{ publicSpread: 'floating', serverSpread: 'fixed' },
@@ -147,8 +144,8 @@ describe('a peer with the first copy of an INVITE whose responses pass another p
     assert.equal(call.status, 200);
   });
 
-  it('fails the call over if that peer has lost power, and the caller has missed the responses', () => {
-    const { site, clock, called } = hungAfterResponse({ phoneAdmits: false });
+  it('fails a call with a routing key over if that peer has lost power, and the caller has missed the responses', () => {
+    const { site, clock, called } = hungAfterResponse({ phoneAdmits: false, hasKey: true });
     site.kill('p2', 'host');
     clock.run(15_000);
     assert.equal(called().length, 2);

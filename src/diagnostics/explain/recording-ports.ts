@@ -31,7 +31,6 @@ export function dryPresence({ isSilent }: Surroundings): PipelineOptions['presen
     awaitDetour: () => false,
     latestLinkTo: () => 0,
     silenceOf: () => 'none',
-    hiddenPeers: () => [],
     waitsForSip: isSilent,
   };
 }

@@ -48,6 +48,8 @@ export interface Destination {
   ): boolean;
   /** Whether another call has taken the routing key elsewhere, so that this one must follow it. */
   hasLostKey?(): boolean;
+  /** Whether a routing key from a rule has decided the instance of this or an earlier attempt. */
+  readonly hadKey?: boolean;
   /** Whether its routing key keeps the request from failing over at the moment. */
   readonly isBound?: boolean;
   /**

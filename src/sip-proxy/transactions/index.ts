@@ -88,13 +88,13 @@ export class Transactions {
     const ringing = (this.#ringing = new RingingCalls(options.now));
     const track = this.track.bind(this);
     const abandon = this.#abandon.bind(this);
-    const foundResponse = (name: string): void => store.named(name)?.foundResponse();
+    const yieldIfCopy = (name: string): void => store.named(name)?.yieldIfCopy();
     this.#silentCalls = new SilentCalls(options, {
       ...host,
       history,
       peers,
       abandon,
-      foundResponse,
+      yieldIfCopy,
     });
     const responded = this.#silentCalls.responded.bind(this.#silentCalls);
     this.#tools = { ...host, options, store, history, own, peers, ringing, track, responded };

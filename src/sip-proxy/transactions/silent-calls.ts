@@ -39,8 +39,8 @@ export interface SilentCallTools {
   readonly peers: PeerQueries;
   /** Rejects a call, and cancels it if its destination responds later. */
   readonly abandon: (request: SipRequest, rejection: Rejection) => void;
-  /** Tells the transaction of an INVITE that another peer has forwarded a response to the caller, or has forwarded the caller's CANCEL. */
-  readonly foundResponse: (name: string) => void;
+  /** Tells the transaction of an INVITE that a response to it, or its CANCEL, has passed another peer. */
+  readonly yieldIfCopy: (name: string) => void;
   /** Runs a request through the stages again, beginning with {@link SilentCalls.request}. */
   readonly retransmit: (request: SipRequest) => void;
   readonly guard: (step: () => void) => void;
@@ -287,7 +287,7 @@ export class SilentCalls {
   #step(call: SilentCall, hasResponded: boolean, isCertain: boolean): void {
     if (this.#calls.get(call.name) !== call) return;
     if (hasResponded) {
-      this.#tools.foundResponse(call.name);
+      this.#tools.yieldIfCopy(call.name);
       return this.#settle(call.name);
     }
     const isUdp = call.request.arrival.transport === 'UDP';

@@ -1,6 +1,5 @@
 import { own } from '../../base/bounded-cache.ts';
 import type { Reservation } from '../../base/source-quota.ts';
-import { peersOf } from '../../cluster/view/index.ts';
 import {
   attemptParameter,
   buildResponse,
@@ -60,8 +59,8 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  *   cluster that was only slow becomes the running attempt again if it responds before its successor. So does the silent
  *   instance of a routing key if the other instances reject the call.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
- *   this peer yields: it begins no further attempt, and only ends its own. It repeats a claim that may have missed a peer
- *   which has responded to the caller.
+ *   this peer yields: it begins no further attempt, and only ends its own. A silent copy with a routing key yields as soon
+ *   as `silent-calls.ts` finds a response at another peer.
  * - A transaction with nothing left to repeat, acknowledge or cancel is deleted early, as an ordinary call's is at its 180 or after 32 s.
  */
 type State = 'calling' | 'proceeding' | 'completed';
@@ -126,11 +125,6 @@ export class Transaction extends StoredRequest implements Stored {
   /** Whether this peer's claim for a silent attempt is open. It may yield to another claim meanwhile. */
   #isClaiming = false;
   #hasYielded = false;
-  /**
-   * The peers that were out of reach when another peer reported a response to the first attempt. It is undefined without
-   * such a report, and once the caller has retransmitted.
-   */
-  #hiddenAtResponse: readonly string[] | undefined;
 
   #finalStatus = 0;
   /** The final response as it was received, if the peer may have to repeat it. */
@@ -286,7 +280,6 @@ export class Transaction extends StoredRequest implements Stored {
     } else {
       this.#probeIfSilent();
       this.#hasYielded = false;
-      this.#hiddenAtResponse = undefined;
       this.#running = attemptAt(destination);
       this.#attempts.push(this.#running);
     }
@@ -339,7 +332,6 @@ export class Transaction extends StoredRequest implements Stored {
     const { method } = request.message;
     if (method === 'ACK') return this.#absorbsAck(request);
     if (method === 'CANCEL') return this.#absorbsCancel(request);
-    this.#hiddenAtResponse = undefined;
     if (this.#isOpen && this.#isEnded) {
       this.#cancelInsteadOfInvite();
       return true;
@@ -433,10 +425,12 @@ export class Transaction extends StoredRequest implements Stored {
     return false;
   }
 
-  /** Records that another peer has responded to the caller, so the call may be ringing at its instance although no response arrives here. */
-  foundResponse(): void {
-    if (this.destination.hasMoved === undefined || this.#hasFailedOver) return;
-    this.#hiddenAtResponse = this.#tools.options.presence.hiddenPeers();
+  /**
+   * Keeps a silent copy with a routing key at its instance after the caller has had a response through another peer. A
+   * later claim may miss that peer, and a failover would then take the routing key away from a live call.
+   */
+  yieldIfCopy(): void {
+    if (this.destination.hadKey === true && this.isSilent && !this.#hasFailedOver) this.#yield();
   }
 
   /** Ends a mere copy after a response to another peer. If that peer has moved the call, the first instance may still respond here. */
@@ -892,28 +886,12 @@ export class Transaction extends StoredRequest implements Stored {
     const { destination } = this;
     if (this.#isCancelled || this.#hasYielded || this.#isAnswered) return;
     if (!isOurs) return this.#yield();
-    if (this.#mayRingOutOfReach(silentPeers)) {
-      this.#failOverAtMs = this.#nowMs + forwardingLimits.silenceCheckMs;
-      return this.#schedule();
-    }
     // If the relaying peer has missed the query, the target may never have received the request.
     const isUnconfirmed =
       destination.isPinned && destination.isUnresponsive?.(silentPeers) === false;
     // A retransmission during the claim has replaced the destination, which may be bound again.
     if (isUnconfirmed || destination.isBound === true) this.#checkSilence(this.#nowMs);
     else destination.failOver(this.request(), 'silence');
-  }
-
-  /**
-   * Whether a claim may have missed the peer that has responded to the caller, so that a second attempt could duplicate the
-   * call. A peer that gossip has declared dead no longer counts, because nobody else would fail its call over.
-   */
-  #mayRingOutOfReach(silentPeers: readonly string[] = []): boolean {
-    const before = this.#hiddenAtResponse;
-    if (before === undefined) return false;
-    const { presence, view } = this.#tools.options;
-    const missed = [...silentPeers, ...presence.hiddenPeers()];
-    return peersOf(view()).some((peer) => missed.includes(peer) && !before.includes(peer));
   }
 
   /**
