@@ -39,7 +39,7 @@ export interface SilentCallTools {
   readonly peers: PeerQueries;
   /** Rejects a call, and cancels it if its destination responds later. */
   readonly abandon: (request: SipRequest, rejection: Rejection) => void;
-  /** Tells the transaction of an INVITE that a response to it, or its CANCEL, has passed another peer. */
+  /** Reports to the transaction of an INVITE that a response to it, or its CANCEL, has passed another peer. */
   readonly yieldIfCopy: (name: string) => void;
   /** Runs a request through the stages again, beginning with {@link SilentCalls.request}. */
   readonly retransmit: (request: SipRequest) => void;

@@ -426,8 +426,8 @@ export class Transaction extends StoredRequest implements Stored {
   }
 
   /**
-   * Keeps a silent copy with a routing key at its instance after the caller has had a response through another peer. A
-   * later claim may miss that peer, and a failover would then take the routing key away from a live call.
+   * Keeps a silent copy with a routing key at its instance once a response has passed another peer, until the caller
+   * retransmits. A later claim may miss that peer, and a failover would then take the routing key away from a live call.
    */
   yieldIfCopy(): void {
     if (this.destination.hadKey === true && this.isSilent && !this.#hasFailedOver) this.#yield();
