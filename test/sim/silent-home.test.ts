@@ -228,3 +228,14 @@ for (const transport of ['UDP', 'TCP'] as const)
         assert.deepEqual([call.status, scene.legsOf(call).length], [503, 3]);
       });
     });
+
+describe('an emergency call with a routing key whose server sends only 100 Trying', () => {
+  for (const transport of ['UDP', 'TCP'] as const)
+    it(`is not cancelled there after progressMs over ${transport}`, () => {
+      const scene = new Scene(transport, { config: { sip: { failover: { progressMs: 2_000 } } } });
+      scene.home.behaviour = () => ({ delayMs: 9_000, ringMs: 100 });
+      scene.call('112');
+      scene.run(10_000);
+      scene.assertAnsweredAtHome();
+    });
+});

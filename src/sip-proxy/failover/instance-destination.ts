@@ -232,6 +232,8 @@ export class InstanceDestination implements Destination {
     // The 487 of a call that the peer cancels does not show that the instance accepts calls.
     if (cause === 'no-progress') this.#isSettled = true;
     if (cause === 'key-moved' ? isEmergencyCall(request) : this.isBound) return false;
+    // The server may already be calling the emergency services, and the next one may reject the call.
+    if (cause === 'no-progress' && this.hadKey && isEmergencyCall(request)) return false;
     const home = rejection === undefined ? undefined : this.#silentHome(request);
     const mayGoOn = cause === 'key-moved' || !this.#isLastAttempt;
     const candidates = (mayGoOn ? this.#candidates(cause) : none).filter(
