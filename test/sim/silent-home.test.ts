@@ -238,4 +238,18 @@ describe('an emergency call with a routing key whose server sends only 100 Tryin
       scene.run(10_000);
       scene.assertAnsweredAtHome();
     });
+
+  it('leaves a second server after progressMs', () => {
+    const config = { sip: { failover: { progressMs: 2_000 } } };
+    const scene = new Scene('UDP', { config });
+    const behaviours = [{ rejection: 503 }, { delayMs: 60_000 }, { ringMs: 100 }];
+    for (const server of scene.site.servers.values()) {
+      let behaviour: (typeof behaviours)[number] | undefined;
+      server.behaviour = (_, { method }) =>
+        method === 'INVITE' ? (behaviour ??= behaviours.shift()!) : {};
+    }
+    scene.call('112');
+    scene.run(3_000);
+    assert.deepEqual([scene.statuses, behaviours], [[200], []]);
+  });
 });

@@ -231,9 +231,7 @@ export class InstanceDestination implements Destination {
     const { windows, counters } = this.#tools.options;
     // The 487 of a call that the peer cancels does not show that the instance accepts calls.
     if (cause === 'no-progress') this.#isSettled = true;
-    if (cause === 'key-moved' ? isEmergencyCall(request) : this.isBound) return false;
-    // The server may already be calling the emergency services, and the next one may reject the call.
-    if (cause === 'no-progress' && this.hadKey && isEmergencyCall(request)) return false;
+    if (this.#mustStay(request, cause)) return false;
     const home = rejection === undefined ? undefined : this.#silentHome(request);
     const mayGoOn = cause === 'key-moved' || !this.#isLastAttempt;
     const candidates = (mayGoOn ? this.#candidates(cause) : none).filter(
@@ -246,6 +244,14 @@ export class InstanceDestination implements Destination {
     return (
       home !== undefined && this.#moveTo(home, request, { isRetry: false, takesDetour: false })
     );
+  }
+
+  #mustStay(request: SipRequest, cause: FailoverCause): boolean {
+    if (cause === 'key-moved') return isEmergencyCall(request);
+    if (this.isBound) return true;
+    // The server of the routing key may already be calling the emergency services, and the next one may reject the call.
+    const isAtHome = this.hadKey && (this.rejectedBy.length === 0 || this.isReturn);
+    return cause === 'no-progress' && isAtHome && isEmergencyCall(request);
   }
 
   /**
