@@ -208,7 +208,9 @@ export function outcomeOf(history: History): Promise<Outcome> {
 /** Removes each fault in turn without which a violation of one kind remains. */
 export async function shrink(failed: Outcome, kind: ViolationKind): Promise<Outcome> {
   let least = failed;
-  for (const fault of failed.history.faults) {
+  // A layout of `init` plans its calls around its only fault.
+  const removable = failed.history.layout === undefined ? failed.history.faults : [];
+  for (const fault of removable) {
     const faults = least.history.faults.filter((it) => it !== fault);
     const outcome = await outcomeOf({ ...least.history, faults });
     if (outcome.violations.some((it) => it.kind === kind)) least = outcome;
