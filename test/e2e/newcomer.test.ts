@@ -43,7 +43,8 @@ describe('A peer that starts while another is not there', () => {
         ...{ scenario: 'call', target: spray.address },
         args: ['-r', '100', '-m', String(calls), '-d', '8000'],
       });
-      await asked(() => servers[0].calls + servers[1].calls === calls);
+      // If a peer is slow, an INVITE and its retransmission can reach both servers.
+      await asked(() => new Set(servers.flatMap(({ callIds }) => callIds)).size === calls);
       assert.ok(servers[1].calls > 0, 'the server of the lost peer has calls');
       spray.remove(lost.sip.udp);
       if (state === 'suspect') process.kill(lost.pid, 'SIGSTOP');

@@ -28,7 +28,11 @@ export class CallServer {
     return this.#calls.size;
   }
 
-  /** Those of them whose answer has reached the caller. */
+  get callIds(): string[] {
+    return [...this.#calls.keys()];
+  }
+
+  /** The number of calls whose answer has reached the caller. */
   get acknowledged(): number {
     return [...this.#calls.values()].filter(({ isAcknowledged }) => isAcknowledged).length;
   }
