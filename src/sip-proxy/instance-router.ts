@@ -140,16 +140,13 @@ export class InstanceRouter {
 
   /**
    * Delays a response that an embedded module sends during a delivery, until the INVITE's transaction is recorded. Also
-   * delays a rejection until it is known whether its call may fail over.
+   * delays a response until it is known whether its call may fail over or return.
    */
   delays(response: SipResponse): boolean {
     this.#earlyResponses?.push(response);
     if (this.#earlyResponses !== undefined) return true;
     const { transactions, resumeResponse } = this.#tools;
-    return (
-      response.message.status >= 300 &&
-      transactions.delaysRejection(response.message, () => resumeResponse(response))
-    );
+    return transactions.delays(response.message, () => resumeResponse(response));
   }
 
   /**

@@ -136,6 +136,8 @@ export interface PipelineOptions {
     | 'latestLinkTo'
     | 'waitsForSip'
     | 'silenceOf'
+    | 'isInMinority'
+    | 'awayPeers'
   >;
 
   /** The instance of each transaction that this peer has routed or holds a directory entry for. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, mock } from 'node:test';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, Dialog, StrictAgent } from './site/strict-agent.ts';
 
@@ -45,6 +45,13 @@ class Scene {
 
   get statuses(): (number | undefined)[] {
     return this.calls.map(({ status }) => status);
+  }
+
+  /** The number of servers that have an established call. */
+  get roomCount(): number {
+    return [...this.site.servers.values()].filter(({ received }) =>
+      received.some(({ state }) => state === 'established'),
+    ).length;
   }
 
   call(user = 'room'): Call {
@@ -148,10 +155,7 @@ for (const transport of ['UDP', 'TCP'] as const)
           scene.run(12_000);
           scene.home.goOn();
           scene.run(1_000);
-          const rooms = [scene.home, ...others].filter(({ received }) =>
-            received.some(({ state }) => state === 'established'),
-          );
-          assert.equal(rooms.length, 1, `after ${delayMs} ms`);
+          assert.equal(scene.roomCount, 1, `after ${delayMs} ms`);
         }
       });
 
@@ -251,5 +255,96 @@ describe('an emergency call with a routing key whose server sends only 100 Tryin
     scene.call('112');
     scene.run(3_000);
     assert.deepEqual([scene.statuses, behaviours], [[200], []]);
+  });
+});
+
+for (const transport of ['UDP', 'TCP'] as const)
+  for (const remoteServers of [0, 3])
+    describe(`a ${transport} call that has left its silent server (${remoteServers} remote servers)`, () => {
+      function frozen(ofOthers: () => object): Scene {
+        const scene = new Scene(transport, { serverTransport: transport, remoteServers });
+        for (const server of scene.site.servers.values())
+          if (server !== scene.home)
+            server.behaviour = (_, { method }) => (method === 'INVITE' ? ofOthers() : {});
+        scene.home.standStill();
+        return scene;
+      }
+
+      function resumeAfter(scene: Scene, pauseMs: number): void {
+        scene.run(pauseMs);
+        scene.home.goOn();
+        scene.run(1_000);
+      }
+
+      for (const user of ['room', '112'])
+        for (const [fault, behaviour] of [
+          ['sends only 100 Trying', { delayMs: 1e7 }],
+          ['ignores it', { isSilent: true }],
+        ] as const)
+          it(`returns when that server resumes, if the next one ${fault} (${user})`, () => {
+            const ofOthers = mock.fn(() => behaviour);
+            const scene = frozen(ofOthers);
+            scene.call(user);
+            resumeAfter(scene, 12_000);
+            assert.ok(ofOthers.mock.callCount() > 0);
+            scene.call();
+            scene.run(1_000);
+            scene.assertAnsweredAtHome();
+          });
+
+      it('stays at the next server once it rings there', () => {
+        const scene = frozen(() => ({ ringMs: 15_000 }));
+        const call = scene.call();
+        resumeAfter(scene, 12_000);
+        scene.run(10_000);
+        assert.equal(call.status, 200);
+        assert.equal(scene.roomCount, 1);
+        assert.ok(scene.home.received.every(({ state }) => state === 'ended'));
+      });
+
+      it('meets a second caller at one server, whenever that caller comes', () => {
+        for (const delayMs of [0, 1_000, 2_400, 3_000, 3_990, 4_000]) {
+          const scene = frozen(() => ({ delayMs: 6_000, ringMs: 100 }));
+          scene.call();
+          scene.run(delayMs);
+          scene.call();
+          resumeAfter(scene, 4_000 - delayMs);
+          scene.run(12_000);
+          assert.deepEqual([scene.statuses, scene.roomCount], [[200, 200], 1], `${delayMs} ms`);
+        }
+      });
+
+      it('meets a caller who enters at another peer after it has rung for a long time', () => {
+        const scene = frozen(() => ({ ringMs: 15_000 }));
+        scene.call();
+        scene.run(12_000);
+        scene.site.moveAddresses();
+        scene.call();
+        resumeAfter(scene, 10);
+        scene.run(20_000);
+        assert.deepEqual([scene.statuses, scene.roomCount], [[200, 200], 1]);
+      });
+    });
+
+describe('a call with a routing key whose server hangs after it has rung through another peer', () => {
+  it('stays at that server while the link between the peers is broken', () => {
+    const scene = new Scene('UDP', { remoteServers: 2 });
+    const { site, home } = scene;
+    for (const server of site.servers.values()) server.behaviour = () => ({ ringMs: 4_000 });
+    // The caller's retransmission enters at the second peer, and the server responds to the first.
+    home.standStill();
+    const call = scene.call();
+    scene.run(100);
+    site.moveAddresses();
+    scene.run(1_100);
+    home.goOn();
+    scene.run(1_000);
+    home.standStill();
+    site.cluster.cut('p1', 'p2');
+    scene.call('another');
+    scene.run(8_000);
+    home.goOn();
+    scene.run(5_000);
+    assert.deepEqual([call.status, scene.legsOf(call).length], [200, 1]);
   });
 });

@@ -351,6 +351,8 @@ export function pipelineOptions(
       latestLinkTo: () => 0,
       silenceOf: () => 'none',
       hiddenPeers: () => [],
+      awayPeers: () => [],
+      isInMinority: () => false,
       waitsForSip: (instance, stake) =>
         ports.isSilent(instance) || (stake === 'session' && ports.expected.has(instance)),
     },

@@ -30,6 +30,8 @@ export function dryPresence({ isSilent }: Surroundings): PipelineOptions['presen
     wayTo: (peer) => peer,
     awaitDetour: () => false,
     latestLinkTo: () => 0,
+    awayPeers: () => [],
+    isInMinority: () => false,
     silenceOf: () => 'none',
     waitsForSip: isSilent,
   };

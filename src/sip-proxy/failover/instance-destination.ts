@@ -241,6 +241,21 @@ export class InstanceDestination implements Destination {
       counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
       return true;
     }
+    return this.#returnTo(home, request);
+  }
+
+  prepareReturn(request: SipRequest, done: () => void): boolean {
+    const home = this.#silentHome(request);
+    return home !== undefined && this.#bond?.bringBack(request, home, done) === true;
+  }
+
+  goBack(request: SipRequest): boolean {
+    // A call that has left its routing key behind has no bond.
+    const mayLeave = this.#bond === undefined || this.#bond.isBack === true;
+    return mayLeave && this.#returnTo(this.#silentHome(request), request);
+  }
+
+  #returnTo(home: string | undefined, request: SipRequest): boolean {
     return (
       home !== undefined && this.#moveTo(home, request, { isRetry: false, takesDetour: false })
     );

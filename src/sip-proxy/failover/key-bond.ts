@@ -18,6 +18,8 @@ interface BondTools {
 export class KeyBond {
   /** An emergency call and that of an idle phone leave `alone`. Any other call leaves `with-key`, so it can go to only one instance. */
   release: 'alone' | 'with-key' | undefined;
+  /** Whether the routing key has gone back to the instance of the first attempt; undefined until that has been tried. */
+  isBack: boolean | undefined;
   readonly #digest: KeyDigest;
   readonly #instance: string;
   readonly #tools: BondTools;
@@ -66,8 +68,16 @@ export class KeyBond {
     return this.#waiting !== undefined;
   }
 
+  /** Tries once to set {@link isBack}, after a move that is under way. It returns and calls back like {@link loosen}. */
+  bringBack(request: SipRequest, home: string, done: () => void): boolean {
+    if (this.#waiting === undefined && this.isBack === undefined)
+      this.#move(request, home, false, (isMoved) => (this.isBack = isMoved));
+    this.#waiting?.push(done);
+    return this.#waiting !== undefined;
+  }
+
   #try(request: SipRequest, to: string | undefined, silence: Silence): void {
-    const { options, keyMoves } = this.#tools;
+    const { options } = this.#tools;
     const { message } = request;
     const [digest, instance] = [this.#digest, this.#instance];
     const isIdle =
@@ -75,10 +85,22 @@ export class KeyBond {
     if (silence === 'down') this.release = 'with-key';
     else if (isIdle || dialsEmergency(request)) this.release = 'alone';
     if (this.release !== undefined || to === undefined) return;
-    const wish = { digest, instance, call: callName(message.callId), isSilent: silence !== 'none' };
-    const waiting: (() => void)[] = (this.#waiting = []);
-    keyMoves.move(wish, to, (isMoved) => {
+    this.#move(request, to, silence !== 'none', (isMoved) => {
       if (isMoved) this.release = 'with-key';
+    });
+  }
+
+  #move(
+    request: SipRequest,
+    to: string,
+    isSilent: boolean,
+    record: (isMoved: boolean) => void,
+  ): void {
+    const call = callName(request.message.callId);
+    const wish = { digest: this.#digest, instance: this.#instance, call, isSilent };
+    const waiting: (() => void)[] = (this.#waiting = []);
+    this.#tools.keyMoves.move(wish, to, (isMoved) => {
+      record(isMoved);
       this.#waiting = undefined;
       for (const done of waiting) done();
     });

@@ -3,7 +3,7 @@ import type { Registration } from '../../affinity/registrations.ts';
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { KeyMoveQuery } from '../../cluster/messages/index.ts';
-import { peersOf } from '../../cluster/view/index.ts';
+import { peersOf, processesOf } from '../../cluster/view/index.ts';
 import { transactionLimits } from '../../sip/limits.ts';
 import type { Searcher } from '../directory/search.ts';
 import { forwardingLimits } from '../limits.ts';
@@ -19,9 +19,10 @@ import type { PipelineOptions } from '../ports.ts';
  * 3. If a call has rung between the two queries, its ingress peer objects, and the move is withdrawn. It is also
  *    withdrawn if the moved call fails, or if the key's phone registers at another instance.
  *
- * If all other instances reject a call that has left a silent instance, the call returns there with its routing key. A call
- * cannot follow the routing key to an instance that it has tried, because a server would take that INVITE for a
- * retransmission. The peers therefore object to a return while another call is away, and to a departure after a return.
+ * A call that has left a silent instance returns there with its routing key if all other instances reject it, or if that
+ * instance responds before the next one rings. A call cannot follow the routing key to an instance that it has tried,
+ * because a server would take that INVITE for a retransmission. The peers therefore object to a return while another call
+ * is away, and to a departure after a return.
  */
 
 /** The wish to take a routing key away from an instance. */
@@ -75,7 +76,9 @@ export class KeyMoves {
       (tracked.settledKeyStateAt(instance, digest) ?? 'unused') !== 'unused';
     // HTTP requests do not follow a move, so a browser may have opened the room after the moved call has ended.
     if (!isSilent && isUsedAt(moved.from) && !isUsedAt(moved.to)) return undefined;
-    const isLasting = isSilent || moved.to === moved.origin;
+    // Another peer may have found the silence, so the move also lasts while the moved call does.
+    const isActive = tracked.keyStateAt(moved.to, digest) === 'active';
+    const isLasting = isSilent || isActive || moved.to === moved.origin;
     const lifeMs = isLasting ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
     return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
       ? moved.to
@@ -186,13 +189,28 @@ export class KeyMoves {
     const { view, ports, tracked } = this.#options;
     if (this.objects(query)) return done(false);
     const others = peersOf(view()).filter((name) => name !== view().self);
-    if (others.length === 0) return done(true);
+    if (others.length === 0) return done(!this.#lacksPeers(query, []));
     if (query.to === '' && !this.#searcher.maySearch(others.length, query.kind)) return done(false);
     ports.query(others, query, (objection, silent = []) =>
       done(
         objection === undefined &&
+          !this.#lacksPeers(query, silent) &&
           tracked.keepersOf(query.instance).some((it) => !silent.includes(it)),
       ),
+    );
+  }
+
+  /**
+   * Whether a silent instance may have responded to a peer that is out of reach. A call can be ringing through that peer,
+   * so only the instance's own peer and those that the majority has declared dead may be missing.
+   */
+  #lacksPeers({ instance, isSilent }: KeyMove, silentPeers: readonly string[]): boolean {
+    const { view, presence } = this.#options;
+    if (!isSilent) return false;
+    const unlinked = presence.awayPeers().filter((it) => peersOf(view()).includes(it));
+    const ownPeers = processesOf(view(), instance);
+    return (
+      presence.isInMinority() || [...silentPeers, ...unlinked].some((it) => !ownPeers.includes(it))
     );
   }
 }

@@ -46,6 +46,13 @@ export interface Destination {
     cause: number | FailoverCause,
     done: () => void,
   ): boolean;
+  /**
+   * Tries to bring the routing key back to the first destination, which has responded after all. Returns true if that waits
+   * for other peers, and then calls `done` later.
+   */
+  prepareReturn?(request: SipRequest, done: () => void): boolean;
+  /** Moves the call back to its first destination. Returns false if its routing key has to stay here. */
+  goBack?(request: SipRequest): boolean;
   /** Whether another call has taken the routing key elsewhere, so that this one must follow it. */
   hasLostKey?(): boolean;
   /** Whether a routing key from a rule has decided the instance of this or an earlier attempt. */

@@ -262,12 +262,12 @@ export class Transactions {
 
   // Responses
 
-  /** Returns true if a rejection must wait for {@link Destination.prepareFailover}, and then calls `resume` later. */
-  delaysRejection(response: SipMessage, resume: () => void): boolean {
+  /** Returns true if a response must wait until it is known whether its call may move, and then calls `resume` later. */
+  delays(response: SipMessage, resume: () => void): boolean {
     const transaction = this.#store.ofResponse(response);
-    if (transaction?.destination.prepareFailover === undefined || !this.#isForUs(response))
-      return false;
-    return transaction.delaysRejection(response, resume);
+    if (transaction?.destination.prepareFailover === undefined) return false;
+    const mayMove = response.status >= 300 || transaction.returnTarget !== undefined;
+    return mayMove && this.#isForUs(response) && transaction.delays(response, resume);
   }
 
   /** Passes a response to its transaction. Returns false if it is to be forwarded. */

@@ -57,7 +57,7 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  * - If a call has failed over to an instance that has failed too, the peer sends the final response.
  * - An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers. However, a target outside the
  *   cluster that was only slow becomes the running attempt again if it responds before its successor. So does the silent
- *   instance of a routing key if the other instances reject the call.
+ *   instance of a routing key if it responds before its successor rings, or if the other instances reject the call.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
  *   this peer yields: it begins no further attempt, and only ends its own. A silent copy with a routing key yields as soon
  *   as `silent-calls.ts` finds a response at another peer.
@@ -125,6 +125,8 @@ export class Transaction extends StoredRequest implements Stored {
   /** Whether this peer's claim for a silent attempt is open. It may yield to another claim meanwhile. */
   #isClaiming = false;
   #hasYielded = false;
+  /** The responses that wait, in their order, until it is known whether the call may return. */
+  #delayed: (() => void)[] | undefined;
 
   #finalStatus = 0;
   /** The final response as it was received, if the peer may have to repeat it. */
@@ -270,6 +272,7 @@ export class Transaction extends StoredRequest implements Stored {
   forwarded(destination: Destination): void {
     if (!this.#isOpen) return;
     if (destination.isReturn === true && this.returnTarget !== undefined) {
+      this.#probeIfSilent();
       this.#running = this.#attempts[0]!;
       this.#running.destination = destination;
     } else if (this.destination.id === destination.id) {
@@ -464,11 +467,34 @@ export class Transaction extends StoredRequest implements Stored {
     return true;
   }
 
-  /** See {@link Destination.prepareFailover}. */
-  delaysRejection(response: SipMessage, resume: () => void): boolean {
-    const isRunning =
-      response.cseqMethod === 'INVITE' && this.#attemptOf(response) === this.#running;
-    return isRunning && this.#preparesFailover(response.status, resume);
+  /** See {@link Destination.prepareFailover} and {@link Destination.prepareReturn}. */
+  delays(response: SipMessage, resume: () => void): boolean {
+    const attempt = this.#attemptOf(response);
+    if (response.cseqMethod !== 'INVITE' || attempt === undefined) return false;
+    // The successor must not ring while its routing key is on the way back.
+    if (this.#delayed?.push(resume) !== undefined) return true;
+    if (!this.#invitesBack(attempt, response.status))
+      return attempt === this.#running && this.#preparesFailover(response.status, resume);
+    const delayed = [resume];
+    const done = (): void => {
+      this.#delayed = undefined;
+      for (const each of delayed) each();
+    };
+    if (this.destination.prepareReturn?.(this.request(), done) === true) this.#delayed = delayed;
+    return this.#delayed !== undefined;
+  }
+
+  /** Whether the silent first destination accepts a call that has left it and does not ring yet. Its successor may stall. */
+  #invitesBack(attempt: Attempt, status: number): boolean {
+    if (attempt.destination !== this.returnTarget || this.#isEnded) return false;
+    const mayRingElsewhere = this.#hasYielded || this.#tools.history.barsFailover(this.name);
+    const isPromising = status < 300 || isChallenge(status);
+    return isPromising && this.#running.state !== 'ringing' && !mayRingElsewhere;
+  }
+
+  #goBack(): void {
+    const successor = this.#running;
+    if (this.destination.goBack?.(this.request()) === true) this.#giveUp(successor);
   }
 
   #preparesFailover(cause: number | FailoverCause, done: () => void): boolean {
@@ -518,6 +544,7 @@ export class Transaction extends StoredRequest implements Stored {
   }
 
   #receive(attempt: Attempt, response: SipMessage): boolean {
+    if (this.#invitesBack(attempt, response.status)) this.#goBack();
     if (attempt === this.#running) this.#followKey(response);
     attempt.destination.responded?.(response);
     if (this.#defersTrying(attempt, response)) return true;
@@ -551,7 +578,7 @@ export class Transaction extends StoredRequest implements Stored {
     if (this.#running.state !== 'silent' && !this.#isAtSpare) return false;
     const hasSpare = destination.isSpare === true || this.destination.isSpare === true;
     const isPromising = hasSpare ? status < 300 || isChallenge(status) : status < 500;
-    // Other peers have been told the new instance of a call, so only a pinned destination can be revived.
+    // Other peers have been told the new instance of a call, so a return to an instance needs `goBack`.
     return destination.isPinned && isPromising;
   }
 
