@@ -182,12 +182,23 @@ export class Locator {
     const { keyOverrides, tracked, presence, view, now } = this.#options;
     if (view().level < featureLevels.relayedKeys || disputedUntil(view(), instance) <= now())
       return false;
-    // A peer whose link is still open may resume soon enough to deliver the first copy.
-    if (presence.ofLink(instance) !== 'down' && !acceptsNewSessions(view(), instance)) return false;
+    if (presence.ofLink(instance) !== 'down' && this.#mayHaveArrived(instance, keyDigest))
+      return false;
     return (
       (keyOverrides.heldAt(keyDigest, view()) ?? instance) !== instance &&
       tracked.instancesWithInvite(callName(invite.callId), inviteOf(invite)).length === 0
     );
+  }
+
+  /**
+   * Whether an INVITE may reach an instance although the call table lacks it. A slow peer can still deliver it, and only
+   * keepers have that table. After a move of the routing key, the INVITE's transaction makes the call follow it.
+   */
+  #mayHaveArrived(instance: string, digest: KeyDigest): boolean {
+    const { tracked, view } = this.#options;
+    if (!acceptsNewSessions(view(), instance)) return true;
+    const isKeeper = tracked.keepersOf(instance).includes(view().self);
+    return !isKeeper && this.#keyMoves.homeOf(digest) !== undefined;
   }
 
   /** Redirects a failed-over request to the instance that holds its routing key by lease or pin, if there is one. */

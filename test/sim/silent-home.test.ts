@@ -292,6 +292,15 @@ for (const transport of ['UDP', 'TCP'] as const)
             scene.assertAnsweredAtHome();
           });
 
+      it('goes on to a third server if its own rejects it after the return', () => {
+        const scene = frozen(() => ({ delayMs: 4_000, ringMs: 100 }));
+        scene.home.behaviour = () => ({ delayMs: 100, rejection: 503 });
+        const call = scene.call();
+        resumeAfter(scene, 5_000);
+        scene.run(4_000);
+        assert.deepEqual([call.status, scene.legsOf(call).length], [200, 3]);
+      });
+
       it('stays at the next server once it rings there', () => {
         const scene = frozen(() => ({ ringMs: 15_000 }));
         const call = scene.call();
@@ -325,6 +334,32 @@ for (const transport of ['UDP', 'TCP'] as const)
         assert.deepEqual([scene.statuses, scene.roomCount], [[200, 200], 1]);
       });
     });
+
+describe('the callers of a conference whose server resumes just after the first one has left', () => {
+  for (const peers of [3, 6])
+    for (const omitsTrying of [false, true])
+      it(`meet at one server (${peers} peers, ${omitsTrying ? 'without' : 'with'} 100 Trying)`, () => {
+        for (let seed = 1; seed <= 8; seed++) {
+          const scene = new Scene('UDP', {
+            seed,
+            peers,
+            remoteServers: 2,
+            weather: { loss: 0, duplicates: 0, latencyMsMin: 1, latencyMsMax: 10 },
+            rules: { kind: 'rule', sipKey: () => `room${seed}`, httpKey: () => null },
+          });
+          for (const server of scene.site.servers.values())
+            server.behaviour = () => ({ delayMs: 2_000, ringMs: 100, omitsTrying });
+          scene.home.standStill();
+          for (const gapMs of [1_550, 700, 1_500]) {
+            scene.call();
+            scene.run(gapMs);
+          }
+          scene.home.goOn();
+          scene.run(8_000);
+          assert.deepEqual([scene.statuses, scene.roomCount], [[200, 200, 200], 1], `seed ${seed}`);
+        }
+      });
+});
 
 describe('a call with a routing key whose server hangs after it has rung through another peer', () => {
   it('stays at that server while the link between the peers is broken', () => {

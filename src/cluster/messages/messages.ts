@@ -332,6 +332,8 @@ export interface KeyMoveQuery extends Omit<KeyUseQuery, 'kind'> {
   readonly call: string;
   /** Whether the instance is silent, so that the calls that wait for it do not count as a use. */
   readonly isSilent: boolean;
+  /** The resumed instance to which the call is about to return. Another call there counts as a use too. */
+  readonly home?: string;
 }
 
 /** Queries which instance is the primary of a replicated session. */

@@ -72,12 +72,13 @@ export const queryTable = new MessageTable<Query, Assignment | undefined>({
   'move-key': {
     prefix: 'g',
     level: featureLevels.keyMoves,
-    encode: ({ digest, instance, to, call, isSilent }) =>
-      fields(`${Number(isSilent)}${call} ${to}`, instance, digest),
+    encode: ({ digest, instance, to, call, isSilent, home }) =>
+      fields(`${Number(isSilent)}${call} ${to}${home ? ` ${home}` : ''}`, instance, digest),
     decode(text, { instance, keyDigest: digest } = { instance: '', keyDigest: noDigest }) {
-      const [call = '', to] = text.slice(1).split(' ');
+      const [call = '', to, home] = text.slice(1).split(' ');
       if (to === undefined || !isKeyDigest(digest)) return undefined;
-      return { kind: 'move-key', digest, instance, to, call, isSilent: text.startsWith('1') };
+      const isSilent = text.startsWith('1');
+      return { kind: 'move-key', digest, instance, to, call, isSilent, ...(home && { home }) };
     },
   },
   // The sender omits the peers that cannot replicate, so that the others keep their sessions in a mixed cluster.

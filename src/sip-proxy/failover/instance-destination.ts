@@ -219,7 +219,9 @@ export class InstanceDestination implements Destination {
   }
 
   get #isLastAttempt(): boolean {
-    return this.rejectedBy.length + 1 >= (this.#failover.attemptsMax ?? Infinity);
+    // A return is no further attempt.
+    const tried = new Set([...this.rejectedBy, this.#instance]);
+    return tried.size >= (this.#failover.attemptsMax ?? Infinity);
   }
 
   hasMoved(): boolean {
@@ -239,6 +241,7 @@ export class InstanceDestination implements Destination {
     );
     if (this.#moveToAny(candidates, request, rejection)) {
       counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
+      if (cause === 'key-moved') this.#tools.keyMoves.followed(this.#route.located.keyDigest);
       return true;
     }
     return this.#returnTo(home, request);

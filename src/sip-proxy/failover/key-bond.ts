@@ -6,7 +6,7 @@ import { locateKnown } from '../../routing/locate.ts';
 import { dialsEmergency } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
-import type { KeyMoves } from './key-moves.ts';
+import type { KeyMove, KeyMoves } from './key-moves.ts';
 import { isOfIdlePhone } from './stakes.ts';
 
 interface BondTools {
@@ -71,7 +71,7 @@ export class KeyBond {
   /** Tries once to set {@link isBack}, after a move that is under way. It returns and calls back like {@link loosen}. */
   bringBack(request: SipRequest, home: string, done: () => void): boolean {
     if (this.#waiting === undefined && this.isBack === undefined)
-      this.#move(request, home, false, (isMoved) => (this.isBack = isMoved));
+      this.#move(request, home, { isSilent: false, home }, (isMoved) => (this.isBack = isMoved));
     this.#waiting?.push(done);
     return this.#waiting !== undefined;
   }
@@ -85,7 +85,7 @@ export class KeyBond {
     if (silence === 'down') this.release = 'with-key';
     else if (isIdle || dialsEmergency(request)) this.release = 'alone';
     if (this.release !== undefined || to === undefined) return;
-    this.#move(request, to, silence !== 'none', (isMoved) => {
+    this.#move(request, to, { isSilent: silence !== 'none' }, (isMoved) => {
       if (isMoved) this.release = 'with-key';
     });
   }
@@ -93,11 +93,11 @@ export class KeyBond {
   #move(
     request: SipRequest,
     to: string,
-    isSilent: boolean,
+    reason: Pick<KeyMove, 'isSilent' | 'home'>,
     record: (isMoved: boolean) => void,
   ): void {
     const call = callName(request.message.callId);
-    const wish = { digest: this.#digest, instance: this.#instance, call, isSilent };
+    const wish = { digest: this.#digest, instance: this.#instance, call, ...reason };
     const waiting: (() => void)[] = (this.#waiting = []);
     this.#tools.keyMoves.move(wish, to, (isMoved) => {
       record(isMoved);

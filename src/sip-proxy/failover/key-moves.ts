@@ -48,7 +48,7 @@ export class KeyMoves {
   readonly #searcher: Searcher;
   /** The calls that have rung through this peer, by routing key. The call table does not tell them from silent ones. */
   readonly #rung = new BoundedCache<readonly Rung[]>(forwardingLimits.callsRemembered);
-  /** The latest moves of each routing key. A call withdraws only its own. */
+  /** The latest moves of each routing key. A withdrawal names one call and one instance, so it leaves the earlier moves of that call. */
   readonly #moved = new BoundedCache<readonly Moved[]>(forwardingLimits.callsRemembered);
 
   constructor(options: PipelineOptions, searcher: Searcher) {
@@ -60,6 +60,12 @@ export class KeyMoves {
   rang(digest: KeyDigest, instance: string, isRinging: () => boolean): void {
     const earlier = this.#ringingOf(digest).slice(1 - leaseLimits.ringingCallsMax);
     this.#rung.set(digest, [...earlier, { instance, isRinging, atMs: this.#options.now() }]);
+  }
+
+  /** Records that a call has followed its routing key. It cannot go back, so it keeps the key there until it is published. */
+  followed(digest: KeyDigest): void {
+    const home = this.homeOf(digest);
+    if (home !== undefined) this.rang(digest, home, () => false);
   }
 
   /**
@@ -103,20 +109,23 @@ export class KeyMoves {
 
   /** Withdraws the move of a call that has failed at its new instance, so that it leads no further call there. */
   failed(digest: KeyDigest, call: string, instance: string): void {
-    const moved = this.#moved.peek(digest)?.find((it) => it.call === call && it.to === instance);
-    if (moved === undefined || this.#options.presence.silenceOf(moved.from) !== 'none') return;
+    const moves = this.#moved.peek(digest)?.filter((it) => it.call === call) ?? [];
+    const moved = moves.at(-1);
+    if (moved?.to !== instance || this.#options.presence.silenceOf(moved.from) !== 'none') return;
     // A further call may have followed the move, and its lease may not be published yet.
     const wish = { digest, instance, call, isSilent: false };
     this.#ask({ ...wish, kind: 'move-key', to: '' }, (isUnused) => {
-      if (isUnused) this.#withdraw({ ...wish, instance: moved.from });
+      if (isUnused) for (const { from } of moves) this.#withdraw({ ...wish, instance: from });
     });
   }
 
   /** Whether this peer knows of a use that keeps a routing key at its instance. */
-  #isInUse({ digest, instance, call, isSilent }: KeyMove): boolean {
+  #isInUse({ digest, instance, call, isSilent, home }: KeyMove): boolean {
     const { tracked, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) === instance) return true;
     if (this.ringsAt(instance, digest)) return true;
+    // A call that has waited at the resumed instance may be following the routing key here at this moment.
+    if (home !== undefined && tracked.hasOtherCall(home, digest, call)) return true;
     const state = tracked.settledKeyStateAt(instance, digest);
     if (state === undefined) return tracked.keepersOf(instance).includes(view().self);
     return state !== 'unused' || (!isSilent && tracked.hasOtherCall(instance, digest, call));
@@ -126,8 +135,9 @@ export class KeyMoves {
   #wouldSplit({ digest, call, to }: KeyMoveQuery): boolean {
     const origin = this.silentOriginOf(digest);
     if (origin === undefined) return false;
-    const others = this.#recentMovesOf(digest).filter((it) => it.call !== call);
-    return others.some((it) => (it.to === origin) !== (to === origin));
+    const places = new Map(this.#recentMovesOf(digest).map((it) => [it.call, it.to]));
+    places.delete(call);
+    return [...places.values()].some((it) => (it === origin) !== (to === origin));
   }
 
   #recentMovesOf(digest: KeyDigest): readonly Moved[] {
@@ -177,7 +187,8 @@ export class KeyMoves {
     if (to !== from && this.#isInUse(query)) return true;
     if (to === '') return false;
     if (to !== from && this.#wouldSplit(query)) return true;
-    const others = this.#moved.peek(digest)?.filter((it) => it.call !== call) ?? [];
+    const others =
+      this.#moved.peek(digest)?.filter((it) => it.call !== call || it.from !== from) ?? [];
     const origin = this.silentOriginOf(digest) ?? (query.isSilent ? from : undefined);
     const added = to === from ? [] : [{ call, origin, from, to, atMs: this.#options.now() }];
     this.#moved.set(digest, [...others, ...added].slice(-leaseLimits.ringingCallsMax));

@@ -288,6 +288,10 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
     '0a345a3208011211673135696e7262396b39326b636c7320631a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
   ],
   [
+    { kind: 'move-key', digest, instance: 'b', to: 'c', call, isSilent: false, home: 'c' },
+    '0a365a3408011213673035696e7262396b39326b636c73206320631a1b0a016212164d3370596f7066314f5f385541656f765f6765693041',
+  ],
+  [
     { kind: 'find-use', digest, instance: 'b' },
     '0a225a2008011217754d3370596f7066314f5f385541656f765f67656930411a030a0162',
   ],
