@@ -292,13 +292,33 @@ for (const transport of ['UDP', 'TCP'] as const)
             scene.assertAnsweredAtHome();
           });
 
-      it('goes on to a third server if its own rejects it after the return', () => {
+      it('is answered at the next server if its own resumes with 100 Trying and then rejects it', () => {
         const scene = frozen(() => ({ delayMs: 4_000, ringMs: 100 }));
         scene.home.behaviour = () => ({ delayMs: 100, rejection: 503 });
         const call = scene.call();
         resumeAfter(scene, 5_000);
-        scene.run(4_000);
-        assert.deepEqual([call.status, scene.legsOf(call).length], [200, 3]);
+        scene.run(2_000);
+        assert.deepEqual([call.status, scene.legsOf(call).length], [200, 2]);
+      });
+
+      it('is cancelled at its own server before that rings, if the next one rings first', () => {
+        const scene = frozen(() => ({ delayMs: 4_000, ringMs: 10_000 }));
+        scene.home.behaviour = () => ({ delayMs: 4_000, ringMs: 100 });
+        scene.call();
+        resumeAfter(scene, 5_000);
+        scene.run(2_000);
+        assert.equal(scene.home.received.at(-1)!.endedBy, 'cancel');
+      });
+
+      it('ends at both servers if it is cancelled while neither rings', () => {
+        const scene = frozen(() => ({ delayMs: 1e7 }));
+        scene.home.behaviour = () => ({ delayMs: 1e7 });
+        const call = scene.call();
+        resumeAfter(scene, 5_000);
+        call.cancel();
+        scene.run(100);
+        const ends = scene.legsOf(call).map(({ endedBy }) => endedBy);
+        assert.deepEqual([call.status, ends], [487, ['cancel', 'cancel']]);
       });
 
       it('stays at the next server once it rings there', () => {
@@ -359,6 +379,53 @@ describe('the callers of a conference whose server resumes just after the first 
           assert.deepEqual([scene.statuses, scene.roomCount], [[200, 200, 200], 1], `seed ${seed}`);
         }
       });
+});
+
+describe('a call that has followed its routing key from a resumed server', () => {
+  it('fails over if the next server rejects it', () => {
+    const scene = new Scene('UDP', { remoteServers: 4 });
+    let rejecter: StrictAgent | undefined;
+    for (const server of scene.site.servers.values())
+      server.behaviour = (_, { method }) => {
+        if (method === 'INVITE' && server !== scene.home) rejecter ??= server;
+        return server === rejecter ? { delayMs: 600, rejection: 503 } : { ringMs: 100 };
+      };
+    scene.home.standStill();
+    scene.call();
+    scene.run(2_128);
+    const follower = scene.call();
+    scene.run(918);
+    scene.home.goOn();
+    scene.run(5_000);
+    assert.equal(follower.status, 200);
+  });
+});
+
+describe('the call of an idle phone that has left its frozen registrar', () => {
+  it('does not return once the phone has registered at another server', () => {
+    const scene = new Scene('UDP', {});
+    const { site, home } = scene;
+    for (const server of site.servers.values()) {
+      server.behaviour = (_, { method }) =>
+        method === 'INVITE' && server !== home ? { delayMs: 7_000, ringMs: 100 } : { ringMs: 100 };
+      server.reply = (request) => ({
+        headers: request.method === 'REGISTER' ? [`Contact: ${request.first('contact')}`] : [],
+      });
+    }
+    const phone = site.client('idle', 'UDP');
+    phone.user = 'room5';
+    phone.register('room5', () => undefined);
+    scene.run(3_000);
+    home.standStill();
+    const call = phone.call('sip:100@example.com');
+    scene.run(2_600);
+    phone.register('room5', () => undefined);
+    scene.run(9_000);
+    home.goOn();
+    scene.run(10_000);
+    assert.deepEqual([call.status, scene.legsOf(call).length], [200, 2]);
+    assert.ok(home.received.every(({ state }) => state === 'ended'));
+  });
 });
 
 describe('a call with a routing key whose server hangs after it has rung through another peer', () => {

@@ -219,9 +219,7 @@ export class InstanceDestination implements Destination {
   }
 
   get #isLastAttempt(): boolean {
-    // A return is no further attempt.
-    const tried = new Set([...this.rejectedBy, this.#instance]);
-    return tried.size >= (this.#failover.attemptsMax ?? Infinity);
+    return this.rejectedBy.length + 1 >= (this.#failover.attemptsMax ?? Infinity);
   }
 
   hasMoved(): boolean {
@@ -254,8 +252,18 @@ export class InstanceDestination implements Destination {
 
   goBack(request: SipRequest): boolean {
     // A call that has left its routing key behind has no bond.
-    const mayLeave = this.#bond === undefined || this.#bond.isBack === true;
+    const mayLeave = this.#bond ? this.#bond.isBack === true : !this.#hasNewRegistrar(request);
     return mayLeave && this.#returnTo(this.#silentHome(request), request);
+  }
+
+  /** Whether the caller has registered at another instance. A return would lead the calls to that phone past its registrar. */
+  #hasNewRegistrar(request: SipRequest): boolean {
+    const { options, transactions } = this.#tools;
+    const first = transactions.of(request)?.returnTarget;
+    if (!(first instanceof InstanceDestination) || isEmergencyCall(request)) return false;
+    const { keyDigest } = first.#route.located;
+    const registrar = options.keyOverrides.registrations.find(keyDigest, options.view());
+    return registrar !== undefined && registrar.instance !== first.#instance;
   }
 
   #returnTo(home: string | undefined, request: SipRequest): boolean {

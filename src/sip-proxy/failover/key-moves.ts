@@ -20,7 +20,7 @@ import type { PipelineOptions } from '../ports.ts';
  *    withdrawn if the moved call fails, or if the key's phone registers at another instance.
  *
  * A call that has left a silent instance returns there with its routing key if all other instances reject it, or if that
- * instance responds before the next one rings. A call cannot follow the routing key to an instance that it has tried,
+ * instance rings before the next one. A call cannot follow the routing key to an instance that it has tried,
  * because a server would take that INVITE for a retransmission. The peers therefore object to a return while another call
  * is away, and to a departure after a return.
  */
@@ -48,6 +48,8 @@ export class KeyMoves {
   readonly #searcher: Searcher;
   /** The calls that have rung through this peer, by routing key. The call table does not tell them from silent ones. */
   readonly #rung = new BoundedCache<readonly Rung[]>(forwardingLimits.callsRemembered);
+  /** The time at which a call last followed each routing key through this peer. */
+  readonly #followedAtMs = new BoundedCache<number>(forwardingLimits.callsRemembered);
   /** The latest moves of each routing key. A withdrawal names one call and one instance, so it leaves the earlier moves of that call. */
   readonly #moved = new BoundedCache<readonly Moved[]>(forwardingLimits.callsRemembered);
 
@@ -62,10 +64,9 @@ export class KeyMoves {
     this.#rung.set(digest, [...earlier, { instance, isRinging, atMs: this.#options.now() }]);
   }
 
-  /** Records that a call has followed its routing key. It cannot go back, so it keeps the key there until it is published. */
+  /** Records that a call has followed its routing key. It cannot go back, so it prevents a return until it is published. */
   followed(digest: KeyDigest): void {
-    const home = this.homeOf(digest);
-    if (home !== undefined) this.rang(digest, home, () => false);
+    this.#followedAtMs.set(digest, this.#options.now());
   }
 
   /**
@@ -75,20 +76,22 @@ export class KeyMoves {
   homeOf(digest: KeyDigest): string | undefined {
     const moved = this.#moved.peek(digest)?.at(-1);
     if (moved === undefined) return undefined;
-    const { now, presence, keyOverrides, tracked, view } = this.#options;
+    const { now, presence, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) !== undefined) return undefined;
-    const isSilent = presence.silenceOf(moved.from) !== 'none';
+    const isValid = now() - moved.atMs < this.#lifeMsOf(moved, digest);
+    return isValid && presence.silenceOf(moved.to) !== 'down' ? moved.to : undefined;
+  }
+
+  #lifeMsOf({ origin, from, to }: Moved, digest: KeyDigest): number {
+    const { presence, tracked } = this.#options;
+    // Another peer may have found the silence, so the move also lasts while the moved call does.
+    if (presence.silenceOf(from) !== 'none' || tracked.keyStateAt(to, digest) === 'active')
+      return transactionLimits.timeoutMs;
     const isUsedAt = (instance: string): boolean =>
       (tracked.settledKeyStateAt(instance, digest) ?? 'unused') !== 'unused';
     // HTTP requests do not follow a move, so a browser may have opened the room after the moved call has ended.
-    if (!isSilent && isUsedAt(moved.from) && !isUsedAt(moved.to)) return undefined;
-    // Another peer may have found the silence, so the move also lasts while the moved call does.
-    const isActive = tracked.keyStateAt(moved.to, digest) === 'active';
-    const isLasting = isSilent || isActive || moved.to === moved.origin;
-    const lifeMs = isLasting ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
-    return now() - moved.atMs < lifeMs && presence.silenceOf(moved.to) !== 'down'
-      ? moved.to
-      : undefined;
+    if (isUsedAt(from) && !isUsedAt(to)) return 0;
+    return to === origin ? transactionLimits.timeoutMs : leaseLimits.offeredMs;
   }
 
   /** Returns the silent instance that a routing key has recently left, until that instance responds or is declared down. */
@@ -124,11 +127,17 @@ export class KeyMoves {
     const { tracked, keyOverrides, view } = this.#options;
     if (keyOverrides.pinnedTo(digest, view()) === instance) return true;
     if (this.ringsAt(instance, digest)) return true;
-    // A call that has waited at the resumed instance may be following the routing key here at this moment.
-    if (home !== undefined && tracked.hasOtherCall(home, digest, call)) return true;
+    if (home !== undefined && this.#mayHaveFollower(home, digest, call)) return true;
     const state = tracked.settledKeyStateAt(instance, digest);
     if (state === undefined) return tracked.keepersOf(instance).includes(view().self);
     return state !== 'unused' || (!isSilent && tracked.hasOtherCall(instance, digest, call));
+  }
+
+  /** Whether another call waits at a resumed instance, or has just left it to follow the routing key. */
+  #mayHaveFollower(home: string, digest: KeyDigest, call: string): boolean {
+    const { tracked, now } = this.#options;
+    const followedMs = now() - (this.#followedAtMs.peek(digest) ?? -Infinity);
+    return followedMs < leaseLimits.reviewDelayMs || tracked.hasOtherCall(home, digest, call);
   }
 
   /** Whether a move would part a call from another one, because only one of them would wait for their silent instance. */
