@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, Dialog, StrictAgent } from './site/strict-agent.ts';
+import { RoomClient, RoomServers } from './web-rooms.ts';
 
 type Transport = 'UDP' | 'TCP';
 
@@ -398,6 +399,41 @@ describe('a call that has followed its routing key from a resumed server', () =>
     scene.home.goOn();
     scene.run(5_000);
     assert.equal(follower.status, 200);
+  });
+});
+
+describe('a conference whose first call waits at the next server', () => {
+  it('stays there when a browser opens its page at the resumed server', () => {
+    const list = [1, 2, 3].map((n) => ({
+      name: `s${n}`,
+      sip: `10.0.2.${n}:5080`,
+      http: `10.0.2.${n}:8080`,
+    }));
+    const webServers = new RoomServers();
+    const scene = new Scene('UDP', {
+      remoteServers: 3,
+      config: { instances: { list } },
+      rules: { kind: 'rule', sipKey: () => 'room5', httpKey: () => 'room5' },
+      host: (peer) => ({
+        application: undefined,
+        take: () => false,
+        stop() {},
+        http: webServers.httpOf(peer),
+      }),
+    });
+    for (const server of scene.site.servers.values())
+      server.behaviour = () => ({ delayMs: 7_000, ringMs: 100, omitsTrying: true });
+    scene.home.standStill();
+    scene.call();
+    scene.run(3_300);
+    scene.home.goOn();
+    scene.run(600);
+    const { clock, random, running } = scene.site.cluster;
+    new RoomClient({ clock, random, ingress: () => running[0] }, 5, 'websocket', false).connect();
+    scene.run(1_500);
+    scene.call();
+    scene.run(12_000);
+    assert.deepEqual([scene.statuses, scene.roomCount], [[200, 200], 1]);
   });
 });
 
