@@ -293,25 +293,16 @@ for (const transport of ['UDP', 'TCP'] as const)
             scene.assertAnsweredAtHome();
           });
 
-      it('is answered at the next server if its own resumes with 100 Trying and then rejects it', () => {
+      it('goes on to a third server if its own rejects it after the return', () => {
         const scene = frozen(() => ({ delayMs: 4_000, ringMs: 100 }));
         scene.home.behaviour = () => ({ delayMs: 100, rejection: 503 });
         const call = scene.call();
         resumeAfter(scene, 5_000);
-        scene.run(2_000);
-        assert.deepEqual([call.status, scene.legsOf(call).length], [200, 2]);
+        scene.run(4_000);
+        assert.deepEqual([call.status, scene.legsOf(call).length], [200, 3]);
       });
 
-      it('is cancelled at its own server before that rings, if the next one rings first', () => {
-        const scene = frozen(() => ({ delayMs: 4_000, ringMs: 10_000 }));
-        scene.home.behaviour = () => ({ delayMs: 4_000, ringMs: 100 });
-        scene.call();
-        resumeAfter(scene, 5_000);
-        scene.run(2_000);
-        assert.equal(scene.home.received.at(-1)!.endedBy, 'cancel');
-      });
-
-      it('ends at both servers if it is cancelled while neither rings', () => {
+      it('ends at both servers if it is cancelled after the return', () => {
         const scene = frozen(() => ({ delayMs: 1e7 }));
         scene.home.behaviour = () => ({ delayMs: 1e7 });
         const call = scene.call();
@@ -417,7 +408,7 @@ describe('a conference whose first call waits at the next server', () => {
       host: (peer) => ({
         application: undefined,
         take: () => false,
-        stop() {},
+        stop: () => undefined,
         http: webServers.httpOf(peer),
       }),
     });

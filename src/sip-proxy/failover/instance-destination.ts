@@ -219,7 +219,9 @@ export class InstanceDestination implements Destination {
   }
 
   get #isLastAttempt(): boolean {
-    return this.rejectedBy.length + 1 >= (this.#failover.attemptsMax ?? Infinity);
+    // A return is no further attempt.
+    const tried = new Set([...this.rejectedBy, this.#instance]);
+    return tried.size >= (this.#failover.attemptsMax ?? Infinity);
   }
 
   hasMoved(): boolean {

@@ -20,7 +20,7 @@ import type { PipelineOptions } from '../ports.ts';
  *    withdrawn if the moved call fails, or if the key's phone registers at another instance.
  *
  * A call that has left a silent instance returns there with its routing key if all other instances reject it, or if that
- * instance rings before the next one. A call cannot follow the routing key to an instance that it has tried,
+ * instance responds before the next one rings. A call cannot follow the routing key to an instance that it has tried,
  * because a server would take that INVITE for a retransmission. The peers therefore object to a return while another call
  * is away, and to a departure after a return.
  */

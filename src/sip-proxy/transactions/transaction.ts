@@ -57,7 +57,7 @@ import { fromText, StoredRequest, textOf } from './stored-request.ts';
  * - If a call has failed over to an instance that has failed too, the peer sends the final response.
  * - An earlier attempt gets a CANCEL when it rings, and an ACK and a BYE when it answers. However, a target outside the
  *   cluster that was only slow becomes the running attempt again if it responds before its successor. So does the silent
- *   instance of a routing key if it rings before its successor, or if the other instances reject the call.
+ *   instance of a routing key if it responds before its successor rings, or if the other instances reject the call.
  * - To claim is to ask the other peers whether one of them has a copy of the request and is further ahead with it. If so,
  *   this peer yields: it begins no further attempt, and only ends its own. A silent copy with a routing key yields as soon
  *   as `silent-calls.ts` finds a response at another peer.
@@ -74,7 +74,7 @@ interface Attempt {
   state: 'silent' | 'responded' | 'ringing';
   /** Whether the peer has ended the attempt itself. Its responses are then not meant for the sender. */
   isGivenUp: boolean;
-  /** A late 100 Trying that takes effect once the spare has rung or failed. */
+  /** A late 100 Trying that takes effect once the spare trunk has rung or failed. */
   deferredText?: string;
 }
 
@@ -247,12 +247,11 @@ export class Transaction extends StoredRequest implements Stored {
     return this.#hasYielded && this.destination.hasMoved?.() === true;
   }
 
-  /** Whether the call waits at a spare trunk or instance, from which an earlier one can still take it back. */
+  /** Whether the call waits at a spare trunk, from which an earlier one can still take it back. */
   get #isAtSpare(): boolean {
     const { destination, state } = this.#running;
     const isWaiting = state !== 'ringing' && this.#isOpen && !this.#isCancelled;
-    const mayReturn = destination.hadKey === true && this.returnTarget !== undefined;
-    return (destination.isSpare === true || mayReturn) && isWaiting;
+    return destination.isSpare === true && isWaiting;
   }
 
   /**
@@ -313,8 +312,7 @@ export class Transaction extends StoredRequest implements Stored {
   abandon(rejection: Rejection): void {
     const deferred = this.#attempts.find(isDeferred);
     // If only the spare has stayed silent, the call goes on at the trunk that has sent 100 Trying.
-    if (deferred?.destination.isPinned && rejection.status === 408 && this.#isAtSpare)
-      this.#revive(deferred);
+    if (deferred && rejection.status === 408 && this.#isAtSpare) this.#revive(deferred);
     else {
       this.#isCancelled = this.#running.isGivenUp = true;
       this.#rejection = rejection;
@@ -486,12 +484,15 @@ export class Transaction extends StoredRequest implements Stored {
     return this.#delayed !== undefined;
   }
 
-  /** Whether the first destination accepts a call that has left it and does not ring yet. Its successor may stall. */
+  /**
+   * Whether a response brings a call back to its silent first destination. Its successor has not rung, and may stall. Even
+   * 100 Trying does so, because the routing key would be in use at both instances if both attempts went on.
+   */
   #invitesBack(attempt: Attempt, status: number): boolean {
-    if (attempt.destination !== this.returnTarget || this.#isEnded || !this.#isAtSpare)
-      return false;
+    if (attempt.destination !== this.returnTarget || this.#isEnded) return false;
     const mayRingElsewhere = this.#hasYielded || this.#tools.history.barsFailover(this.name);
-    return ((status > 100 && status < 300) || isChallenge(status)) && !mayRingElsewhere;
+    const isPromising = status < 300 || isChallenge(status);
+    return isPromising && this.#running.state !== 'ringing' && !mayRingElsewhere;
   }
 
   #goBack(): void {
@@ -558,7 +559,7 @@ export class Transaction extends StoredRequest implements Stored {
     return isHandled;
   }
 
-  /** Puts a late 100 Trying aside. Its sender may still fail, so it and its spare both go on until one rings. */
+  /** Puts a trunk's late 100 Trying aside. The trunk may still fail, so it and its spare both go on until one rings. */
   #defersTrying(attempt: Attempt, response: SipMessage): boolean {
     if (response.status !== 100 || attempt === this.#running || !this.#isAtSpare) return false;
     if (attempt.deferredText === undefined && this.#tools.store.grow(this, response.bytes))
