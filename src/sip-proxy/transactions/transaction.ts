@@ -471,7 +471,7 @@ export class Transaction extends StoredRequest implements Stored {
   delays(response: SipMessage, resume: () => void): boolean {
     const attempt = this.#attemptOf(response);
     if (response.cseqMethod !== 'INVITE' || attempt === undefined) return false;
-    // The successor must not ring while its routing key is on the way back.
+    // The successor must not ring while the peers decide whether its routing key returns.
     if (this.#delayed?.push(resume) !== undefined) return true;
     if (!this.#invitesBack(attempt, response.status))
       return attempt === this.#running && this.#preparesFailover(response.status, resume);
