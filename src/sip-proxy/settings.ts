@@ -63,4 +63,5 @@ interface FailoverSettings extends Required<Omit<FailoverPolicy, 'responseMs'>> 
   /** The default of `responseMs`, unless `statuses` is empty. */
   readonly silenceMs: number;
   readonly budget: boolean;
+  readonly failFast: boolean;
 }

@@ -25,6 +25,8 @@ export type Lull = Pick<Fault, 'atMs' | 'forMs'>;
 export interface History {
   /** Whether `health.probeCalls` keeps its default. */
   readonly isUnprobed?: boolean;
+  /** Whether `sip.failover.failFast` keeps its default. */
+  readonly isPatient?: boolean;
   /** Whether the sidecar servers listen on 127.0.0.1. */
   readonly isLoopback?: boolean;
   /** Whether the servers bridge calls and set resume points, and have calls that ring throughout. */
@@ -70,8 +72,8 @@ export interface Choices {
   readonly furtherKinds?: readonly (readonly FaultKind[])[];
   /** Whether some histories have servers on 127.0.0.1, some a pause of 12 to 40 s, and some resume points. */
   readonly hasVariants?: boolean;
-  /** Set if no history has `health.probeCalls`. */
-  readonly isUnprobed?: true;
+  /** Set if no history has `health.probeCalls` or `sip.failover.failFast`. */
+  readonly hasDefaults?: true;
   readonly busyMs: number;
 }
 

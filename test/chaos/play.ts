@@ -70,7 +70,7 @@ export const simulatedChoices: Choices = {
 /** Half of these sites have the most common clients, which use UDP behind a per-flow sprayer. */
 export const coreChoices: Choices = {
   ...simulatedChoices,
-  isUnprobed: true,
+  hasDefaults: true,
   rows: simulatedChoices.rows
     .map(withoutOptInFeatures)
     .flatMap((row): Row[] => [row, { ...row, transport: 'udp', sprayer: 'per-flow' }]),
@@ -113,8 +113,9 @@ export function selectedHistory(
       : [rowNamed(rowName)];
   assert.ok(rows.length > 0, `no row has ${JSON.stringify(wanted)}; see test/scenarios/options.ts`);
   const history = historyOf(seed, { ...choices, rows });
-  const isUnprobed = choices.isUnprobed ?? (seed % 4 === 3 && !needsProbes(history));
-  return { ...withSelectedFaults(history), isUnprobed };
+  const isUnprobed = choices.hasDefaults ?? (seed % 4 === 3 && !needsProbes(history));
+  const isPatient = choices.hasDefaults ?? seed % 3 === 0;
+  return { ...withSelectedFaults(history), isUnprobed, isPatient };
 }
 
 /** Only a probe finds a call whose parties have vanished, that has ended in a long outage, or whose server is back in seconds. */
@@ -178,6 +179,8 @@ export async function simulate(history: History): Promise<ServerOutcome> {
   const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback, serverTransport });
   // The guarantees about calls whose end no peer has seen need probes.
   plan.config['health'] = history.isUnprobed ? {} : { probeCalls: true };
+  if (!history.isPatient)
+    plan.config.sip['failover'] = { ...(plan.config.sip['failover'] as object), failFast: true };
   trunkLimitsOf(plan).callDurationMs &&= chaosDurationMs;
   // With the default quiet period, every shutdown would end with the second signal.
   Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });

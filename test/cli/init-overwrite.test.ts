@@ -203,6 +203,16 @@ describe('Other generated keys in the --settings of sailring init', () => {
     assert.equal(site.config().health.pauseMs, 8_000);
   });
 
+  it('turn sip.failover.failFast off, and other keys of its group leave it on', async () => {
+    for (const [key, failFast] of [
+      ['failFast: false', false],
+      ['attemptsMax: 2', true],
+    ] as const) {
+      const site = await siteOf(sprayed, `sip: { failover: { ${key} } }`);
+      assert.equal(site.config().sip.failover.failFast, failFast);
+    }
+  });
+
   it('rotate the stamp key', async () => {
     const site = await siteOf(sprayed);
     writeFileSync(site.path('b/stamp-2.key'), 'k'.repeat(44));

@@ -49,6 +49,8 @@ function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
   return { site, run, servers, home, ann, bob, dial, serversOf, register };
 }
 
+const failingFast = { sip: { failover: { failFast: true } } };
+
 const statusesOf = (...requests: { status?: number }[]) => requests.map(({ status }) => status);
 
 for (const transport of ['UDP', 'TCP'] as const) {
@@ -144,9 +146,39 @@ for (const transport of ['UDP', 'TCP'] as const) {
         assert.equal(info.status, 481);
       });
 
+    it('a call whose routing key nothing uses leaves within 4 s with failFast', () => {
+      const { run, home, bob, dial } = scene(transport, { config: failingFast });
+      home.standStill();
+      const call = dial(bob, 'ann');
+      run(4_000);
+      assert.equal(call.status, 200);
+    });
+
+    it('that call otherwise waits for its return, and reaches no other server', () => {
+      const { run, servers, home, bob, dial, serversOf } = scene(transport);
+      home.standStill();
+      const call = dial(bob, 'ann');
+      run(12_000);
+      home.goOn();
+      run(5_000);
+      assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
+      assert.ok(servers.every((it) => it === home || it.received.length === 0));
+    });
+
+    it('that call leaves once the server is declared down', () => {
+      const { run, home, bob, dial } = scene(transport);
+      home.standStill();
+      const call = dial(bob, 'ann');
+      run(31_900);
+      assert.equal(call.status, 200);
+    });
+
     it('the first callers of a room meet, whenever it returns', () => {
       for (let pauseMs = 1_500; pauseMs < 6_000; pauseMs += 400) {
-        const { run, home, ann, bob, dial, serversOf } = scene(transport, { seed: pauseMs });
+        const { run, home, ann, bob, dial, serversOf } = scene(transport, {
+          seed: pauseMs,
+          config: failingFast,
+        });
         home.standStill();
         const calls = [dial(ann, 'ann'), (run(1_400), dial(bob, 'ann'))];
         run(pauseMs - 1_400);
@@ -174,6 +206,17 @@ for (const transport of ['UDP', 'TCP'] as const) {
         return call.status;
       });
       assert.deepEqual(statuses, [200, 503, 503, 503, 503]);
+    });
+
+    it('the call does not wait for a next server that has just hung', () => {
+      for (const at of [0, 1]) {
+        const { run, servers, home, bob, dial } = scene(transport);
+        home.behaviour = () => ({ rejection: 503 });
+        servers.filter((it) => it !== home)[at].standStill();
+        const call = dial(bob, 'ann');
+        run(5_000);
+        assert.equal(call.status, 200);
+      }
     });
 
     it('its own call stays, and a call that all servers reject takes no registration along', () => {
@@ -264,8 +307,19 @@ for (const transport of ['UDP', 'TCP'] as const) {
     assert.equal(home.received.length, length);
   });
 
-  it(`a silent pool ends its promises within 8 s and makes no more, over ${transport}`, () => {
+  it(`a call that has had 100 Trying outlasts a pause of the only server, over ${transport}`, () => {
+    const { run, home, bob, dial } = scene(transport, { remoteServers: 1 });
+    home.standStill();
+    const call = dial(bob, 'ann');
+    run(20_000);
+    home.goOn();
+    run(5_000);
+    assert.equal(call.status, 200);
+  });
+
+  it(`with failFast, a silent pool ends its promises within 8 s and makes no more, over ${transport}`, () => {
     const { run, home, bob, dial } = scene(transport, {
+      config: failingFast,
       remoteServers: 1,
       publicSpread: 'floating',
     });

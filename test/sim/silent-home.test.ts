@@ -1,12 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
+import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, Dialog, StrictAgent } from './site/strict-agent.ts';
 import { RoomClient, RoomServers } from './web-rooms.ts';
 
 type Transport = 'UDP' | 'TCP';
+type SceneOptions = Partial<Omit<SiteOptions, 'config'>> & {
+  config?: ConfigKeys;
+  failover?: object;
+};
 
-/** A site with one routing key. The server that owns it is the home, and all other servers reject every call. */
+/** A site with one routing key and `failFast`. The server that owns it is the home, and all other servers reject every call. */
 class Scene {
   readonly site: Site;
   readonly homeName: string;
@@ -15,7 +20,7 @@ class Scene {
   admits: StrictAgent['admits'] = () => true;
   readonly #transport: Transport;
 
-  constructor(transport: Transport, options: Partial<SiteOptions>) {
+  constructor(transport: Transport, { config, failover, ...options }: SceneOptions) {
     this.#transport = transport;
     this.site = new Site({
       seed: 1,
@@ -26,6 +31,7 @@ class Scene {
       serverSpread: 'fixed',
       // The first peer receives all calls, so it must not own the room.
       rules: { kind: 'rule', sipKey: () => 'room5', httpKey: () => null },
+      config: { ...config, sip: { failover: { failFast: true, ...failover } } },
       ...options,
     });
     for (const { core } of this.site.cluster.peers.values())
@@ -96,7 +102,7 @@ class Scene {
 for (const transport of ['UDP', 'TCP'] as const)
   for (const serverTransport of ['UDP', 'TCP'] as const)
     describe(`a ${transport} call that has left its silent ${serverTransport} server, and that the others reject`, () => {
-      function frozen(options: Partial<SiteOptions> = {}): Scene {
+      function frozen(options: SceneOptions = {}): Scene {
         const scene = new Scene(transport, { serverTransport, ...options });
         scene.home.standStill();
         return scene;
@@ -123,7 +129,7 @@ for (const transport of ['UDP', 'TCP'] as const)
       }
 
       it('returns although it has had all its attempts', () => {
-        const scene = frozen({ config: { sip: { failover: { attemptsMax: 2 } } } });
+        const scene = frozen({ failover: { attemptsMax: 2 } });
         const call = scene.callAndBeRejected();
         scene.home.goOn();
         scene.run(1_000);
@@ -174,7 +180,7 @@ for (const transport of ['UDP', 'TCP'] as const)
       });
 
       it('waits longer than progressMs', () => {
-        const scene = frozen({ config: { sip: { failover: { progressMs: 3_000 } } } });
+        const scene = frozen({ failover: { progressMs: 3_000 } });
         scene.callAndBeRejected();
         scene.run(6_000);
         scene.home.goOn();
@@ -237,7 +243,7 @@ for (const transport of ['UDP', 'TCP'] as const)
 describe('an emergency call with a routing key whose server sends only 100 Trying', () => {
   for (const transport of ['UDP', 'TCP'] as const)
     it(`is not cancelled there after progressMs over ${transport}`, () => {
-      const scene = new Scene(transport, { config: { sip: { failover: { progressMs: 2_000 } } } });
+      const scene = new Scene(transport, { failover: { progressMs: 2_000 } });
       scene.home.behaviour = () => ({ delayMs: 9_000, ringMs: 100 });
       scene.call('112');
       scene.run(10_000);
@@ -245,8 +251,7 @@ describe('an emergency call with a routing key whose server sends only 100 Tryin
     });
 
   it('leaves a second server after progressMs', () => {
-    const config = { sip: { failover: { progressMs: 2_000 } } };
-    const scene = new Scene('UDP', { config });
+    const scene = new Scene('UDP', { failover: { progressMs: 2_000 } });
     const behaviours = [{ rejection: 503 }, { delayMs: 60_000 }, { ringMs: 100 }];
     for (const server of scene.site.servers.values()) {
       let behaviour: (typeof behaviours)[number] | undefined;

@@ -301,7 +301,14 @@ export function configWith(
     useIpLoadBalancerAddressInViaHeaders: false,
     pathUnasked: true,
     protection: { droppedUserAgents: [] },
-    failover: { statuses: [503], budget: false, silenceMs: 2_500, progressMs: 0, attemptsMax: 3 },
+    failover: {
+      statuses: [503],
+      budget: false,
+      failFast: false,
+      silenceMs: 2_500,
+      progressMs: 0,
+      attemptsMax: 3,
+    },
   } as const;
   return { sip: { ...defaults, ...sip }, stamps: { onInvalid } };
 }

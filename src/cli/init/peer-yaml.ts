@@ -83,8 +83,8 @@ export function peerYaml(
 }
 
 /** 15 s outlasts a restart, and ends just before a request's retransmission at 15.5 s (RFC 3261 section 17.1). */
-function healthLines({ hasShortPause, servers: { sip, http, remote } }: SetUp): Line[] {
-  if (hasShortPause !== true || (sip ?? http ?? remote) === undefined) return [];
+function healthLines({ hasShortWaits, servers: { sip, http, remote } }: SetUp): Line[] {
+  if (hasShortWaits !== true || (sip ?? http ?? remote) === undefined) return [];
   return [
     line`health:`,
     line`  pauseMs: 15s # calls and sessions wait this long for a silent server or its peer`,
@@ -153,6 +153,7 @@ function sipLines(
     ...secure,
     ...internalLines(host, setUp, listen, ports),
     ...banLines(setUp),
+    ...failoverLines(setUp),
     line`# Set health.probeCalls if the SIP server is Asterisk or FreeSWITCH; see docs/reference/calls.md.`,
   ];
 }
@@ -163,6 +164,14 @@ function banLines({ hasBans }: SetUp): Line[] {
   return [
     line`  protection:`,
     line`    ban: {} # bans sources that guess passwords; see docs/operate/security.md`,
+  ];
+}
+
+function failoverLines({ hasShortWaits, servers: { sip, remote } }: SetUp): Line[] {
+  if (hasShortWaits !== true || (sip === undefined && !remote?.includes('sip'))) return [];
+  return [
+    line`  failover:`,
+    line`    failFast: true # new calls leave a silent server within seconds, although it may only be paused`,
   ];
 }
 

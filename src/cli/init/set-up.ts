@@ -71,8 +71,8 @@ export interface SetUp extends SiteOptions {
   readonly hasBans?: boolean | undefined;
   /** Whether requests leave from `floatingInternal`. It is undefined in an older site, whose servers may not admit that address. */
   readonly sendsFromInternal?: boolean | undefined;
-  /** Whether the files shorten `health.pauseMs`. It is undefined in an older site, which keeps the default. */
-  readonly hasShortPause?: boolean | undefined;
+  /** Whether the files set `health.pauseMs` and `sip.failover.failFast`. It is undefined in an older site, which keeps the defaults. */
+  readonly hasShortWaits?: boolean | undefined;
   /** Whether `acme.keyType` is `rsa` unless the settings choose. Only the first run sets it, because a change replaces all certificates. */
   readonly prefersRsa?: boolean | undefined;
   /** The keys of the generated lists that `--settings` changes, such as `sip.listeners`. */
@@ -117,7 +117,7 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   hasBans: z.boolean().optional(),
   prefersRsa: z.boolean().optional(),
   appliedSettings: z.array(z.string()).optional(),
-  hasShortPause: z.boolean().optional(),
+  hasShortWaits: z.boolean().optional(),
   sendsFromInternal: z.boolean().optional(),
 });
 
@@ -207,9 +207,9 @@ export function extendSetUp(
   const ofNewSite = {
     hasBans: !hidesClientAddresses(options),
     sendsFromInternal: true,
-    hasShortPause: true,
+    hasShortWaits: true,
   };
-  const { hasBans, sendsFromInternal, hasShortPause } = known ?? ofNewSite;
+  const { hasBans, sendsFromInternal, hasShortWaits } = known ?? ofNewSite;
   const extended: SetUp = {
     ...options,
     servers,
@@ -217,7 +217,7 @@ export function extendSetUp(
     isAdminOpen,
     hasBans,
     sendsFromInternal,
-    hasShortPause,
+    hasShortWaits,
   };
   requirePublicAddress(extended);
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);

@@ -9,7 +9,7 @@ import type { Host } from './set-up.ts';
 const generatedOnly = new Set(['link.insecure', 'gossip.insecure', 'sip.floating']);
 
 /** These generated values are only defaults, which `--settings` replaces. */
-const defaults = new Set(['health.pauseMs']);
+const defaults = new Set(['health.pauseMs', 'sip.failover.failFast']);
 
 /** @throws if the text is not a YAML map */
 export function parseSettings(settings: string): YAMLMap {

@@ -26,7 +26,7 @@ export const sipFailover = z
     responseMs: responseMs
       .exactOptional()
       .describe(
-        'A new call goes to the next instance if its server has not responded for this long and fails its health check too, unless its routing key is in use. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
+        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. Most calls with a routing key from a rule also need `failFast`. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
       )
       .meta(reloadable),
     progressMs: progressMs
@@ -44,6 +44,13 @@ export const sipFailover = z
       .default(false)
       .describe(
         'Stops the retries of rejected calls while they do not help, for example when all servers pass on the 503 of one carrier. A call can then fail although a server has room.',
+      )
+      .meta(reloadable),
+    failFast: z
+      .boolean()
+      .default(false)
+      .describe(
+        'Lets a new call stop waiting for a silent server that may only be paused. It takes its unused routing key to the next instance, or gets 500 after 7.5 s if no server responds. A call that would have outlasted the pause can then fail.',
       )
       .meta(reloadable),
     silenceMs: responseMs

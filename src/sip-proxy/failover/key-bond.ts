@@ -84,10 +84,20 @@ export class KeyBond {
       silence === 'long' && isOfIdlePhone(message, { instance, keyDigest: digest }, options);
     if (silence === 'down') this.release = 'with-key';
     else if (isIdle || dialsEmergency(request)) this.release = 'alone';
-    if (this.release !== undefined || to === undefined) return;
-    this.#move(request, to, { isSilent: silence !== 'none' }, (isMoved) => {
+    const isSilent = silence !== 'none';
+    if (this.release !== undefined || to === undefined || (isSilent && this.#awaitsResume)) return;
+    this.#move(request, to, { isSilent }, (isMoved) => {
       if (isMoved) this.release = 'with-key';
     });
+  }
+
+  /**
+   * Whether the routing key stays at a silent instance. A paused server still serves the requests that wait for it, which
+   * a move can part from the call. A routing key that a rejection has brought here moves on, so that its caller does not wait.
+   */
+  get #awaitsResume(): boolean {
+    const { options, keyMoves } = this.#tools;
+    return !options.config.sip.failover.failFast && keyMoves.homeOf(this.#digest) === undefined;
   }
 
   #move(

@@ -15,7 +15,8 @@ import type { SipRequest } from '../request.ts';
  *
  * | Request                                               | Leaves its instance                             |
  * |-------------------------------------------------------|-------------------------------------------------|
- * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
+ * | An emergency call                                     | as soon as the silence is confirmed             |
+ * | With `failFast`, a call whose routing key is unused   | as soon as the silence is confirmed             |
  * | A call whose routing key is only its own registration | after a short silence                           |
  * | A REGISTER, or a similar request outside a dialog     | after a short silence                           |
  * | Any other request, or one with a pinned key in use    | when the instance is down, see `health.pauseMs` |

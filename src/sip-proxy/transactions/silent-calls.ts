@@ -31,7 +31,7 @@ import type { PeerQueries } from './peers/queries.ts';
  * If a peer misses the first query, only the caller's next retransmission proves that it has had no response.
  *
  * 100 Trying is a promise. While no server of the call's pool responds, none is sent, so that a carrier can try its
- * next site. If it has been sent already, the call gets 500 after `forwardingLimits.promiseMs`.
+ * next site. If it has been sent already, `sip.failover.failFast` ends the call with 500 after `forwardingLimits.promiseMs`.
  */
 
 export interface SilentCallTools {
@@ -272,6 +272,7 @@ export class SilentCalls {
   }
 
   #isPromiseBroken(call: SilentCall): boolean {
+    if (!this.#options.config.sip.failover.failFast) return false;
     if (this.#ageOf(call) < forwardingLimits.promiseMs || !this.#isHopeless(call)) return false;
     // A phone has no second site, so its emergency call keeps the chance that a server returns.
     return call.request.trunk !== undefined || !dialsEmergency(call.request);
