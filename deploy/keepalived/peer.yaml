@@ -21,6 +21,8 @@ sip:
   internal: { address: 0.0.0.0, advertise: '192.0.2.11:5070' } # this machine
   protection:
     ban: {} # bans sources that guess passwords
+  failover:
+    failFast: true # new calls leave a silent server within seconds, although it may only be paused
 application:
   kind: upstream
   sip: { host: 192.0.2.11, port: 5062 } # this machine

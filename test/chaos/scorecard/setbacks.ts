@@ -23,6 +23,6 @@ export const setbacks: readonly Setback[] = [
     traffics: ['free-key', 'used-key'],
     worst: '4/4/8',
     reason:
-      'A call that has had 100 Trying before all servers were known to be off gets 500 within 8 s, so that its carrier can leave.',
+      'With the `failFast` that init writes, a call that has had 100 Trying before all servers were known to be off gets 500 within 8 s, so that its carrier can leave.',
   },
 ];
