@@ -84,6 +84,7 @@ export class Decider {
   readonly #queue: AdmissionQueue;
   readonly #route: DeciderTools['route'];
   readonly #wait: DeciderTools['wait'];
+  readonly #keyMoves: KeyMoves;
   readonly #locator: Locator;
   readonly #awaitingNumbers: WaitQueue;
   readonly #awaitingPeers: WaitQueue;
@@ -100,6 +101,7 @@ export class Decider {
     this.#awaitingNumbers = waiting.queueOf(enumWait);
     this.#directory = directory;
     this.#searcher = searcher;
+    this.#keyMoves = keyMoves;
     this.#locator = new Locator(options, directory, keyMoves);
   }
 
@@ -225,7 +227,9 @@ export class Decider {
     // A directory entry would bind a request that cannot be delivered to the long wait.
     if (silence === 'short' && presence.waitsForSip(instance, 'session'))
       return this.#wait(request, home);
-    if (wouldBeStranded(request, instance, view())) return this.#wait(request, home);
+    // A call can take a moved routing key further only once it has a transaction.
+    const hasMoved = this.#keyMoves.homeOf(home.keyDigest) === instance;
+    if (wouldBeStranded(request, instance, view()) && !hasMoved) return this.#wait(request, home);
     return this.#admit(home, request, transaction);
   }
 

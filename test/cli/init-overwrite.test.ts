@@ -213,6 +213,13 @@ describe('Other generated keys in the --settings of sailring init', () => {
     }
   });
 
+  it('add the keys of an alias to a generated group', async () => {
+    const settings =
+      'pools: { default: { sip: { failover: &same { attemptsMax: 2 } } } }\nsip: { failover: *same }';
+    const { failover } = (await siteOf(sprayed, settings)).config().sip;
+    assert.deepEqual([failover.attemptsMax, failover.failFast], [2, true]);
+  });
+
   it('rotate the stamp key', async () => {
     const site = await siteOf(sprayed);
     writeFileSync(site.path('b/stamp-2.key'), 'k'.repeat(44));

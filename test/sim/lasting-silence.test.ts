@@ -58,7 +58,8 @@ for (const transport of ['UDP', 'TCP'] as const) {
     for (const afterMs of [0, 3_000])
       for (const user of ['', '112', '5550100'])
         it(`${user ? `a call to ${user}` : 'a REGISTER'} of an idle phone moves within 8 s, ${afterMs} ms later`, () => {
-          const { run, home, ann, bob, dial, register } = scene(transport);
+          const config = user === '112' ? {} : failingFast;
+          const { run, home, ann, bob, dial, register } = scene(transport, { config });
           register();
           run(1_000);
           home.standStill();
@@ -71,7 +72,9 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
     for (const number of ['112', '5550100'])
       it(`a call to its phone waits for its return, while that phone's call to ${number} leaves`, () => {
-        const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
+        const { run, home, ann, bob, dial, serversOf, register } = scene(transport, {
+          config: failingFast,
+        });
         register();
         run(1_000);
         home.standStill();
@@ -84,7 +87,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
       });
 
     it('a MESSAGE to its phone reaches no second server', () => {
-      const { run, servers, home, bob, register } = scene(transport);
+      const { run, servers, home, bob, register } = scene(transport, { config: failingFast });
       register();
       run(1_000);
       for (const server of servers) server.reply = () => ({ status: server === home ? 200 : 404 });
@@ -100,7 +103,9 @@ for (const transport of ['UDP', 'TCP'] as const) {
     });
 
     it('a phone that is pinned to it waits for its return', () => {
-      const { site, run, home, ann, dial, serversOf, register } = scene(transport);
+      const { site, run, home, ann, dial, serversOf, register } = scene(transport, {
+        config: failingFast,
+      });
       void site.cluster.running[0].core.state.setPin('ann', home.name.replace('-app', ''));
       run(2_000);
       home.standStill();
@@ -145,6 +150,54 @@ for (const transport of ['UDP', 'TCP'] as const) {
         run(2_000);
         assert.equal(info.status, 481);
       });
+
+    for (const [pauseMs, where] of [
+      [20_000, 'at that server'],
+      [60_000, 'elsewhere'],
+    ] as const)
+      it(`without failFast, the requests of an idle phone succeed ${where} in a pause of ${pauseMs} ms`, () => {
+        const { run, servers, home, ann, dial, register } = scene(transport);
+        register();
+        run(1_000);
+        home.standStill();
+        const requests = [register(), dial(ann, '5550100')];
+        run(20_000);
+        assert.deepEqual(statusesOf(...requests), [0, undefined]);
+        if (pauseMs === 20_000) home.goOn();
+        run(11_900);
+        assert.deepEqual(statusesOf(...requests), [200, 200]);
+        assert.equal(
+          servers.some((it) => it !== home && it.received.length > 0),
+          where === 'elsewhere',
+        );
+      });
+
+    it('an emergency call waits for it if the other servers refuse its phone', () => {
+      const { run, servers, home, ann, dial, serversOf } = scene(transport);
+      for (const server of servers)
+        if (server !== home) server.behaviour = () => ({ rejection: 403 });
+      home.standStill();
+      const call = dial(ann, '112');
+      run(12_000);
+      home.goOn();
+      run(5_000);
+      assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
+    });
+
+    it('the callers of a room meet if it resumes after only one peer has declared it down', () => {
+      const { site, run, home, dial, serversOf } = scene(transport, { publicSpread: 'floating' });
+      home.standStill();
+      const calls = [10_000, 8_000, 13_200].map((gapMs, at) => {
+        site.moveAddresses();
+        const call = dial(site.client(`caller${at}`, transport), 'ann');
+        run(gapMs);
+        return call;
+      });
+      home.goOn();
+      run(5_000);
+      assert.deepEqual(statusesOf(...calls), [200, 200, 200]);
+      assert.equal(new Set(calls.flatMap(serversOf)).size, 1);
+    });
 
     it('a call whose routing key nothing uses leaves within 4 s with failFast', () => {
       const { run, home, bob, dial } = scene(transport, { config: failingFast });
@@ -216,6 +269,21 @@ for (const transport of ['UDP', 'TCP'] as const) {
         const call = dial(bob, 'ann');
         run(5_000);
         assert.equal(call.status, 200);
+      }
+    });
+
+    it('later callers come back from the only other server if that has just hung', () => {
+      for (const gapMs of [500, 2_900]) {
+        const { run, servers, home, bob, dial } = scene(transport, {
+          remoteServers: 2,
+          publicSpread: 'floating',
+        });
+        servers.find((it) => it !== home).standStill();
+        const first = dial(bob, 'ann');
+        home.behaviour = (id) => (id === first.callId ? { rejection: 503 } : { ringMs: 10 });
+        const calls = [gapMs, 1_400].map((delayMs) => (run(delayMs), dial(bob, 'ann')));
+        run(4_000);
+        assert.deepEqual(statusesOf(first, ...calls), [503, 200, 200], `${gapMs} ms`);
       }
     });
 
@@ -291,7 +359,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
   });
 
   it(`requests in the link to a hung sidecar peer reach a server within 8 s and only once, over ${transport}`, () => {
-    const options = { remoteServers: 0, publicSpread: 'floating' } as const;
+    const options = { remoteServers: 0, publicSpread: 'floating', config: failingFast } as const;
     const { site, run, home, dial } = scene(transport, options);
     const peer = home.name.replace('-app', '');
     if (site.reached[0] === peer) site.moveAddresses();

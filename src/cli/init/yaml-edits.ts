@@ -1,4 +1,13 @@
-import { type Document, type YAMLMap, isMap, isScalar, isSeq, parseDocument, visit } from 'yaml';
+import {
+  type Document,
+  type YAMLMap,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  parseDocument,
+  visit,
+} from 'yaml';
 import { parseHostPort } from '../../config/address.ts';
 import { YamlSource } from '../../config/index.ts';
 import type { Host } from './set-up.ts';
@@ -33,8 +42,9 @@ export function withSettings(
 ): string {
   const [document, added] = [parseDocument(configuration), parseSettings(settings)];
   if (hosts.length > 1) dropHostKeys(added, hosts);
-  addMissing(document.contents as YAMLMap, added, '');
-  restoreAnchors(document, parseDocument(settings));
+  const source = parseDocument(settings);
+  addMissing(document.contents as YAMLMap, added, '', source);
+  restoreAnchors(document, source);
   return document.toString({ lineWidth: 0 });
 }
 
@@ -63,16 +73,17 @@ function dropHostKeys(settings: YAMLMap, hosts: readonly Host[]): void {
   }
 }
 
-function addMissing(target: YAMLMap, source: YAMLMap, prefix: string): void {
+function addMissing(target: YAMLMap, source: YAMLMap, prefix: string, settings: Document): void {
   for (const pair of source.items) {
     const key = String(pair.key);
     if (generatedOnly.has(prefix + key)) continue;
     const present: unknown = target.get(key, true);
+    const value = isAlias(pair.value) ? pair.value.resolve(settings)?.clone() : pair.value;
     if (present === undefined) target.add(pair);
     else if (defaults.has(prefix + key)) target.set(key, pair.value);
     // A map with `file` or `env` is a single value.
-    else if (isMap(present) && isMap(pair.value) && !present.has('file') && !present.has('env'))
-      addMissing(present, pair.value, `${prefix}${key}.`);
+    else if (isMap(present) && isMap(value) && !present.has('file') && !present.has('env'))
+      addMissing(present, value, `${prefix}${key}.`, settings);
   }
 }
 

@@ -33,6 +33,8 @@ export interface InstanceTools {
 }
 
 const none: readonly never[] = [];
+/** A server can reject a caller that has registered at another server with this status. */
+const forbidden = 403;
 
 /** Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. */
 export function budgetOf({ located }: SipRoute, tools: InstanceTools): RetryBudget | undefined {
@@ -122,7 +124,9 @@ export class InstanceDestination implements Destination {
   }
 
   get failoverStatuses(): readonly number[] {
-    return this.isBound ? none : this.#failover.statuses;
+    if (this.isBound) return none;
+    const hasLeftAlone = this.hadKey && this.#bond === undefined;
+    return hasLeftAlone ? [...this.#failover.statuses, forbidden] : this.#failover.statuses;
   }
 
   send(request: SipRequest): void {
@@ -235,6 +239,8 @@ export class InstanceDestination implements Destination {
     if (cause === 'no-progress') this.#isSettled = true;
     if (this.#mustStay(request, cause)) return false;
     const home = rejection === undefined ? undefined : this.#silentHome(request);
+    if (rejection !== undefined && !this.#failover.statuses.includes(rejection.status))
+      return this.#returnTo(home, request);
     const mayGoOn = cause === 'key-moved' || !this.#isLastAttempt;
     const candidates = (mayGoOn ? this.#candidates(cause) : none).filter(
       (name) => name !== home && windows?.hasRoom(name, request) !== false,

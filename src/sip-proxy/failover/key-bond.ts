@@ -85,7 +85,10 @@ export class KeyBond {
     if (silence === 'down') this.release = 'with-key';
     else if (isIdle || dialsEmergency(request)) this.release = 'alone';
     const isSilent = silence !== 'none';
-    if (this.release !== undefined || to === undefined || (isSilent && this.#awaitsResume)) return;
+    // The move from an instance that is down is announced too, because other peers may declare it down much later.
+    const keyStays =
+      this.release === 'alone' || (isSilent && silence !== 'down' && this.#awaitsResume);
+    if (keyStays || to === undefined) return;
     this.#move(request, to, { isSilent }, (isMoved) => {
       if (isMoved) this.release = 'with-key';
     });

@@ -144,7 +144,9 @@ export class KeyMoves {
   #wouldSplit({ digest, call, to }: KeyMoveQuery): boolean {
     const origin = this.silentOriginOf(digest);
     if (origin === undefined) return false;
-    const places = new Map(this.#recentMovesOf(digest).map((it) => [it.call, it.to]));
+    // A call that came to the instance before its silence was known has not returned there, and can still leave.
+    const moves = this.#recentMovesOf(digest).filter((it) => it.origin !== undefined);
+    const places = new Map(moves.map((it) => [it.call, it.to]));
     places.delete(call);
     return [...places.values()].some((it) => (it === origin) !== (to === origin));
   }

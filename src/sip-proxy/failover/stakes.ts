@@ -11,26 +11,28 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
 /*
- * A request waits long for a silent instance only if another instance could not serve it correctly.
+ * With `sip.failover.failFast`, a request waits long for a silent instance only if another one could not serve it correctly.
  *
  * | Request                                               | Leaves its instance                             |
  * |-------------------------------------------------------|-------------------------------------------------|
- * | An emergency call                                     | as soon as the silence is confirmed             |
- * | With `failFast`, a call whose routing key is unused   | as soon as the silence is confirmed             |
+ * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
  * | A call whose routing key is only its own registration | after a short silence                           |
  * | A REGISTER, or a similar request outside a dialog     | after a short silence                           |
  * | Any other request, or one with a pinned key in use    | when the instance is down, see `health.pauseMs` |
+ *
+ * Without that key, only an emergency call leaves early. The instance may resume, and another one may lack the phone's registration.
  */
 
 /** A paused server still serves its copy of a request, so a user would get these twice. */
 const nonIdempotentMethods: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'REFER']);
 
-/** Whether a second instance may get a request, because it belongs to no dialog, transaction or pin. */
+/** Whether `failFast` lets a second instance get a request, because it belongs to no dialog, transaction or pin. */
 export function isRepeatable(
   request: SipMessage,
   { instance = '', keyDigest }: Located,
   options: PipelineOptions,
 ): boolean {
+  if (!options.config.sip.failover.failFast) return false;
   if (nonIdempotentMethods.has(request.method) || request.toTag !== undefined) return false;
   return !followsAnother(request) && !isPinned({ instance, keyDigest }, options);
 }
@@ -39,12 +41,13 @@ function isPinned({ instance, keyDigest }: Assignment, options: PipelineOptions)
   return options.keyOverrides.pinnedTo(keyDigest, options.view()) === instance;
 }
 
-/** Whether a call has the routing key of its caller, who is in no other call and has no pin. Any server can take that call. */
+/** Whether `failFast` lets any server take a call, because it has the routing key of its caller, who is in no other call and has no pin. */
 export function isOfIdlePhone(
   invite: SipMessage,
   { instance, keyDigest }: Assignment,
   options: PipelineOptions,
 ): boolean {
+  if (!options.config.sip.failover.failFast) return false;
   const isBound =
     isPinned({ instance, keyDigest }, options) ||
     options.tracked.settledKeyStateAt(instance, keyDigest) === 'active' ||
