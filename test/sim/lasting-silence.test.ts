@@ -58,7 +58,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
     for (const afterMs of [0, 3_000])
       for (const user of ['', '112', '5550100'])
         it(`${user ? `a call to ${user}` : 'a REGISTER'} of an idle phone moves within 8 s, ${afterMs} ms later`, () => {
-          const config = user === '112' ? {} : failingFast;
+          const config = user === '5550100' ? failingFast : {};
           const { run, home, ann, bob, dial, register } = scene(transport, { config });
           register();
           run(1_000);
@@ -151,24 +151,33 @@ for (const transport of ['UDP', 'TCP'] as const) {
         assert.equal(info.status, 481);
       });
 
-    for (const [pauseMs, where] of [
-      [20_000, 'at that server'],
-      [60_000, 'elsewhere'],
-    ] as const)
-      it(`without failFast, the requests of an idle phone succeed ${where} in a pause of ${pauseMs} ms`, () => {
-        const { run, servers, home, ann, dial, register } = scene(transport);
+    it('without failFast, the call of an idle phone waits for its return', () => {
+      const { run, home, ann, dial, serversOf, register } = scene(transport);
+      register();
+      run(1_000);
+      home.standStill();
+      const call = dial(ann, '5550100');
+      run(20_000);
+      home.goOn();
+      run(5_000);
+      assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
+    });
+
+    for (const isInCall of [false, true])
+      it(`a call to a phone that registers elsewhere ${isInCall ? 'waits if that phone is in a call' : 'follows it'}`, () => {
+        const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
         register();
-        run(1_000);
+        if (isInCall) dial(ann, '5550100');
+        run(2_000);
         home.standStill();
-        const requests = [register(), dial(ann, '5550100')];
-        run(20_000);
-        assert.deepEqual(statusesOf(...requests), [0, undefined]);
-        if (pauseMs === 20_000) home.goOn();
-        run(11_900);
-        assert.deepEqual(statusesOf(...requests), [200, 200]);
-        assert.equal(
-          servers.some((it) => it !== home && it.received.length > 0),
-          where === 'elsewhere',
+        const [call, registration] = [dial(bob, 'ann'), register()];
+        run(12_000);
+        assert.deepEqual(statusesOf(call, registration), [isInCall ? undefined : 200, 200]);
+        home.goOn();
+        run(5_000);
+        assert.deepEqual(
+          serversOf(call).map((it) => it === home),
+          [isInCall],
         );
       });
 
@@ -359,7 +368,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
   });
 
   it(`requests in the link to a hung sidecar peer reach a server within 8 s and only once, over ${transport}`, () => {
-    const options = { remoteServers: 0, publicSpread: 'floating', config: failingFast } as const;
+    const options = { remoteServers: 0, publicSpread: 'floating' } as const;
     const { site, run, home, dial } = scene(transport, options);
     const peer = home.name.replace('-app', '');
     if (site.reached[0] === peer) site.moveAddresses();

@@ -33,7 +33,7 @@ export interface InstanceTools {
 }
 
 const none: readonly never[] = [];
-/** A server can reject a caller that has registered at another server with this status. */
+/** An emergency call returns after this status, with which a server can refuse a phone that has registered at another one. */
 const forbidden = 403;
 
 /** Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. */
@@ -240,7 +240,7 @@ export class InstanceDestination implements Destination {
     if (this.#mustStay(request, cause)) return false;
     const home = rejection === undefined ? undefined : this.#silentHome(request);
     if (rejection !== undefined && !this.#failover.statuses.includes(rejection.status))
-      return this.#returnTo(home, request);
+      return isEmergencyCall(request) && this.#returnTo(home, request);
     const mayGoOn = cause === 'key-moved' || !this.#isLastAttempt;
     const candidates = (mayGoOn ? this.#candidates(cause) : none).filter(
       (name) => name !== home && windows?.hasRoom(name, request) !== false,

@@ -7,7 +7,7 @@ import { dialsEmergency } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { KeyMove, KeyMoves } from './key-moves.ts';
-import { isOfIdlePhone } from './stakes.ts';
+import { hasRegisteredElsewhere, isOfIdlePhone } from './stakes.ts';
 
 interface BondTools {
   readonly options: PipelineOptions;
@@ -59,7 +59,10 @@ export class KeyBond {
    * @param next returns the instance that would get the call
    */
   loosen(request: () => SipRequest, next: () => string | undefined, done: () => void): boolean {
-    const silence = this.#tools.options.presence.silenceOf(this.#instance);
+    const { options } = this.#tools;
+    const silence = options.presence.silenceOf(this.#instance);
+    const at = { instance: this.#instance, keyDigest: this.#digest };
+    if (silence === 'long' && hasRegisteredElsewhere(at, options)) this.release ??= 'with-key';
     if (this.#waiting === undefined && this.release === undefined && silence !== this.#triedIn) {
       this.#triedIn = silence;
       this.#try(request(), next(), silence);

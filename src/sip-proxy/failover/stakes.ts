@@ -11,28 +11,27 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
 /*
- * With `sip.failover.failFast`, a request waits long for a silent instance only if another one could not serve it correctly.
+ * A request waits long for a silent instance if another one might not serve it correctly.
  *
- * | Request                                               | Leaves its instance                             |
- * |-------------------------------------------------------|-------------------------------------------------|
- * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
- * | A call whose routing key is only its own registration | after a short silence                           |
- * | A REGISTER, or a similar request outside a dialog     | after a short silence                           |
- * | Any other request, or one with a pinned key in use    | when the instance is down, see `health.pauseMs` |
- *
- * Without that key, only an emergency call leaves early. The instance may resume, and another one may lack the phone's registration.
+ * | Request                                                      | Leaves its instance                             |
+ * |--------------------------------------------------------------|-------------------------------------------------|
+ * | An emergency call                                            | as soon as the silence is confirmed             |
+ * | With `failFast`, a call whose routing key is unused          | as soon as the silence is confirmed             |
+ * | A REGISTER, or a similar request outside a dialog            | after a short silence                           |
+ * | A call from or to an idle phone                              | once that phone has registered elsewhere        |
+ * | With `failFast`, a call from an idle phone                   | after a short silence                           |
+ * | Any other request, or one with a pinned key in use           | when the instance is down, see `health.pauseMs` |
  */
 
 /** A paused server still serves its copy of a request, so a user would get these twice. */
 const nonIdempotentMethods: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'REFER']);
 
-/** Whether `failFast` lets a second instance get a request, because it belongs to no dialog, transaction or pin. */
+/** Whether a second instance may get a request, because it belongs to no dialog, transaction or pin. */
 export function isRepeatable(
   request: SipMessage,
   { instance = '', keyDigest }: Located,
   options: PipelineOptions,
 ): boolean {
-  if (!options.config.sip.failover.failFast) return false;
   if (nonIdempotentMethods.has(request.method) || request.toTag !== undefined) return false;
   return !followsAnother(request) && !isPinned({ instance, keyDigest }, options);
 }
@@ -41,20 +40,29 @@ function isPinned({ instance, keyDigest }: Assignment, options: PipelineOptions)
   return options.keyOverrides.pinnedTo(keyDigest, options.view()) === instance;
 }
 
-/** Whether `failFast` lets any server take a call, because it has the routing key of its caller, who is in no other call and has no pin. */
-export function isOfIdlePhone(
-  invite: SipMessage,
-  { instance, keyDigest }: Assignment,
-  options: PipelineOptions,
-): boolean {
-  if (!options.config.sip.failover.failFast) return false;
-  const isBound =
+/** Whether a pin, an answered call or a connection keeps a routing key at an instance. */
+function isBusy({ instance, keyDigest }: Assignment, options: PipelineOptions): boolean {
+  return (
     isPinned({ instance, keyDigest }, options) ||
     options.tracked.settledKeyStateAt(instance, keyDigest) === 'active' ||
-    options.keyOverrides.holds
-      .of(keyDigest)
-      .some((it) => it.instance === instance && !it.isRinging);
-  return !isBound && isCallersKey(invite, keyDigest, options);
+    options.keyOverrides.holds.of(keyDigest).some((it) => it.instance === instance && !it.isRinging)
+  );
+}
+
+/** Whether `failFast` lets any server take a call, because its routing key is that of its caller, who is not busy. */
+export function isOfIdlePhone(
+  invite: SipMessage,
+  at: Assignment,
+  options: PipelineOptions,
+): boolean {
+  const { failFast } = options.config.sip.failover;
+  return failFast && !isBusy(at, options) && isCallersKey(invite, at.keyDigest, options);
+}
+
+/** Whether the idle phone of a routing key has registered at another instance. Its former one may return without the registration. */
+export function hasRegisteredElsewhere(at: Assignment, options: PipelineOptions): boolean {
+  const registrar = options.keyOverrides.registrations.find(at.keyDigest, options.view());
+  return registrar !== undefined && registrar.instance !== at.instance && !isBusy(at, options);
 }
 
 function isCallersKey(invite: SipMessage, digest: KeyDigest, { keys }: PipelineOptions): boolean {
