@@ -22,7 +22,7 @@ sip:
   protection:
     ban: {} # bans sources that guess passwords
   failover:
-    failFast: true # new calls leave a silent server within seconds, although it may only be paused
+    failFast: true # new calls and REGISTERs leave a silent server within seconds, although it may only be paused
 application:
   kind: upstream
   sip: { host: 192.0.2.11, port: 5062 } # this machine

@@ -5,7 +5,7 @@ sip:
   sourceHeader: X-Real-IP # marks each request from outside, and gives its source address
   lostCalls: recover # offers the calls of a dead Asterisk to another one
   resubscribeEvents: [dialog, presence] # busy lamps follow a user to another Asterisk
-  failover: { failFast: true } # new calls leave a silent Asterisk within seconds
+  failover: { failFast: true } # new calls and REGISTERs leave a silent Asterisk within seconds
   protection:
     ban: { failures: 10, withinMs: 10m, forMs: 1h } # stops password guessing, in place of fail2ban
 trunks:

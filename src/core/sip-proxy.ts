@@ -205,6 +205,8 @@ export class SipProxy implements ApplicationOutlet {
             affinity.keys.get(instance)?.get(digest, node.world.clock.now()) ?? {};
           return calls > Number(node.tracker.of(instance).get(call) !== undefined);
         },
+        soleClientAt: (instance, digest) =>
+          affinity.shared.instanceKeys.registrationOf(instance, digest)?.soleClient,
         keepersOf: (instance) => node.tables.keepersOf(instance),
       },
       shedding,

@@ -211,6 +211,8 @@ export interface TrackedCalls {
   readonly settledKeyStateAt: (instance: string, digest: KeyDigest) => KeyState | undefined;
   /** Whether a routing key has a call at an instance besides the one with this `callName`. */
   readonly hasOtherCall: (instance: string, digest: KeyDigest, call: string) => boolean;
+  /** Returns the `soleClient` of a registration at an instance, or undefined if this peer knows of none. */
+  readonly soleClientAt: (instance: string, digest: KeyDigest) => string | undefined;
   readonly keepersOf: (instance: string) => readonly string[];
 }
 

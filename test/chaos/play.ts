@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict';
 import { trunkLimitsOf } from '../scenarios/call-duration.ts';
 import { includes, type Choice } from '../scenarios/covering.ts';
-import { nameOf, planOf, rowNamed, rowsWithout, type Row } from '../scenarios/options.ts';
+import {
+  nameOf,
+  planOf,
+  rowNamed,
+  rowsWithout,
+  setFailFast,
+  type Row,
+} from '../scenarios/options.ts';
 import { rigOf } from '../scenarios/play.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
 import { SimulatedDeployment, simulatedPremises } from '../scenarios/rig/simulated-deployment.ts';
@@ -179,8 +186,7 @@ export async function simulate(history: History): Promise<ServerOutcome> {
   const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback, serverTransport });
   // The guarantees about calls whose end no peer has seen need probes.
   plan.config['health'] = history.isUnprobed ? {} : { probeCalls: true };
-  if (!history.isPatient)
-    plan.config.sip['failover'] = { ...(plan.config.sip['failover'] as object), failFast: true };
+  if (!history.isPatient) setFailFast(plan);
   trunkLimitsOf(plan).callDurationMs &&= chaosDurationMs;
   // With the default quiet period, every shutdown would end with the second signal.
   Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });

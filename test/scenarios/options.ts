@@ -370,6 +370,10 @@ export function planOf(row: Row, premises: Premises): Plan {
   return plan;
 }
 
+export function setFailFast({ config }: Plan): void {
+  config.sip['failover'] = { ...(config.sip['failover'] as object), failFast: true };
+}
+
 /** Returns the rows that differ from a row in one option, and in which a scenario must measure the same. */
 export function twinsOf(row: Row): Row[] {
   return valuesOf(row).flatMap(({ behavesLike }, at) =>

@@ -18,6 +18,8 @@ import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
 export interface Scenario {
   readonly name: string;
   readonly without: readonly Partial<Row>[];
+  /** Whether the peers have `sip.failover.failFast`. */
+  readonly needsFailFast: boolean;
   play(rig: Rig): Promise<void>;
 }
 
@@ -31,7 +33,7 @@ function scenario(
   play: Scenario['play'],
 ): { without(...values: Partial<Row>[]): void } {
   const without: Partial<Row>[] = withLostCalls.includes(name) ? [] : [{ lostCalls: 'hang-up' }];
-  scenarios.push({ name, play, without });
+  scenarios.push({ name, play, without, needsFailFast: name === 'frozen-home' });
   return { without: (...values) => void without.push(...values) };
 }
 

@@ -140,11 +140,16 @@ describe('call records', () => {
   });
 
   it('cover the calls that get no response', () => {
-    const simulation = cluster(remote);
-    for (const { name } of list) simulation.servers.agentOf(name).stop();
-    const calls = place(simulation, 'answer', 5);
-    simulation.clock.run(100_000);
-    assertOneRecordEach(simulation, calls, { status: 500, end: 'rejected' });
+    for (const [failFast, status] of [
+      [false, 408],
+      [true, 500],
+    ] as const) {
+      const simulation = cluster({ ...remote, sip: { failover: { failFast } } });
+      for (const { name } of list) simulation.servers.agentOf(name).stop();
+      const calls = place(simulation, 'answer', 5);
+      simulation.clock.run(100_000);
+      assertOneRecordEach(simulation, calls, { status, end: 'rejected' });
+    }
   });
 
   it('follow a peer that joins and one that stops', () => {

@@ -41,9 +41,10 @@ function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
   const [home] = serversOf(first);
   for (const dialog of first.dialogs.values()) dialog.hangUp();
   run(40_000);
-  const register = () => {
+  const register = (device = ann) => {
     const result = { status: 0 };
-    ann.register('ann', (status) => (result.status = status));
+    const options = { to: 'sip:ann@example.com', callId: `register-${device.name}` };
+    device.send('REGISTER', 'sip:example.com', options, (status) => (result.status = status));
     return result;
   };
   return { site, run, servers, home, ann, bob, dial, serversOf, register };
@@ -58,7 +59,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
     for (const afterMs of [0, 3_000])
       for (const user of ['', '112', '5550100'])
         it(`${user ? `a call to ${user}` : 'a REGISTER'} of an idle phone moves within 8 s, ${afterMs} ms later`, () => {
-          const config = user === '5550100' ? failingFast : {};
+          const config = user === '112' ? {} : failingFast;
           const { run, home, ann, bob, dial, register } = scene(transport, { config });
           register();
           run(1_000);
@@ -151,6 +152,25 @@ for (const transport of ['UDP', 'TCP'] as const) {
         assert.equal(info.status, 481);
       });
 
+    for (const [config, device] of [
+      [{}, 'ann'],
+      [failingFast, 'bob'],
+    ] as const)
+      it(`the REGISTER of ${device === 'ann' ? 'the only device without' : 'a second device with'} failFast waits for its return`, () => {
+        const { run, home, ann, bob, dial, serversOf, register } = scene(transport, { config });
+        register();
+        run(1_000);
+        home.standStill();
+        const registration = register({ ann, bob }[device]);
+        run(14_000);
+        assert.equal(registration.status, 0);
+        home.goOn();
+        run(5_000);
+        const call = dial(bob, 'ann');
+        run(1_000);
+        assert.deepEqual([statusesOf(registration, call), serversOf(call)], [[200, 200], [home]]);
+      });
+
     it('without failFast, the call of an idle phone waits for its return', () => {
       const { run, home, ann, dial, serversOf, register } = scene(transport);
       register();
@@ -165,7 +185,9 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
     for (const isInCall of [false, true])
       it(`a call to a phone that registers elsewhere ${isInCall ? 'waits if that phone is in a call' : 'follows it'}`, () => {
-        const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
+        const { run, home, ann, bob, dial, serversOf, register } = scene(transport, {
+          config: failingFast,
+        });
         register();
         if (isInCall) dial(ann, '5550100');
         run(2_000);
@@ -368,7 +390,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
   });
 
   it(`requests in the link to a hung sidecar peer reach a server within 8 s and only once, over ${transport}`, () => {
-    const options = { remoteServers: 0, publicSpread: 'floating' } as const;
+    const options = { remoteServers: 0, publicSpread: 'floating', config: failingFast } as const;
     const { site, run, home, dial } = scene(transport, options);
     const peer = home.name.replace('-app', '');
     if (site.reached[0] === peer) site.moveAddresses();

@@ -446,12 +446,15 @@ describe('the call of an idle phone that has left its frozen registrar', () => {
     }
     const phone = site.client('idle', 'UDP');
     phone.user = 'room5';
-    phone.register('room5', () => undefined);
+    const options = { to: 'sip:room5@example.com', callId: 'register-idle' };
+    const register = (): void =>
+      phone.send('REGISTER', 'sip:example.com', options, () => undefined);
+    register();
     scene.run(3_000);
     home.standStill();
     const call = phone.call('sip:100@example.com');
     scene.run(2_600);
-    phone.register('room5', () => undefined);
+    register();
     scene.run(9_000);
     home.goOn();
     scene.run(10_000);

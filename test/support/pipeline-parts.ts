@@ -373,6 +373,7 @@ export function pipelineOptions(
       keyStateAt: () => 'unused',
       settledKeyStateAt: () => 'unused',
       hasOtherCall: () => false,
+      soleClientAt: () => undefined,
       keepersOf: () => [],
       ...overrides,
     },

@@ -171,7 +171,7 @@ function failoverLines({ hasShortWaits, servers: { sip, remote } }: SetUp): Line
   if (hasShortWaits !== true || (sip === undefined && !remote?.includes('sip'))) return [];
   return [
     line`  failover:`,
-    line`    failFast: true # new calls leave a silent server within seconds, although it may only be paused`,
+    line`    failFast: true # new calls and REGISTERs leave a silent server within seconds, although it may only be paused`,
   ];
 }
 

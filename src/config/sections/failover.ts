@@ -50,7 +50,7 @@ export const sipFailover = z
       .boolean()
       .default(false)
       .describe(
-        'Lets the calls of idle phones and calls with an unused routing key leave a silent server within seconds, although it may only be paused. If no server responds, a call that has had 100 Trying gets 500 after 7.5 s. A call that would have outlasted the pause can then fail.',
+        'Lets REGISTERs, the calls of idle phones and calls with an unused routing key leave a silent server within seconds, although it may only be paused. If no server responds, a call that has had 100 Trying gets 500 after 7.5 s. A call that would have outlasted the pause can then fail.',
       )
       .meta(reloadable),
     silenceMs: responseMs

@@ -1,3 +1,4 @@
+import { clientOf } from '../../affinity/registrations.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { Silence } from '../../cluster/presence/index.ts';
 import { acceptsNewSessions, ringsFor } from '../../cluster/view/index.ts';
@@ -11,58 +12,71 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
 /*
- * A request waits long for a silent instance if another one might not serve it correctly.
+ * A silent instance may only be paused, so by default only an emergency call leaves it before it is declared down. With
+ * `sip.failover.failFast`, a request waits that long only if another instance could not serve it correctly.
  *
- * | Request                                                      | Leaves its instance                             |
- * |--------------------------------------------------------------|-------------------------------------------------|
- * | An emergency call                                            | as soon as the silence is confirmed             |
- * | With `failFast`, a call whose routing key is unused          | as soon as the silence is confirmed             |
- * | A REGISTER, or a similar request outside a dialog            | after a short silence                           |
- * | A call from or to an idle phone                              | once that phone has registered elsewhere        |
- * | With `failFast`, a call from an idle phone                   | after a short silence                           |
- * | Any other request, or one with a pinned key in use           | when the instance is down, see `health.pauseMs` |
+ * | Request                                               | Leaves its instance                             |
+ * |-------------------------------------------------------|-------------------------------------------------|
+ * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
+ * | A call whose routing key is only its own registration | after a short silence                           |
+ * | A REGISTER, or a similar request outside a dialog     | after a short silence                           |
+ * | A call to an idle phone                               | once that phone has registered elsewhere        |
+ * | Any other request, or one with a pinned key in use    | when the instance is down, see `health.pauseMs` |
  */
 
 /** A paused server still serves its copy of a request, so a user would get these twice. */
 const nonIdempotentMethods: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'REFER']);
 
-/** Whether a second instance may get a request, because it belongs to no dialog, transaction or pin. */
+/** Whether `failFast` lets a second instance get a request, because it belongs to no dialog, transaction or pin. */
 export function isRepeatable(
   request: SipMessage,
   { instance = '', keyDigest }: Located,
   options: PipelineOptions,
 ): boolean {
+  if (!options.config.sip.failover.failFast) return false;
   if (nonIdempotentMethods.has(request.method) || request.toTag !== undefined) return false;
-  return !followsAnother(request) && !isPinned({ instance, keyDigest }, options);
+  const at = { instance, keyDigest };
+  return !followsAnother(request) && !isPinned(at, options) && !strandsOthers(request, at, options);
+}
+
+/** Whether a REGISTER would take its routing key away from other registered devices, which only the silent instance can reach. */
+function strandsOthers(request: SipMessage, at: Assignment, options: PipelineOptions): boolean {
+  if (request.method !== 'REGISTER') return false;
+  const soleClient = options.tracked.soleClientAt(at.instance, at.keyDigest);
+  return soleClient !== undefined && soleClient !== clientOf(request);
 }
 
 function isPinned({ instance, keyDigest }: Assignment, options: PipelineOptions): boolean {
   return options.keyOverrides.pinnedTo(keyDigest, options.view()) === instance;
 }
 
-/** Whether a pin, an answered call or a connection keeps a routing key at an instance. */
-function isBusy({ instance, keyDigest }: Assignment, options: PipelineOptions): boolean {
-  return (
+/** Whether `failFast` is set, and no pin, answered call or connection keeps the calls of a routing key at an instance. */
+function mayCallsLeave({ instance, keyDigest }: Assignment, options: PipelineOptions): boolean {
+  if (!options.config.sip.failover.failFast) return false;
+  const isBound =
     isPinned({ instance, keyDigest }, options) ||
     options.tracked.settledKeyStateAt(instance, keyDigest) === 'active' ||
-    options.keyOverrides.holds.of(keyDigest).some((it) => it.instance === instance && !it.isRinging)
-  );
+    options.keyOverrides.holds
+      .of(keyDigest)
+      .some((it) => it.instance === instance && !it.isRinging);
+  return !isBound;
 }
 
-/** Whether `failFast` lets any server take a call, because its routing key is that of its caller, who is not busy. */
+/** Whether any server may take a call, because it has the routing key of its idle caller. */
 export function isOfIdlePhone(
   invite: SipMessage,
   at: Assignment,
   options: PipelineOptions,
 ): boolean {
-  const { failFast } = options.config.sip.failover;
-  return failFast && !isBusy(at, options) && isCallersKey(invite, at.keyDigest, options);
+  return mayCallsLeave(at, options) && isCallersKey(invite, at.keyDigest, options);
 }
 
-/** Whether the idle phone of a routing key has registered at another instance. Its former one may return without the registration. */
+/** Whether a call may follow its idle phone to a new registrar. The former one may return without the registration. */
 export function hasRegisteredElsewhere(at: Assignment, options: PipelineOptions): boolean {
   const registrar = options.keyOverrides.registrations.find(at.keyDigest, options.view());
-  return registrar !== undefined && registrar.instance !== at.instance && !isBusy(at, options);
+  return (
+    registrar !== undefined && registrar.instance !== at.instance && mayCallsLeave(at, options)
+  );
 }
 
 function isCallersKey(invite: SipMessage, digest: KeyDigest, { keys }: PipelineOptions): boolean {

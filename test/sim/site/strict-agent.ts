@@ -40,6 +40,8 @@ export interface Reply {
 export interface RequestOptions {
   /** The URI in To. By default it is the Request-URI. */
   readonly to?: string;
+  /** The Call-ID of a request other than INVITE. By default each request has its own. */
+  readonly callId?: string;
   /** Further header lines. Of these, a CANCEL repeats only Route (RFC 3261 section 9.1). */
   readonly headers?: readonly string[];
 }
@@ -317,7 +319,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const isRegister = method === 'REGISTER';
     const headers = [
       `From: ${isRegister ? to : `<sip:${this.user ?? this.name}@${address}>`};tag=${tag}`,
-      `Call-ID: ${method.toLowerCase()}-${tag}`,
+      `Call-ID: ${options.callId ?? `${method.toLowerCase()}-${tag}`}`,
       ...(isRegister || this.login ? [this.#contact] : []),
       ...(options.headers ?? []),
     ];
