@@ -140,15 +140,15 @@ describe('call records', () => {
   });
 
   it('cover the calls that get no response', () => {
-    for (const [failFast, status] of [
-      [false, 408],
-      [true, 500],
+    for (const [failFast, record] of [
+      [false, { status: undefined, end: 'timeout' }],
+      [true, { status: 500, end: 'rejected' }],
     ] as const) {
       const simulation = cluster({ ...remote, sip: { failover: { failFast } } });
       for (const { name } of list) simulation.servers.agentOf(name).stop();
       const calls = place(simulation, 'answer', 5);
       simulation.clock.run(100_000);
-      assertOneRecordEach(simulation, calls, { status, end: 'rejected' });
+      assertOneRecordEach(simulation, calls, record);
     }
   });
 

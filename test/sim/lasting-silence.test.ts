@@ -171,6 +171,26 @@ for (const transport of ['UDP', 'TCP'] as const) {
         assert.deepEqual([statusesOf(registration, call), serversOf(call)], [[200, 200], [home]]);
       });
 
+    it("a call does not overtake its callee's REGISTER when the server is declared down", () => {
+      const { run, servers, home, ann, bob, dial, register } = scene(transport, {
+        serverTransport: 'UDP',
+        publicSpread: 'floating',
+      });
+      register();
+      run(1_000);
+      home.standStill();
+      dial(ann, '5550100');
+      run(6_000);
+      const registration = register();
+      for (const server of servers)
+        server.behaviour = () =>
+          registration.status === 200 ? { ringMs: 10 } : { rejection: 404 };
+      run(16_000);
+      const call = dial(bob, 'ann');
+      run(20_000);
+      assert.deepEqual(statusesOf(registration, call), [200, 200]);
+    });
+
     it('without failFast, the call of an idle phone waits for its return', () => {
       const { run, home, ann, dial, serversOf, register } = scene(transport);
       register();

@@ -3,11 +3,13 @@ import { callName } from '../../calls/call-names.ts';
 import type { Silence } from '../../cluster/presence/index.ts';
 import { acceptsNewSessions } from '../../cluster/view/index.ts';
 import { locateKnown } from '../../routing/locate.ts';
+import type { Assignment } from '../../sip/index.ts';
 import { dialsEmergency } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
+import { isReliableTo } from '../transactions/index.ts';
 import type { KeyMove, KeyMoves } from './key-moves.ts';
-import { hasRegisteredElsewhere, isOfIdlePhone } from './stakes.ts';
+import { awaitsCallee, hasRegisteredElsewhere, isOfIdlePhone } from './stakes.ts';
 
 interface BondTools {
   readonly options: PipelineOptions;
@@ -61,8 +63,8 @@ export class KeyBond {
   loosen(request: () => SipRequest, next: () => string | undefined, done: () => void): boolean {
     const { options } = this.#tools;
     const silence = options.presence.silenceOf(this.#instance);
-    const at = { instance: this.#instance, keyDigest: this.#digest };
-    if (silence === 'long' && hasRegisteredElsewhere(at, options)) this.release ??= 'with-key';
+    if (silence === 'long' && hasRegisteredElsewhere(this.#at, options))
+      this.release ??= 'with-key';
     if (this.#waiting === undefined && this.release === undefined && silence !== this.#triedIn) {
       this.#triedIn = silence;
       this.#try(request(), next(), silence);
@@ -80,21 +82,28 @@ export class KeyBond {
   }
 
   #try(request: SipRequest, to: string | undefined, silence: Silence): void {
-    const { options } = this.#tools;
-    const { message } = request;
-    const [digest, instance] = [this.#digest, this.#instance];
+    if (silence === 'down') return this.#leaveDead(request, to);
     const isIdle =
-      silence === 'long' && isOfIdlePhone(message, { instance, keyDigest: digest }, options);
-    if (silence === 'down') this.release = 'with-key';
-    else if (isIdle || dialsEmergency(request)) this.release = 'alone';
+      silence === 'long' && isOfIdlePhone(request.message, this.#at, this.#tools.options);
+    if (isIdle || dialsEmergency(request)) this.release = 'alone';
     const isSilent = silence !== 'none';
-    // The move from an instance that is down is announced too, because other peers may declare it down much later.
-    const keyStays =
-      this.release === 'alone' || (isSilent && silence !== 'down' && this.#awaitsResume);
-    if (keyStays || to === undefined) return;
+    if (this.release !== undefined || to === undefined || (isSilent && this.#awaitsResume)) return;
     this.#move(request, to, { isSilent }, (isMoved) => {
       if (isMoved) this.release = 'with-key';
     });
+  }
+
+  /** Releases the call, and announces the move, because other peers may declare the instance down much later. */
+  #leaveDead(request: SipRequest, to: string | undefined): void {
+    const { options } = this.#tools;
+    const isRetransmitted = !isReliableTo(this.#instance, request, options);
+    if (isRetransmitted && awaitsCallee(request, this.#at, options)) return;
+    this.release = 'with-key';
+    if (to !== undefined) this.#move(request, to, { isSilent: true }, () => undefined);
+  }
+
+  get #at(): Assignment {
+    return { instance: this.#instance, keyDigest: this.#digest };
   }
 
   /**
