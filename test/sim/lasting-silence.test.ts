@@ -171,26 +171,6 @@ for (const transport of ['UDP', 'TCP'] as const) {
         assert.deepEqual([statusesOf(registration, call), serversOf(call)], [[200, 200], [home]]);
       });
 
-    it("a call does not overtake its callee's REGISTER when the server is declared down", () => {
-      const { run, servers, home, ann, bob, dial, register } = scene(transport, {
-        serverTransport: 'UDP',
-        publicSpread: 'floating',
-      });
-      register();
-      run(1_000);
-      home.standStill();
-      dial(ann, '5550100');
-      run(6_000);
-      const registration = register();
-      for (const server of servers)
-        server.behaviour = () =>
-          registration.status === 200 ? { ringMs: 10 } : { rejection: 404 };
-      run(16_000);
-      const call = dial(bob, 'ann');
-      run(20_000);
-      assert.deepEqual(statusesOf(registration, call), [200, 200]);
-    });
-
     it('without failFast, the call of an idle phone waits for its return', () => {
       const { run, home, ann, dial, serversOf, register } = scene(transport);
       register();
@@ -459,3 +439,33 @@ for (const transport of ['UDP', 'TCP'] as const) {
     assert.equal(home.received.filter(({ state }) => state !== 'ended').length, 1);
   });
 }
+
+describe("a call that waits for a silent server does not overtake its callee's REGISTER", () => {
+  for (const [transport, serverTransport, remoteServers] of [
+    ['UDP', 'UDP', 3],
+    ['TCP', 'UDP', 3],
+    ['UDP', 'TCP', 3],
+    ['UDP', 'UDP', 0],
+  ] as const)
+    it(`from ${transport} to ${serverTransport}, if ${remoteServers > 0 ? 'the server hangs' : 'its host dies'}`, () => {
+      const options = { serverTransport, remoteServers, publicSpread: 'floating' } as const;
+      const { site, run, servers, home, dial, register } = scene(transport, options);
+      const peer = home.name.replace('-app', '');
+      if (site.reached[0] === peer) site.moveAddresses();
+      const [phone, caller] = [site.client('phone', transport), site.client('caller', transport)];
+      register(phone);
+      run(1_000);
+      if (remoteServers > 0) home.standStill();
+      else site.kill(peer, 'host');
+      dial(caller, 'ann');
+      run(6_000);
+      const registration = register(phone);
+      for (const server of servers)
+        server.behaviour = () =>
+          registration.status === 200 ? { ringMs: 10 } : { rejection: 404 };
+      run(16_300);
+      const call = dial(caller, 'ann');
+      run(20_000);
+      assert.deepEqual(statusesOf(registration, call), [200, 200]);
+    });
+});

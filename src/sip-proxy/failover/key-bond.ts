@@ -96,7 +96,8 @@ export class KeyBond {
   /** Releases the call, and announces the move, because other peers may declare the instance down much later. */
   #leaveDead(request: SipRequest, to: string | undefined): void {
     const { options } = this.#tools;
-    const isRetransmitted = !isReliableTo(this.#instance, request, options);
+    const isRetransmitted =
+      request.arrival.transport === 'UDP' || !isReliableTo(this.#instance, request, options);
     if (isRetransmitted && awaitsCallee(request, this.#at, options)) return;
     this.release = 'with-key';
     if (to !== undefined) this.#move(request, to, { isSilent: true }, () => undefined);

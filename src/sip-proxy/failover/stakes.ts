@@ -82,7 +82,7 @@ export function hasRegisteredElsewhere(at: Assignment, options: PipelineOptions)
 
 /**
  * Whether a call should leave a dead instance only with its next retransmission. The callee's REGISTER may be waiting
- * too, and the next server rejects a call that overtakes it. With `failFast`, that REGISTER has left earlier.
+ * too, and the next server rejects a call that overtakes it. `failFast` prefers the shorter wait, and usually moves that REGISTER earlier.
  */
 export function awaitsCallee(
   request: SipRequest,

@@ -9,7 +9,7 @@ import { sipTimers, transactionLimits } from '../../sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../sip/transaction-timers.ts';
 import { noInstance } from '../deliver.ts';
 import { dialsEmergency } from '../emergency-call.ts';
-import { isPoolSilent } from '../failover/stakes.ts';
+import { awaitsCallee, isPoolSilent } from '../failover/stakes.ts';
 import { forwardingLimits } from '../limits.ts';
 import { sendTrying } from '../local-response.ts';
 import { moduleFlow } from '../module-flow.ts';
@@ -259,8 +259,18 @@ export class SilentCalls {
   #needsStep(call: SilentCall): boolean {
     const isDue = this.#options.now() >= call.stepAtMs;
     if (!call.hasSentTrying) return isDue && !this.#isHopeless(call);
-    if (isDue || (call.heldIn !== undefined && call.heldIn !== this.#silenceOf(call))) return true;
+    if (isDue || this.#isReleased(call)) return true;
     return this.#isPromiseBroken(call) && !this.#options.peer.hasAwayPeers();
+  }
+
+  /** Whether a held call is routed again before its next retransmission, because the state of its instance has changed. */
+  #isReleased(call: SilentCall): boolean {
+    if (call.heldIn === undefined) return false;
+    const silence = this.#silenceOf(call);
+    if (silence === call.heldIn) return false;
+    if (silence !== 'down' || call.stepAtMs >= call.sinceMs + timeoutMs) return true;
+    const { instance = '', keyDigest } = call.located!;
+    return !awaitsCallee(call.request, { instance, keyDigest }, this.#options);
   }
 
   #silenceOf({ located }: SilentCall): Silence {
