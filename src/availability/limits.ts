@@ -7,8 +7,6 @@ export const healthLimits = {
   silentGoneMs: 8_000,
   /** The default and the maximum of `health.pauseMs` (RFC 3261 timers B and F). */
   pauseMsMax: 32_000,
-  /** A wait ends after this time in ms at the latest, so that the last retransmission, at 31.5 s, reaches another instance. */
-  waitMsMax: 30_500,
   /**
    * The time in ms for which all requests wait for an instance whose silence has been noticed. Noticing it takes up to
    * 3 s, so the retransmission at 7.5 s can go elsewhere.
@@ -56,8 +54,3 @@ export const healthLimits = {
   /** The largest number of entries in `health.statuses` or `health.expectedStatuses`. */
   statusesMax: 32,
 } as const;
-
-/** Returns the time for which sessions wait for a silent SIP server or an absent sidecar peer. */
-export function longWaitMs({ pauseMs }: { readonly pauseMs: number }): number {
-  return Math.min(pauseMs, healthLimits.waitMsMax);
-}

@@ -1,5 +1,5 @@
 import type { Health, Unavailability } from '../base/health.ts';
-import { healthLimits, longWaitMs } from './limits.ts';
+import { healthLimits } from './limits.ts';
 
 /** The settings of {@link ServerHealth}, from the `health` section of the configuration. */
 export interface HealthRules {
@@ -247,7 +247,7 @@ export class ServerHealth {
   /** A high `silentMs` or `probeMs` delays the suspicion, which must not use up the default wait. */
   #hasWaitedEnough(silentMs: number): boolean {
     const isLong = this.#nowMs - this.#avoidedSinceMs >= healthLimits.silentGoneMs;
-    if (silentMs < longWaitMs(this.#rules)) return isLong && !this.isHostUp;
+    if (silentMs < this.#rules.pauseMs) return isLong && !this.isHostUp;
     return isLong || this.#rules.pauseMs < healthLimits.pauseMsMax;
   }
 

@@ -1,4 +1,3 @@
-import { longWaitMs } from '../availability/limits.ts';
 import { Affinity } from '../affinity/affinity.ts';
 import { KeySelector } from '../affinity/key-selector.ts';
 import { Availability } from '../availability/availability.ts';
@@ -456,7 +455,7 @@ export class ClusterNode {
 
   /** Returns the time for which sessions wait for the absent sidecar peer of a pool. */
   longWaitMsOf(pool: string | undefined): number {
-    return longWaitMs(poolHealth(this.config, pool));
+    return poolHealth(this.config, pool).pauseMs;
   }
 
   #peersChanged(living: readonly LivingPeer[]): void {

@@ -65,12 +65,13 @@ export class HeldRequests {
     else if (isNew && queue.size > sizeBefore) counters.count('sip_slow_links', 'held');
   }
 
-  /** An initial request fails over. In a dialog, another server's 481 would end a call that a 503 leaves intact. */
+  /** With `failFast`, an initial request fails over. In a dialog, another server's 481 would end a call that a 503 leaves intact. */
   #overflow(request: SipRequest): void {
     const { message, cannotWait } = request;
-    if (cannotWait || message.toTag !== undefined || followsAnother(message))
-      this.#host.reject(request, notReached);
-    else this.#host.route({ ...request, cannotWait: true });
+    const isInitial = message.toTag === undefined && !followsAnother(message);
+    if (isInitial && cannotWait === undefined && this.#options.config.sip.failover.failFast)
+      this.#host.route({ ...request, cannotWait: true });
+    else this.#host.reject(request, notReached);
   }
 }
 

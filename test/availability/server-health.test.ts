@@ -109,7 +109,7 @@ describe('The health of a SIP server that is silent', () => {
     server.ask(healthDefaults.silentRequests);
     server.pass(2_000);
     server.health.isHostUp = true;
-    server.pass(healthLimits.waitMsMax - 2_000);
+    server.pass(healthLimits.pauseMsMax - 2_000);
     assert.deepEqual(server.changes, ['avoided silent']);
     server.pass(healthLimits.tickMs);
     assert.deepEqual(server.changes, ['avoided silent', 'gone silent']);

@@ -82,7 +82,7 @@ describe('a web session fails over', () => {
     cluster.kill('p2', 'process', noticedMs);
     const page = site.send('p1', '/page', cookie);
     for (let at = 0; at < 100; at++) assert.equal(site.fetch('p1', `/page?room=${at}`).status, 200);
-    site.run(healthLimits.waitMsMax - 11_000);
+    site.run(healthLimits.pauseMsMax - 11_000);
     assert.equal(page.status, undefined);
     site.run(1_000 + noticedMs);
     assert.equal(page.status, 200);

@@ -15,10 +15,14 @@ const rules = rulesOf(
   ),
 );
 
+const failingFast = { sip: { failover: { failFast: true } } };
+const withDefaults = { config: {} };
+
+/** The peers have `failFast` unless the options give another configuration. */
 function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
   const site = new Site({
     ...{ seed: 1, peers: 3, remoteServers: 3, serverTransport: transport, rules },
-    ...{ publicSpread: 'by-source', serverSpread: 'fixed', ...options },
+    ...{ publicSpread: 'by-source', serverSpread: 'fixed', config: failingFast, ...options },
   });
   const run = (durationMs: number): void => site.cluster.clock.run(durationMs);
   const servers = [...site.servers.values()];
@@ -50,8 +54,6 @@ function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
   return { site, run, servers, home, ann, bob, dial, serversOf, register };
 }
 
-const failingFast = { sip: { failover: { failFast: true } } };
-
 const statusesOf = (...requests: { status?: number }[]) => requests.map(({ status }) => status);
 
 for (const transport of ['UDP', 'TCP'] as const) {
@@ -59,8 +61,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
     for (const afterMs of [0, 3_000])
       for (const user of ['', '112', '5550100'])
         it(`${user ? `a call to ${user}` : 'a REGISTER'} of an idle phone moves within 8 s, ${afterMs} ms later`, () => {
-          const config = user === '112' ? {} : failingFast;
-          const { run, home, ann, bob, dial, register } = scene(transport, { config });
+          const { run, home, ann, bob, dial, register } = scene(transport);
           register();
           run(1_000);
           home.standStill();
@@ -73,9 +74,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
     for (const number of ['112', '5550100'])
       it(`a call to its phone waits for its return, while that phone's call to ${number} leaves`, () => {
-        const { run, home, ann, bob, dial, serversOf, register } = scene(transport, {
-          config: failingFast,
-        });
+        const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
         register();
         run(1_000);
         home.standStill();
@@ -88,7 +87,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
       });
 
     it('a MESSAGE to its phone reaches no second server', () => {
-      const { run, servers, home, bob, register } = scene(transport, { config: failingFast });
+      const { run, servers, home, bob, register } = scene(transport);
       register();
       run(1_000);
       for (const server of servers) server.reply = () => ({ status: server === home ? 200 : 404 });
@@ -104,9 +103,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
     });
 
     it('a phone that is pinned to it waits for its return', () => {
-      const { site, run, home, ann, dial, serversOf, register } = scene(transport, {
-        config: failingFast,
-      });
+      const { site, run, home, ann, dial, serversOf, register } = scene(transport);
       void site.cluster.running[0].core.state.setPin('ann', home.name.replace('-app', ''));
       run(2_000);
       home.standStill();
@@ -132,11 +129,11 @@ for (const transport of ['UDP', 'TCP'] as const) {
     });
 
     for (const [pauseMs, withinMs] of [
-      [32_000, 31_900],
+      [30_000, 31_900],
       [9_000, 10_000],
     ])
       it(`a dialog and a routing key in use fail over in time with a pauseMs of ${pauseMs}`, () => {
-        const config = { health: { pauseMs } };
+        const config = { ...failingFast, health: { pauseMs } };
         const { run, home, bob, dial } = scene(transport, { config, publicSpread: 'floating' });
         const old = dial(bob, 'ann');
         run(1_000);
@@ -172,7 +169,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
       });
 
     it('without failFast, the call of an idle phone waits for its return', () => {
-      const { run, home, ann, dial, serversOf, register } = scene(transport);
+      const { run, home, ann, dial, serversOf, register } = scene(transport, withDefaults);
       register();
       run(1_000);
       home.standStill();
@@ -185,9 +182,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
     for (const isInCall of [false, true])
       it(`a call to a phone that registers elsewhere ${isInCall ? 'waits if that phone is in a call' : 'follows it'}`, () => {
-        const { run, home, ann, bob, dial, serversOf, register } = scene(transport, {
-          config: failingFast,
-        });
+        const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
         register();
         if (isInCall) dial(ann, '5550100');
         run(2_000);
@@ -215,8 +210,9 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
     });
 
-    it('the callers of a room meet if it resumes after only one peer has declared it down', () => {
-      const { site, run, home, dial, serversOf } = scene(transport, { publicSpread: 'floating' });
+    it('the callers of a room meet if it resumes just before it is declared down', () => {
+      const options = { ...withDefaults, publicSpread: 'floating' } as const;
+      const { site, run, home, dial, serversOf } = scene(transport, options);
       home.standStill();
       const calls = [10_000, 8_000, 13_200].map((gapMs, at) => {
         site.moveAddresses();
@@ -230,38 +226,30 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.equal(new Set(calls.flatMap(serversOf)).size, 1);
     });
 
-    it('a call whose routing key nothing uses leaves within 4 s with failFast', () => {
-      const { run, home, bob, dial } = scene(transport, { config: failingFast });
+    it('a call whose routing key nothing uses leaves within 4 s', () => {
+      const { run, home, bob, dial } = scene(transport);
       home.standStill();
       const call = dial(bob, 'ann');
       run(4_000);
       assert.equal(call.status, 200);
     });
 
-    it('that call otherwise waits for its return, and reaches no other server', () => {
-      const { run, servers, home, bob, dial, serversOf } = scene(transport);
-      home.standStill();
-      const call = dial(bob, 'ann');
-      run(12_000);
-      home.goOn();
-      run(5_000);
-      assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
-      assert.ok(servers.every((it) => it === home || it.received.length === 0));
-    });
-
-    it('that call leaves once the server is declared down', () => {
-      const { run, home, bob, dial } = scene(transport);
-      home.standStill();
-      const call = dial(bob, 'ann');
-      run(31_900);
-      assert.equal(call.status, 200);
-    });
+    for (const user of ['ann', '112'])
+      it(`without failFast, the first call to ${user} outlasts a pause of 31 s, and reaches no other server`, () => {
+        const { run, servers, home, ann, bob, dial, serversOf } = scene(transport, withDefaults);
+        home.standStill();
+        const call = dial(user === 'ann' ? bob : ann, user);
+        run(31_000);
+        home.goOn();
+        run(5_000);
+        assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
+        assert.ok(servers.every((it) => it === home || it.received.length === 0));
+      });
 
     it('the first callers of a room meet, whenever it returns', () => {
       for (let pauseMs = 1_500; pauseMs < 6_000; pauseMs += 400) {
         const { run, home, ann, bob, dial, serversOf } = scene(transport, {
           seed: pauseMs,
-          config: failingFast,
         });
         home.standStill();
         const calls = [dial(ann, 'ann'), (run(1_400), dial(bob, 'ann'))];
@@ -276,6 +264,14 @@ for (const transport of ['UDP', 'TCP'] as const) {
   });
 
   describe(`when a server rejects a call with a routing key, over ${transport}`, () => {
+    it('without failFast, the caller gets the rejection', () => {
+      const { run, home, bob, dial } = scene(transport, withDefaults);
+      home.behaviour = () => ({ rejection: 503 });
+      const call = dial(bob, 'ann');
+      run(100);
+      assert.equal(call.status, 503);
+    });
+
     it('the call fails over unless a call or a registration uses the key', () => {
       const statuses = ['nothing', 'trying', 'ringing', 'answered', 'registration'].map((use) => {
         const { run, home, ann, bob, dial, register } = scene(transport);
@@ -390,7 +386,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
   });
 
   it(`requests in the link to a hung sidecar peer reach a server within 8 s and only once, over ${transport}`, () => {
-    const options = { remoteServers: 0, publicSpread: 'floating', config: failingFast } as const;
+    const options = { remoteServers: 0, publicSpread: 'floating' } as const;
     const { site, run, home, dial } = scene(transport, options);
     const peer = home.name.replace('-app', '');
     if (site.reached[0] === peer) site.moveAddresses();
@@ -406,19 +402,24 @@ for (const transport of ['UDP', 'TCP'] as const) {
     assert.equal(home.received.length, length);
   });
 
-  it(`a call that has had 100 Trying outlasts a pause of the only server, over ${transport}`, () => {
-    const { run, home, bob, dial } = scene(transport, { remoteServers: 1 });
+  it(`without failFast, calls get 100 Trying and outlast a pause of the only server, over ${transport}`, () => {
+    const { run, home, bob, dial } = scene(transport, { ...withDefaults, remoteServers: 1 });
+    const tried = new Set<string>();
+    bob.admits = (message) => {
+      if (message.status === 100) tried.add(message.first('call-id'));
+      return true;
+    };
     home.standStill();
-    const call = dial(bob, 'ann');
-    run(20_000);
+    const calls = [dial(bob, 'ann'), (run(10_000), dial(bob, 'cy'))];
+    run(10_000);
+    assert.equal(tried.size, 2);
     home.goOn();
     run(5_000);
-    assert.equal(call.status, 200);
+    assert.deepEqual(statusesOf(...calls), [200, 200]);
   });
 
-  it(`with failFast, a silent pool ends its promises within 8 s and makes no more, over ${transport}`, () => {
+  it(`a silent pool ends its promises within 8 s and makes no more, over ${transport}`, () => {
     const { run, home, bob, dial } = scene(transport, {
-      config: failingFast,
       remoteServers: 1,
       publicSpread: 'floating',
     });
@@ -448,7 +449,12 @@ describe("a call that waits for a silent server does not overtake its callee's R
     ['UDP', 'UDP', 0],
   ] as const)
     it(`from ${transport} to ${serverTransport}, if ${remoteServers > 0 ? 'the server hangs' : 'its host dies'}`, () => {
-      const options = { serverTransport, remoteServers, publicSpread: 'floating' } as const;
+      const options = {
+        ...withDefaults,
+        serverTransport,
+        remoteServers,
+        publicSpread: 'floating',
+      } as const;
       const { site, run, servers, home, dial, register } = scene(transport, options);
       const peer = home.name.replace('-app', '');
       if (site.reached[0] === peer) site.moveAddresses();

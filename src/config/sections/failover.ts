@@ -20,19 +20,19 @@ export const sipFailover = z
     statuses: statuses
       .default([503])
       .describe(
-        'If a server rejects a new call with one of these statuses, the next instance gets the call, unless its routing key is in use. An empty list turns this off, and `responseMs` too.',
+        'If a server rejects a new call with one of these statuses, the next instance gets the call. A call with a routing key from a rule also needs `failFast`, and stays if that key is in use. An empty list turns this off, and `responseMs` too.',
       )
       .meta(reloadable),
     responseMs: responseMs
       .exactOptional()
       .describe(
-        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. Most calls with a routing key from a rule also need `failFast`. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
+        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. A call with a routing key from a rule also needs `failFast`. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
       )
       .meta(reloadable),
     progressMs: progressMs
       .default(0)
       .describe(
-        'A new call is cancelled if its server sends nothing but 100 Trying for this long. It goes to the next instance, or gets 408 if none is left or its routing key is in use. 0 turns this off.',
+        'A new call is cancelled if its server sends nothing but 100 Trying for this long. It goes to the next instance, or gets 408 if none is left or it must stay with its routing key. 0 turns this off.',
       )
       .meta(reloadable),
     attemptsMax: attemptsMax
@@ -50,7 +50,7 @@ export const sipFailover = z
       .boolean()
       .default(false)
       .describe(
-        'Lets REGISTERs, the calls of idle phones and calls with an unused routing key leave a silent server within seconds, although it may only be paused. If no server responds, a call that has had 100 Trying gets 500 after 7.5 s. A call that would have outlasted the pause can then fail.',
+        'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs and the calls of idle phones. If no server responds, a call gets no 100 Trying, or 500 after 7.5 s. If the server was only paused, a call that would have outlasted the pause can fail.',
       )
       .meta(reloadable),
     silenceMs: responseMs

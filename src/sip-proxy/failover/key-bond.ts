@@ -7,9 +7,8 @@ import type { Assignment } from '../../sip/index.ts';
 import { dialsEmergency } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
-import { isReliableTo } from '../transactions/index.ts';
 import type { KeyMove, KeyMoves } from './key-moves.ts';
-import { awaitsCallee, hasRegisteredElsewhere, isOfIdlePhone } from './stakes.ts';
+import { hasRegisteredElsewhere, isOfIdlePhone } from './stakes.ts';
 
 interface BondTools {
   readonly options: PipelineOptions;
@@ -86,34 +85,20 @@ export class KeyBond {
     const isIdle =
       silence === 'long' && isOfIdlePhone(request.message, this.#at, this.#tools.options);
     if (isIdle || dialsEmergency(request)) this.release = 'alone';
-    const isSilent = silence !== 'none';
-    if (this.release !== undefined || to === undefined || (isSilent && this.#awaitsResume)) return;
-    this.#move(request, to, { isSilent }, (isMoved) => {
+    if (this.release !== undefined || to === undefined) return;
+    this.#move(request, to, { isSilent: silence !== 'none' }, (isMoved) => {
       if (isMoved) this.release = 'with-key';
     });
   }
 
   /** Releases the call, and announces the move, because other peers may declare the instance down much later. */
   #leaveDead(request: SipRequest, to: string | undefined): void {
-    const { options } = this.#tools;
-    const isRetransmitted =
-      request.arrival.transport === 'UDP' || !isReliableTo(this.#instance, request, options);
-    if (isRetransmitted && awaitsCallee(request, this.#at, options)) return;
     this.release = 'with-key';
     if (to !== undefined) this.#move(request, to, { isSilent: true }, () => undefined);
   }
 
   get #at(): Assignment {
     return { instance: this.#instance, keyDigest: this.#digest };
-  }
-
-  /**
-   * Whether the routing key stays at a silent instance. A paused server still serves the requests that wait for it, which
-   * a move can part from the call. A routing key that a rejection has brought here moves on, so that its caller does not wait.
-   */
-  get #awaitsResume(): boolean {
-    const { options, keyMoves } = this.#tools;
-    return !options.config.sip.failover.failFast && keyMoves.homeOf(this.#digest) === undefined;
   }
 
   #move(

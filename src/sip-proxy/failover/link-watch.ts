@@ -9,7 +9,7 @@ const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
  * Returns the `needsResend` of a request from a connection to a server on a connection. Nobody retransmits
  * it, and a connection loses its unread bytes when it breaks. The request is therefore sent again once the link to the
  * server's peer, or this peer's own connection to the server, has been replaced, or once this peer has adopted the server.
- * A re-INVITE has no failover policy, so it is also sent again when its server is down.
+ * A re-INVITE has no failover policy, so `failFast` also sends it again when its server is down.
  *
  * A later attempt is also repeated while its instance seems healthy, because its caller's Timer B may have stopped. A
  * peer that has resumed may have dropped it, or its server may have restarted. Without a link, the call may be ringing unseen.
@@ -19,7 +19,7 @@ const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
 export function watchLink(
   { message, arrival }: SipRequest,
   instance: string,
-  { presence, view, now }: PipelineOptions,
+  { config, presence, view, now }: PipelineOptions,
   isLaterAttempt = false,
 ): (() => boolean) | undefined {
   const isRepeated = arrival.transport === 'UDP' && !isLaterAttempt;
@@ -41,6 +41,7 @@ export function watchLink(
       return true;
     }
     const isAdopted = end === 'peer' && view().instances.get(instance)?.isServer === true;
-    return isAdopted ? silence === 'none' : silence === 'down' && isReInvite;
+    if (isAdopted) return silence === 'none';
+    return silence === 'down' && isReInvite && config.sip.failover.failFast;
   };
 }

@@ -8,12 +8,11 @@ import { digestOf } from '../../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
 import { parseNameAddress, parseUri, type Assignment, type SipMessage } from '../../sip/index.ts';
 import { followsAnother } from '../classify.ts';
-import { dialsEmergency } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
 /*
- * A silent instance may only be paused, so by default only an emergency call leaves it before it is declared down. With
+ * A silent instance may only be paused, so by default a request that it has received stays until it is declared down. With
  * `sip.failover.failFast`, a request waits that long only if another instance could not serve it correctly.
  *
  * | Request                                               | Leaves its instance                             |
@@ -77,23 +76,6 @@ export function hasRegisteredElsewhere(at: Assignment, options: PipelineOptions)
   const registrar = options.keyOverrides.registrations.find(at.keyDigest, options.view());
   return (
     registrar !== undefined && registrar.instance !== at.instance && mayCallsLeave(at, options)
-  );
-}
-
-/**
- * Whether a call should leave a dead instance only with its next retransmission. The callee's REGISTER may be waiting
- * too, and the next server rejects a call that overtakes it. `failFast` prefers the shorter wait, and usually moves that REGISTER earlier.
- */
-export function awaitsCallee(
-  request: SipRequest,
-  at: Assignment,
-  options: PipelineOptions,
-): boolean {
-  const { instance, keyDigest } = at;
-  if (options.config.sip.failover.failFast) return false;
-  const isRegistered = options.tracked.soleClientAt(instance, keyDigest) !== undefined;
-  return (
-    isRegistered && !dialsEmergency(request) && !isCallersKey(request.message, keyDigest, options)
   );
 }
 

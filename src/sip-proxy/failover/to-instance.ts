@@ -71,7 +71,7 @@ export function trackDelivery(
   transactions.track(request, new InstanceDestination(attempt, route, tools));
 }
 
-/** Nobody retransmits between two connections (RFC 3261 section 17.1), so the peer routes a request again on a new link, or when its wait ends. */
+/** Nobody retransmits between two connections (RFC 3261 section 17.1), so the peer routes a request again on a new link, or when `failFast` ends its wait. */
 function watchUnrepeated(
   request: SipRequest,
   { located }: SipRoute,
@@ -84,7 +84,8 @@ function watchUnrepeated(
   const hasNewLink = watchLink(request, instance, options);
   const needsResend = (): boolean =>
     hasNewLink?.() === true ||
-    (ends.includes(options.presence.silenceOf(instance)) &&
+    (options.config.sip.failover.failFast &&
+      ends.includes(options.presence.silenceOf(instance)) &&
       spareFor({ ...located, instance }, options) !== undefined);
   transactions.track(request, { ...soleDestination(true, () => undefined), needsResend });
 }
@@ -141,7 +142,8 @@ function policyOf(
   if (statuses.length + responseMs + progressMs === 0) return fixed;
   if (mayFailOver(request, route, options)) return { failover, hasKey: false };
   // A module's session is a use of the routing key that the peers do not track.
-  if (isServer && followsOnlyKey(request, route, options)) return { failover, hasKey: true };
+  if (isServer && options.config.sip.failover.failFast && followsOnlyKey(request, route, options))
+    return { failover, hasKey: true };
   return progressMs === 0 ? fixed : { failover: { ...noFailover, progressMs }, hasKey: false };
 }
 

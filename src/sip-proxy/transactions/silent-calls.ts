@@ -9,7 +9,7 @@ import { sipTimers, transactionLimits } from '../../sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../sip/transaction-timers.ts';
 import { noInstance } from '../deliver.ts';
 import { dialsEmergency } from '../emergency-call.ts';
-import { awaitsCallee, isPoolSilent } from '../failover/stakes.ts';
+import { isPoolSilent } from '../failover/stakes.ts';
 import { forwardingLimits } from '../limits.ts';
 import { sendTrying } from '../local-response.ts';
 import { moduleFlow } from '../module-flow.ts';
@@ -30,8 +30,8 @@ import type { PeerQueries } from './peers/queries.ts';
  * or 408. That response may pass another peer, which has had a copy of the INVITE, so each step begins with a query.
  * If a peer misses the first query, only the caller's next retransmission proves that it has had no response.
  *
- * 100 Trying is a promise. While no server of the call's pool responds, none is sent, so that a carrier can try its
- * next site. If it has been sent already, `sip.failover.failFast` ends the call with 500 after `forwardingLimits.promiseMs`.
+ * 100 Trying is a promise. With `sip.failover.failFast`, none is sent while no server of the call's pool responds, so that
+ * a carrier can try its next site. If it has been sent already, the call ends with 500 after `forwardingLimits.promiseMs`.
  */
 
 export interface SilentCallTools {
@@ -55,7 +55,7 @@ interface SilentCall extends Timed {
   hasSentTrying: boolean;
   /** The time of the next query. Before it, the call only checks its instance and its pool. */
   stepAtMs: number;
-  /** Undefined until the call is routed to an instance. */
+  /** Undefined until the call is routed to an instance. Only `failFast` watches that instance. */
   located: Located | undefined;
   /** The state of that instance, if the call could not be sent to it. */
   heldIn: Silence | undefined;
@@ -112,7 +112,7 @@ export class SilentCalls {
 
   routed(name: string, located: Located, isHeld: boolean): void {
     const call = this.#calls.get(name);
-    if (call === undefined) return;
+    if (call === undefined || !this.#options.config.sip.failover.failFast) return;
     call.located = located;
     call.heldIn = isHeld ? this.#silenceOf(call) : undefined;
   }
@@ -265,12 +265,7 @@ export class SilentCalls {
 
   /** Whether a held call is routed again before its next retransmission, because the state of its instance has changed. */
   #isReleased(call: SilentCall): boolean {
-    if (call.heldIn === undefined) return false;
-    const silence = this.#silenceOf(call);
-    if (silence === call.heldIn) return false;
-    if (silence !== 'down' || call.stepAtMs >= call.sinceMs + timeoutMs) return true;
-    const { instance = '', keyDigest } = call.located!;
-    return !awaitsCallee(call.request, { instance, keyDigest }, this.#options);
+    return call.heldIn !== undefined && this.#silenceOf(call) !== call.heldIn;
   }
 
   #silenceOf({ located }: SilentCall): Silence {
@@ -282,7 +277,6 @@ export class SilentCalls {
   }
 
   #isPromiseBroken(call: SilentCall): boolean {
-    if (!this.#options.config.sip.failover.failFast) return false;
     if (this.#ageOf(call) < forwardingLimits.promiseMs || !this.#isHopeless(call)) return false;
     // A phone has no second site, so its emergency call keeps the chance that a server returns.
     return call.request.trunk !== undefined || !dialsEmergency(call.request);

@@ -16,7 +16,7 @@ export const setbacks: readonly Setback[] = [
     traffics: ['second-site'],
     worst: '0/8/8',
     reason:
-      'No 100 Trying holds a carrier while no server responds, so it goes to its second site and does not wait.',
+      'With the `failFast` that init writes, no 100 Trying holds a carrier while no server responds, so it goes to its second site and does not wait.',
   },
   {
     cases: /(?:inner|sprayer) servers-off brief/u,
