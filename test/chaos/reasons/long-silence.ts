@@ -3,7 +3,7 @@ import { divisions, peerEnds } from '../faults.ts';
 import { noticeMs, ofFailover, type Consequence } from './circumstances.ts';
 
 /** The default of `health.pauseMs`. */
-const patienceMs = 30_500;
+const patienceMs = 32_000;
 
 /** A server was silent for `health.pauseMs`. One on 127.0.0.1 is also silent while its peer is. */
 export const longSilence: readonly Consequence[] = [
