@@ -155,12 +155,14 @@ export class RelayedRequests {
     return isStale && isRetransmitted(message) ? 'stale-relayed' : undefined;
   }
 
-  /** The ingress peer retransmits for a client on a connection if the server uses UDP, or after a long pause. Its call may be over by now. */
+  /** The ingress peer retransmits for a client on a connection if the server uses UDP, or with `failFast` after a long pause. Its call may be over by now. */
   #isRepeatedInvite({ method }: SipMessage): boolean {
     const { instance, instances, level } = this.#options.view();
     const { applications = [], sipTransport } = instances.get(instance) ?? {};
     if (method !== 'INVITE' || applications.length === 0) return false;
-    const isExpired = this.#options.peer.isResumingInCluster(transactionLimits.timeoutMs);
+    const { config, peer } = this.#options;
+    const isExpired =
+      config.sip.failover.failFast && peer.isResumingInCluster(transactionLimits.timeoutMs);
     return sipTransport === 'UDP' || (isExpired && level >= featureLevels.resentInvites);
   }
 

@@ -86,7 +86,7 @@ async function start(
   seed: number,
 ): Promise<{ rig: Rig; deployment: SimulatedDeployment }> {
   const plan = planOf(row, simulatedPremises);
-  if (needsFailFast) setFailFast(plan);
+  if (needsFailFast && row.key !== 'none') setFailFast(plan);
   const deployment = new SimulatedDeployment(plan, seed);
   const rig = rigOf(row, deployment);
   // The modules start, and the gateways get their first probes.

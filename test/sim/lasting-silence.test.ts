@@ -441,6 +441,21 @@ for (const transport of ['UDP', 'TCP'] as const) {
   });
 }
 
+it('without failFast, a call between connections outlasts a long pause of its sidecar host', () => {
+  const options = { ...withDefaults, remoteServers: 0, publicSpread: 'floating' } as const;
+  const { site, run, home, dial, serversOf } = scene('TCP', options);
+  const peer = home.name.replace('-app', '');
+  if (site.reached[0] === peer) site.moveAddresses();
+  const caller = site.client('caller', 'TCP');
+  site.pause(peer, 40_000);
+  home.standStill();
+  const call = dial(caller, 'ann');
+  run(40_000);
+  home.goOn();
+  run(5_000);
+  assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
+});
+
 describe("a call that waits for a silent server does not overtake its callee's REGISTER", () => {
   for (const [transport, serverTransport, remoteServers] of [
     ['UDP', 'UDP', 3],

@@ -256,9 +256,10 @@ for (const transport of ['UDP', 'TCP'] as const) {
       sipKey: (subject) => `room-${subject.header('Call-ID')}`,
       httpKey: () => null,
     };
+    const withKeys = { rules, config: { sip: { failover: { failFast: true } } } };
 
     it('takes its routing key to the server of a peer that it cannot reach, once it has adopted that server', () => {
-      const scene = rejectedBesideLastServer({ peers: 2, rules });
+      const scene = rejectedBesideLastServer({ peers: 2, ...withKeys });
       scene.site.cluster.cut('p1', 'p2');
       const phone = scene.site.client('phone', transport);
       for (let second = 0; second < 15; second++) {
@@ -269,7 +270,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
     });
 
     it('fails soon if it is an emergency call that has left its routing key for a frozen server', () => {
-      const scene = rejectedBesideLastServer({ peers: 2, rules });
+      const scene = rejectedBesideLastServer({ peers: 2, ...withKeys });
       scene.site.servers.get('p2')!.standStill();
       const phone = scene.site.client('phone', transport);
       const calls = Array.from({ length: 10 }, () => phone.call('sip:911@example.com'));
@@ -340,7 +341,12 @@ for (const transport of ['UDP', 'TCP'] as const) {
     for (const remoteServers of [0, 2, 3])
       for (const user of ['callee', '911'])
         it(`gets 503 at once for ${user} with a routing key if the last server is known to be silent, with ${remoteServers} remote servers`, () => {
-          const options = { publicSpread: 'floating', peers: 2, remoteServers, rules } as const;
+          const options = {
+            publicSpread: 'floating',
+            peers: 2,
+            remoteServers,
+            ...withKeys,
+          } as const;
           const scene = new Scene(1, { rejection: 503 }, options);
           [...scene.site.servers.values()].at(-1)!.standStill();
           scene.call(transport, 10);
@@ -355,7 +361,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
     for (const serverTransport of ['UDP', 'TCP'] as const)
       it(`fails soon if it has taken its routing key to that host, with ${serverTransport} servers`, () => {
-        const scene = strand({ peers: 2, serverTransport, rules });
+        const scene = strand({ peers: 2, serverTransport, ...withKeys });
         scene.run(4_000);
         assert.deepEqual(statusesOf(scene), new Set([503]));
       });

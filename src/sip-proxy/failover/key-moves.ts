@@ -10,8 +10,8 @@ import { forwardingLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 
 /*
- * Lets a call with a routing key fail over if nothing else uses that key. The key moves with the call, because the first
- * two callers of a conference must meet even if its instance rejects one and accepts the other.
+ * With `sip.failover.failFast`, a call with a routing key fails over if nothing else uses that key. The key moves with the
+ * call, because the first two callers of a conference must meet even if its instance rejects one and accepts the other.
  *
  * 1. The ingress peer asks all peers whether they know of a use. A call that waits for a silent instance does not count.
  * 2. It asks again, and names the next instance. From then on, a peer that does not object sends the key's new calls

@@ -12,8 +12,8 @@ import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
 /*
- * A silent instance may only be paused, so by default a request that it has received stays until it is declared down. With
- * `sip.failover.failFast`, a request waits that long only if another instance could not serve it correctly.
+ * A silent instance may only be paused, so by default only a call without a routing key leaves it before it is declared
+ * down. With `sip.failover.failFast`, a request waits that long only if another instance could not serve it correctly.
  *
  * | Request                                               | Leaves its instance                             |
  * |-------------------------------------------------------|-------------------------------------------------|

@@ -80,13 +80,14 @@ function watchUnrepeated(
 ): void {
   const { message, isStandIn } = request;
   if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return;
-  const ends = isRepeatable(message, located, options) ? ['long', 'down'] : ['down'];
+  const { failFast } = options.config.sip.failover;
   const hasNewLink = watchLink(request, instance, options);
-  const needsResend = (): boolean =>
-    hasNewLink?.() === true ||
-    (options.config.sip.failover.failFast &&
-      ends.includes(options.presence.silenceOf(instance)) &&
-      spareFor({ ...located, instance }, options) !== undefined);
+  if (hasNewLink === undefined && !failFast) return;
+  const ends = isRepeatable(message, located, options) ? ['long', 'down'] : ['down'];
+  const hasWaited = (): boolean =>
+    ends.includes(options.presence.silenceOf(instance)) &&
+    spareFor({ ...located, instance }, options) !== undefined;
+  const needsResend = (): boolean => hasNewLink?.() === true || (failFast && hasWaited());
   transactions.track(request, { ...soleDestination(true, () => undefined), needsResend });
 }
 
