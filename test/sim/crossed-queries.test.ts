@@ -66,6 +66,7 @@ describe('a peer with the first copy of an INVITE whose responses pass another p
     const site = new Site({
       ...{ seed: 1, peers: 2, remoteServers: 2, serverTransport: 'UDP' },
       ...{ publicSpread: 'floating', serverSpread: 'fixed' },
+      config: { sip: { failover: { failFast: hasKey } } },
       rules: {
         kind: 'rule',
         sipKey: (message) => (hasKey && message.header('To')?.includes('room') ? 'room' : null),
