@@ -4,9 +4,10 @@ import type { Evidence, Finding, Invariant } from './invariant.ts';
 /**
  * The addresses and names of simulated peers, servers and engines, and the parameters that would hold them.
  * 10.0.0.100 is public, and the test's own user agents write `NAME-app` into their tags and Call-IDs.
+ * A name has at most two digits, because a nonce begins with a time in base 36, such as `s45231`.
  */
 const inside =
-  /\b(?!10\.0\.0\.100\b)(?:10|127)\.\d+\.\d+\.\d+|(?<![\w-])(?:[ps]|rtp-)\d+(?![\w-]|\.\d-app)|\w+\.invalid|;(?:be\w*|sr|felb|fe|tr|tc|ma|b[io])=/u;
+  /\b(?!10\.0\.0\.100\b)(?:10|127)\.\d+\.\d+\.\d+|(?<![\w-])(?:[ps]|rtp-)\d{1,2}(?![\w-]|\.\d-app)|\w+\.invalid|;(?:be\w*|sr|felb|fe|tr|tc|ma|b[io])=/u;
 
 /** Returns what a message for a carrier shows of the inside. Only a media engine hides the addresses in SDP. */
 export function leakIn(message: TextMessage, isAnchored = false): string | undefined {
