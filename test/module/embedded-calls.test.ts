@@ -344,18 +344,25 @@ describe('a dialog of a module', () => {
     assert.match(response.header('Contact') ?? '', /@cluster\.example\.com:5060>$/);
   });
 
-  it('hangs up a callee that a former primary has stored but not bridged', async () => {
-    const former = await FarEnd.with();
-    const { dialog } = await called(former);
-    const successor = await FarEnd.with();
-    successor.bench.sessions.resume(former.bench.sessions);
-    void dialog.connect({ uri: 'sip:carol@c.example' });
-    await settled();
-    const invite = former.request('INVITE');
-    await former.answer(invite, 200, { toTag: 'carol', body: offer, headers: [sdp] });
-    successor.bench.sessions.merge(former.bench.sessions);
-    assert.equal(successor.request('BYE').callId, invite.callId);
-  });
+  for (const isBridged of [false, true])
+    it(`${isBridged ? 'keeps' : 'hangs up'} a callee that a former primary has stored ${isBridged ? 'and bridges just afterwards' : 'but not bridged'}`, async () => {
+      const former = await FarEnd.with();
+      const { dialog } = await called(former);
+      const successor = await FarEnd.with();
+      successor.bench.sessions.resume(former.bench.sessions);
+      void dialog.connect({ uri: 'sip:carol@c.example' });
+      await settled();
+      const invite = former.request('INVITE');
+      await former.answer(invite, 200, { toTag: 'carol', body: offer, headers: [sdp] });
+      successor.bench.sessions.merge(former.bench.sessions);
+      if (isBridged) {
+        await former.answer(former.request('INVITE'), 200, { body: answer, headers: [sdp] });
+        successor.bench.sessions.merge(former.bench.sessions);
+      }
+      await successor.advance(applicationLimits.mergedLegMs);
+      const sent = successor.requests().map(({ method, callId }) => [method, callId]);
+      assert.deepEqual(sent, isBridged ? [] : [['BYE', invite.callId]]);
+    });
 
   it('is connected with another call, whose offer it answers', async () => {
     const end = await FarEnd.with();

@@ -330,7 +330,9 @@ export class StoredDialogs implements SessionOwner {
       if (text === undefined) this.#leave(dialog);
       else this.#completeHangUp(dialog, JSON.parse(text) as DialogRecord);
     }
-    for (const dialog of added) this.#endIfLeftAlone(dialog);
+    const { now, schedule } = this.#options;
+    for (const dialog of added)
+      schedule(now() + applicationLimits.mergedLegMs, () => this.#endIfLeftAlone(dialog));
     for (const { id } of this.session(held.key).dialogs) {
       const isAcknowledged = held.get(prefixes.answer + id) === undefined;
       // The ACK arrived at another instance that also acted as the session's primary.
@@ -350,7 +352,7 @@ export class StoredDialogs implements SessionOwner {
   #endIfLeftAlone(dialog: StoredDialog): void {
     const { actions, store } = this.#options;
     const { id, record, session } = dialog;
-    if (record.partner === undefined || dialog.ending !== undefined) return;
+    if (record.partner === undefined || dialog.isOver || dialog.ending !== undefined) return;
     // After a merge, the partner's entry may be newer than its loaded record.
     const text = store.find(session.key)?.get(prefixes.dialog + record.partner);
     if (text === undefined || (JSON.parse(text) as DialogRecord).partner !== id)
