@@ -25,6 +25,7 @@ const sharedKeys = [
   ...['http.contextRoots', 'http.sessionIds', 'http.affinityKeys', 'http.overload.enabled'],
   ...['http.hashBalanceFactor', 'media.interfaces', 'media.followSource'],
   ...['sip.lostCalls', 'media.recover', 'health.probeCalls', 'health.pauseMs'],
+  'sip.failover.failFast',
 ];
 
 /** The shared parts of lists. Neither the order of the engines nor the addresses of the listeners affect a call. */

@@ -456,6 +456,19 @@ it('without failFast, a call between connections outlasts a long pause of its si
   assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
 });
 
+it('without failFast, a call between connections reaches its server once, although the sidecar peer pauses', () => {
+  const options = { ...withDefaults, remoteServers: 0, publicSpread: 'floating' } as const;
+  const { site, run, home, dial } = scene('TCP', options);
+  const peer = home.name.replace('-app', '');
+  if (site.reached[0] === peer) site.moveAddresses();
+  const caller = site.client('caller', 'TCP');
+  site.pause(peer, 40_000);
+  const call = dial(caller, 'ann');
+  run(50_000);
+  assert.equal(call.status, 200);
+  assert.equal(home.received.filter(({ callId }) => callId === call.callId).length, 1);
+});
+
 describe("a call that waits for a silent server does not overtake its callee's REGISTER", () => {
   for (const [transport, serverTransport, remoteServers] of [
     ['UDP', 'UDP', 3],

@@ -50,7 +50,7 @@ export const sipFailover = z
       .boolean()
       .default(false)
       .describe(
-        'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs and the calls of idle phones. If no server responds, a call gets no 100 Trying, or 500 after 7.5 s. If the server was only paused, a call that would have outlasted the pause can fail.',
+        'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs and the calls of idle phones. If no server responds, a call gets no 100 Trying, or 500 after 7.5 s. If the server was only paused, a call that would have outlasted the pause can fail. Use the same value on all peers.',
       )
       .meta(reloadable),
     silenceMs: responseMs

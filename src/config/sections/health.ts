@@ -51,7 +51,7 @@ export const health = z.strictObject({
   pauseMs: milliseconds(1_000, healthLimits.pauseMsMax)
     .default(healthLimits.pauseMsMax)
     .describe(
-      'Longest time for which dialogs, routing keys in use and web sessions wait for a silent SIP server or an absent sidecar peer whose host runs. They survive a shorter pause, and fail over after a longer one. A request that has already passed between two connections also needs `sip.failover.failFast`. The ringing calls of a paused module wait as long. Use the same value on all peers.',
+      'Longest time for which dialogs, routing keys in use and web sessions wait for a silent SIP server or an absent sidecar peer whose host runs. They survive a shorter pause, and fail over after a longer one. If client and server both use TCP or TLS, a SIP request that the server has already been sent fails over only with `sip.failover.failFast`. The ringing calls of a paused module wait as long. Use the same value on all peers.',
     ),
   statuses: z
     .array(z.int().min(300).max(699))
