@@ -137,7 +137,7 @@ export interface PipelineOptions {
     | 'waitsForSip'
     | 'silenceOf'
     | 'isInMinority'
-    | 'hasEnded'
+    | 'hiddenPeers'
     | 'awayPeers'
   >;
 

@@ -204,6 +204,22 @@ describe('A bridge', () => {
     assert.deepEqual(ends, [['call@client', 'callee', 'hangup', 'Q.850;cause=41']]);
   });
 
+  it('keeps a party whose transfer has begun just after a merge', async () => {
+    const intercept: EmbeddedApplication['intercept'] = async (request) => {
+      request.respond({ status: 202 });
+      await request.dialog?.partner?.connect({ uri: 'sip:carol@c.example' });
+    };
+    const former = await FarEnd.with(bridging({ intercept }));
+    const { invite } = await established(former);
+    const end = await FarEnd.with(bridging({ intercept }));
+    end.bench.sessions.merge(former.bench.sessions);
+    await end.sendBack(invite, 'REFER');
+    await end.answer(end.request('INVITE'), 180, { toTag: 'carol' });
+    await end.sendBack(invite, 'BYE', { cseq: 8 });
+    await end.advance(2_000);
+    assert.deepEqual(words(end.requests()), []);
+  });
+
   it('completes a transfer by the module although the transferor hangs up first', async () => {
     const intercept: EmbeddedApplication['intercept'] = async (request) => {
       request.respond({ status: 202 });

@@ -32,7 +32,7 @@ export function dryPresence({ isSilent }: Surroundings): PipelineOptions['presen
     latestLinkTo: () => 0,
     awayPeers: () => [],
     isInMinority: () => false,
-    hasEnded: () => false,
+    hiddenPeers: () => [],
     silenceOf: () => 'none',
     waitsForSip: isSilent,
   };

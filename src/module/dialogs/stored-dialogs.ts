@@ -352,7 +352,8 @@ export class StoredDialogs implements SessionOwner {
   #endIfLeftAlone(dialog: StoredDialog): void {
     const { actions, store } = this.#options;
     const { id, record, session } = dialog;
-    if (record.partner === undefined || dialog.isOver || dialog.ending !== undefined) return;
+    const isEnding = dialog.isOver || (dialog.ending ?? dialog.deferredEnd) !== undefined;
+    if (record.partner === undefined || isEnding) return;
     // After a merge, the partner's entry may be newer than its loaded record.
     const text = store.find(session.key)?.get(prefixes.dialog + record.partner);
     if (text === undefined || (JSON.parse(text) as DialogRecord).partner !== id)

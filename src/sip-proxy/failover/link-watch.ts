@@ -1,3 +1,4 @@
+import { hostOf } from '../../cluster/tables/index.ts';
 import { sipTimers } from '../../sip/limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
@@ -9,7 +10,7 @@ const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
  * Returns the `needsResend` of a request from a connection to a server on a connection. Nobody retransmits
  * it, and a connection loses its unread bytes when it breaks. The request is therefore sent again once the link to the
  * server's peer, or this peer's own connection to the server, has been replaced, or once this peer has adopted the server.
- * A peer that has only paused still delivers its copy, which would begin a second call, unless `failFast` makes it drop that.
+ * A paused process still delivers its copy, which could begin a second call, so only `failFast` sends a new call past it.
  * A re-INVITE has no failover policy, so `failFast` also sends it again when its server is down.
  *
  * A later attempt is also repeated while its instance seems healthy, because its caller's Timer B may have stopped. A
@@ -30,7 +31,11 @@ export function watchLink(
   if (target.applications.length === 0 || target.sipTransport === 'UDP') return undefined;
   const end = target.isServer === true || instance === view().instance ? 'server' : 'peer';
   const isReInvite = message.method === 'INVITE' && message.toTag !== undefined;
-  const isNewCall = message.method === 'INVITE' && !isReInvite;
+  const mayBypassPeer = (): boolean =>
+    config.sip.failover.failFast ||
+    message.method !== 'INVITE' ||
+    isReInvite ||
+    presence.hiddenPeers().every((peer) => hostOf(peer) !== instance);
   let link = presence.latestLinkTo(instance, end);
   let repeatAtMs = isLaterAttempt ? now() + sipTimers.t2Ms : Infinity;
   return () => {
@@ -43,8 +48,7 @@ export function watchLink(
       return true;
     }
     const isAdopted = end === 'peer' && view().instances.get(instance)?.isServer === true;
-    const { failFast } = config.sip.failover;
-    if (!isAdopted) return silence === 'down' && isReInvite && failFast;
-    return silence === 'none' && (failFast || !isNewCall || presence.hasEnded(instance));
+    if (isAdopted) return silence === 'none' && mayBypassPeer();
+    return silence === 'down' && isReInvite && config.sip.failover.failFast;
   };
 }
