@@ -402,12 +402,21 @@ async function registerAgain({ phones, plugIn }: Office): Promise<void> {
   );
 }
 
+/**
+ * Returns the host of a user's latest registration. A phone whose refresh meets a crash or a drain moves to another
+ * Asterisk, and the former one lists its contact until that expires.
+ */
 async function hostOf({ servers, living }: Office, user: User): Promise<number> {
+  const expiry = new RegExp(`/contact/${user};.*"expiration_time":"(\\d+)"`, 'gu');
+  const contacts: { host: number; expiresAtSeconds: number }[] = [];
   for (const host of living) {
-    const contacts = await servers.get(host)!.command('pjsip show contacts');
-    if (contacts.includes(` ${user}/`)) return host;
+    const stored = await servers.get(host)!.command('database show registrar');
+    for (const [, seconds] of stored.matchAll(expiry))
+      contacts.push({ host, expiresAtSeconds: Number(seconds) });
   }
-  throw new Error(`${user} is not registered`);
+  const [latest] = contacts.toSorted((one, other) => other.expiresAtSeconds - one.expiresAtSeconds);
+  assert.ok(latest !== undefined, `${user} is not registered`);
+  return latest.host;
 }
 
 /** Returns a caller, a transferor and a target. The last two are registered at different Asterisks. */
