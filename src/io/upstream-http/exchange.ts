@@ -62,6 +62,8 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   timeouts: UpstreamHttpTimeoutsConfig | undefined;
   /** The TLS server name that the connection must have. It is set only with `tls.serverNameFromHost`, and never for a probe. */
   declare serverName?: string | undefined;
+  /** Set for the request of a health check. */
+  declare isProbe?: true;
   /** The time at which the request first had to wait for a connection. */
   declare queuedAtMs?: number;
   /** The position of the request among all that have had to wait at this peer. */

@@ -79,6 +79,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   #state: 'connecting' | 'pausing' | 'ready' = 'connecting';
   #wasUsed = false;
   #hasReceived = false;
+  #carriesProbe = false;
   #isRequesterPaused = false;
   #failure: ResetCode = 'broken';
   #error: NodeJS.ErrnoException | null = null;
@@ -130,10 +131,10 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
     }
   }
 
-  /** The number of active exchanges, 0 or 1. An ended tunnel counts until its last bytes are written. */
+  /** The number of active exchanges of clients, 0 or 1. An ended tunnel counts until its last bytes are written. */
   get exchanges(): number {
     const { activity } = this.#clock;
-    return activity === 'idle' || activity === 'login' ? 0 : 1;
+    return activity === 'idle' || activity === 'login' || this.#carriesProbe ? 0 : 1;
   }
 
   /**
@@ -157,6 +158,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
   /** Starts an exchange. If the socket is still connecting, the request is sent when it has connected. */
   begin(exchange: UpstreamExchange): void {
     this.#exchange = exchange;
+    this.#carriesProbe = exchange.isProbe === true;
     this.#hasReceived = false;
     if (this.#state === 'ready') this.#send(exchange);
   }

@@ -104,6 +104,11 @@ export class UpstreamHttp2Session implements PooledConnection {
   }
 
   get exchanges(): number {
+    return [...this.#streams, ...this.#waiting.items()].filter(({ isProbe }) => !isProbe).length;
+  }
+
+  /** The number of open streams and waiting requests, including probes. */
+  get load(): number {
     return this.#streams.size + this.#waiting.length;
   }
 

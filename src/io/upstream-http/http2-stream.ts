@@ -24,6 +24,7 @@ interface StreamOwner {
 
 /** The HTTP/2 stream that carries one request and its response (RFC 9113 section 8.1). */
 export class UpstreamHttp2Stream implements RequestCarrier {
+  readonly isProbe: boolean;
   readonly #stream: ClientHttp2Stream;
   readonly #session: StreamOwner;
   readonly #timeouts: UpstreamHttpTimeoutsConfig;
@@ -47,6 +48,7 @@ export class UpstreamHttp2Stream implements RequestCarrier {
     exchange: UpstreamExchange,
     isHeadAlone: boolean,
   ) {
+    this.isProbe = exchange.isProbe === true;
     this.#stream = stream;
     this.#session = session;
     this.#exchange = exchange;

@@ -91,7 +91,7 @@ export class UpstreamHttp2 extends UpstreamHttpPool<UpstreamHttp2Session> {
     const { streamsMax } = this.options.config;
     if (streamsMax === undefined || this.isProbing) return false;
     const sessions = [...this.open, ...this.leaving];
-    return sessions.reduce((sum, { exchanges }) => sum + exchanges, 0) >= streamsMax;
+    return sessions.reduce((sum, { load }) => sum + load, 0) >= streamsMax;
   }
 
   protected override overtake(queue: UpstreamQueue<UpstreamExchange>): void {
@@ -112,7 +112,7 @@ export class UpstreamHttp2 extends UpstreamHttpPool<UpstreamHttp2Session> {
   #makeRoomFor(serverName: string | undefined): boolean {
     if (!this.followsHost) return false;
     for (const session of this.open) {
-      if (session.serverName === serverName || !session.isReady || session.exchanges > 0) continue;
+      if (session.serverName === serverName || !session.isReady || session.load > 0) continue;
       this.discard(session);
       if (this.mayConnect()) return true;
     }

@@ -109,7 +109,7 @@ const limitMessages = {
 
 /** One connection to the server, in either HTTP version. */
 export interface PooledConnection {
-  /** The number of active exchanges and tunnels, plus the requests that wait for the connection to open. */
+  /** The number of active exchanges and tunnels of clients, plus their requests that wait for the connection to open. */
   readonly exchanges: number;
   /** The number of requests that wait for an HTTP/2 connection to open. */
   readonly waiting?: number;
@@ -274,9 +274,10 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     return this.#overload;
   }
 
-  /** The number of active exchanges and tunnels, plus the waiting requests. */
+  /** The number of active exchanges and tunnels, plus the waiting requests. It omits probes, which must not delay a drain. */
   get exchanges(): number {
-    const waiting = this.#queue.length + (this.#overload?.waiting ?? 0);
+    const queued = [...this.#queue.items()].filter(({ isProbe }) => !isProbe).length;
+    const waiting = queued + (this.#overload?.waiting ?? 0);
     return this.#all().reduce((sum, { exchanges }) => sum + exchanges, waiting);
   }
 

@@ -158,6 +158,7 @@ export class UpstreamHttpProbe {
     // A probe is judged by its final status, so the exchange's own verdict is ignored.
     const judge = (): void => undefined;
     const exchange = new UpstreamExchange(request, emptyEnvelope, response, admission, judge);
+    exchange.isProbe = true;
     // The server's own response timeout may be shorter than that of the probe, which `sweep` enforces.
     exchange.timeouts = { ...config.timeouts, responseMs: 2 * timeoutMs };
     const running: Running = { exchange, sinceMs: this.#nowMs, admission };
