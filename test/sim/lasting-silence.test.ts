@@ -469,6 +469,22 @@ it('without failFast, a call between connections reaches its server once, althou
   assert.equal(home.received.filter(({ callId }) => callId === call.callId).length, 1);
 });
 
+it('without failFast, a call between connections reaches its server once, although one sidecar worker has exited and the other pauses', () => {
+  const options = { ...withDefaults, remoteServers: 0, publicSpread: 'floating' } as const;
+  const { site, run, home, dial } = scene('TCP', { ...options, workers: 2 });
+  const peer = home.name.replace('-app', '');
+  if (site.reached[0] === peer) site.moveAddresses();
+  const caller = site.client('caller', 'TCP');
+  // The first worker process has the name of the instance, so its exit can be mistaken for that of the whole peer.
+  site.cluster.kill(peer, 'process', 50);
+  run(3_000);
+  site.pause(peer, 40_000);
+  const call = dial(caller, 'ann');
+  run(50_000);
+  assert.equal(call.status, 200);
+  assert.equal(home.received.filter(({ callId }) => callId === call.callId).length, 1);
+});
+
 describe("a call that waits for a silent server does not overtake its callee's REGISTER", () => {
   for (const [transport, serverTransport, remoteServers] of [
     ['UDP', 'UDP', 3],
