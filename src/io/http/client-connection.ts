@@ -17,6 +17,7 @@ import {
 } from '../../http/index.ts';
 import type { HttpRemote } from '../../http-proxy/forward.ts';
 import { DirectWriter } from '../node-internals/direct-write.ts';
+import { resetConnection } from '../reset-connection.ts';
 import { atTurnEnd } from '../turn.ts';
 import { ClientExchange } from '../../http-proxy/exchange/client-exchange.ts';
 import type { ExchangeHost } from '../../http-proxy/exchange/ports.ts';
@@ -245,9 +246,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     this.#exchange = undefined;
     // Flush first, because the pending output may hold the complete response to the previous request.
     this.output.flush();
-    // TLS has no reset, but closing without close_notify also signals truncation (RFC 8446 section 6.1).
-    if (this.remote.isTls) this.#socket.destroy();
-    else this.#socket.resetAndDestroy();
+    resetConnection(this.#socket);
   }
 
   /** Fails the current request and closes the connection after an internal error. */

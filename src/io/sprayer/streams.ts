@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, type Server, type Socket, connect, createServer } from 'node:net';
 import type { Counters } from '../../base/counters.ts';
 import { sprayerLimits } from './limits.ts';
+import { resetConnection } from '../reset-connection.ts';
 import { rejectSelfConnection } from '../self-connection.ts';
 import type { Rotation } from './rotation.ts';
 import type { Endpoint, Target } from './target.ts';
@@ -72,7 +73,7 @@ export class StreamRelay {
       const [next, ...rest] = others;
       if (next !== undefined) return this.#tryPeer(client, next, rest);
       this.#count('no_peer');
-      client.resetAndDestroy();
+      resetConnection(client);
     };
     client.once('close', gone);
     upstream.once('close', failed);
@@ -110,6 +111,6 @@ function join(client: Socket, upstream: Socket): void {
  */
 function breakTogether(one: Socket, other: Socket): void {
   one.once('close', (hadError) => {
-    if (hadError || !one.readableEnded) other.resetAndDestroy();
+    if (hadError || !one.readableEnded) resetConnection(other);
   });
 }

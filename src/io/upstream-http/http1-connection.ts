@@ -29,6 +29,7 @@ import {
 } from '../../http/index.ts';
 import { DirectWriter } from '../node-internals/direct-write.ts';
 import { ReadBuffer } from '../node-internals/read-buffer.ts';
+import { resetConnection } from '../reset-connection.ts';
 import { rejectSelfConnection } from '../self-connection.ts';
 import { atTurnEnd } from '../turn.ts';
 import { isCertificateRejected } from '../upstream-tls/upstream-tls.ts';
@@ -214,10 +215,7 @@ export class UpstreamHttpConnection implements PooledConnection, RequestCarrier,
       return;
     }
     this.#output.flush();
-    // Close with a TCP reset, because a FIN would look to the server as if the client had finished sending. Node
-    // cannot reset a TLS socket, but there the missing close_notify alert shows the abort.
-    if (this.#socket instanceof TLSSocket) this.#socket.destroy();
-    else this.#socket.resetAndDestroy();
+    resetConnection(this.#socket);
   }
 
   pauseResponse(): void {

@@ -152,6 +152,25 @@ describe('a request for another protocol', () => {
     assert.match(await client.end(), /\r\n\r\nnoHTTP\/1\.1 200 OK\r\n[^]*ok$/);
   });
 
+  it(
+    'whose instance ends and resets it in one turn lets the listener stop',
+    { timeout: 10_000 },
+    async (t) => {
+      const instance = new Instance();
+      const rig = await startRig(t, { instances: { p1: instance.serve } });
+      const client = new RawClient(t, rig.port);
+      client.send(echoRequest);
+      await instance.asked();
+      const [response] = instance.responses;
+      response!.head(switching);
+      await client.until(/\r\n\r\n$/);
+      response!.end([]);
+      response!.reset('broken');
+      assert.match(await client.end(), /^HTTP\/1\.1 101 /);
+      await rig.listener.stop();
+    },
+  );
+
   it('that nobody takes leaves its client connected', async (t) => {
     let offers = 0;
     const rig = await startRig(t, {

@@ -194,6 +194,24 @@ describe('the pool of an upstream server with tunnels', () => {
     assert.equal(await seen.promise, 'last words, ECONNRESET');
   });
 
+  it(
+    'frees a tunnel that its client ends and resets in one turn',
+    { timeout: 10_000 },
+    async (t) => {
+      const config = upstreamConfig(await startBoth(t));
+      const log = { warn: () => undefined };
+      const upstream = new UpstreamHttp({ config, counters: new Counters(), log });
+      const open = Promise.withResolvers<ResponseHead>();
+      const tunnel = upstream.serve(tunnelRequest, envelope, { ...nothing, head: open.resolve });
+      await open.promise;
+      tunnel.end([]);
+      tunnel.reset('cancelled');
+      while (upstream.connections > 0 && !t.signal.aborted) await new Promise(setImmediate);
+      assert.equal(upstream.exchanges, 0);
+      await upstream.stop();
+    },
+  );
+
   it('cuts tunnels when it stops', async (t) => {
     const rig = await startRig(t, { instances: { p1: await startBoth(t) } });
     const tunnel = await openEcho(t, rig.port);
