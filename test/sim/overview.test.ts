@@ -241,6 +241,27 @@ describe('the cluster overview', () => {
     );
   });
 
+  for (const [isLinkBlocked, downAt, expected] of [
+    [true, ['p1'], /^Repair the links between the peers first/u],
+    [true, everyone, /^Check the carrier/u],
+    [false, ['p1'], /^Check the carrier/u],
+  ] as const)
+    it(`advises on probes that fail at ${downAt.join()} ${isLinkBlocked ? 'with' : 'without'} a blocked link`, async () => {
+      const address = '203.0.113.5:5060';
+      const trunks = [{ name: 'carrier', sources: ['203.0.113.0/24'], gateways: [address] }];
+      const simulation = start({ config: () => ({ trunks }) });
+      for (const name of everyone) {
+        const monitor = simulation.peer(name).core.sip.trunks;
+        const state = downAt.includes(name) ? 'down' : 'up';
+        monitor.stopProbes();
+        monitor.table.setHealth(monitor.table.all[0]!, [{ gateway: address, address, state }]);
+      }
+      if (isLinkBlocked) simulation.blockLinkPort('p2');
+      traffic(simulation, 25);
+      const { problems } = await look(simulation);
+      assert.match(problems.find(({ kind }) => kind === 'trunk')!.advice, expected);
+    });
+
   it('lists the calls that hold up a drain, without an alarm', async () => {
     const simulation = start();
     traffic(simulation, 15, 600_000);

@@ -41,9 +41,10 @@ function judgeTrunks({ peers }: Evidence, earlier: readonly Problem[]): Verdict 
   const all = peers.flatMap(({ row, reports }) =>
     reports.flatMap(({ trunks }) => trunks.map((trunk) => ({ ...trunk, peer: row.name }))),
   );
+  const isLinkDown = earlier.some(({ kind }) => kind === 'link');
   const judged = [...Map.groupBy(all, ({ name }) => name)]
     .sort(([one], [other]) => byName(one, other))
-    .map(([name, reported]) => judgeTrunk(name, reported));
+    .map(([name, reported]) => judgeTrunk(name, reported, isLinkDown));
   const problems = judged.flatMap(({ row, advice }): Problem[] => {
     const { severity, name: subject } = row;
     const text = findingText(`trunk ${subject}`, row);
@@ -58,16 +59,19 @@ function judgeTrunks({ peers }: Evidence, earlier: readonly Problem[]): Verdict 
 
 const carrierAdvice =
   'Check the carrier and its DNS records, and that it allows the addresses of all peers.';
+const linkAdvice =
+  'Repair the links between the peers first, because the response to a probe can arrive at another peer. If the probes still fail, check that the carrier allows the addresses of all peers.';
 const accountAdvice =
   "Compare the trunk's credentials, register.user and domain with your account at the carrier, and reload.";
 
 function judgeTrunk(
   name: string,
   reported: readonly Reported[],
+  isLinkDown: boolean,
 ): { row: TrunkOverview; advice: string } {
   const gateways = gatewaysOf(reported);
   const registration = registrationOf(reported);
-  const ofGateways = trunkFinding(gateways, reported);
+  const ofGateways = trunkFinding(gateways, reported, isLinkDown);
   const other =
     accountFinding(registration, reported) ??
     sourceFinding(reported) ??
@@ -177,6 +181,7 @@ function gatewaysOf(reported: readonly Reported[]): Gateway[] {
 function trunkFinding(
   gateways: readonly Gateway[],
   reported: readonly Reported[],
+  isLinkDown: boolean,
 ): Finding<TrunkOverview['state']> {
   const failing = gateways.filter(({ downAt }) => downAt.length > 0);
   const [first] = failing;
@@ -193,7 +198,9 @@ function trunkFinding(
   const how = first.address === undefined ? 'no address in DNS for' : 'OPTIONS probes fail at';
   const where = first.state === 'up' ? `, but only from ${namesText(first.downAt)}` : '';
   const cause = `${how} gateway ${names}${where}`;
-  return gateways.every(({ state }) => state === 'down')
-    ? { state: 'down', severity: 'critical', cause, forMs }
-    : { state: 'degraded', severity: 'warning', cause, forMs };
+  if (gateways.every(({ state }) => state === 'down'))
+    return { state: 'down', severity: 'critical', cause, forMs };
+  const mayBeLink = isLinkDown && failing.every(({ state }) => state === 'up');
+  const advice = mayBeLink ? linkAdvice : carrierAdvice;
+  return { state: 'degraded', severity: 'warning', cause, forMs, advice };
 }
