@@ -9,9 +9,11 @@ import { overviewLimits } from '../../src/status/limits.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import type { Behaviour } from '../../src/testing/incoming-call.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
+import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';
 import { announceLevel } from './announce-level.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
+import { TrunkSite } from './site/trunk-site.ts';
 
 function start(options: Partial<SimulationOptions> = {}): Simulation {
   const defaults = { seed: 1, sprayer: 'per-packet', peers: 3, countsRequests: true } as const;
@@ -49,7 +51,7 @@ function sourceOf({ core }: SimulatedPeer<unknown>): ReturnType<typeof overviewS
   return overviewSource({ clock, counters, links, monitor: core.monitor });
 }
 
-async function look(simulation: Simulation, at = 'p1'): Promise<Overview> {
+async function look(simulation: SimulatedCluster<unknown>, at = 'p1'): Promise<Overview> {
   const gathered = sourceOf(simulation.peer(at))({ hasHistory: true });
   simulation.clock.run(overviewLimits.reportTimeoutMs);
   const overview = await gathered;
@@ -241,24 +243,49 @@ describe('the cluster overview', () => {
     );
   });
 
-  for (const [isLinkBlocked, downAt, expected] of [
-    [true, ['p1'], /^Repair the links between the peers first/u],
-    [true, everyone, /^Check the carrier/u],
-    [false, ['p1'], /^Check the carrier/u],
+  it('points to the links if they keep the responses to probes from a peer', async () => {
+    const rig = new TrunkSite({
+      trunk: {},
+      countsRequests: true,
+      sendsFromOwnAddress: false,
+      publicSpread: 'floating',
+    });
+    const { cluster } = rig.site;
+    for (const { core } of cluster.running) {
+      core.monitor.start({ version: '1.2.3', notices: () => [] });
+      core.membership.start();
+      core.sip.trunks.startProbes(core.sip.options);
+    }
+    rig.run(1_000);
+    cluster.blockLinkPort('p1');
+    for (const name of ['p2', 'p3']) cluster.cut('p1', name);
+    rig.run(60_000);
+    const { problems } = await look(cluster, 'p2');
+    const { text, advice } = problems.find(({ kind }) => kind === 'trunk')!;
+    assert.match(text, /DOWN.*OPTIONS probes fail/u);
+    assert.match(advice, /^Repair the links between the peers first/u);
+  });
+
+  for (const [failure, address, isLinkBlocked, expected] of [
+    ['probe', '203.0.113.5:5060', true, /^Repair the links/u],
+    ['probe', '203.0.113.5:5060', false, /^Check the carrier/u],
+    ['DNS lookup', undefined, true, /^Check the carrier/u],
   ] as const)
-    it(`advises on probes that fail at ${downAt.join()} ${isLinkBlocked ? 'with' : 'without'} a blocked link`, async () => {
-      const address = '203.0.113.5:5060';
-      const trunks = [{ name: 'carrier', sources: ['203.0.113.0/24'], gateways: [address] }];
+    it(`advises on a failed ${failure} ${isLinkBlocked ? 'with a blocked link' : 'with a dead peer'}`, async () => {
+      const gateway = 'sip.example.net';
+      const trunks = [{ name: 'carrier', sources: ['203.0.113.0/24'], gateways: [gateway] }];
       const simulation = start({ config: () => ({ trunks }) });
       for (const name of everyone) {
         const monitor = simulation.peer(name).core.sip.trunks;
-        const state = downAt.includes(name) ? 'down' : 'up';
+        const state = name === 'p1' ? 'down' : 'up';
         monitor.stopProbes();
-        monitor.table.setHealth(monitor.table.all[0]!, [{ gateway: address, address, state }]);
+        monitor.table.setHealth(monitor.table.all[0]!, [{ gateway, address, state }]);
       }
       if (isLinkBlocked) simulation.blockLinkPort('p2');
-      traffic(simulation, 25);
+      else simulation.kill('p2');
+      simulation.clock.run(25_000);
       const { problems } = await look(simulation);
+      assert.ok(problems.some(({ subject }) => subject === 'p2'));
       assert.match(problems.find(({ kind }) => kind === 'trunk')!.advice, expected);
     });
 

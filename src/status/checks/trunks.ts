@@ -41,11 +41,11 @@ function judgeTrunks({ peers }: Evidence, earlier: readonly Problem[]): Verdict 
   const all = peers.flatMap(({ row, reports }) =>
     reports.flatMap(({ trunks }) => trunks.map((trunk) => ({ ...trunk, peer: row.name }))),
   );
-  const isLinkDown = earlier.some(({ kind }) => kind === 'link');
+  const usualAdvice = earlier.some(({ kind }) => kind === 'link') ? linkAdvice : carrierAdvice;
   const judged = [...Map.groupBy(all, ({ name }) => name)]
     .sort(([one], [other]) => byName(one, other))
-    .map(([name, reported]) => judgeTrunk(name, reported, isLinkDown));
-  const problems = judged.flatMap(({ row, advice }): Problem[] => {
+    .map(([name, reported]) => judgeTrunk(name, reported));
+  const problems = judged.flatMap(({ row, advice = usualAdvice }): Problem[] => {
     const { severity, name: subject } = row;
     const text = findingText(`trunk ${subject}`, row);
     return severity === 'ok' ? [] : [{ severity, kind: 'trunk', subject, text, advice }];
@@ -60,18 +60,18 @@ function judgeTrunks({ peers }: Evidence, earlier: readonly Problem[]): Verdict 
 const carrierAdvice =
   'Check the carrier and its DNS records, and that it allows the addresses of all peers.';
 const linkAdvice =
-  'Repair the links between the peers first, because the response to a probe can arrive at another peer. If the probes still fail, check that the carrier allows the addresses of all peers.';
+  "Repair the links between the peers first, because the carrier's responses can arrive at another peer. If that does not help, check the carrier, and that it allows the addresses of all peers.";
 const accountAdvice =
   "Compare the trunk's credentials, register.user and domain with your account at the carrier, and reload.";
 
+/** Returns no advice if the carrier does not respond, because the advice then depends on the links. */
 function judgeTrunk(
   name: string,
   reported: readonly Reported[],
-  isLinkDown: boolean,
-): { row: TrunkOverview; advice: string } {
+): { row: TrunkOverview; advice: string | undefined } {
   const gateways = gatewaysOf(reported);
   const registration = registrationOf(reported);
-  const ofGateways = trunkFinding(gateways, reported, isLinkDown);
+  const ofGateways = trunkFinding(gateways, reported);
   const other =
     accountFinding(registration, reported) ??
     sourceFinding(reported) ??
@@ -90,7 +90,7 @@ function judgeTrunk(
     ...numbersOf(reported),
     ...(border !== undefined && { border }),
   };
-  return { row, advice: finding.advice ?? carrierAdvice };
+  return { row, advice: finding.advice };
 }
 
 /**
@@ -132,7 +132,7 @@ function accountFinding(
   const warning = { state: 'degraded', severity: 'warning', advice: accountAdvice } as const;
   if (registration?.cause !== undefined) {
     const { cause, leftMs, state } = registration;
-    const advice = state === 'unreachable' ? carrierAdvice : accountAdvice;
+    const advice = state === 'unreachable' ? undefined : accountAdvice;
     return leftMs > 0
       ? { ...warning, advice, cause: `the registration cannot be refreshed (${cause})` }
       : { state: 'down', severity: 'critical', advice, cause: `not registered (${cause})` };
@@ -181,7 +181,6 @@ function gatewaysOf(reported: readonly Reported[]): Gateway[] {
 function trunkFinding(
   gateways: readonly Gateway[],
   reported: readonly Reported[],
-  isLinkDown: boolean,
 ): Finding<TrunkOverview['state']> {
   const failing = gateways.filter(({ downAt }) => downAt.length > 0);
   const [first] = failing;
@@ -198,9 +197,8 @@ function trunkFinding(
   const how = first.address === undefined ? 'no address in DNS for' : 'OPTIONS probes fail at';
   const where = first.state === 'up' ? `, but only from ${namesText(first.downAt)}` : '';
   const cause = `${how} gateway ${names}${where}`;
-  if (gateways.every(({ state }) => state === 'down'))
-    return { state: 'down', severity: 'critical', cause, forMs };
-  const mayBeLink = isLinkDown && failing.every(({ state }) => state === 'up');
-  const advice = mayBeLink ? linkAdvice : carrierAdvice;
-  return { state: 'degraded', severity: 'warning', cause, forMs, advice };
+  const advice = first.address === undefined ? carrierAdvice : undefined;
+  return gateways.every(({ state }) => state === 'down')
+    ? { state: 'down', severity: 'critical', cause, forMs, advice }
+    : { state: 'degraded', severity: 'warning', cause, forMs, advice };
 }
