@@ -13,7 +13,7 @@ import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';
 import { announceLevel } from './announce-level.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
-import { TrunkSite } from './site/trunk-site.ts';
+import { registering, TrunkSite } from './site/trunk-site.ts';
 
 function start(options: Partial<SimulationOptions> = {}): Simulation {
   const defaults = { seed: 1, sprayer: 'per-packet', peers: 3, countsRequests: true } as const;
@@ -24,6 +24,23 @@ function start(options: Partial<SimulationOptions> = {}): Simulation {
   }
   simulation.clock.run(1_000);
   return simulation;
+}
+
+/** The probes leave from the floating address, so their responses all arrive at p1. */
+function startWithTrunk(): TrunkSite {
+  const rig = new TrunkSite({
+    trunk: {},
+    countsRequests: true,
+    sendsFromOwnAddress: false,
+    publicSpread: 'floating',
+  });
+  for (const { core } of rig.site.cluster.running) {
+    core.monitor.start({ version: '1.2.3', notices: () => [] });
+    core.membership.start();
+    core.sip.trunks.startProbes(core.sip.options);
+  }
+  rig.run(1_000);
+  return rig;
 }
 
 /** Places four calls a second. Each is hung up after `talkMs` if it was answered. */
@@ -243,20 +260,9 @@ describe('the cluster overview', () => {
     );
   });
 
-  it('points to the links if they keep the responses to probes from a peer', async () => {
-    const rig = new TrunkSite({
-      trunk: {},
-      countsRequests: true,
-      sendsFromOwnAddress: false,
-      publicSpread: 'floating',
-    });
+  it('advises repairing the links if a blocked link makes the probes of a trunk fail', async () => {
+    const rig = startWithTrunk();
     const { cluster } = rig.site;
-    for (const { core } of cluster.running) {
-      core.monitor.start({ version: '1.2.3', notices: () => [] });
-      core.membership.start();
-      core.sip.trunks.startProbes(core.sip.options);
-    }
-    rig.run(1_000);
     cluster.blockLinkPort('p1');
     for (const name of ['p2', 'p3']) cluster.cut('p1', name);
     rig.run(60_000);
@@ -264,6 +270,21 @@ describe('the cluster overview', () => {
     const { text, advice } = problems.find(({ kind }) => kind === 'trunk')!;
     assert.match(text, /DOWN.*OPTIONS probes fail/u);
     assert.match(advice, /^Repair the links between the peers first/u);
+  });
+
+  it('does not blame the credentials while a REGISTER is repeated without a response', async () => {
+    const rig = startWithTrunk();
+    for (const gateway of rig.gateways) gateway.admits = ({ method }) => method !== 'REGISTER';
+    rig.configure(registering);
+    rig.run(70_000);
+    const states = new Set();
+    for (let count = 0; count < 30; count++) {
+      rig.run(3_000);
+      const { trunks, problems } = await look(rig.site.cluster);
+      states.add(trunks[0]!.registration!.state);
+      assert.match(problems.find(({ kind }) => kind === 'trunk')!.advice, /^Check the carrier/u);
+    }
+    assert.deepEqual(states, new Set(['registering', 'unreachable']));
   });
 
   for (const [failure, address, isLinkBlocked, expected] of [
@@ -277,9 +298,8 @@ describe('the cluster overview', () => {
       const simulation = start({ config: () => ({ trunks }) });
       for (const name of everyone) {
         const monitor = simulation.peer(name).core.sip.trunks;
-        const state = name === 'p1' ? 'down' : 'up';
         monitor.stopProbes();
-        monitor.table.setHealth(monitor.table.all[0]!, [{ gateway, address, state }]);
+        monitor.table.setHealth(monitor.table.all[0]!, [{ gateway, address, state: 'down' }]);
       }
       if (isLinkBlocked) simulation.blockLinkPort('p2');
       else simulation.kill('p2');

@@ -64,7 +64,7 @@ const linkAdvice =
 const accountAdvice =
   "Compare the trunk's credentials, register.user and domain with your account at the carrier, and reload.";
 
-/** Returns no advice if the carrier does not respond, because the advice then depends on the links. */
+/** Returns no advice for failed probes, because that advice depends on the links between the peers. */
 function judgeTrunk(
   name: string,
   reported: readonly Reported[],
@@ -132,7 +132,8 @@ function accountFinding(
   const warning = { state: 'degraded', severity: 'warning', advice: accountAdvice } as const;
   if (registration?.cause !== undefined) {
     const { cause, leftMs, state } = registration;
-    const advice = state === 'unreachable' ? undefined : accountAdvice;
+    // The cause stays set during the next attempt, which lasts long only if the carrier is silent.
+    const advice = state === 'rejected' ? accountAdvice : carrierAdvice;
     return leftMs > 0
       ? { ...warning, advice, cause: `the registration cannot be refreshed (${cause})` }
       : { state: 'down', severity: 'critical', advice, cause: `not registered (${cause})` };
