@@ -78,7 +78,7 @@ describe('The shared tables', () => {
     const counts = recordedReleases
       .map(({ level }) => [level, [...defined.values()].filter((it) => it.level <= level).length])
       .filter(([, count]) => count !== 0);
-    assert.deepEqual(Object.fromEntries(counts), { 5: 29, 6: 37, 7: 44 });
+    assert.deepEqual(Object.fromEntries(counts), { 5: 29, 6: 37, 7: 44, 8: 50 });
   });
 
   it('keep each recorded value for its recorded time', () => {

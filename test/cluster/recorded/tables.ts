@@ -2,8 +2,8 @@ import recorded from './tables.json' with { type: 'json' };
 
 /*
  * `tables.json` holds entries that simulated peers have sent in the scripts of `table-writers.ts`, and what they have
- * computed from them. Level 5 was recorded from 0.4.0, level 6 from 0.5.0 and level 7 from 0.6.0. Released peers depend
- * on them, so never change an entry to match the current code. Add entries for whatever is new.
+ * computed from them. Level 5 was recorded from 0.4.0, level 6 from 0.5.0, level 7 from 0.6.0 and level 8 from 0.7.0.
+ * Released peers depend on them, so never change an entry to match the current code. Add entries for whatever is new.
  */
 
 export interface RecordedEntry {
