@@ -63,6 +63,7 @@ const digestSources = [
   'io/link/sip-frames',
   'legacy/call-count-exchange',
   'module/embedded-calls',
+  'ring/digest-kind',
   'ring/pool-digest',
   'routing/routing-key',
   'sip-proxy/module-flow',

@@ -7,7 +7,7 @@ import { formatHostPort } from '../base/network.ts';
 import { gossipLimits } from '../gossip/limits.ts';
 import { serverLimits } from '../cluster/state/limits.ts';
 import type { Config, ConfigError, KeyPath } from '../config/index.ts';
-import { applicationAddresses, formatPath, valueError } from '../config/index.ts';
+import { applicationAddresses, formatPath, sessionKeeperOf, valueError } from '../config/index.ts';
 import { listenerNames } from '../io/sip/listener-names.ts';
 import { announcementTags, fitTags, traitsOf } from '../cluster/view/announcement.ts';
 import { ownLevel } from '../cluster/features.ts';
@@ -53,6 +53,7 @@ export function checkGossipTags(config: Config): {
     sipInternal: sip.text,
     sipTransport: 'UDP',
     applications,
+    sessions: sessionKeeperOf(application),
     webServer: webServerOf(config),
     ...traitsOf({
       jvmRoute: http.jvmRoute,

@@ -1,5 +1,9 @@
 export type * from './config.ts';
-export { applicationAddresses, applicationSources } from './sections/application.ts';
+export {
+  applicationAddresses,
+  applicationSources,
+  sessionKeeperOf,
+} from './sections/application.ts';
 export {
   changedOwnHealth,
   differentKeys,

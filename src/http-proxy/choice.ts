@@ -96,6 +96,8 @@ export interface HttpChoice {
   readonly basis: HttpBasis;
   /** The digest of the routing key; empty if the request needed none. */
   readonly keyDigest: KeyDigest;
+  /** Names the client, if the request has no routing key of its own and its server may store values for it. */
+  readonly visitor?: string | undefined;
   /** The instances to try, the chosen one first. The list may be empty. */
   readonly candidates: readonly string[];
   /**
@@ -128,4 +130,6 @@ export interface HttpChooserParts {
   readonly keyOverrides: KeyOverrides;
   readonly keyLookups?: Pick<KeyLookups, 'dueFor'> | undefined;
   readonly issuedIds: IssuedIds;
+  /** Returns a name that no other client has, or undefined while the sticky cookies cannot carry one. */
+  readonly newVisitor: () => string | undefined;
 }

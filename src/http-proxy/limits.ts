@@ -1,3 +1,5 @@
+import { moduleCookie } from '../routing/limits.ts';
+
 /** The defaults of sticky HTTP sessions. */
 export const httpStickiness = {
   bekeyCookie: 'BEKEY',
@@ -23,13 +25,11 @@ export const applicationCookies = {
   secretCharactersMin: 16,
   /** The assumed longest time that a browser stays open and keeps its cookies that have no expiry. */
   browserOpenSeconds: 2_592_000,
-  /** The name of the session cookie that an embedded module sets for a client without a routing key. */
-  moduleSession: 'SAILRING',
 } as const;
 
 /** Cookies with these names count as session cookies regardless of their value. */
 export const httpSessionCookies: readonly string[] = [
-  applicationCookies.moduleSession,
+  moduleCookie,
   'JSESSIONID',
   'connect.sid',
   'PHPSESSID',

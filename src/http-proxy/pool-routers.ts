@@ -7,7 +7,7 @@ import { tagOfPool } from '../ring/index.ts';
 import type { Turn } from '../routing/candidates.ts';
 import type { KeyDeriver } from '../routing/routing-key.ts';
 import type { Stamper } from '../routing/stamp.ts';
-import type { HttpBalancing } from './choice.ts';
+import type { HttpBalancing, HttpChooserParts } from './choice.ts';
 import { HttpChooser } from './chooser.ts';
 import { idRulesOf, isSessionName } from './issuers/id-rules.ts';
 import { IssuedIds } from './issuers/issued-ids.ts';
@@ -50,11 +50,17 @@ export class PoolRouters {
   readonly issuedIds: IssuedIds;
   readonly roots: ContextRoots;
   readonly #parts: PoolRouterParts;
+  readonly #newVisitor: HttpChooserParts['newVisitor'];
   readonly #default: PoolRouter;
   readonly #others = new Map<string, PoolRouter>();
 
   /** @param issuedIds the table of the routers that these replace */
-  constructor(parts: PoolRouterParts, issuedIds?: IssuedIds) {
+  constructor(
+    parts: PoolRouterParts,
+    newVisitor: HttpChooserParts['newVisitor'],
+    issuedIds?: IssuedIds,
+  ) {
+    this.#newVisitor = newVisitor;
     const { routing, counters, turn } = parts;
     const rules = idRulesOf(routing.sessionIds, routing.affinityKeys.filter(isSessionName));
     this.#parts = parts;
@@ -99,9 +105,10 @@ export class PoolRouters {
         keyOverrides,
         keyLookups,
         issuedIds,
+        newVisitor: this.#newVisitor,
       }),
       cookies,
-      stamps: new SessionStamps(routing, cookies),
+      stamps: new SessionStamps(routing, cookies, this.#newVisitor),
       paths: new PoolPaths(this.roots, replacePrefixes),
     };
   }

@@ -60,6 +60,17 @@ export class RequestKeys {
       : { basis: key.reason, digest: digestInPool(key.digest, this.#pool) };
   }
 
+  /** Returns the digest of a request's own routing key, or an empty string if it has none or that only keeps a cache warm. */
+  bindingDigestOf(
+    request: KeyedRequest,
+    remote: HttpRemote,
+    root: ContextRoot,
+  ): KeyDigest | PendingKey {
+    const key = this.factorOf(root) === 0 ? this.keyOf(request, remote, root) : undefined;
+    if (key !== undefined && 'kind' in key) return key;
+    return key === undefined || key.basis === 'fallback' ? noDigest : key.digest;
+  }
+
   /** Returns the routing key for a text, normalized as the rules would. */
   named(text: string): OwnKey | PendingKey {
     const key = this.#keys().affinity(text);

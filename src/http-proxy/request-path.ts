@@ -73,3 +73,10 @@ export function withoutFinalSlash(path: string): string {
 export function replacePrefix(target: string, from: string, to: string): string {
   return (to + target.slice(from.length)).replace(/^[/\\]*/, '/');
 }
+
+/** Returns a request with a path that no rule names. If the rules give it the same result, they do not depend on the path. */
+export function withUnnamedPath<Request extends { readonly target: string }>(
+  request: Request,
+): Request {
+  return { ...request, target: request.target.replace(/^[^?]*/, '/~-/-~') };
+}

@@ -1,4 +1,5 @@
 import { applicationCookies, httpSessionCookies } from './limits.ts';
+import { moduleCookie } from '../routing/limits.ts';
 import { type HeaderBlock, parseSetCookie, type SetCookie } from '../http/index.ts';
 
 /** The names of the stamp cookies and of the application's session cookies. */
@@ -31,9 +32,7 @@ export class SessionCookies {
   constructor({ bekeyCookie, berouteCookie, sessionCookies }: SessionCookieNames) {
     this.#stamps = new Set([bekeyCookie, berouteCookie]);
     this.#names =
-      sessionCookies === undefined
-        ? undefined
-        : new Set([applicationCookies.moduleSession, ...sessionCookies]);
+      sessionCookies === undefined ? undefined : new Set([moduleCookie, ...sessionCookies]);
   }
 
   /**

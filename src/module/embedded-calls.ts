@@ -61,7 +61,7 @@ import type {
 } from './interface.ts';
 import { silentOffer, type Origin } from './supervision/silent-media.ts';
 import { defaultPool } from '../base/pool.ts';
-import { digestInPool } from '../ring/index.ts';
+import { digestInPool, digestOfCall } from '../ring/index.ts';
 
 export interface EmbeddedCallsOptions extends Omit<StoredDialogsOptions, 'store' | 'actions'> {
   readonly application: EmbeddedApplication;
@@ -290,7 +290,7 @@ export class EmbeddedCalls implements DialogActions {
     const answered = (response: SipMessage | undefined): void => resolve(answerOf(response));
     this.#requests.send({
       ...numbered,
-      key: this.#digestOf(numbered.parts.callId),
+      key: digestOfCall(this.#digestOf(numbered.parts.callId)),
       answered,
       credentials: request.credentials,
     });

@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../base/key-digest.ts';
+import type { SipMessage } from '../sip/index.ts';
 
 /** The state of one routing key, as its primary sees it. Entries are named texts, usually JSON. */
 export interface HeldSession {
@@ -41,6 +42,8 @@ export interface SessionActivity {
   ringing(): Iterable<KeyDigest>;
   /** Lists the keys of the sessions in which an answered call is being bridged to a new one, which a move would cancel. */
   bridging(): Iterable<KeyDigest>;
+  /** Returns the key of the session that has an in-dialog request's dialog at this instance. */
+  sessionOfDialog(request: SipMessage): KeyDigest | undefined;
   /** Returns whether a request belongs to a server transaction of the application. */
   hasTransaction(request: Buffer): boolean;
   /** Called once the other peers have had time to learn of a drain, before the first session is handed over. */

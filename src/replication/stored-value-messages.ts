@@ -1,4 +1,5 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
+import type { ClusterView } from '../cluster/view/index.ts';
 import { sessionLimits } from './limits.ts';
 import { sipSocketLimits } from '../sip/limits.ts';
 import type { StoredValues } from './index.ts';
@@ -12,7 +13,7 @@ import {
 } from '../sip/index.ts';
 import type { Envelope } from '../routing/envelope.ts';
 import { BoundedCache } from '../base/bounded-cache.ts';
-import { digestOf } from '../routing/routing-key.ts';
+import { callDigest, digestOf } from '../routing/routing-key.ts';
 import type { SessionValues } from '../sip-proxy/ports.ts';
 import type { Stamper } from '../routing/stamp.ts';
 import { defaultPool } from '../base/pool.ts';
@@ -23,6 +24,7 @@ export interface StoredValueMessagesOptions {
   readonly stamper: Stamper;
   /** The pool of the server; omitted for the default pool. */
   readonly pool?: string | undefined;
+  readonly view: () => ClusterView;
   /** Increments the `sessions` metric, with the given reason as its label. */
   readonly count: (reason: string) => void;
 }
@@ -91,8 +93,9 @@ export class StoredValueMessages implements SessionValues {
       return stamped ?? this.#keys.get(nameOf(message));
     }
     // The Record-Route of a dialog that the server initiates will carry this same routing key.
-    const { pool = defaultPool } = this.#options;
-    return message.toTag === undefined ? digestInPool(digestOf(message.callId), pool) : undefined;
+    if (message.toTag !== undefined) return undefined;
+    const { pool = defaultPool, view } = this.#options;
+    return digestInPool(callDigest(digestOf(message.callId), view()), pool);
   }
 }
 

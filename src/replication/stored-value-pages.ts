@@ -9,6 +9,7 @@ import type {
   ResponseReceiver,
 } from '../http/index.ts';
 import { keepField, type StoredValues } from './index.ts';
+import { digestOfVisitor } from '../ring/index.ts';
 import { lastingKey, type Envelope } from '../routing/envelope.ts';
 
 /** Passes one HTTP exchange to the sidecar's server. */
@@ -38,7 +39,7 @@ export class StoredValuePages {
     response: ResponseReceiver,
     serve: Serve,
   ): RequestReceiver {
-    const key = lastingKey(envelope);
+    const key = sessionAt(lastingKey(envelope), envelope);
     const field = key === '' ? '' : this.#values.tell(key);
     const forwarded =
       field === '' ? request : { ...request, headers: request.headers.followedBy(field) };
@@ -51,7 +52,7 @@ export class StoredValuePages {
     if (fields.length === 0) return goOn(head);
     const headers = head.headers.filtered((lower) => lower !== keepField);
     const key = lastingKey(envelope) || this.#keyOfBegun(head, envelope);
-    this.#values.keep(key, fields, () => goOn({ ...head, headers }));
+    this.#values.keep(key && sessionAt(key, envelope), fields, () => goOn({ ...head, headers }));
   }
 
   /**
@@ -64,6 +65,10 @@ export class StoredValuePages {
     const begun = this.#keyBegunBy(head, pool);
     return begun === undefined || keyDigest === '' ? begun : keyDigest;
   }
+}
+
+function sessionAt(digest: KeyDigest, { visitor }: Envelope): KeyDigest {
+  return digest === '' || visitor === undefined ? digest : digestOfVisitor(digest, visitor);
 }
 
 /**

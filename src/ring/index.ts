@@ -1,4 +1,5 @@
 export * from './change-batch.ts';
+export * from './digest-kind.ts';
 export * from './minority.ts';
 export * from './pool-digest.ts';
 export * from './quorum.ts';

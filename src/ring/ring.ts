@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { OldestFirstMap } from '../base/oldest-first-map.ts';
+import { placeOfDigest } from './digest-kind.ts';
 import { ringLimits } from './limits.ts';
 import { pointsOf, type Points } from './points.ts';
 import { endOfDigest } from './pool-digest.ts';
@@ -78,7 +79,8 @@ function makeRing(sorted: readonly RingMember[], version: string): Ring {
     if (names.length < 2) return names;
     const wanted = Math.min(count, names.length);
     if (keyDigest !== lastDigest || lastFound.length < wanted) {
-      const position = positionOf(hasSlots ? endOfDigest(keyDigest) : keyDigest);
+      const place = placeOfDigest(keyDigest);
+      const position = positionOf(hasSlots ? endOfDigest(place) : place);
       lastFound = ownersFrom(position, points, Math.max(wanted, 2));
       lastDigest = keyDigest;
     }

@@ -69,6 +69,8 @@ export interface Envelope {
   readonly contextRoot?: string;
   /** HTTP only: set if a module has sent the request. It is no header, because an older peer would let a client's copy through. */
   readonly isInternal?: boolean;
+  /** HTTP only: names the client, if the request has no routing key of its own and its server may store values for it. */
+  readonly visitor?: string;
   /** SIP only: the token of the client's new flow, if the client has reconnected during the call. */
   readonly flow?: string;
 }

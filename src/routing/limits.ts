@@ -12,3 +12,6 @@ export const stampLimits = {
   /** The longest text in bytes (kind, value and Call-ID) that is signed directly. A longer one is hashed first. */
   signedTextBytesMax: 8_192,
 } as const;
+
+/** The name of the session cookie that an embedded module sets for a client without a routing key. */
+export const moduleCookie = 'SAILRING';

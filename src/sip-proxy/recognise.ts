@@ -21,6 +21,8 @@ export interface Recognised {
    * one, which belongs to the receiver.
    */
   readonly stamp: Stamp | undefined;
+  /** Whether that stamp is signed for the request's Call-ID, unlike that of a Path or of a registered Contact. */
+  readonly isStampOfDialog: boolean;
   /** Whether the request has no valid stamp but has one that the cluster did not sign for this dialog. */
   readonly isForged: boolean;
   /** The client flow that our Routes name; the last one if they name several. */
@@ -65,6 +67,7 @@ type Routing = Pick<
 /** The result for a request without Routes, and the value that a request has until its Routes are read. */
 export const noRoutes: Recognised = {
   stamp: undefined,
+  isStampOfDialog: false,
   isForged: false,
   flow: undefined,
   isFlowOnward: false,
@@ -150,6 +153,7 @@ class OwnUris {
    * The signature of the valid stamp in `#stamp`, kept so that a second Route with the same stamp need not be verified.
    */
   #signature = '';
+  #isStampOfDialog = false;
   #isForged = false;
   #flow: FlowToken | undefined;
   #isFlowOnward = false;
@@ -168,11 +172,11 @@ class OwnUris {
     const isFirst = this.#stamp === undefined;
     const isStamped = besig !== '' || uri.beroute !== undefined;
     const stamp = stampIn(uri);
-    const isSigned = isStamped && this.#isSigned(stamp, besig);
-    if (!isSigned && !isOwn(names, uri) && !this.#hasFarEnd(uri)) return false;
+    const signedFor = isStamped ? this.#purposeOf(stamp, besig) : undefined;
+    if (signedFor === undefined && !isOwn(names, uri) && !this.#hasFarEnd(uri)) return false;
     if (!isStamped && this.#isBehindPair()) return false;
     this.#ofPair = (this.#ofPair % 2) + 1;
-    if (isSigned) this.#keep(stamp, besig);
+    if (signedFor !== undefined) this.#keep(stamp, besig, signedFor);
     else if (isStamped) this.#isForged = true;
     if (user !== '') this.#takeToken(user, isFirst);
     return true;
@@ -208,23 +212,28 @@ class OwnUris {
       const value = values[at]!;
       const { uri } = value;
       if (uri === undefined) continue;
-      const { besig } = uri;
-      const isSigned = besig !== undefined && this.#isSigned(stampIn(uri), besig);
-      if (isSigned && this.#stamp === undefined) this.#keep(stampIn(uri), besig);
-      if (isSigned || isOwn(names, uri)) return { value, uri };
+      const { besig = '' } = uri;
+      const signedFor = besig === '' ? undefined : this.#purposeOf(stampIn(uri), besig);
+      if (signedFor && this.#stamp === undefined) this.#keep(stampIn(uri), besig, signedFor);
+      if (signedFor !== undefined || isOwn(names, uri)) return { value, uri };
     }
     return undefined;
   }
 
-  /** Verifies a stamp. Both Routes of a pair usually carry the same one, which is verified only once. */
-  #isSigned(stamp: Stamp, signature: string): boolean {
+  /**
+   * Verifies a stamp, which comes from a dialog's Record-Route or from a registration's Path. Both Routes of a pair
+   * usually carry the same one, which is verified only once.
+   */
+  #purposeOf(stamp: Stamp, signature: string): 'dialog' | 'path' | undefined {
     const { bekey, beroute } = this.#stamp ?? {};
     const isSame = signature === this.#signature && stamp.bekey === bekey;
-    if (isSame && stamp.beroute === beroute) return true;
-    return verify(this.#stamper, stamp, this.#message.callId, signature);
+    if (isSame && stamp.beroute === beroute) return this.#isStampOfDialog ? 'dialog' : 'path';
+    if (this.#stamper.verifyDialog(stamp, this.#message.callId, signature)) return 'dialog';
+    return this.#stamper.verify('path', stampText(stamp), signature) ? 'path' : undefined;
   }
 
-  #keep(stamp: Stamp, signature: string): void {
+  #keep(stamp: Stamp, signature: string, signedFor: 'dialog' | 'path'): void {
+    this.#isStampOfDialog = signedFor === 'dialog';
     this.#stamp = stamp;
     this.#signature = signature;
   }
@@ -234,6 +243,7 @@ class OwnUris {
     // Every member is named, because V8 adds members to a spread object on a slow path.
     return {
       stamp,
+      isStampOfDialog: this.#isStampOfDialog,
       isForged: stamp === undefined && this.#isForged,
       flow: this.#flow,
       isFlowOnward: this.#isFlowOnward,
@@ -296,12 +306,4 @@ export function hasDialogStamp(
   stamper: Stamper,
 ): boolean {
   return uri?.besig !== undefined && stamper.verifyDialog(stampIn(uri), callId, uri.besig);
-}
-
-/** Verifies the stamp of a Route, which comes from a dialog's Record-Route or from a registration's Path. */
-function verify(stamper: Stamper, stamp: Stamp, callId: string, signature: string): boolean {
-  return (
-    stamper.verifyDialog(stamp, callId, signature) ||
-    stamper.verify('path', stampText(stamp), signature)
-  );
 }

@@ -143,7 +143,7 @@ function settled(promise: Promise<void>): Promise<boolean> {
 describe('a peer whose gossip tags outgrow their limit', () => {
   it('omits the least important tag, logs that once, and still announces its health', async (t) => {
     const places: { link: string; heir: string; health?: 'gone' } = {
-      link: `${'a'.repeat(332)}:1`,
+      link: `${'a'.repeat(327)}:1`,
       heir: 'h'.repeat(64),
     };
     const { side, counters, fields } = await start(t, 'one', [], {}, {}, places);

@@ -375,7 +375,7 @@ describe('when stamps are set', () => {
     const [bekey] = pipeline.responseCookies(decision, 'p1', session).list();
     assert.match(
       bekey![1],
-      /^BEKEY=[\w-]{22}\.LT\.a\.[\w-]{22}; Path=\/; HttpOnly; SameSite=Lax; Secure$/,
+      /^BEKEY=[\w-]{22}\.~[\w-]{12}\.LT\.a\.[\w-]{22}; Path=\/; HttpOnly; SameSite=Lax; Secure$/,
     );
     const plain = pipeline.responseCookies(route(pipeline, '/'), 'p1', response('sid=1')).list();
     assert.doesNotMatch(plain[0]![1], /Secure/);

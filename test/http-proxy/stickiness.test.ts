@@ -428,7 +428,7 @@ describe('session ids and keys of hostile clients', () => {
         assert.equal(set.list().length, 2);
         assert.match(
           set.text,
-          /^Set-Cookie: BEKEY=[\w-]{22}\.X\.a\.[\w-]{22}; [ -~]+\r\nSet-Cookie: BEROUTE=p1\.a\.[\w-]{22}; [ -~]+\r\n$/,
+          /^Set-Cookie: BEKEY=[\w-]{22}\.~[\w-]{12}\.X\.a\.[\w-]{22}; [ -~]+\r\nSet-Cookie: BEROUTE=p1\.a\.[\w-]{22}; [ -~]+\r\n$/,
         );
         assert.equal(route.head.target, target);
       }),

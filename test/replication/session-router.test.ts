@@ -193,6 +193,7 @@ describe('a request that comes to a copy', () => {
       drainBegan: ignore,
       moved: ignore,
       beganElsewhere: ignore,
+      sessionOfDialog: ignore,
     };
     copy.store.observe({ ...idle, hasTransaction: (bytes) => bytes === bye.bytes });
     for (const hop of [1, 2] as const)

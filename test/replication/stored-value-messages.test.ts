@@ -34,6 +34,7 @@ class KeepingPeer {
       tell: () => this.withValues,
     },
     stamper: stamperOf(),
+    view: () => clusterView('a', { a: 'ready' }),
     count: (reason) => this.counted.push(reason),
   });
   readonly peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }), {

@@ -14,6 +14,9 @@ export interface WebServer {
   readonly isTls: boolean;
 }
 
+/** What keeps replicated sessions at an instance: an embedded module, or a sidecar server with `proxyKeep`. */
+export type SessionKeeper = 'module' | 'server';
+
 /** The facts that a peer publishes about itself in its gossip tags. */
 export interface Announcement {
   /** The highest cluster protocol level that the peer's version supports. */
@@ -40,6 +43,8 @@ export interface Announcement {
   readonly sipTransport: 'UDP' | 'TCP' | 'TLS';
   /** The `host:port` of each of the instance's SIP servers, in lower case; empty for an embedded module. */
   readonly applications: readonly string[];
+  /** Omitted if the instance keeps no sessions. */
+  readonly sessions?: SessionKeeper | undefined;
   /** Omitted if the instance has no web server that works without its peer. */
   readonly webServer?: WebServer | undefined;
   /** The suffix of the application's session IDs ({@link isJvmRoute}); omitted if they have none. */
@@ -164,6 +169,7 @@ function instanceTags(announcement: Announcement): Record<string, string> {
   return {
     ...(applications.length === 0 ? {} : { [app]: applications.join(',') }),
     ...(jvmRoute === undefined ? {} : { [jvm]: jvmRoute }),
+    ...(announcement.sessions && { se: sessionTags[announcement.sessions] }),
     ...(web && { web: `${web.protocol}${web.isTls ? 's' : ''}:${web.address}` }),
     ...(priority === undefined ? {} : { pr: String(priority) }),
     ...(group === undefined ? {} : { gr: group }),
@@ -218,6 +224,7 @@ export function fitTags(wanted: Tags): FittedTags {
 }
 
 const healthTags = { avoided: '1', gone: '2' } as const;
+const sessionTags = { module: 'm', server: 's' } as const;
 const extentTags = { suspicion: 's', http: 'h' } as const;
 
 /** Decodes gossip tags. Returns undefined for a member that is not a peer, such as a Serf observer. */
@@ -240,6 +247,7 @@ export function readAnnouncement(tags: Readonly<Record<string, string>>): Announ
     sipInternal: sip[2]!,
     sipTransport: announcedTransport(sip[1]!, tags['tls']),
     ...announcedServer(tags),
+    ...announcedSessions(tags['se']),
     ...announcedWebServer(tags['web']),
     ...announcedHealth(tags['dn'], tags['de']),
     ...announcedHttpFailure(tags['hd']),
@@ -312,6 +320,11 @@ function announcedServer(
     applications: (tags['app'] ?? tags['pa'] ?? '').split(',').filter((address) => address !== ''),
     ...(jvmRoute !== undefined && isJvmRoute(jvmRoute) ? { jvmRoute } : {}),
   };
+}
+
+function announcedSessions(tag: string | undefined): Pick<Announcement, 'sessions'> {
+  const sessions = (['module', 'server'] as const).find((each) => sessionTags[each] === tag);
+  return sessions === undefined ? {} : { sessions };
 }
 
 function announcedWebServer(tag = ''): Pick<Announcement, 'webServer'> {

@@ -16,6 +16,7 @@ export { isAlone, peerByHash, peersOf, processesOf } from './peers.ts';
 export { viewOfPool } from './pool-view.ts';
 export { workersOf, HttpWorkerChooser } from './workers.ts';
 export { ViewKeeper } from './view-keeper.ts';
+export { sessionKeeperIn } from './session-keepers.ts';
 export { jvmRoutesOf, converging, viewOf } from './build-view.ts';
 export {
   hostsWithoutKeepalived,

@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import type { SessionKeeper } from '../../cluster/view/announcement.ts';
 import { z } from 'zod';
 import { formatHostPort } from '../../base/network.ts';
 import { httpLimits, httpTimeouts } from '../../http/limits.ts';
@@ -394,4 +395,10 @@ export function applicationSources(application: ApplicationConfig): readonly str
 export function applicationNode(node: string, defaultPort: number): { host: string; port: number } {
   const { host, port } = parseHostPort(node) ?? { host: node, port: defaultPort };
   return { host: canonicalHost(host), port };
+}
+
+/** Returns what keeps replicated sessions at a peer, or undefined if its application has none. */
+export function sessionKeeperOf(application: ApplicationConfig): SessionKeeper | undefined {
+  if (application.kind === 'embedded') return 'module';
+  return application.kind === 'upstream' && application.proxyKeep === true ? 'server' : undefined;
 }

@@ -1,7 +1,7 @@
 import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { PoolResult, Rules, Trace, TraceStep } from '../../dcr/index.ts';
-import { digestInPool, endOfDigest } from '../../ring/index.ts';
+import { digestInPool, endOfDigest, placeOfDigest } from '../../ring/index.ts';
 import { KeyDeriver } from '../../routing/routing-key.ts';
 import type { Outcome } from './explanation.ts';
 
@@ -57,7 +57,7 @@ export class TracedKeys extends KeyDeriver {
 
   /** Returns the routing key behind a digest, or undefined if this object did not compute the digest. */
   textOf(digest: KeyDigest): string | undefined {
-    const rest = endOfDigest(digest);
+    const rest = endOfDigest(placeOfDigest(digest));
     return [...this.#texts].find(([plain]) => endOfDigest(plain) === rest)?.[1];
   }
 

@@ -1,5 +1,11 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { endOfDigest, poolMarker, tagOfDigest, tagOfPool } from '../../ring/index.ts';
+import {
+  endOfDigest,
+  placeOfDigest,
+  poolMarker,
+  tagOfDigest,
+  tagOfPool,
+} from '../../ring/index.ts';
 import { digestOf } from '../../routing/routing-key.ts';
 import type { Hop } from './hop.ts';
 import type { HopTable } from './hop-table.ts';
@@ -52,7 +58,7 @@ function commonTests(table: HopTable, { address, port, keyDigest, pool }: Wanted
   return [
     ...(port === undefined ? [] : [(slot: number) => table.port[slot] === port]),
     ...(address === undefined ? [] : [is(table, fields.source, address)]),
-    ...(keyDigest === undefined ? [] : [hasRoutingKey(table, keyDigest)]),
+    ...(keyDigest === undefined ? [] : [hasRoutingKey(table, placeOfDigest(keyDigest))]),
     ...(pool === undefined ? [] : [isInPool(table, pool)]),
   ];
 }

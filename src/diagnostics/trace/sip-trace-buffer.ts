@@ -1,6 +1,7 @@
 import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { traceLimits } from './limits.ts';
 import { HeaderId, type Rejection, type SipMessage } from '../../sip/index.ts';
+import { placeOfDigest } from '../../ring/index.ts';
 import type { Arrival } from '../../sip-proxy/arrival.ts';
 import type { Located } from '../../routing/locate.ts';
 import type { SipEvents } from '../../sip-proxy/events.ts';
@@ -64,7 +65,7 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     if (slot < 0) return;
     this.table.reason[slot] = reasons.indexOf(reason);
     if (media !== undefined) this.table.setMark(slot, 'engine', media.engine);
-    this.#describe(slot, request, keyDigest, instance === receiver ? '' : instance);
+    this.#describe(slot, request, placeOfDigest(keyDigest), instance === receiver ? '' : instance);
   }
 
   unreached(): void {

@@ -1,11 +1,11 @@
 import { randomFillSync } from 'node:crypto';
-import type { KeyDigest } from '../../base/key-digest.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../http/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { SessionStore } from '../../replication/store.ts';
-import { parseSipMessage } from '../../sip/index.ts';
+import { dialogNameOf, parseSipMessage } from '../../sip/index.ts';
 import type { Application, ApplicationOutlet } from '../../core/application.ts';
 import { DialogRequests } from '../../module/dialogs/dialog-requests.ts';
 import { DigestAuthenticator } from '../../module/authentication/digest-authenticator.ts';
@@ -188,6 +188,8 @@ export class EmbeddedApplicationHost implements Application {
       handlers: () => this.#handlers(),
       ringing: () => this.#sip?.keys(true) ?? [],
       bridging: () => calls.dialogs.bridging(),
+      sessionOfDialog: (request) =>
+        calls.dialogs.find(noDigest, dialogNameOf(request))?.session.key,
       hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
       // The connections of a session follow it later. The others have no reason to stay.
       drainBegan: () => this.#web.endConnections((key) => sessions.find(key) === undefined),

@@ -420,7 +420,7 @@ function readBlock(reader: WireReader, end: number): HeaderBlock {
  */
 type RareFields = Pick<
   Envelope,
-  'isLastAttempt' | 'client' | 'flow' | 'pool' | 'contextRoot' | 'isInternal'
+  'isLastAttempt' | 'client' | 'flow' | 'pool' | 'contextRoot' | 'isInternal' | 'visitor'
 >;
 const noRareFields: RareFields = {};
 
@@ -437,6 +437,7 @@ function readRareField(
   if (tag === 0x4a) return { ...rareFields, pool: reader.shortLatin1(end, poolNameLengthMax) };
   if (tag === 0x52) return { ...rareFields, contextRoot: reader.latin1(end) };
   if (tag === 0x58) return { ...rareFields, isInternal: reader.uint32(end) !== 0 };
+  if (tag === 0x62) return { ...rareFields, visitor: reader.shortLatin1(end, clientCharactersMax) };
   reader.skip(tag, end);
   return rareFields;
 }

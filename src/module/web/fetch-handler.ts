@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { RequestHead } from '../../http/index.ts';
+import { hasAmbiguousPath } from '../../http-proxy/module-path.ts';
 import type {
   EmbeddedApplication,
   EmbeddedHttpRequest,
@@ -23,9 +24,6 @@ const upgradeStatus = 204;
 
 /** The Fetch Standard forbids these methods in a `Request`. */
 const forbiddenMethod = /^(?:CONNECT|TRACE|TRACK)$/iu;
-
-/** A `URL` resolves dot segments and backslashes, so the handler would see a different path from the one that chose the session. */
-const ambiguousPath = /^[^?]*(?:\\|\/(?:\.|%2e){1,2}(?:[/?#]|$))/iu;
 
 /** Keeps each `Request` for as long as its exchange, because its signal stops working once it has been garbage collected. */
 const liveRequests = new WeakMap<AbortSignal, Request>();
@@ -75,7 +73,7 @@ function requestOf(
 ): Request | EmbeddedHttpResponse {
   const { method, target, framing } = head;
   if (forbiddenMethod.test(method)) return plainResponse(501, 'This method is not supported');
-  if (!target.startsWith('/') || ambiguousPath.test(target))
+  if (!target.startsWith('/') || hasAmbiguousPath(target))
     return plainResponse(400, 'The path must begin with "/", and have no dot segment or backslash');
   const origin = originOf(head);
   if (origin === undefined) return plainResponse(400, 'The Host header is not a valid host');

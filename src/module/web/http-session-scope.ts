@@ -1,7 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { applicationCookies } from '../../http-proxy/limits.ts';
-import { digestInPool } from '../../ring/index.ts';
-import { digestOf } from '../../routing/routing-key.ts';
+import { moduleCookieField, moduleSessionOf } from '../../http-proxy/module-cookie.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import { closeUnread } from './embedded-body.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from '../interface.ts';
@@ -33,7 +31,7 @@ export class HttpSessionScope {
   readonly #isInternal: boolean;
   readonly #fence: RequestFence;
   #key: KeyDigest;
-  /** The new session cookie, if the request had no routing key and the handler used the session. */
+  /** The secret of the new session cookie, if the request had no routing key and the handler used the session. */
   #cookie: string | undefined;
   #session: Session | undefined;
 
@@ -80,19 +78,18 @@ export class HttpSessionScope {
 
   /**
    * Opens the session. Without a routing key it creates a cookie, which the HTTP proxy uses as the client's routing key
-   * (see `session-stamps.ts`).
+   * (see `module-cookie.ts`).
    */
   #opened(): Session {
     if (this.#key === '') {
-      this.#cookie = `${applicationCookies.moduleSession}=${this.#newToken()}${this.#newToken()}`;
-      this.#key = digestInPool(digestOf(this.#cookie), this.#pool);
+      this.#cookie = this.#newToken() + this.#newToken();
+      this.#key = moduleSessionOf(this.#cookie, this.#pool);
     }
     return (this.#session ??= this.#dialogs.session(this.#key, 'other', this.#fence));
   }
 }
 
-function withCookie(response: EmbeddedHttpResponse, cookie: string): EmbeddedHttpResponse {
-  const field = ['Set-Cookie', `${cookie}; Path=/; HttpOnly; SameSite=Lax`] as const;
+function withCookie(response: EmbeddedHttpResponse, secret: string): EmbeddedHttpResponse {
   // Our cookie goes first, because the proxy takes the first session cookie of a response as the routing key.
-  return { ...response, headers: [field, ...(response.headers ?? [])] };
+  return { ...response, headers: [moduleCookieField(secret), ...(response.headers ?? [])] };
 }

@@ -326,7 +326,9 @@ export class InstanceDestination implements Destination {
     const isReturn = first instanceof InstanceDestination && first.#instance === instance;
     const moved = { ...(isReturn ? first : this).#route.located, instance };
     const isAlone = this.#bond?.release === 'alone' && !isReturn;
-    const located = isAlone ? withoutKey(request.message, moved) : moved;
+    const located = isAlone
+      ? withoutKey(request.message, moved, this.#tools.options.view())
+      : moved;
     // Only a request that is bound to its instance takes a detour.
     const reason = takesDetour ? 'memory' : located.reason;
     const route = { ...this.#route, located: { ...located, reason } };

@@ -4,7 +4,8 @@ import type { Silence } from '../../cluster/presence/index.ts';
 import { acceptsNewSessions, ringsFor } from '../../cluster/view/index.ts';
 import { digestWithTag, tagOfDigest } from '../../ring/index.ts';
 import type { Located } from '../../routing/locate.ts';
-import { digestOf } from '../../routing/routing-key.ts';
+import type { ClusterView } from '../../cluster/view/index.ts';
+import { callDigest, digestOf } from '../../routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
 import { parseNameAddress, parseUri, type Assignment, type SipMessage } from '../../sip/index.ts';
 import { followsAnother } from '../classify.ts';
@@ -102,14 +103,22 @@ export function silenceFor(
 }
 
 /** Returns a digest in the same pool that only this call has. */
-export function soleDigest({ callId }: SipMessage, digest: KeyDigest): KeyDigest {
-  return digestWithTag(digestOf(callId), tagOfDigest(digest));
+export function soleDigest(
+  { callId }: SipMessage,
+  digest: KeyDigest,
+  view: ClusterView,
+): KeyDigest {
+  return digestWithTag(callDigest(digestOf(callId), view), tagOfDigest(digest));
 }
 
 /** Parts a call from its routing key, so that no other call follows it. A REGISTER takes its routing key along. */
-export function withoutKey(request: SipMessage, located: Located): Located {
+export function withoutKey(request: SipMessage, located: Located, view: ClusterView): Located {
   if (request.method !== 'INVITE') return located;
-  return { ...located, reason: 'fallback', keyDigest: soleDigest(request, located.keyDigest) };
+  return {
+    ...located,
+    reason: 'fallback',
+    keyDigest: soleDigest(request, located.keyDigest, view),
+  };
 }
 
 /** Routes a request to the next instance that accepts it. Returns undefined if there is none. */

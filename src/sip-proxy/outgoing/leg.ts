@@ -1,5 +1,5 @@
 import type { ClusterView, InstanceView } from '../../cluster/view/index.ts';
-import { digestOf } from '../../routing/routing-key.ts';
+import { callDigest, digestOf } from '../../routing/routing-key.ts';
 import type { Stamp } from '../../routing/stamp.ts';
 import type { ListenerNames, SipTransport } from '../arrival.ts';
 import { sessionKeyOf } from '../module-flow.ts';
@@ -54,11 +54,11 @@ export function writeFor(hop: Hop, request: SipRequest, options: PipelineOptions
 export function stampOf(request: SipRequest, view: ClusterView): Stamp {
   const { message, recognised, sender } = request;
   const { stamp } = recognised;
-  const digest = stamp?.bekey ?? sessionKeyOf(request) ?? digestOf(message.callId);
+  const ofModule = sessionKeyOf(request);
+  const digest = ofModule ?? stamp?.bekey ?? callDigest(digestOf(message.callId), view);
   if (sender === undefined) return { bekey: digest, beroute: stamp?.beroute ?? '' };
   // The stamp of an initial request comes from a Path, which a server of another pool may have registered.
-  const isOwn =
-    stamp === undefined ? sessionKeyOf(request) !== undefined : message.toTag !== undefined;
+  const isOwn = ofModule !== undefined || (stamp !== undefined && message.toTag !== undefined);
   return { bekey: isOwn ? digest : digestAt(view, sender, digest), beroute: sender };
 }
 

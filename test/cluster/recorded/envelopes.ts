@@ -3,4 +3,5 @@ import { emptyEnvelope, type Envelope } from '../../../src/routing/envelope.ts';
 /** Envelopes with an optional member, and the bytes of that member on the link. */
 export const envelopes: readonly (readonly [Envelope, string])[] = [
   [{ ...emptyEnvelope, contextRoot: '/shop' }, '\x52\x05/shop'],
+  [{ ...emptyEnvelope, visitor: 'IMXrf7SfR9c7' }, '\x62\x0cIMXrf7SfR9c7'],
 ];

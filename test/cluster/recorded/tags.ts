@@ -27,6 +27,14 @@ const plainTags = {
 export const announcements: readonly (readonly [Announcement, tags: Record<string, string>])[] = [
   [plain, plainTags],
   [
+    { ...plain, sessions: 'module' },
+    { ...plainTags, se: 'm' },
+  ],
+  [
+    { ...plain, sessions: 'server' },
+    { ...plainTags, se: 's' },
+  ],
+  [
     { ...plain, hasKeepalived: true },
     { ...plainTags, kv: '1' },
   ],

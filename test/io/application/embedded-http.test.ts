@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { HeaderBlock } from '../../../src/http/index.ts';
 import type {
@@ -7,7 +8,6 @@ import type {
   EmbeddedHttpResponse,
 } from '../../../src/module/interface.ts';
 import { applicationLimits } from '../../../src/module/limits.ts';
-import { digestOf } from '../../../src/routing/routing-key.ts';
 import { HostBench, HttpClient, envelope } from '../../module/embedded-bench.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
 
@@ -493,7 +493,7 @@ describe('the session of a web request', () => {
     const kept = await bench.fetch('/keep', [], 'GET', '');
     const [cookie = ''] = (kept.header('Set-Cookie') ?? '').split(';');
     assert.match(cookie, /^SAILRING=\w+$/);
-    assert.equal(kept.text, digestOf(cookie));
+    assert.equal(kept.text, hash('sha256', cookie, 'buffer').toString('base64url', 0, 16));
     const other = await bench.fetch('/', [], 'GET', '');
     assert.equal(other.header('Set-Cookie'), 'sid=1');
   });

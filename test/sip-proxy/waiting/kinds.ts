@@ -205,6 +205,7 @@ function replication(): WaitingPeer {
     sessionValues: new StoredValueMessages({
       values: { keep: (_key, _fields, done) => wait(done), tell: () => '' },
       stamper: stamperOf(),
+      view: () => clusterView('a', { a: 'ready' }),
       count: ignore,
     }),
   }));

@@ -1,0 +1,18 @@
+import type { SessionKeeper } from './announcement.ts';
+import type { ClusterView } from './view.ts';
+
+const known = new WeakMap<ClusterView, SessionKeeper | 'none'>();
+
+/**
+ * Returns what keeps sessions at the instances of a view, which may be narrowed to a pool. A module takes precedence,
+ * because any request may fail over to it.
+ */
+export function sessionKeeperIn(view: ClusterView): SessionKeeper | 'none' {
+  let keeper = known.get(view);
+  if (keeper === undefined) {
+    const keepers = [...view.instances.values()].flatMap(({ sessions }) => sessions ?? []);
+    keeper = keepers.includes('module') ? 'module' : (keepers[0] ?? 'none');
+    known.set(view, keeper);
+  }
+  return keeper;
+}
