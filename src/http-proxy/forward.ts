@@ -6,12 +6,13 @@ import {
   type ForwardedHop,
   forwardedLines,
   HeaderBlock,
+  realIpLine,
   type ReceivedRequest,
   type RequestHead,
   teLine,
 } from '../http/index.ts';
 import { own } from '../base/bounded-cache.ts';
-import type { NetworkSet } from '../base/network.ts';
+import { NetworkSet } from '../base/network.ts';
 import type { AccessRule } from './access-rule.ts';
 import { tracedHeaders, type TraceIdSource } from './traceparent.ts';
 
@@ -86,6 +87,7 @@ export interface HttpRemote {
 /** The inputs that are the same for every request that a peer forwards. */
 export interface ForwardTools {
   readonly counters: Counters;
+  readonly routing: { readonly trustedProxies: readonly string[] };
   /** The generator of new trace IDs. If it is undefined, `traceparent` is passed on unchanged. */
   readonly newTraceIds?: TraceIdSource | undefined;
 }
@@ -99,8 +101,9 @@ export function forwardHead(
   request: ReceivedRequest,
   remote: HttpRemote,
   viaName: string,
-  { counters, newTraceIds }: ForwardTools,
+  tools: ForwardTools,
 ): RequestHead {
+  const { newTraceIds } = tools;
   const { method, target, framing, connectionOptions } = request;
   const isTunnel = framing.kind === 'tunnel';
   const kept = endToEndRequestHeaders(request.headers, connectionOptions, isTunnel, remote);
@@ -109,9 +112,9 @@ export function forwardHead(
   const { requestChanges } = remote;
   const headers =
     requestChanges === undefined
-      ? traced.joinedWith(appended(request, remote, viaName, counters))
+      ? traced.joinedWith(appended(request, remote, viaName, tools))
       : requestChanges
-          .applyTo(traced.joinedWith(appended(request, remote, undefined, counters)))
+          .applyTo(traced.joinedWith(appended(request, remote, undefined, tools)))
           .followedBy(hopLines(request, viaName));
   return { method, target, headers, framing };
 }
@@ -129,7 +132,7 @@ function appended(
   request: ReceivedRequest,
   remote: HttpRemote,
   viaName: string | undefined,
-  counters: Counters,
+  { counters, routing }: ForwardTools,
 ): HeaderBlock {
   const { cachedHeaders: cache, certificateField = '' } = remote;
   const last = cache?.last;
@@ -137,6 +140,7 @@ function appended(
   const hop = hopOf(request, remote);
   const lines =
     forwardedLines(request.headers, hop, counters) +
+    (remote.isTrusted ? realIpLine(request.headers, remote.address, proxiesOf(routing)) : '') +
     certificateField +
     (viaName === undefined ? '' : hopLines(request, viaName));
   if (cache === undefined) return HeaderBlock.checked(lines);
@@ -145,6 +149,14 @@ function appended(
   const { host, version, acceptsTrailers } = request;
   cache.last = { host: own(host), version, acceptsTrailers, viaName, headers };
   return headers;
+}
+
+const parsedProxies = new WeakMap<ForwardTools['routing'], NetworkSet>();
+
+function proxiesOf(routing: ForwardTools['routing']): NetworkSet {
+  if (!parsedProxies.has(routing))
+    parsedProxies.set(routing, new NetworkSet(routing.trustedProxies));
+  return parsedProxies.get(routing)!;
 }
 
 function isAlike(one: RequestTraits, other: RequestTraits): boolean {

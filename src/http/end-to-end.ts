@@ -71,7 +71,7 @@ function isInternalRequestHeader(lowerCase: string): boolean {
       // A `Proxy` header becomes HTTP_PROXY in CGI programs (httpoxy).
       return lower.startsWith('proxy-') || lower === 'proxy';
     case 0x78:
-      return lower.startsWith('x-forwarded-');
+      return lower.startsWith('x-forwarded-') || lower === 'x-real-ip';
     case 0x66:
       return lower === 'forwarded';
     default:
@@ -141,7 +141,7 @@ function isStampHeader(lowerCase: string): boolean {
 
 /** The header names that may have to be removed. */
 const removableNames = new NameFilter(
-  [...hopByHop, 'client-cert', 'client-cert-chain', 'forwarded'],
+  [...hopByHop, 'client-cert', 'client-cert-chain', 'forwarded', 'x-real-ip'],
   ['proxy', 'x-forwarded'],
 );
 

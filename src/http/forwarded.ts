@@ -92,6 +92,26 @@ export function clientAddress(
   return client;
 }
 
+/**
+ * Returns the X-Real-IP line for a request from a trusted proxy, or an empty string. Many proxies extend X-Forwarded-For
+ * but pass on a client's own X-Real-IP, so the value counts only if it is the client's address in that chain.
+ */
+export function realIpLine(
+  received: HeaderBlock,
+  remoteAddress: string,
+  proxies: NetworkSet,
+): string {
+  // A proxy that adds its line to those of the client puts it last.
+  const value = received.all('x-real-ip').at(-1);
+  if (value === undefined) return '';
+  const hop = { remoteAddress, isTrusted: true, isTls: false, host: '' };
+  const isConfirmed =
+    addressesIn(received).length === 0 ||
+    parseAddress(addressOf(value) ?? '')?.join() ===
+      parseAddress(clientAddress(received, hop, proxies))?.join();
+  return isConfirmed ? `X-Real-IP: ${value}\r\n` : '';
+}
+
 /** Returns the headers whose forwarding information is trusted, or undefined if only the connection counts. */
 function trustedHeaders(
   received: HeaderBlock,

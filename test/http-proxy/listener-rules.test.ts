@@ -62,6 +62,14 @@ describe('requests of a listener', () => {
     assert.deepEqual(headers.all('via'), ['1.1 shop']);
   });
 
+  it('get only the X-Real-IP that it sets', () => {
+    const requestHeaders = { set: { 'X-Real-IP': '198.51.100.1' } };
+    for (const isTrusted of [false, true]) {
+      const headers = asked({ requestHeaders }, 'X-Real-IP: 203.0.113.6\r\n', { isTrusted });
+      assert.deepEqual(headers.all('x-real-ip'), ['198.51.100.1']);
+    }
+  });
+
   it('have come by HTTPS in all forms where one is set', () => {
     const requestHeaders = {
       set: { 'x-forwarded-proto': 'https', 'X-Forwarded-Host': 'shop.example' },

@@ -66,7 +66,7 @@ describe('headers of one hop', () => {
     const names = [
       ...['Connection', 'Keep-Alive', 'Proxy-Connection', 'TE', 'Transfer-Encoding', 'Upgrade'],
       ...['Content-Length', 'HTTP2-Settings', 'Content_Length', 'Transfer_Encoding', 'Proxy'],
-      ...['Forwarded', 'Client-Cert', 'Client-Cert-Chain'],
+      ...['Forwarded', 'X-Real-IP', 'Client-Cert', 'Client-Cert-Chain'],
       ...Array.from({ length: 70 }, (_, length) => `Proxy-${'a'.repeat(length)}`),
       ...Array.from({ length: 70 }, (_, length) => `X-Forwarded-${'a'.repeat(length)}`),
     ];
@@ -79,6 +79,7 @@ describe('headers of one hop', () => {
     const headers: Field[] = [
       ['X_Forwarded-For', '6.6.6.6'],
       ['X-Forwarded_Host', 'evil'],
+      ['X_Real_IP', '6.6.6.6'],
       ['proxy_beroute', 'p9'],
       ['Client_Cert', ':AA==:'],
       ['client-cert_CHAIN', ':AA==:'],
@@ -112,6 +113,7 @@ describe('headers of one hop', () => {
       ['Host', 'b'],
       ['proxy-bekey', 'x'],
       ['X-Forwarded-For', 'x'],
+      ['X-Real-IP', 'x'],
       ['Client-Cert', ':AA==:'],
       ['Set-Cookie', 'a=b'],
       ['Checksum', 'c'],

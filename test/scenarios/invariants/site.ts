@@ -8,6 +8,7 @@ function* webRequests({ plan, journal, servers, browserHost }: Evidence): Iterab
     if (pool !== plan.pool) yield `${target} reached ${instance} in the pool ${pool}`;
     const expected = {
       'X-Forwarded-For': browserHost,
+      'X-Real-IP': undefined,
       'Client-Cert': undefined,
       'proxy-keep': undefined,
     };

@@ -111,7 +111,12 @@ export function basePlan(premises: Premises): Plan {
       outside: { ...trusted },
       servers: { ...trusted },
       initial: {},
-      web: { 'X-Forwarded-For': forged, 'Client-Cert': forged, 'proxy-keep': forged },
+      web: {
+        'X-Forwarded-For': forged,
+        'X-Real-IP': forged,
+        'Client-Cert': forged,
+        'proxy-keep': forged,
+      },
     },
   };
 }
