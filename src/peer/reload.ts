@@ -61,6 +61,8 @@ export interface ReloadParts {
   };
   /** Applies the `hep` section. */
   readonly captureChanged: () => void;
+  /** Keeps the new headers of trunks out of HEP copies. */
+  readonly trunksChanged: () => void;
   /** Applies `instances.overrides` and the health settings of pools to the connections to remote SIP servers. */
   readonly overridesChanged: () => void;
   readonly seedsChanged: () => void;
@@ -196,6 +198,7 @@ export class Reload implements ConfigSource {
   #notify(changed: readonly string[]): void {
     const parts = this.#parts;
     if (changed.some((key) => key.startsWith('hep.'))) parts.captureChanged();
+    if (changed.includes('trunks')) parts.trunksChanged();
     parts.core.configChanged(changed);
     if (changed.includes('instances.overrides') || changed.includes('pools'))
       parts.overridesChanged();

@@ -38,6 +38,7 @@ export class SipIo {
     const { counters } = world;
     const { now } = world.clock;
     const mirror = (this.mirror = new HepMirror({ node: config.name, counters, log }));
+    mirror.secrets.addTrunks(config.trunks);
     const common = { mirror, counters, now, log };
     this.#core = core;
     this.#load = new Backlog(sip.overload.eventLoopDelayMs, now);

@@ -8,6 +8,7 @@ import { startCapture } from '../support/hep.ts';
 import { startPeerHere } from '../support/peer-here.ts';
 import { ringOf } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
+import { request } from '../support/sip-text.ts';
 import { asked } from '../support/waiting.ts';
 
 useIdleClock({ isFast: true });
@@ -68,5 +69,35 @@ describe('A capture server', { timeout: 60_000 }, () => {
       'peer-2: other > peer INVITE',
       'peer-2: peer > other SIP/2.0 200',
     ]);
+  });
+
+  it('gets no key and no header of a trunk, also after a reload, while the server gets both', async (t) => {
+    const capture = await startCapture(t);
+    const [server, carrier] = [await udpNode(t, host), await udpNode(t, host)];
+    let received = '';
+    server.on('message', (bytes) => (received += bytes.toString()));
+    const trunksWith = (name: string) => ({
+      trunks: [{ name: 'acme', sources: [host], incomingHeaders: { set: { [name]: 'hidden' } } }],
+    });
+    const sipPort = await freeUdpPort();
+    const peer = await startPeerHere(t, 'peer-1', {
+      hep: { address: `${host}:${capture.port}` },
+      sip: { listeners: [{ transport: 'udp', port: sipPort }], internal: { port: 0 } },
+      application: { kind: 'upstream', sip: { host, port: server.address().port } },
+      ...trunksWith('X-First'),
+    });
+    await asked(async () => (await fetch(`${peer.admin}/readyz`)).ok);
+    for (const name of ['X-First', 'X-Second']) {
+      if (name === 'X-Second') await peer.reload(trunksWith(name));
+      const via = [`SIP/2.0/UDP ${host};branch=z9hG4bK${name};rport`];
+      const body = 'a=crypto:1 F8 inline:hidden\r\n';
+      carrier.send(request({ callId: name, via, body }), sipPort, host);
+      let payload = '';
+      while (!payload.includes(`\n${name}:`)) {
+        ({ payload } = await capture.packets.take());
+        assert.doesNotMatch(payload, /hidden/u);
+      }
+      await asked(() => received.includes(`${name}: hidden\r\n\r\n${body}`));
+    }
   });
 });

@@ -16,6 +16,8 @@ export interface PeerHere {
   readonly admin: string;
   /** Its warnings and errors. */
   readonly log: readonly string[];
+  /** Reloads the peer with these sections in place of the earlier ones. */
+  reload(sections: Readonly<Record<string, unknown>>): Promise<void>;
 }
 
 /**
@@ -30,30 +32,39 @@ export async function startPeerHere(
 ): Promise<PeerHere> {
   const [adminPort, gossipPort] = [await freeTcpPort(), await freeTcpPort()];
   const { gossip, admin, ...others } = more as { gossip?: object; admin?: object };
-  const parsed = parseConfig(
-    JSON.stringify({
-      name,
-      gossip: { listen: { address, port: gossipPort }, ...gossip },
-      link: { listen: anyPort },
-      stamps: { keys: [{ id: 'k1', secret: 'a secret of the tests alone' }] },
-      sip: { listeners: [{ transport: 'udp', ...anyPort }], internal: anyPort },
-      application: { kind: 'embedded', module: 'demo' },
-      admin: { listen: { address, port: adminPort }, ...admin },
-      drainTimeoutMs: 0,
-      ...others,
-    }),
-    'peer.yaml',
-  );
+  const parse = (sections = {}): ReturnType<typeof parseConfig> =>
+    parseConfig(
+      JSON.stringify({
+        name,
+        gossip: { listen: { address, port: gossipPort }, ...gossip },
+        link: { listen: anyPort },
+        stamps: { keys: [{ id: 'k1', secret: 'a secret of the tests alone' }] },
+        sip: { listeners: [{ transport: 'udp', ...anyPort }], internal: anyPort },
+        application: { kind: 'embedded', module: 'demo' },
+        admin: { listen: { address, port: adminPort }, ...admin },
+        drainTimeoutMs: 0,
+        ...others,
+        ...sections,
+      }),
+      'peer.yaml',
+    );
+  let parsed = parse();
   assert.ok(parsed.ok, JSON.stringify(parsed));
   const log: string[] = [];
   const end = new AbortController();
   const write = (line: string): void => void log.push((JSON.parse(line) as { msg: string }).msg);
-  const peer = startPeer(parsed.config, pino({ level: 'warn' }, { write }), end.signal);
+  const peer = startPeer(parsed.config, pino({ level: 'warn' }, { write }), end.signal, () =>
+    Promise.resolve(parsed),
+  );
   t.after(async () => {
     end.abort();
     await peer.then((started) => started.stop()).catch(() => undefined);
   });
   const url = `http://${address}:${adminPort}`;
   await asked(async () => (await fetch(`${url}/livez`).catch(() => undefined))?.ok === true);
-  return { gossip: `${address}:${gossipPort}`, admin: url, log };
+  const reload: PeerHere['reload'] = async (sections) => {
+    parsed = parse(sections);
+    await (await peer).reload();
+  };
+  return { gossip: `${address}:${gossipPort}`, admin: url, log, reload };
 }

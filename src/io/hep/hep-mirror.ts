@@ -8,13 +8,14 @@ import { CaptureServer } from './capture-server.ts';
 import { FineClock } from './fine-clock.ts';
 import { OwnAddress } from './own-address.ts';
 import { HepPackets } from './packets.ts';
+import { SecretMask } from './secret-mask.ts';
 
 /*
  * Mirrors SIP traffic to a capture server such as Homer, using HEP version 3.
  *
  * The SIP sockets call `copy` for each message that they send or receive. `copy` is undefined while no server is
  * configured, so capture costs one check per message when it is off. Otherwise the message is wrapped in a HEP packet
- * with its addresses and a timestamp, and sent over UDP, TCP or TLS.
+ * with its addresses and a timestamp, and sent without its secrets (secret-mask.ts) over UDP, TCP or TLS.
  *
  * Capture never delays or fails a SIP message. If the server is slow or unreachable, packets are dropped and counted in
  * `hep_packets`, and the peer keeps trying to reconnect.
@@ -29,6 +30,7 @@ export interface HepMirrorOptions {
 
 /** Sends copies of SIP messages to the configured capture server. */
 export class HepMirror implements SipMirror {
+  readonly secrets: SecretMask = new SecretMask();
   readonly #options: HepMirrorOptions;
   #server: CaptureServer | undefined;
   copy: CopyMessage | undefined;
@@ -49,7 +51,7 @@ export class HepMirror implements SipMirror {
     if (target === undefined)
       throw new TypeError(`invalid HEP capture server address "${config.address}"`);
     const server = new CaptureServer(target, counters, log);
-    const packets = new HepPackets({ ...config, node });
+    const packets = new HepPackets({ ...config, node }, this.secrets);
     const own = new OwnAddress();
     const clock = new FineClock();
     this.#server = server;

@@ -1,6 +1,7 @@
 import { parseAddress, type AddressGroups } from '../../base/network.ts';
 import { hepLimits } from './limits.ts';
 import type { SocketEnd, SocketTransport } from '../sip-mirror.ts';
+import { SecretMask } from './secret-mask.ts';
 
 export interface HepSender {
   /** The number that identifies the capture agent to Homer. */
@@ -43,14 +44,16 @@ export class HepPackets {
   /** Templates of the bytes that precede the SIP message, for IPv4 and IPv6, with the variable fields left zero. */
   readonly #v4: Buffer;
   readonly #v6: Buffer;
+  readonly #secrets: SecretMask;
 
-  constructor(sender: HepSender) {
+  constructor(sender: HepSender, secrets: SecretMask = new SecretMask()) {
+    this.#secrets = secrets;
     this.#v4 = headOf(sender, 4);
     this.#v6 = headOf(sender, 16);
   }
 
   /**
-   * Builds one packet. A message that does not fit is truncated.
+   * Builds one packet, with a copy of the message whose secrets are masked. A message that does not fit is truncated.
    *
    * @param atMs fractional milliseconds since 1970
    */
@@ -70,6 +73,7 @@ export class HepPackets {
     const packet = Buffer.allocUnsafe(head.length + payloadBytes);
     head.copy(packet);
     message.copy(packet, head.length, 0, payloadBytes);
+    this.#secrets.apply(packet.subarray(head.length));
     packet.writeUInt16BE(packet.length, at.length);
     packet[at.protocol] = protocols[transport];
     const sourceEnd = writeAddress(packet, source, at.source, addressBytes);
