@@ -26,9 +26,14 @@ export const createApplication = ({ log }) => {
       attempts: [],
     };
     for (const carrier of CARRIERS.split(',')) {
-      // `responseMs` skips a carrier that sends nothing at all. A carrier that responds may ring for `ringMs`.
-      const uri = `sip:${number}@${carrier}`;
-      const { status, dialog } = await request.connect({ uri, responseMs: 2_000, ringMs: 90_000 });
+      const { status, dialog } = await request.connect({
+        uri: `sip:${number}@${carrier}`,
+        // A carrier needs the caller's number even if it is withheld, and one that is given by address is no trunk.
+        trusted: 'callee',
+        // `responseMs` skips a carrier that sends nothing at all. A carrier that responds may ring for `ringMs`.
+        responseMs: 2_000,
+        ringMs: 90_000,
+      });
       record.attempts.push({ carrier, status });
       // The record is stored in the session, because the call may end at another instance.
       if (dialog !== undefined) return session.set(callId, { ...record, answeredAtMs: Date.now() });

@@ -58,13 +58,10 @@ export const createApplication = () => ({
     if (request.method !== 'INVITE')
       return request.respond({ status: 405, headers: [['Allow', 'INVITE']] });
     const user = encodeURIComponent(request.user).replaceAll('%2B', '+');
-    const { dialog } = await request.connect({ uri: `sip:${user}@${PBX}` });
+    // The PBX may assert an identity and see a withheld one. A caller may do so only if it is a trunk.
+    const { dialog } = await request.connect({ uri: `sip:${user}@${PBX}`, trusted: 'callee' });
     if (dialog === undefined) await release(request.callId);
   },
-
-  // The PBX trusts P-Asserted-Identity, so a caller from the public network must not write it.
-  relayHeaders: (headers, { from }) =>
-    headers.filter(([name]) => from === 'callee' || name.toLowerCase() !== 'p-asserted-identity'),
 
   async relaySdp(sdp, { type, from, callId, calleeId }) {
     // In both commands, from-tag names the party that made the offer.

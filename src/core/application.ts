@@ -51,6 +51,8 @@ export interface ApplicationOutlet {
   sipRequest(message: Buffer): void;
   /** Returns the time since which the proxy has waited for the last target of an INVITE, if it has its transaction. */
   lastTargetSinceMs?(invite: Buffer): number | undefined;
+  /** Returns whether a new call would go to a trunk or stay in the cluster. Without this method, none does. */
+  isTrustedDestination?(uri: string, routes: readonly string[]): boolean;
   /** Returns the public `host:port` of the cluster, or an empty string until SIP has started. */
   publicAddress(): string;
   /** Reports that another instance has taken over a call, so that this peer will not see the call end. */

@@ -14,6 +14,7 @@ import {
   type SipMessage,
 } from '../sip/index.ts';
 import { DialogBridge } from './bridge/dialog-bridge.ts';
+import type { Party } from './bridge/identity.ts';
 import { addressOfRecordOf } from './bridge/registered-contacts.ts';
 import { Relay } from './bridge/relay.ts';
 import { originOf } from './messages/sdp-origin.ts';
@@ -74,6 +75,8 @@ export interface EmbeddedCallsOptions extends Omit<StoredDialogsOptions, 'store'
   readonly send: (message: Buffer) => void;
   /** Returns the time since which the proxy has waited for the last target of an INVITE, if it has its transaction. */
   readonly lastTargetSinceMs: (invite: Buffer) => number | undefined;
+  /** Returns whether a new call would go to a trunk or stay in the cluster. */
+  readonly isTrustedDestination: (uri: string, routes: readonly string[]) => boolean;
   readonly defaultProbeSent?: CallSupervisorOptions['defaultProbeSent'];
   /** Returns the cluster's public `host:port`. */
   readonly publicAddress: () => string;
@@ -246,6 +249,7 @@ export class EmbeddedCalls implements DialogActions {
     if (!mayAct) return localAnswer(503);
     const { promise, resolve } = Promise.withResolvers<CallAnswer>();
     const sent = content.body.length > 0 ? content : withSilence(content, this.origin());
+    const callee = this.calleeOf(call.uri, content);
     this.invite({
       key,
       call,
@@ -260,6 +264,7 @@ export class EmbeddedCalls implements DialogActions {
           isCaller: false,
           sinceMs: this.#options.unixMs(),
           origin: originOf(sent.body),
+          ...callee,
           ...(content.body.length > 0 ? {} : { isSilent: true }),
         });
         if (dialog === undefined) {
@@ -330,6 +335,12 @@ export class EmbeddedCalls implements DialogActions {
         this.#options.guard(() => call.progress?.(answerOf(response)));
       },
     });
+  }
+
+  /** @throws {TypeError} if the URI is invalid */
+  calleeOf(uri: string, { routes }: CheckedContent): Party {
+    checkUri(uri);
+    return { isTrusted: this.#options.isTrustedDestination(uri, routes) };
   }
 
   #digestOf(routingKey: string): KeyDigest {
@@ -473,7 +484,7 @@ export class EmbeddedCalls implements DialogActions {
     return this.client.partnerOf(dialog);
   }
 
-  connect(dialog: StoredDialog, call: BridgedCall): Promise<CallAnswer> {
+  async connect(dialog: StoredDialog, call: BridgedCall): Promise<CallAnswer> {
     return new DialogBridge(this, dialog, call).start();
   }
 

@@ -55,6 +55,7 @@ export function hostModule(
         sipRequest: write,
         publicAddress: () => core.sip.publicAddress(),
         lastTargetSinceMs: (invite) => core.sip.lastTargetSinceMs(invite),
+        isTrustedDestination: (uri, routes) => core.sip.isTrustedDestination(uri, routes),
         callResumed: (dialog) => core.sip.callResumed(dialog),
         callTaken: (callId) => core.sip.callTaken(callId),
       },

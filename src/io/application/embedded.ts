@@ -234,6 +234,7 @@ export class EmbeddedApplicationHost implements Application {
       newToken: newTag,
       send: (message) => outlet.sipRequest(message),
       lastTargetSinceMs: (invite) => outlet.lastTargetSinceMs?.(invite),
+      isTrustedDestination: (uri, routes) => outlet.isTrustedDestination?.(uri, routes) === true,
       defaultProbeSent: this.#options.defaultProbeSent,
       publicAddress: () => outlet.publicAddress(),
       callResumed: (dialog) => outlet.callResumed?.(dialog),

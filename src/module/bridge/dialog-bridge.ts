@@ -7,7 +7,7 @@ import {
   rejectionOf,
   withSdp,
 } from '../dialogs/call-answer.ts';
-import { checkedContent, type CheckedContent } from '../messages/content.ts';
+import { checkedContent, hasField, type CheckedContent } from '../messages/content.ts';
 import type { DialogClient } from '../dialogs/dialog-client.ts';
 import type { BridgedCall, CallAnswer, RelayedSdp, Side } from '../interface.ts';
 import {
@@ -21,6 +21,7 @@ import { originOf } from '../messages/sdp-origin.ts';
 import type { Origin } from '../supervision/silent-media.ts';
 import { legOf, type StoredDialog } from '../dialogs/stored-dialog.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
+import { partiesOf, privacyField, shownCaller, type Party } from './identity.ts';
 import type { Relay } from './relay.ts';
 
 /** The parts of the user agent that a {@link DialogBridge} uses. */
@@ -29,6 +30,7 @@ export interface DialogBridgeServices {
   readonly client: DialogClient;
   readonly relay: Relay;
   invite(call: CallOut): Invitation;
+  calleeOf(uri: string, content: CheckedContent): Party;
   origin(): Origin;
   unixMs(): number;
 }
@@ -41,19 +43,28 @@ export class DialogBridge {
   readonly #services: DialogBridgeServices;
   readonly #caller: StoredDialog;
   readonly #call: BridgedCall;
+  readonly #moduleContent: CheckedContent;
+  readonly #parties: Readonly<Record<Side, Party>>;
   readonly #result = Promise.withResolvers<CallAnswer>();
   /** The body of the INVITE. */
   #offer: Uint8Array = plainAcknowledgement.body;
 
+  /** @throws {TypeError | RangeError} if an option of `call` is invalid */
   constructor(services: DialogBridgeServices, caller: StoredDialog, call: BridgedCall) {
     this.#services = services;
     this.#caller = caller;
     this.#call = call;
+    this.#moduleContent = checkedContent(call);
+    this.#parties = partiesOf(
+      call,
+      caller.record,
+      services.calleeOf(call.uri, this.#moduleContent),
+    );
   }
 
   async start(): Promise<CallAnswer> {
     const [caller, { relay, client }] = [this.#caller, this.#services];
-    const content = checkedContent(this.#call);
+    const content = this.#moduleContent;
     if (caller.isOver) return localAnswer(487);
     relay.checkSession(this.#call.session, caller.session);
     caller.connecting++;
@@ -95,12 +106,15 @@ export class DialogBridge {
 
   #invite(content: CheckedContent): void {
     const caller = this.#caller;
+    const parties = this.#parties;
+    const addsPrivacy = parties.caller.isPrivate === true && !hasField(content.headers, 'privacy');
     this.#offer = content.body;
     const invitation = this.#services.invite({
       key: caller.session.key,
       call: this.#call,
-      from: this.#call.from ?? caller.record.state.remote,
-      content,
+      from:
+        this.#call.from ?? shownCaller(caller.record.state.remote, parties.caller, parties.callee),
+      content: addsPrivacy ? { ...content, headers: [...content.headers, privacyField] } : content,
       over: (outcome) => {
         if (outcome.kind === 'rejected') this.#result.resolve(rejectionOf(outcome));
         else this.#answered(outcome);
@@ -120,6 +134,7 @@ export class DialogBridge {
       partner: caller.id,
       side: 'callee',
       origin: originOf(this.#offer),
+      ...this.#parties.callee,
     });
     if (callee === undefined) return this.#abandon(outcome, undefined, 503);
     const type = this.#offer.length > 0 ? 'answer' : 'offer';
@@ -161,7 +176,11 @@ export class DialogBridge {
       ...legOf('callee', caller.id, this.#call),
       ...(answer === '' ? {} : { answer }),
     });
-    dialogs.change(caller, { ...legOf('caller', callee.id, this.#call), isSilent: false });
+    dialogs.change(caller, {
+      ...this.#parties.caller,
+      ...legOf('caller', callee.id, this.#call),
+      isSilent: false,
+    });
     caller.deferredEnd = undefined;
     if (former !== undefined) former.lastPartner = caller;
     dialogs.whenReplicated(caller.session.key, () => {

@@ -26,6 +26,14 @@ import type { Cross } from '../dialogs/early-dialogs.ts';
 import { originOf } from '../messages/sdp-origin.ts';
 import { legOf, type StoredDialog } from '../dialogs/stored-dialog.ts';
 import { nameOf } from '../dialogs/stored-dialogs.ts';
+import {
+  partiesOf,
+  senderParty,
+  shownCaller,
+  trustBetween,
+  type Party,
+  type Trust,
+} from './identity.ts';
 import { carriesSdp, Steps, type Direction } from './relay.ts';
 
 /** With this header in the CANCEL, a phone does not list the call as missed (RFC 3326 section 3.1). */
@@ -37,6 +45,7 @@ export class IncomingBridge {
   readonly #request: IncomingRequest;
   readonly #call: BridgedCall;
   readonly #moduleContent: CheckedContent;
+  readonly #parties: Readonly<Record<Side, Party>>;
   readonly #result = Promise.withResolvers<CallAnswer>();
   readonly #steps = new Steps();
   /** Our To tag for each To tag of the callee. Each fork is a separate early dialog with its own SDP for the caller too. */
@@ -46,12 +55,14 @@ export class IncomingBridge {
   /** The body of the outgoing INVITE. */
   #offer: Uint8Array = plainAcknowledgement.body;
 
-  /** @throws {TypeError | RangeError} if the headers or the body of `call` are invalid */
+  /** @throws {TypeError | RangeError} if an option of `call` is invalid */
   constructor(calls: EmbeddedCalls, request: IncomingRequest, call: BridgedCall) {
     this.#calls = calls;
     this.#request = request;
     this.#call = call;
     this.#moduleContent = checkedContent(call);
+    const callee = calls.calleeOf(call.uri, this.#moduleContent);
+    this.#parties = partiesOf(call, senderParty(request.message), callee);
     this.#firstTag = calls.newTag();
   }
 
@@ -59,7 +70,12 @@ export class IncomingBridge {
     const [request, { relay }] = [this.#request, this.#calls];
     relay.checkSession(this.#call.session, request.session);
     const direction = this.#direction('caller');
-    const relayed = relay.requestHeaders(request.message, direction, this.#call.uri);
+    const relayed = relay.requestHeaders(
+      request.message,
+      direction,
+      this.#trust('caller'),
+      this.#call.uri,
+    );
     const content = replacing(request.message, relayed, this.#moduleContent);
     request.connecting();
     request.onCancel(() => {
@@ -82,6 +98,7 @@ export class IncomingBridge {
 
   #invite(content: CheckedContent): void {
     const { message, key } = this.#request;
+    const { caller, callee } = this.#parties;
     this.#offer = content.body;
     const headers = supports(message, '100rel')
       ? withTag(content.headers, 'Supported', '100rel')
@@ -89,7 +106,7 @@ export class IncomingBridge {
     this.#invitation = this.#calls.invite({
       key,
       call: this.#call,
-      from: this.#call.from ?? callerOf(message),
+      from: this.#call.from ?? shownCaller(callerOf(message), caller, callee),
       content: { ...content, headers },
       cancelHeaders: () => this.#cancelHeaders(),
       progress: (response, early) => this.#progress(response, early),
@@ -100,7 +117,12 @@ export class IncomingBridge {
   #cancelHeaders(): readonly Field[] {
     const { cancellation, dialog } = this.#request;
     if (cancellation === undefined) return dialog === undefined ? [] : [completedElsewhere];
-    const headers = this.#calls.relay.requestHeaders(cancellation, this.#direction('caller'), '');
+    const headers = this.#calls.relay.requestHeaders(
+      cancellation,
+      this.#direction('caller'),
+      this.#trust('caller'),
+      '',
+    );
     // A CANCEL has no body and cannot require an extension (RFC 3261 section 9.1).
     return headers.filter(([name]) => !/^content-|require$/.test(canonicalName(name)));
   }
@@ -110,6 +132,11 @@ export class IncomingBridge {
     const calleeId =
       response && dialogName(response.callId, response.fromTag ?? '', response.toTag ?? '');
     return { from, callId, calleeId, session };
+  }
+
+  #trust(from: Side): Trust {
+    const { caller, callee } = this.#parties;
+    return from === 'caller' ? trustBetween(caller, callee) : trustBetween(callee, caller);
   }
 
   #tagFor({ toTag = '' }: SipMessage): string {
@@ -124,7 +151,13 @@ export class IncomingBridge {
     const [{ message }, { relay }] = [this.#request, this.#calls];
     const { status } = response;
     const direction = this.#direction('callee', response);
-    const parts = relay.response(response, message, direction, this.#call.uri);
+    const parts = relay.response(
+      response,
+      message,
+      direction,
+      this.#trust('callee'),
+      this.#call.uri,
+    );
     const toTag = this.#tagFor(response);
     const contact = status < 300 ? this.#calls.contactFor(message, parts.headers) : [];
     const type = carriesSdp(this.#offer) ? 'answer' : 'offer';
@@ -163,8 +196,8 @@ export class IncomingBridge {
       const direction = this.#direction(from, response);
       const { cseqMethod: method, isRequest, status } = message;
       const fields = isRequest
-        ? relay.requestHeaders(message, direction, this.#call.uri)
-        : relay.responseHeaders(message, direction);
+        ? relay.requestHeaders(message, direction, this.#trust(from), this.#call.uri)
+        : relay.responseHeaders(message, direction, this.#trust(from));
       const described = { ...direction, method, status: isRequest ? undefined : status, type };
       relay.sdp(message.body, described, (body) => done(body && { headers: fields, body }));
     };
@@ -223,6 +256,7 @@ export class IncomingBridge {
       isCaller: side === 'caller',
       sinceMs: this.#calls.unixMs(),
       origin: originOf(sent),
+      ...this.#parties[side],
       ...legOf(side, nameOf(partner), this.#call),
       ...(side === 'caller' ? { begunBy: message.cseqNumber } : {}),
     });

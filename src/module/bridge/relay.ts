@@ -15,6 +15,7 @@ import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import type { StoredDialog } from '../dialogs/stored-dialog.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import { fieldsIn, RelayedChallenges } from './challenges.ts';
+import { isFromTrustedSource, withPermittedIdentities, type Trust } from './identity.ts';
 import { withTranslatedDialogs } from './transfer.ts';
 
 /** The bridge that a message crosses, and its direction. */
@@ -64,8 +65,15 @@ export class Relay {
    * Returns the headers with which a request continues on the other leg.
    * @param destination identifies the recipient, which gets only the credentials that it has asked for
    */
-  requestHeaders(request: SipMessage, direction: Direction, destination: string): readonly Field[] {
-    const fields = relayedFields(request);
+  requestHeaders(
+    request: SipMessage,
+    direction: Direction,
+    trust: Trust,
+    destination: string,
+  ): readonly Field[] {
+    // The request's own source counts too, because a dialog from an older peer does not record its trust.
+    const isSenderTrusted = trust.isSenderTrusted || isFromTrustedSource(request);
+    const fields = crossingFields(request, { ...trust, isSenderTrusted });
     const message = { ...direction, method: request.method, status: undefined };
     const { dialogs } = this.#options;
     return [
@@ -82,10 +90,11 @@ export class Relay {
     response: SipMessage,
     request: SipMessage,
     direction: Direction,
+    trust: Trust,
     destination: string,
   ): ResponseParts & { readonly headers: readonly Field[]; readonly body: Uint8Array } {
     const { status, body } = response;
-    const fields = relayedFields(response);
+    const fields = [...crossingFields(response, trust)];
     // In these responses, Contact lists other targets and is not the address of a leg (RFC 3261 section 20.10).
     const hasTargets = (status >= 300 && status < 400) || status === 485;
     if (hasTargets) fields.push(...fieldsIn(response, ['Contact']));
@@ -99,9 +108,9 @@ export class Relay {
   }
 
   /** Returns the headers with which a response in an early dialog continues on the other leg. */
-  responseHeaders(response: SipMessage, direction: Direction): readonly Field[] {
+  responseHeaders(response: SipMessage, direction: Direction, trust: Trust): readonly Field[] {
     const { cseqMethod: method, status } = response;
-    return this.#filtered(relayedFields(response), { ...direction, method, status });
+    return this.#filtered(crossingFields(response, trust), { ...direction, method, status });
   }
 
   #filtered(fields: readonly Field[], message: RelayedMessage): readonly Field[] {
@@ -187,6 +196,11 @@ export class Relay {
       );
     });
   }
+}
+
+/** Returns the headers that `relayHeaders` receives. Whatever it returns is the module's own choice, and crosses. */
+function crossingFields(message: SipMessage, trust: Trust): readonly Field[] {
+  return withPermittedIdentities(relayedFields(message), message, trust);
 }
 
 /** Describes a message that arrives on the leg `from` of an established bridge. */

@@ -7,6 +7,7 @@ import type { IncomingRequest } from '../incoming-request.ts';
 import { plainAcknowledgement, type Acknowledgement } from '../dialogs/invitation.ts';
 import { isGlare } from '../dialogs/overlapping-requests.ts';
 import type { StoredDialog } from '../dialogs/stored-dialog.ts';
+import { trustBetween } from './identity.ts';
 import { carriesSdp, directionOf, Steps } from './relay.ts';
 import { rememberRefer, withTranslatedEvent } from './transfer.ts';
 
@@ -15,7 +16,8 @@ export function endingOf(calls: EmbeddedCalls, dialog: StoredDialog, bye: SipMes
   const ending = { by: dialog.side, cause: 'hangup', headers: relayedFields(bye) } as const;
   const partner = calls.client.partnerOf(dialog);
   if (partner === undefined) return ending;
-  const headers = calls.relay.requestHeaders(bye, directionOf(dialog, partner), partner.id);
+  const trust = trustBetween(dialog.record, partner.record);
+  const headers = calls.relay.requestHeaders(bye, directionOf(dialog, partner), trust, partner.id);
   return { ...ending, relayed: { headers, body: bye.body.toString('base64') } };
 }
 
@@ -49,7 +51,7 @@ export class RelayedRequest {
     }
     const direction = directionOf(from, to);
     const headers = withTranslatedEvent(
-      relay.requestHeaders(message, direction, to.id),
+      relay.requestHeaders(message, direction, trustBetween(from.record, to.record), to.id),
       method,
       from,
       to,
@@ -134,7 +136,8 @@ export class RelayedRequest {
         return done(request.answer({ status: 408 }) ? 'sent' : 'unwanted');
       const { status } = response;
       const direction = directionOf(this.#to, this.#from);
-      const parts = relay.response(response, message, direction, this.#to.id);
+      const trust = trustBetween(this.#to.record, this.#from.record);
+      const parts = relay.response(response, message, direction, trust, this.#to.id);
       const contact = status < 300 ? this.#calls.contactFor(message, parts.headers) : [];
       const type = carriesSdp(message.body) ? 'answer' : 'offer';
       relay.sdp(parts.body, { ...direction, method, status, type }, (body) => {

@@ -9,6 +9,7 @@ import {
   type ResponseParts,
   type SipMessage,
 } from '../../sip/index.ts';
+import { senderParty } from '../bridge/identity.ts';
 import { IncomingBridge } from '../bridge/incoming-bridge.ts';
 import { rememberContacts } from '../bridge/registered-contacts.ts';
 import { endingOf, RelayedRequest } from '../bridge/relayed-request.ts';
@@ -115,7 +116,9 @@ export class DialogRequests implements RequestActions {
       begunBy: message.cseqNumber,
       sinceMs: this.#unixMs(),
       isSilent,
-      ...(method === 'INVITE' ? {} : this.#subscription(message, secondsOf(headers))),
+      ...(method === 'INVITE'
+        ? senderParty(message)
+        : this.#subscription(message, secondsOf(headers))),
     });
     if (dialog === undefined) {
       request.answer({ status: 503, headers: [['Retry-After', '5']] });

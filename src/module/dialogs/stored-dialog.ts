@@ -1,5 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { parseNameAddress, type DialogState, type SipMessage } from '../../sip/index.ts';
+import type { Party } from '../bridge/identity.ts';
 import type { SentOrigin } from '../messages/sdp-origin.ts';
 import type { SessionTimer } from '../supervision/session-timer.ts';
 import type { Ending } from './ending.ts';
@@ -19,7 +20,7 @@ export interface KeyedSession extends Session {
 }
 
 /** The state that another instance needs to continue a dialog. It is stored in the session as JSON. */
-export interface DialogRecord {
+export interface DialogRecord extends Party {
   readonly state: DialogState;
   readonly method: Dialog['method'];
   readonly isCaller: boolean;
