@@ -133,9 +133,8 @@ describe("The programs of a release, with today's package", () => {
 
       await t.test('has typed programs that compile', () => {
         const typed = matching(/(?:from |import\()'sailring[/']/u);
-        // The JavaScript examples have untyped helpers, which fail the strict check with the release's own types too.
-        const scripts = typed.filter((file) => file.endsWith('.mjs'));
-        const known = typeErrors(folder, scripts, folder);
+        // The examples and tests have untyped parts, which fail the strict check with the release's own types too.
+        const known = typeErrors(folder, typed, folder);
         const added = [...typeErrors(folder, typed, root)].filter(
           ([position]) => !known.has(position),
         );

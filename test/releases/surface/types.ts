@@ -62,6 +62,11 @@ class TypeWalk {
         yield `${subject}: may be ${isBoolean ? 'boolean' : checker.typeToString(branch)}`;
         continue;
       }
+      // `string & {}` only keeps an editor's suggestions, and the names of a string's symbol members are not stable.
+      if (branch.isIntersection() && branch.types.some(({ flags }) => flags & TypeFlags.String)) {
+        yield `${subject}: may be string`;
+        continue;
+      }
       const names = this.#namesOf(branch).filter((symbol) => symbol !== own);
       for (const { name } of names) yield `${subject}: may be ${name}`;
       const isNamed = names.length > 0 && !branch.isIntersection() && own === undefined;
