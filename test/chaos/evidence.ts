@@ -82,6 +82,7 @@ export type ViolationKind =
   | 'alarm-at-former-primary'
   | 'deleted-alarm-fires'
   | 'wrong-origin'
+  | 'write-in-other-session'
   | 'broadcast-missed'
   | MediaViolation['kind']
   | 'defect';

@@ -7,6 +7,7 @@ const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
   'a peer ends a live call': ['live-call-hung-up', 'live-call-ended'],
   'a peer duplicates a live call': ['live-call-duplicated', 'dialled-again'],
   'a peer leaks a secret': ['password-leaks', 'topology-leaks', 'point-leaks'],
+  "a request opens another's session": ['write-in-other-session'],
   'a peer throws': ['defect'],
   'the peers do not converge': [
     'tables-differ',

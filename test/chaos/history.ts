@@ -36,6 +36,8 @@ export interface History {
     readonly hasResumed: boolean;
     /** If this is set, only web requests begin after this time, and no call lasts. Any drain can then end under load. */
     readonly sipUntilMs?: number;
+    /** Whether two web clients without a routing key append to the lists of their cookies. */
+    readonly hasVisitors?: boolean;
     /** If this is set, some appends pass through `context.fetch`, and WebSocket clients follow some lists. */
     readonly worker?:
       | { readonly handler: 'http' | 'fetch'; readonly hasAlarms: boolean }

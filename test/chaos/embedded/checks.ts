@@ -15,6 +15,7 @@ export function* check(records: Records): Generator<Finding> {
   const readsByKey = Map.groupBy(reads, ({ key }) => key);
   for (const write of records.writes) yield* checkList(write, readsByKey.get(write.key) ?? []);
   for (const append of appends) yield* checkOrigin(append, records);
+  for (const read of reads) yield* checkOwner(read, appends);
   for (const alarm of records.alarms) yield* checkAlarm(alarm, records);
   for (const subscriber of subscribers) yield* checkBroadcasts(subscriber, records);
   for (const request of [...appends, ...reads]) yield* checkResponse(request);
@@ -27,6 +28,16 @@ export function* check(records: Records): Generator<Finding> {
 function* checkOrigin(request: Operation, records: Records): Generator<Finding> {
   if (records.entriesOf(request, 'misjudged').length > 0)
     yield finding('wrong-origin', request, 'had the wrong value of isInternal');
+}
+
+function* checkOwner(
+  { id, key, body = '' }: Operation,
+  appends: readonly Operation[],
+): Generator<Finding> {
+  const list = new Set(body.split(','));
+  for (const append of appends)
+    if (append.key !== key && list.has(append.id))
+      yield finding('write-in-other-session', append, `is in the list of ${id}`);
 }
 
 function* checkBroadcasts({ key, list }: Subscriber, records: Records): Generator<Finding> {

@@ -82,6 +82,7 @@ export function singleFaultHistory(seed: number): History {
     hasOffice: false,
     module: {
       hasResumed,
+      hasVisitors: true,
       worker: workerOf(seed, hasResumed),
       ...(endsSip && { sipUntilMs: atMs + 1_000 }),
     },
@@ -101,6 +102,6 @@ export function overlappingHistory(seed: number): History {
     .filter((it) => it === sudden || planned.includes(it.kind))
     .slice(0, history.hostCount - 2);
   const hasResumed = seed % 2 === 0;
-  const module = { hasResumed, worker: workerOf(seed, hasResumed) };
+  const module = { hasResumed, hasVisitors: true, worker: workerOf(seed, hasResumed) };
   return { ...history, faults, hasOffice: false, module };
 }

@@ -53,6 +53,8 @@ export class LedgerWorkload {
   readonly #history: History;
   readonly #dice: Dice;
   readonly #callers: Party[];
+  /** The cookies of each visitor, by the name of its list. */
+  readonly #jars = new Map<string, Map<string, string>>();
   #port = 1_024;
 
   constructor(rig: Rig, site: Site, history: History) {
@@ -71,6 +73,7 @@ export class LedgerWorkload {
       this.#planAppend(`a${count}`, this.#dice.next() * busyMs, sipMs);
     for (let count = 0; count < (callsPerSecond * sipMs) / 1_000; count++)
       await this.#planCall(`c${count}`, this.#dice.next() * sipMs, sipMs === busyMs);
+    if (module?.hasVisitors === true) this.#planVisitors();
     if (module?.worker === undefined) return;
     // A WebSocket holds its routing key, so most lists have none.
     for (const name of ['early0', 'early1', 'late3'])
@@ -187,6 +190,29 @@ export class LedgerWorkload {
     this.#schedule(deletion, (atMs + order.sets.dueMs - this.#nowMs) / 2, sipMs);
   }
 
+  #planVisitors(): void {
+    const dice = new Dice(this.#history.seed, 'further');
+    for (const digit of ['1', '2']) {
+      const key = `visitor${digit}`;
+      this.#jars.set(key, new Map([['SAILRING', digit.repeat(32)]]));
+      for (let atMs = 0; atMs < this.#history.busyMs; atMs += dice.between(200, 1_800)) {
+        const order: Order = {
+          id: `${key}-${atMs}`,
+          key,
+          action: 'append',
+          beforeMs: 0,
+          afterMs: 0,
+        };
+        const position = dice.next();
+        this.#after(atMs, () => {
+          const [append, peers] = [this.#begin(order), this.#listening];
+          this.appends.push(append);
+          this.#fetch(append, peers[Math.floor(position * peers.length)]!);
+        });
+      }
+    }
+  }
+
   #schedule(order: Order, atMs: number, sipMs: number): void {
     const dice = this.#dice;
     const [isSip, { agent }, position] = [
@@ -207,8 +233,20 @@ export class LedgerWorkload {
 
   #visitOf(order: Order, headers: readonly string[] = []): Omit<Visit, 'answered'> {
     const { id, key, via, action } = order;
-    const start = `${action === 'append' ? 'POST' : 'GET'} /${id}?room=${via ?? key} HTTP/1.1`;
-    const lines = [start, 'Host: a', `X-Order: ${JSON.stringify(order)}`, ...headers, '', ''];
+    const jar = this.#jars.get(key);
+    // A visitor gives the name of a room as its session ID, which must not open that room.
+    const query = jar ? `jsessionid=early0x${this.#history.seed}` : `room=${via ?? key}`;
+    const cookies = jar ? [`Cookie: ${[...jar].map((it) => it.join('=')).join('; ')}`] : [];
+    const start = `${action === 'append' ? 'POST' : 'GET'} /${id}?${query} HTTP/1.1`;
+    const lines = [
+      start,
+      'Host: a',
+      `X-Order: ${JSON.stringify(order)}`,
+      ...cookies,
+      ...headers,
+      '',
+      '',
+    ];
     const parsed = parseRequestHead(Buffer.from(lines.join('\r\n')));
     assert.equal(parsed.kind, 'head');
     const remote = {
@@ -224,6 +262,10 @@ export class LedgerWorkload {
     const visit = this.#visitOf(operation);
     const answered = (page: Page | undefined): void => {
       operation.body = String(page?.body ?? '');
+      for (const [field, text] of page?.headers ?? []) {
+        const [, name = '', value = ''] = /^([^=]*)=([^;]*)/.exec(text) ?? [];
+        if (field === 'Set-Cookie') this.#jars.get(operation.key)?.set(name, value);
+      }
       this.#finish(operation, page?.status ?? 0);
     };
     const peer = this.#site.cluster.peer(ingress);
