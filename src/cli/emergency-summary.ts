@@ -1,6 +1,12 @@
 import { emergencyNumbersOf } from '../base/emergency-numbers.ts';
 import type { Config } from '../config/index.ts';
-import { isCarrier, localEmergencyNumbers } from '../sip-proxy/trunks/emergency-routes.ts';
+import { trunkCallLimits } from '../sip-proxy/limits.ts';
+import {
+  exemptIncomingNumbers,
+  isCarrier,
+  localEmergencyNumbers,
+} from '../sip-proxy/trunks/emergency-routes.ts';
+import { limitsOf } from '../sip-proxy/trunks/limits/settings.ts';
 
 /**
  * Returns the lines in which `sailring check` shows the emergency numbers of a site, because the built-in list may lack
@@ -9,10 +15,26 @@ import { isCarrier, localEmergencyNumbers } from '../sip-proxy/trunks/emergency-
 export function emergencySummary(config: Config): string[] {
   const { sip, trunks, outbound = [] } = config;
   const all = [...emergencyNumbersOf(trunks, sip.emergencyNumbers, sip.country)].sort();
-  if (outbound.some((route) => route.trunks.length > 0)) return summaryOfRoutes(all, config);
+  if (outbound.some((route) => route.trunks.length > 0))
+    return [...summaryOfRoutes(all, config), ...summaryOfLimits(config)];
   const keys = [sip.country, sip.emergencyNumbers, ...trunks.map(({ numbers }) => numbers)];
   if (keys.every((value) => value === undefined)) return [];
-  return [`emergency numbers: ${all.join(' ')}; add others to sip.emergencyNumbers`];
+  return [
+    `emergency numbers: ${all.join(' ')}; add others to sip.emergencyNumbers`,
+    ...summaryOfLimits(config),
+  ];
+}
+
+function summaryOfLimits(config: Config): string[] {
+  const limits = config.trunks.map((trunk) => limitsOf(trunk, 'incoming'));
+  if (limits.every((it) => (it.callsMax ?? it.callsPerSecond) === undefined)) return [];
+  const exempt = exemptIncomingNumbers(config);
+  const always = [...exempt].sort().join(' ');
+  const others = [...localEmergencyNumbers(config)].filter((number) => !exempt.has(number));
+  const extra = `, and ${others.sort().join(' ')} for ${trunkCallLimits.extraCallsMax} extra calls`;
+  return [
+    `emergency numbers that pass a trunk's incoming limits: ${always} always${others.length > 0 ? extra : ''}`,
+  ];
 }
 
 function summaryOfRoutes(all: readonly string[], config: Config): string[] {

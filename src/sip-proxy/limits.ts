@@ -193,8 +193,9 @@ export const trunkCallLimits = {
   queryRepeatsMax: 3,
   /** The time for which an admitted call counts although the call tracker has not reported it. A waiting call renews it. */
   reservationMs: 1_000,
-  /** The calls above `callsMax` that a header may mark as emergencies, and the rate at which one process admits them. */
-  markedCallsMax: 2,
+  /** The calls above a limit that only an emergency mark, or an emergency number that may be an extension, can get. */
+  extraCallsMax: 2,
+  /** The rate at which one process admits such calls for their mark. */
   markedCallsPerSecond: 0.2,
   /** The maximum number of requests that wait for a verdict in one process. */
   waitingMax: 4_096,

@@ -70,6 +70,24 @@ describe('sailring check', () => {
     assert.deepEqual((await check({}, keys)).lines, ['ok']);
   });
 
+  it('prints which emergency numbers exceed the limits of an incoming trunk', async () => {
+    const linesWith = async (limits: object) =>
+      (
+        await check(
+          { country: 'DE', emergencyNumbers: ['4444'] },
+          { trunks: [{ ...acme, limits }] },
+        )
+      ).lines;
+    assert.equal(
+      (await linesWith({ callsMax: 2 })).at(-2),
+      "emergency numbers that pass a trunk's incoming limits: 000 4444 911 999 always, and 110 112 for 2 extra calls",
+    );
+    assert.doesNotMatch(
+      (await linesWith({ outgoing: { callsMax: 2 } })).join(),
+      /incoming limits/u,
+    );
+  });
+
   it("warns if it has no emergency numbers for the site's country", async () => {
     const warning =
       /warning: .*the emergency numbers of OM are not built in.*sip\.emergencyNumbers/u;

@@ -103,7 +103,8 @@ scenario('trunk-limit', async (rig) => {
   await rig.pass(callCountLimits.trunkReportIntervalMs);
   await rig.finish('an incoming call above the limit', callsOf(rig.dialIn(2)), 486);
   await rig.finish('an outgoing call above the limit', callsOf(await rig.dialOut(2)), 480);
-  await rig.hangUp(conversations);
+  const emergency = await rig.establish([rig.dial(rig.caller(), rig.inside({}, '112'))]);
+  await rig.hangUp([...conversations, ...emergency]);
   await rig.hangUp(await rig.establish([...rig.dialIn(2), ...(await rig.dialOut(2))]));
 }).without(...similar, { caller: 'phone' }, { transport: 'ws' }, { key: 'rule' });
 

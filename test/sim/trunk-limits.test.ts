@@ -4,11 +4,15 @@ import { trunkMetrics } from '../../src/admin/metrics/status-metrics.ts';
 import { overviewSource } from '../../src/status/cluster-overview.ts';
 import { explainedText } from '../../src/cli/explain/explained-text.ts';
 import { overviewTables } from '../../src/cli/status/overview-text.ts';
+import { featureLevels } from '../../src/cluster/features.ts';
 import { hashedShardOf } from '../../src/cluster/tables/index.ts';
 import { explainSip } from '../../src/diagnostics/explain/explain-sip.ts';
 import type { Explanation } from '../../src/diagnostics/explain/index.ts';
 import type { SavedRequest } from '../../src/diagnostics/explain/saved-request.ts';
 import type { TrunkLimitSettings } from '../../src/sip-proxy/trunks/limits/settings.ts';
+import { hostModule, moduleConfig } from '../../src/testing/module-host.ts';
+import { VirtualTime } from '../../src/testing/virtual-time.ts';
+import { announceLevel } from './announce-level.ts';
 import { peerOf, Site, type SiteOptions } from './site/site.ts';
 import type { Call, RequestOptions, StrictAgent } from './site/strict-agent.ts';
 import { serialize } from './site/text-message.ts';
@@ -77,10 +81,10 @@ class Trunked {
   }
 
   /** Places calls at an interval, and waits for their responses. */
-  place(direction: Direction, count: number, intervalMs = 0): Call[] {
+  place(direction: Direction, count: number, intervalMs = 0, user?: string): Call[] {
     const calls = Array.from({ length: count }, () => {
       if (intervalMs > 0) this.run(intervalMs);
-      return this.dial(direction);
+      return this.dial(direction, {}, user);
     });
     this.site.cluster.clock.runUntil(() => calls.every(({ status }) => status), 40_000);
     this.run(100);
@@ -201,22 +205,6 @@ describe('the limits of a trunk', () => {
     rig.run(1_000);
     assert.deepEqual([...statuses, ...calls.map(({ status }) => status)], [200, 200, 200, 480]);
     assert.deepEqual(rig.counts('outgoing'), [3]);
-  });
-
-  it('apply to incoming calls to emergency numbers that may be extensions', () => {
-    const trunks = [{ name: 'acme', sources: hosts, limits: { callsMax: 1 } }];
-    const config = () => ({ sip: { emergencyNumbers: ['118'] }, trunks });
-    const rig = new Trunked(undefined, { peers: 1, config });
-    rig.place('incoming', 1);
-    const marked = rig.dial('incoming', { headers: ['Priority: emergency'] });
-    rig.run(100);
-    const calls = ['110', '112', '118', '911'].map((user) => rig.dial('incoming', {}, user));
-    calls.push(marked);
-    rig.run(1_000);
-    assert.deepEqual(
-      calls.map(({ status }) => status),
-      [486, 486, 200, 200, 200],
-    );
   });
 
   for (const direction of ['incoming', 'outgoing'] as const) {
@@ -505,3 +493,158 @@ for (const direction of ['incoming', 'outgoing'] as const)
     rig.run(1_000);
     assert.deepEqual(tally(calls), { 404: 30 });
   });
+
+describe("incoming calls to the country's emergency numbers", () => {
+  function inGermany(limits: TrunkLimitSettings, options: Partial<SiteOptions> = {}): Trunked {
+    const trunks = [{ name: 'acme', sources: hosts, gateways: hosts, limits }];
+    const sip = { country: 'DE', emergencyNumbers: ['4444'] };
+    const config = () => ({ health: { probeUp: true }, sip, trunks });
+    return new Trunked(undefined, { config, ...options });
+  }
+
+  for (const [name, layout] of Object.entries(layouts)) {
+    it(`get two extra channels, which no other call gets, ${name}`, () => {
+      const rig = inGermany({ callsMax: 3 }, layout);
+      assert.deepEqual(tally(rig.place('incoming', 6)), { 200: 3, 486: 3 });
+      const flood = rig.place('incoming', 30, 0, '110');
+      assert.deepEqual(tally(flood), { 200: 2, 486: 28 });
+      assert.deepEqual(tally(rig.place('incoming', 20, 300, '112')), { 486: 20 });
+      assert.deepEqual(rig.counts('incoming'), [5]);
+      const count = (reason: string): number =>
+        rig.site.cluster.running.reduce(
+          (sum, { counters }) => sum + counters.get('sip_trunk_limits', reason),
+          0,
+        );
+      assert.deepEqual([count('emergency'), count('emergency-rejected')], [2, 48]);
+
+      hangUp(flood);
+      rig.run(1_000);
+      assert.deepEqual(tally(rig.place('incoming', 2)), { 486: 2 });
+      assert.deepEqual(tally(rig.place('incoming', 3, 0, '112')), { 200: 2, 486: 1 });
+    });
+
+    it(`exceed the rate by two calls ${name}`, () => {
+      const rig = inGermany({ callsPerSecond: 3 }, layout);
+      assert.deepEqual(tally(rig.place('incoming', 6)), { 200: 3, 486: 3 });
+      assert.deepEqual(tally(rig.place('incoming', 20, 0, '112')), { 200: 2, 486: 18 });
+    });
+  }
+
+  it('pass while a flood of other calls exceeds the rate', () => {
+    const rig = inGermany({ callsPerSecond: 5 });
+    const urgent: Call[] = [];
+    for (let step = 1; step <= 500; step++) {
+      rig.dial('incoming');
+      if (step % 70 === 0) urgent.push(rig.dial('incoming', {}, '112'));
+      rig.run(20);
+    }
+    assert.deepEqual(tally(urgent), { 200: 7 });
+  });
+
+  it('exceed the limit of both directions by two calls', () => {
+    const rig = inGermany({ total: { callsMax: 2 } });
+    rig.place('outgoing', 2);
+    assert.deepEqual(tally(rig.place('incoming', 5, 0, '112')), { 200: 2, 486: 3 });
+  });
+
+  it('gain nothing by an emergency mark, and leave the exempt numbers unlimited', () => {
+    const rig = inGermany({ callsMax: 1 });
+    rig.place('incoming', 1);
+    const headers = ['Priority: emergency'];
+    const marked = Array.from({ length: 20 }, () => rig.dial('incoming', { headers }, '110'));
+    rig.run(1_000);
+    assert.deepEqual(tally(marked), { 200: 2, 486: 18 });
+    for (const user of ['911', '999', '000', '4444'])
+      assert.deepEqual(tally(rig.place('incoming', 3, 0, user)), { 200: 3 }, user);
+    const service = rig.gateways[0]!.call('urn:service:sos');
+    rig.run(1_000);
+    assert.notEqual(service.status, 486);
+  });
+
+  for (const [sip, numbers, passing] of [
+    [{}, undefined, ['112']],
+    [{ country: 'GB' }, undefined, ['112']],
+    [{ country: 'CH' }, undefined, ['112', '118', '144']],
+    [{}, { country: 'DE', format: 'national' }, ['110', '112']],
+  ] as const) {
+    it(`are ${passing.join(', ')} with ${JSON.stringify({ sip, numbers })}`, () => {
+      const trunks = [{ name: 'acme', sources: hosts, numbers, limits: { callsMax: 1 } }];
+      const rig = new Trunked(undefined, { peers: 1, config: () => ({ sip, trunks }) });
+      rig.place('incoming', 1);
+      const passed = ['110', '112', '118', '144', '1120'].filter((user) => {
+        const calls = rig.place('incoming', 1, 1_000, user);
+        hangUp(calls);
+        return calls[0]!.status === 200;
+      });
+      assert.deepEqual(passed, passing);
+    });
+  }
+
+  it('use one extra channel for all retransmissions and the retry with credentials', () => {
+    const rig = inGermany({ callsMax: 1, callsPerSecond: 1 });
+    rig.place('incoming', 1);
+    for (const server of rig.servers)
+      server.behaviour = (_, request) =>
+        request.all('authorization').length > 0 ? { ringMs: 20 } : { rejection: 407 };
+    const [gateway, uri] = [rig.gateways[0]!, 'sip:112@example.com'];
+    let isLosing = true;
+    gateway.admits = () => !isLosing;
+    const challenged = [gateway.call(uri), gateway.call(uri)];
+    rig.run(400);
+    isLosing = false;
+    rig.run(300);
+    const repeated = challenged.map(({ response }) => gateway.call(uri, response));
+    rig.run(3_000);
+    assert.deepEqual(tally([...challenged, ...repeated]), { 407: 2, 200: 2 });
+    assert.deepEqual(rig.counts('incoming'), [3]);
+    assert.deepEqual(tally(rig.place('incoming', 1, 0, '112')), { 486: 1 });
+  });
+
+  it('get two extra channels while a peer does not know them', () => {
+    const rig = inGermany({ callsMax: 1 });
+    announceLevel(rig.site.cluster, rig.coordinator, featureLevels.extraChannels - 1);
+    rig.run(2_000);
+    rig.place('incoming', 1);
+    assert.deepEqual(tally(rig.place('incoming', 10, 500, '112')), { 200: 2, 486: 8 });
+  });
+
+  it('get two extra channels at a module', async () => {
+    const trunks = [{ name: 'acme', sources: hosts, limits: { callsMax: 1 } }];
+    const site = new Site({
+      ...{ seed: 1, peers: 3, remoteServers: 0, serverTransport: 'UDP', isEmbedded: true },
+      ...{ publicSpread: 'random', serverSpread: 'fixed' },
+      config: { ...moduleConfig(), sip: { country: 'DE' }, trunks },
+      host: hostModule(
+        () => ({ sip: (request) => void request.respond({ status: 200 }) }),
+        () => undefined,
+      ),
+    });
+    const [gateway] = site.carrier('carrier.example', 'UDP', ['gw1', 'gw2'], hosts);
+    const time = new VirtualTime(site.cluster.clock, 20);
+    await time.run(4_000);
+    for (const [user, expected] of [
+      ['100', { 200: 1, 486: 9 }],
+      ['110', { 200: 2, 486: 8 }],
+      ['112', { 486: 10 }],
+    ] as const) {
+      const calls = Array.from({ length: 10 }, () => gateway!.call(`sip:${user}@example.com`));
+      await time.run(2_000);
+      assert.deepEqual(tally(calls), expected, user);
+    }
+  });
+
+  it('show in explain', async () => {
+    const rig = inGermany({ callsMax: 1 }, { peers: 1 });
+    const explain = async (): Promise<string> => {
+      const { sip: options, surroundings } = rig.site.cluster.running[0]!.core.explainable()!;
+      const saved = { bytes: invite('sip:112@example.com', `${hosts[0]}:5060`) } as SavedRequest;
+      const scene = { options, surroundings, stampKeys: [] };
+      const source = { address: hosts[0]!, port: 5060 };
+      return explainedText((await explainSip(saved, source, scene)) as Explanation);
+    };
+    rig.place('incoming', 2, 0, '110');
+    assert.match(await explain(), /acme: 2 of 1.*goes to s/su);
+    rig.place('incoming', 1, 0, '110');
+    assert.match(await explain(), /486 Trunk Call Limit Reached/u);
+  });
+});

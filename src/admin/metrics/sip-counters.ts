@@ -100,8 +100,8 @@ export const sipCounters: CounterTexts = {
     request-retransmitted response-retransmitted late-answer own-trying table-full`,
   sip_floating: `Moves of the floating addresses, datagrams that another host had to send from them, and hosts that hold them at once.
     gained lost relayed no-holder connection-closed conflict`,
-  sip_trunk_limits: `New calls that waited for a limit of their trunk, that passed it as emergency calls, whose emergency mark was ignored, or whose coordinator did not respond, and entries that were evicted from a full table.
-    paced rechecked emergency mark-ignored unanswered table-full`,
+  sip_trunk_limits: `New calls that waited for a limit of their trunk, that passed it as emergency calls or were rejected despite their emergency number, whose emergency mark was ignored, or whose coordinator did not respond, and entries that were evicted from a full table.
+    paced rechecked emergency emergency-rejected mark-ignored unanswered table-full`,
   sip_udp_addresses: `Local addresses of wildcard UDP listeners that were bound or closed, or could not be bound or determined.
     bound closed limit unknown`,
   sip_upstream: `Health check events of upstream SIP servers: probes, failures (refused, silent, status) and recoveries (returned).

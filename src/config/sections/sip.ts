@@ -277,7 +277,7 @@ export const sip = z.strictObject({
     .max(trunkConfigLimits.emergencyNumbersMax)
     .exactOptional()
     .describe(
-      "Emergency numbers besides 112, 911 and those of the countries in `country` and the trunks' `numbers`.",
+      "Emergency numbers besides 112, 911 and those of the countries in `country` and the trunks' `numbers`. No limit of a trunk applies to calls to a listed number.",
     )
     .meta({ reloadable: true }),
   registrationAffinity: z

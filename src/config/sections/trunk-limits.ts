@@ -53,5 +53,5 @@ export const trunkCallLimits = z
   })
   .exactOptional()
   .describe(
-    'Limits of the calls on this trunk, for the whole cluster. Each direction is counted separately.',
+    'Limits of the calls on this trunk, for the whole cluster. Each direction is counted separately. Emergency calls may exceed them.',
   );

@@ -124,12 +124,12 @@ export function dryAdmission(
   return {
     usageOf: (trunk, direction) => real.usageOf(trunk, direction),
     renew: () => undefined,
-    admit: ({ trunk, direction, isEmergency, isMarked }, done) => {
+    admit: ({ trunk, direction, urgency }, done) => {
       const { calls, callsMax = Infinity } = real.usageOf(trunk, direction);
       const total = calls + real.usageOf(trunk, otherDirection[direction]).calls;
       const free = Math.min(callsMax - calls, (trunk.limits?.total?.callsMax ?? Infinity) - total);
-      const spare = isMarked ? trunkCallLimits.markedCallsMax : 0;
-      if (free + spare > 0 || isEmergency) return done(undefined);
+      const extra = urgency === undefined ? 0 : trunkCallLimits.extraCallsMax;
+      if (free + extra > 0 || urgency === 'exempt') return done(undefined);
       rejected(trunk.name);
       done('callsMax');
     },

@@ -28,6 +28,11 @@ export function numbersInAnyCountry({ sip }: EmergencySite): ReadonlySet<string>
   return new Set(['112', '911', ...(sip.emergencyNumbers ?? [])]);
 }
 
+/** Returns the numbers to which no limit of an incoming trunk applies. Others, such as 110 or 112, may be extensions. */
+export function exemptIncomingNumbers({ sip }: Pick<EmergencySite, 'sip'>): ReadonlySet<string> {
+  return new Set(['911', '999', '000', ...(sip.emergencyNumbers ?? [])]);
+}
+
 /**
  * Returns the numbers that take the routes as emergency calls, although no route lists them. Another country's emergency
  * number, such as 110 in Britain, is an extension. If the site's numbers are in doubt, it is not.

@@ -318,6 +318,18 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
     '0a2b5a290801121d6c6f3135696e7262396b39326b636c73303132333435363738396162631a060a0461636d65',
   ],
   [
+    {
+      kind: 'admit-trunk-call',
+      trunk: 'acme',
+      direction: 'incoming',
+      call,
+      invite: '0123456789abc',
+      hasWaited: true,
+      mayUseExtra: true,
+    },
+    '0a2b5a290801121d6c693335696e7262396b39326b636c73303132333435363738396162631a060a0461636d65',
+  ],
+  [
     { kind: 'find-sent-by', instance, test: '0123456789abc' },
     '0a195a170801120e76303132333435363738396162631a030a0162',
   ],

@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { callName, inviteOf } from '../../../calls/call-names.ts';
 import { isNewCall } from '../../../calls/trunk-calls.ts';
 import type { TrunkDirection } from '../../../calls/trunk-legs.ts';
+import { featureLevels } from '../../../cluster/features.ts';
 import { hash64, type Rejection, type SipMessage } from '../../../sip/index.ts';
 import { dialsEmergency, hasEmergencyMark } from '../../emergency-call.ts';
 import { trunkCallLimits } from '../../limits.ts';
@@ -10,7 +11,8 @@ import type { SipRequest } from '../../request.ts';
 import type { SipStage } from '../../stage.ts';
 import type { WaitKind } from '../../waiting.ts';
 import { dialledTrunk, type Dialling } from '../dialled-trunk.ts';
-import { onNextTrunk } from '../outbound-routes.ts';
+import { exemptIncomingNumbers } from '../emergency-routes.ts';
+import { isLocalEmergency, onNextTrunk } from '../outbound-routes.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
 import {
   hasCallDuration,
@@ -19,6 +21,7 @@ import {
   type LimitName,
   type NewCall,
   type TrunkAdmission,
+  type Urgency,
 } from './settings.ts';
 
 /**
@@ -60,7 +63,7 @@ export function trunkLimitStage(
       if (answer !== undefined) return { kind: 'answer', answer };
       const limited = limitedCall(request, options);
       if (limited === undefined) return request;
-      if (limited.call.isEmergency) {
+      if (limited.call.urgency === 'exempt') {
         admission.admit(limited.call, () => undefined);
         return withReservation(request, limited, admission);
       }
@@ -110,10 +113,20 @@ function limitedCall(request: SipRequest, options: PipelineOptions): LimitedCall
   if ((limits.callsMax ?? limits.callsPerSecond) === undefined) return undefined;
   const { message } = request;
   const invite = hash64(message.callId, ` ${message.cseqNumber} `, inviteOf(message));
-  const isEmergency = isExempt(request, found.direction, options);
-  const isMarked = hasEmergencyMark(message);
+  const urgency = urgencyOf(request, found.direction, options);
   const call = callName(message.callId);
-  return { call: { ...found, call, invite, isEmergency, isMarked }, limits };
+  return { call: { ...found, call, invite, urgency }, limits };
+}
+
+function urgencyOf(
+  request: SipRequest,
+  direction: TrunkDirection,
+  options: PipelineOptions,
+): Urgency | undefined {
+  if (isExempt(request, direction, options)) return 'exempt';
+  if (isLocalEmergency(request, options))
+    return options.view().level >= featureLevels.extraChannels ? 'extra' : 'marked';
+  return hasEmergencyMark(request.message) ? 'marked' : undefined;
 }
 
 /** A caller must not escape `callDurationMs` with a dialog that the peers cannot save or end. */
@@ -139,9 +152,8 @@ export function isExempt(
   direction: TrunkDirection,
   options: PipelineOptions,
 ): boolean {
-  // An incoming call to 110 or 112 is usually meant for an extension.
-  const listed = new Set(['911', '999', '000', ...(options.config.sip.emergencyNumbers ?? [])]);
-  const emergencyNumbers = direction === 'incoming' ? listed : request.emergencyNumbers;
+  const emergencyNumbers =
+    direction === 'incoming' ? exemptIncomingNumbers(options.config) : request.emergencyNumbers;
   return dialsEmergency({ message: request.message, emergencyNumbers });
 }
 

@@ -55,6 +55,15 @@ export interface TrunkUsage extends Readonly<Partial<Record<LimitName, number>>>
   readonly rejected: Readonly<Record<LimitName, number>>;
 }
 
+/**
+ * The reason why a call may exceed the limits of its trunk.
+ *
+ * - `exempt`: It dials an emergency number to which no limit applies.
+ * - `extra`: It dials an emergency number that may be an extension, so the coordinator allows only `extraCallsMax` more.
+ * - `marked`: A header claims an emergency, so the ingress peer allows only `extraCallsMax` more, and only at a low rate.
+ */
+export type Urgency = 'exempt' | 'extra' | 'marked';
+
 /** An initial INVITE on a trunk with limits. */
 export interface NewCall {
   readonly trunk: LimitedTrunk;
@@ -63,9 +72,7 @@ export interface NewCall {
   readonly call: string;
   /** A hash that is equal for the retransmissions of the INVITE. */
   readonly invite: string;
-  /** Whether the call dials an emergency number, and whether a header only claims an emergency. */
-  readonly isEmergency: boolean;
-  readonly isMarked: boolean;
+  readonly urgency: Urgency | undefined;
 }
 
 /** Enforces the limits of all trunks; see limiter.ts. */
