@@ -89,8 +89,14 @@ export const applicationLimits = {
   sessionSweepMs: 5_000,
   /** The number of alarms in one session. Above it, `setAlarm` throws. */
   alarmsPerSessionMax: 1_024,
-  /** The number of due alarms, of requests of `context.fetch` or of chunks of one response in one turn of the event loop. */
+  /** The number of due alarms, or of requests of `context.fetch`, in one turn of the event loop. */
   startsPerTurn: 32,
+  /** The share of one streamed body in a turn of the event loop. */
+  bodyShareMs: 2,
+  /** The number of chunks that also ends the share of a body that the module produces. */
+  bodyShareChunks: 256,
+  /** The time in each turn for all bodies that have used an earlier share. */
+  bodyQueueMs: 10,
   /** The delay after which an alarm is repeated if its handler has failed. It doubles with each failure, up to the maximum. */
   alarmRetryMs: 1_000,
   alarmRetryMsMax: 300_000,

@@ -2,8 +2,11 @@ import type { Logger } from 'pino';
 import type { Config } from '../config/index.ts';
 import type { Application } from '../core/application.ts';
 import type { Core } from '../core/core.ts';
+import { BodyPacer } from '../io/application/body-pacer.ts';
+import { paceFailedWrites } from '../io/application/failed-writes.ts';
 import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
 import { UpstreamApplication } from '../io/application/upstream.ts';
+import { atTurnEnd } from '../io/turn.ts';
 import { peerClock } from './clock.ts';
 import type { HttpIo } from './http-io.ts';
 import type { SipIo } from './sip-io.ts';
@@ -36,6 +39,9 @@ export async function applicationFactory({ application }: Config): Promise<Appli
     const { counters } = core.world;
     if (core.sessions === undefined) return upstream(peer);
     surviveUncaughtErrors(log, counters);
+    // The end of this turn would come before the next read of the sockets.
+    const pacer = new BodyPacer(peerClock.now, (next) => atTurnEnd(() => atTurnEnd(next)));
+    paceFailedWrites(pacer);
     return new EmbeddedApplicationHost({
       instance: core.config.name,
       pool: core.config.pool,
@@ -48,6 +54,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       log: (level, message) => log[level](message),
       clock: peerClock,
       schedule: peerClock.schedule,
+      pacer,
     });
   };
 }

@@ -147,3 +147,33 @@ describe('an error that nothing catches', () => {
     assert.match(log(), /planted defect/);
   });
 });
+
+describe('a stream that never waits', () => {
+  const endlessModule = `
+import { Hono } from '${import.meta.resolve('hono')}';
+import { stream } from '${import.meta.resolve('hono/streaming')}';
+const state = { isAborted: false, writesAfterAbort: 0 };
+const app = new Hono().get('/state', (c) => c.json(state)).get('/endless', (c) =>
+  stream(c, async (out) => {
+    out.onAbort(() => (state.isAborted = true));
+    for (;;) {
+      await out.write('');
+      if (state.isAborted) state.writesAfterAbort++;
+    }
+  }),
+);
+export const createApplication = () => ({ fetch: app.fetch });`;
+
+  it('keeps the peer serving, also when it ignores that its client has disconnected', async (t) => {
+    const application = { kind: 'embedded', module: 'code.mjs' };
+    const { child, peer } = await start(t, endlessModule, { application });
+    const state = async () =>
+      (await (await fetch(`http://${peer.http}/state`)).json()) as Record<string, unknown>;
+    const download = await fetch(`http://${peer.http}/endless`);
+    assert.equal((await state()).isAborted, false);
+    await download.body!.cancel();
+    await asked(async () => Number((await state()).writesAfterAbort) > 100);
+    child.kill('SIGTERM');
+    assert.deepEqual(await once(child, 'close'), [0, null]);
+  });
+});

@@ -51,6 +51,11 @@ export class VirtualTime {
     };
   }
 
+  /** Lets time pass without running any timer, as a computation does. */
+  work(ms: number): void {
+    this.#now += ms;
+  }
+
   advance(ms: number): void {
     const end = this.#now + ms;
     for (;;) {

@@ -55,6 +55,23 @@ describe('A Hono application', () => {
     assert.deepEqual(aborts, [true]);
   });
 
+  it('lets virtual time pass during a stream that is always ready', async () => {
+    const { app, browser, time } = await honoSite();
+    let hasEnded = false;
+    app.get('/events', (c) =>
+      streamSSE(c, async (stream) => {
+        for (let count = 0; count < 20_000 && !stream.aborted; count++)
+          await stream.writeSSE({ data: 'next' });
+        hasEnded = stream.aborted;
+      }),
+    );
+    const reader = (await browser.fetch('/events')).body.getReader();
+    assert.equal(String((await reader.read()).value), 'data: next\n\n');
+    await reader.cancel();
+    await time.run(100);
+    assert.ok(hasEnded);
+  });
+
   it('never sees another path than the rules', async () => {
     const { app, cluster, time, count } = await honoSite();
     app.all('*', (c) => c.text(c.req.path));

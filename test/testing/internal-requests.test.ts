@@ -164,16 +164,28 @@ describe('context.fetch', () => {
   });
 
   it('lets timers run while it reads a stream that is always ready', async () => {
-    const chunks = Array.from({ length: 200 }, () => Buffer.from('x'));
+    const chunks = Array.from({ length: 600 }, () => Buffer.from('x'));
     const { cluster, send, settled } = await site(() => new Response(ReadableStream.from(chunks)));
     for (const from of ['p1', 'p2', 'p3']) {
       const response = await send(from);
       let hasRun = false;
       cluster.clock.after(0, () => (hasRun = true));
       assert.deepEqual(await settled(response.text().then((it) => [it.length, hasRun])), [
-        200,
+        600,
         true,
       ]);
     }
+  });
+
+  it('lets timers run while the module generates a request body, even of empty chunks', async () => {
+    const { cluster, send, settled } = await site();
+    let hasRun = false;
+    cluster.clock.after(0, () => (hasRun = true));
+    function* chunks() {
+      for (let count = 0; count < 10_000; count++) if (!hasRun) yield Buffer.alloc(0);
+      yield Buffer.from(String(hasRun));
+    }
+    const response = await send('p1', { body: ReadableStream.from(chunks()) });
+    assert.deepEqual(await settled(response.json()), ['true', true]);
   });
 });

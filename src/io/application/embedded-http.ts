@@ -8,11 +8,12 @@ import {
   type ResetCode,
   type ResponseReceiver,
 } from '../../http/index.ts';
-import { closeUnread, EmbeddedBody } from '../../module/web/embedded-body.ts';
+import { closeUnread, EmbeddedBody, type Pace } from '../../module/web/embedded-body.ts';
 import type { UnscopedRequest } from '../../module/web/http-session-scope.ts';
 import { StreamedBody } from '../../module/web/streamed-body.ts';
 import type { EmbeddedHttpResponse, EmbeddedWebSocket } from '../../module/interface.ts';
 import { kindOpenedBy } from '../../http-proxy/long-connection.ts';
+import type { BodyPacer } from './body-pacer.ts';
 import { acceptingFields, webSocketKey, WebSocketTunnel } from './embedded-web-socket.ts';
 
 const { STATUS_CODES, validateHeaderName, validateHeaderValue } =
@@ -70,6 +71,9 @@ export class EmbeddedExchange implements RequestReceiver {
   readonly #response: ResponseReceiver;
   readonly #events: EmbeddedExchangeEvents;
   readonly #body: EmbeddedBody;
+  readonly #pacer: BodyPacer;
+  /** The pace of the response body. */
+  readonly #pace: Pace;
   readonly #abort = new AbortController();
   #state: 'waiting' | 'answering' | 'done' = 'waiting';
   /** The open WebSocket, if the module has accepted one. */
@@ -88,15 +92,21 @@ export class EmbeddedExchange implements RequestReceiver {
     response: ResponseReceiver,
     handler: HttpHandler | undefined,
     events: EmbeddedExchangeEvents,
+    pacer: BodyPacer,
   ) {
     this.#request = request;
     this.#response = response;
     this.#events = events;
-    this.#body = new EmbeddedBody({
-      pause: () => response.pause(),
-      resume: () => response.resume(),
-      wanted: () => this.#continueRequest(),
-    });
+    this.#pacer = pacer;
+    this.#pace = pacer.forProducer();
+    this.#body = new EmbeddedBody(
+      {
+        pause: () => response.pause(),
+        resume: () => response.resume(),
+        wanted: () => this.#continueRequest(),
+      },
+      pacer.forReader(),
+    );
     // An upgrade request has no body. Bytes follow only after a 101.
     if (request.framing.kind === 'tunnel') this.#body.end();
     // The handler runs in a microtask, because the caller must hold this object before the response begins.
@@ -199,11 +209,8 @@ export class EmbeddedExchange implements RequestReceiver {
     this.#isEventStream = kindOpenedBy(framed, this.#request.method) === 'events';
     this.#response.head(framed);
     if (this.#mustLeave) this.leave();
-    for await (const chunk of chunksOf(body)) {
-      if (!(await this.#send(chunk))) {
-        return;
-      }
-    }
+    if (isWhole(body)) await this.#send(typeof body === 'object' ? body : Buffer.from(body ?? ''));
+    else await this.#stream(body);
     this.#end();
   }
 
@@ -218,10 +225,15 @@ export class EmbeddedExchange implements RequestReceiver {
     this.#state = 'answering';
     const framing = { kind: 'tunnel' } as const;
     // The tunnel must exist first, because sending the 101 releases any bytes that the client has sent early.
-    const tunnel = (this.#tunnel = new WebSocketTunnel(key, this.#response, {
-      ...this.#events,
-      ended: () => this.#finish(new Error('The WebSocket has closed')),
-    }));
+    const tunnel = (this.#tunnel = new WebSocketTunnel(
+      key,
+      this.#response,
+      {
+        ...this.#events,
+        ended: () => this.#finish(new Error('The WebSocket has closed')),
+      },
+      this.#pacer.forReader(),
+    ));
     this.#response.head({ status: 101, reason: 'Switching Protocols', headers, framing });
     this.#events.socketOpened(tunnel.socket);
     tunnel.guard(() => opened(tunnel.socket));
@@ -240,21 +252,30 @@ export class EmbeddedExchange implements RequestReceiver {
     this.#end();
   }
 
-  /** Writes a chunk with backpressure. Returns false if the exchange has ended meanwhile. */
-  async #send(chunk: Uint8Array): Promise<boolean> {
+  /** A body waits for its next share only after a chunk, so that no event is delayed once the module has produced it. */
+  async #stream(body: AsyncIterable<Uint8Array>): Promise<void> {
+    // This begins the body's share, which must include the time for its first chunk.
+    await this.#pace();
+    for await (const chunk of body) {
+      await this.#send(chunk);
+      if (!this.#isDone()) await this.#pace();
+      if (this.#isDone()) return;
+    }
+  }
+
+  /** Writes a chunk with backpressure, unless the exchange ends meanwhile. */
+  async #send(chunk: Uint8Array): Promise<void> {
     for (let start = 0; start < chunk.length; start += pieceBytes) {
+      if (start > 0) await this.#pace();
       while (this.#isPaused && !this.#isDone()) {
         await new Promise<void>((resolve) => {
           this.#continue = resolve;
         });
       }
-      if (this.#isDone()) {
-        return false;
-      }
+      if (this.#isDone()) return;
       // The bytes are written later, when the module may have reused its buffer.
       this.#response.data(Buffer.from(chunk.subarray(start, start + pieceBytes)));
     }
-    return !this.#isDone();
   }
 
   #end(): void {
@@ -379,18 +400,13 @@ function headerBlock(headers: HeaderList = [], own: HeaderList = []): HeaderBloc
 }
 
 function framingOf(body: EmbeddedHttpResponse['body']): BodyFraming {
-  if (body === undefined || typeof body === 'string' || body instanceof Uint8Array) {
+  if (isWhole(body)) {
     return { kind: 'length', bytes: Buffer.byteLength(body ?? '') };
   }
   const bytes = body instanceof StreamedBody ? body.bytes : undefined;
   return bytes === undefined ? { kind: 'chunked' } : { kind: 'length', bytes };
 }
 
-function chunksOf(
-  body: EmbeddedHttpResponse['body'],
-): AsyncIterable<Uint8Array> | readonly Uint8Array[] {
-  if (body === undefined || typeof body === 'string') {
-    return [Buffer.from(body ?? '')];
-  }
-  return body instanceof Uint8Array ? [body] : body;
+function isWhole(body: EmbeddedHttpResponse['body']): body is string | Uint8Array | undefined {
+  return body === undefined || typeof body === 'string' || body instanceof Uint8Array;
 }

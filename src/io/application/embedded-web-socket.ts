@@ -7,6 +7,7 @@ import type { Field } from '../../module/messages/content.ts';
 import type { RequestHead, ResponseReceiver } from '../../http/index.ts';
 import type { EmbeddedWebSocket } from '../../module/interface.ts';
 import { applicationLimits } from '../../module/limits.ts';
+import type { Pace } from '../../module/web/embedded-body.ts';
 
 export interface WebSocketEvents {
   /** Reports that a listener of the module has thrown or rejected. */
@@ -21,6 +22,9 @@ export interface WebSocketEvents {
 /** Service Restart, which invites the client to reconnect (IANA close code registry). */
 const serviceRestart = 1012;
 const internalError = 1011;
+
+/** The client's bytes are parsed in pieces of this size, because `ws` delivers all messages of a piece without a pause. */
+const pieceBytes = 1_024;
 
 const serverOptions = {
   noServer: true,
@@ -64,10 +68,16 @@ export class WebSocketTunnel {
   /** Whether the exchange needs no reset, because the client has reset it or this side has ended it. */
   #isSettled = false;
 
-  constructor(key: string, response: ResponseReceiver, events: WebSocketEvents) {
+  constructor(key: string, response: ResponseReceiver, events: WebSocketEvents, pace: Pace) {
     this.#events = events;
     this.#stream = this.#streamTo(response);
     const webSocket = (this.#webSocket = upgraded(key, this.#stream));
+    this.#stream.on('data', () => {
+      const nextShare = pace();
+      if (nextShare === undefined) return;
+      webSocket.pause();
+      void nextShare.then(() => webSocket.resume());
+    });
     webSocket.on('error', ({ code }: NodeJS.ErrnoException) => {
       const isLimit = code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';
       events.count(isLimit ? 'websocket-message-limit' : 'websocket-protocol');
@@ -124,7 +134,11 @@ export class WebSocketTunnel {
   /** Takes bytes from the client. Returns false if the caller should pause. */
   data(chunk: Uint8Array): boolean {
     // The chunk's memory is only lent for this call.
-    return this.#stream.destroyed || this.#stream.push(Buffer.from(chunk));
+    const bytes = Buffer.from(chunk);
+    let hasRoom = true;
+    for (let start = 0; start < bytes.length && !this.#stream.destroyed; start += pieceBytes)
+      hasRoom = this.#stream.push(bytes.subarray(start, start + pieceBytes));
+    return hasRoom;
   }
 
   end(): void {

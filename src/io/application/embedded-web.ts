@@ -12,6 +12,7 @@ import { HttpSessionScope } from '../../module/web/http-session-scope.ts';
 import { plainResponse } from '../../module/web/plain-response.ts';
 import { SessionSockets } from '../../module/web/session-sockets.ts';
 import { lastingKey, type Envelope } from '../../routing/envelope.ts';
+import type { BodyPacer } from './body-pacer.ts';
 import {
   EmbeddedExchange,
   type EmbeddedExchangeEvents,
@@ -26,6 +27,7 @@ export interface EmbeddedWebOptions extends Clock {
   readonly application: () => EmbeddedApplication | undefined;
   readonly calls: () => EmbeddedCalls | undefined;
   readonly errors: ModuleErrorLog;
+  readonly pacer: BodyPacer;
   readonly count: (reason: string) => void;
 }
 
@@ -51,7 +53,7 @@ export class EmbeddedWeb {
   }
 
   serve(request: RequestHead, envelope: HttpEnvelope, response: ResponseReceiver): RequestReceiver {
-    const { count, errors, now } = this.#options;
+    const { count, errors, now, pacer } = this.#options;
     const scope = this.#scopeOf(envelope);
     const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
     const spare = isCrowded ? this.#spareExchanges.reserve(senderOf(request)) : undefined;
@@ -72,7 +74,13 @@ export class EmbeddedWeb {
       isCrowded && spare === undefined
         ? this.#rejection()
         : this.#handlerOf(request, scope, events);
-    const exchange: EmbeddedExchange = new EmbeddedExchange(request, response, handler, events);
+    const exchange: EmbeddedExchange = new EmbeddedExchange(
+      request,
+      response,
+      handler,
+      events,
+      pacer,
+    );
     this.#exchanges.set(exchange, scope);
     return exchange;
   }

@@ -15,6 +15,7 @@ import { MemoryListener } from '../../http-proxy/exchange/memory-listener.ts';
 import type { ExchangeContext } from '../../http-proxy/exchange/ports.ts';
 import { Alarms } from '../../module/alarms/alarms.ts';
 import { InternalRequests } from '../../module/web/internal-requests.ts';
+import { BodyPacer } from './body-pacer.ts';
 import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
 import { loadModule } from './load-module.ts';
 import { EmbeddedSip } from '../../module/embedded-sip.ts';
@@ -49,6 +50,8 @@ export interface EmbeddedApplicationHostOptions {
   readonly clock: { now(): number };
   /** Schedules a callback on `clock`, and returns a function that cancels it. */
   readonly schedule: Clock['schedule'];
+  /** The default suits a virtual clock, which advances by 1 ms with each turn. */
+  readonly pacer?: BodyPacer;
   /** Returns Unix time in ms. The default is `Date.now`. */
   readonly unixMs?: () => number;
   /** Returns a unique token for a tag, a branch or a Call-ID. The default is 64 random bits. */
@@ -97,9 +100,17 @@ export class EmbeddedApplicationHost implements Application {
     const count = (reason: string): void => counters.count('application_http', reason);
     const application = (): EmbeddedApplication | undefined => this.#application;
     const errors = new ModuleErrorLog((line) => options.log('error', line), counters, clock.now);
+    const { pacer = new BodyPacer(clock.now, (next) => schedule(clock.now() + 1, next)) } = options;
     this.#options = options;
     this.#errors = errors;
-    this.#web = new EmbeddedWeb({ ...clock, application, calls: () => this.#calls, errors, count });
+    this.#web = new EmbeddedWeb({
+      ...clock,
+      application,
+      calls: () => this.#calls,
+      errors,
+      count,
+      pacer,
+    });
     this.#listener = new MemoryListener(options.http, clock);
     this.#internalRequests = new InternalRequests({
       ...clock,
@@ -107,6 +118,7 @@ export class EmbeddedApplicationHost implements Application {
       pool,
       store: options.sessions,
       count,
+      pacer,
     });
     this.#alarms = new Alarms({
       ...clock,

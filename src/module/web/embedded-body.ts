@@ -1,6 +1,17 @@
 import type { EmbeddedHttpResponse } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 
+/**
+ * Accounts for one chunk of a body. If it returns a promise, the body has used its share of the event loop and must wait
+ * for that promise. `io/application/body-pacer.ts` has the rule.
+ */
+export type Pace = () => Promise<void> | undefined;
+
+export interface Paces {
+  forProducer(): Pace;
+  forReader(): Pace;
+}
+
 /** The flow control of the connection that supplies a request body. */
 export interface BodySource {
   pause(): void;
@@ -17,6 +28,7 @@ export class EmbeddedBody implements AsyncIterable<Uint8Array> {
   /** Whether a read after the response gets the rest of the body or an error. An `http` handler sees the body end instead. */
   isStrict = false;
   readonly #source: BodySource;
+  readonly #pace: Pace;
   readonly #chunks: Uint8Array[] = [];
   #bytesWaiting = 0;
   #isPaused = false;
@@ -25,7 +37,8 @@ export class EmbeddedBody implements AsyncIterable<Uint8Array> {
   #failure: Error | undefined;
   #wakeReader: (() => void) | undefined;
 
-  constructor(source: BodySource) {
+  constructor(source: BodySource, pace: Pace) {
+    this.#pace = pace;
     this.#source = source;
   }
 
@@ -109,6 +122,7 @@ export class EmbeddedBody implements AsyncIterable<Uint8Array> {
       if (isHalfEmpty) {
         this.#resumeSource();
       }
+      await this.#pace();
       return { done: false, value: chunk };
     }
     if (this.#failure !== undefined) {

@@ -7,6 +7,7 @@ import type { SessionStore } from '../../replication/store.ts';
 import { isKeyDigest } from '../../ring/index.ts';
 import type { InternalRequestInit, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
+import type { Pace, Paces } from './embedded-body.ts';
 import { InternalResponse } from './internal-response.ts';
 import { RequestPacer } from './request-pacer.ts';
 
@@ -20,6 +21,7 @@ export interface InternalRequestsOptions extends Clock {
   readonly pool: string;
   readonly store: SessionStore;
   readonly count: (reason: string) => void;
+  readonly pacer: Paces;
 }
 
 /** A module may pass a client's request on, whose headers about its connection, framing and compression then no longer apply. */
@@ -112,10 +114,12 @@ export class InternalRequests {
     const { internalBodyBytesMax } = applicationLimits;
     const chunks: Uint8Array[] = [];
     let bytes = 0;
-    const write = (chunk: Uint8Array): void => {
-      chunks.push(chunk);
+    const pace = this.#options.pacer.forProducer();
+    const write = (chunk: Uint8Array): ReturnType<Pace> => {
+      // The limit does not bound the number of empty chunks.
+      if (chunk.length !== 0) chunks.push(chunk);
       bytes += chunk.length;
-      if (bytes <= internalBodyBytesMax) return;
+      if (bytes <= internalBodyBytesMax) return pace();
       this.#options.count('internal-body-limit');
       throw new RangeError(
         `The body for context.fetch exceeds ${internalBodyBytesMax} bytes; split it into several requests`,

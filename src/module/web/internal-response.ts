@@ -2,9 +2,11 @@ import type { Clock } from '../../base/clock.ts';
 import { Timer } from '../../base/timer.ts';
 import type { MemoryConnection, Page, Visit } from '../../http-proxy/exchange/memory-listener.ts';
 import { applicationLimits } from '../limits.ts';
+import type { Paces } from './embedded-body.ts';
 
 interface ResponseTools extends Clock {
   readonly count: (reason: string) => void;
+  readonly pacer: Paces;
 }
 
 /** A `Response` with one of these statuses must have no body. */
@@ -22,8 +24,6 @@ export class InternalResponse {
   #body: ReadableStreamDefaultController<Uint8Array> | undefined;
   #stream: ReadableStream<Uint8Array> | undefined;
   #isFull = false;
-  /** The number of chunks since the response last gave way. A local one would otherwise never end its turn of the event loop. */
-  #chunkCount = 0;
 
   constructor(
     request: Request,
@@ -59,39 +59,35 @@ export class InternalResponse {
     );
   }
 
+  /** The buffer is a stream of its own, because a stream cannot delay the reads of the chunks that it holds. */
   #openBody(): ReadableStream<Uint8Array> {
-    return new ReadableStream<Uint8Array>(
-      {
-        start: (body) => void (this.#body = body),
-        pull: () => this.#setFull(false),
-        cancel: (reason) => this.#fail(reason),
-      },
+    const buffer = new ReadableStream<Uint8Array>(
+      { start: (body) => void (this.#body = body), pull: () => this.#setFull(false) },
       { highWaterMark: applicationLimits.httpBodyPauseBytes, size: ({ length }) => length },
+    ).getReader();
+    const pace = this.#tools.pacer.forReader();
+    const pull = async (body: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      await pace();
+      const read = await buffer.read();
+      if (read.done) body.close();
+      else body.enqueue(read.value);
+    };
+    return new ReadableStream(
+      { pull, cancel: (reason) => this.#fail(reason) },
+      { highWaterMark: 0 },
     );
   }
 
   #data(chunk: Buffer): void {
     this.#body?.enqueue(chunk);
     this.#setFull((this.#body?.desiredSize ?? 0) < 0);
-    if (++this.#chunkCount !== applicationLimits.startsPerTurn) return;
-    this.#controlFlow();
-    this.#tools.schedule(this.#tools.now(), () => {
-      this.#chunkCount = 0;
-      this.#controlFlow();
-    });
   }
 
   #setFull(isFull: boolean): void {
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
     if (isFull) this.#awaitRead();
-    this.#controlFlow();
-  }
-
-  #controlFlow(): void {
-    this.#connection.pauseResponse(
-      this.#isFull || this.#chunkCount >= applicationLimits.startsPerTurn,
-    );
+    this.#connection.pauseResponse(isFull);
   }
 
   #awaitRead(): void {

@@ -43,6 +43,27 @@ async function open(webSocket: (it: EmbeddedWebSocket) => void, version = '13'):
 const frames = { text: '81810000000061', binary: '828100000000ff', close: '88820000000003f4' };
 
 describe('a WebSocket of a module', () => {
+  it('spreads a burst of messages over several turns, and delivers all before the close', async () => {
+    let count = 0;
+    let countAtClose: number | undefined;
+    const { bench, sender, exchange } = await open((socket) => {
+      socket.onMessage(() => {
+        // Each KiB of these messages takes more than a share.
+        if (++count % 100 === 0) bench.time.work(applicationLimits.bodyShareMs);
+      });
+      socket.onClose(() => void (countAtClose = count));
+    });
+    await exchange(frames.text.repeat(1_000) + frames.close);
+    sender.end([]);
+    await exchange();
+    assert.ok(count < 500, `${count} messages`);
+    for (let turn = 0; turn < 20; turn++) {
+      bench.time.advance(1);
+      await exchange();
+    }
+    assert.equal(countAtClose, 1_000);
+  });
+
   it('carries text and bytes, and closes with 1012 when its session moves', async () => {
     const codes: number[] = [];
     const { bench, client, sender, exchange } = await open((socket) => {
