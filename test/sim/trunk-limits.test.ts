@@ -615,7 +615,7 @@ describe("incoming calls to the country's emergency numbers", () => {
       ...{ publicSpread: 'random', serverSpread: 'fixed' },
       config: { ...moduleConfig(), sip: { country: 'DE' }, trunks },
       host: hostModule(
-        () => ({ sip: (request) => void request.respond({ status: 200 }) }),
+        () => ({ sip: (request) => request.respond({ status: 200 }) }),
         () => undefined,
       ),
     });

@@ -13,7 +13,7 @@ let current: BodyPacer | undefined;
 export function paceFailedWrites(pacer: BodyPacer): void {
   if (current === undefined) {
     const { prototype } = WritableStreamDefaultWriter;
-    const { write } = prototype;
+    const write = Reflect.get(prototype, 'write');
     prototype.write = function (chunk: unknown): Promise<void> {
       return write.call(this, chunk).catch(rejectLater);
     };

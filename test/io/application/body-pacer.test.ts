@@ -170,7 +170,7 @@ describe('a module that works on each chunk', () => {
         for (let count = 0; count < 10; count++) receiver.reader!.data(Buffer.from('x'));
         receiver.answered(page);
       };
-      return { begin } as MemoryConnection;
+      return { begin } as unknown as MemoryConnection;
     });
     void read(site, (await internal.start(Infinity)).body!);
     await assertPaced(site);

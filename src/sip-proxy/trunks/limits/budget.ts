@@ -10,6 +10,12 @@ interface Start {
   readonly atMs: number;
 }
 
+/** The rate, and the places that no call occupies or has reserved. Each is Infinity without a limit. */
+export interface Room {
+  readonly callsPerSecond: number;
+  readonly free: number;
+}
+
 /**
  * Decides on the new calls in one direction of a trunk.
  *
@@ -46,10 +52,9 @@ export class CallBudget {
     return this.#reserved.size;
   }
 
-  /** @param room the rate, and the places that no call occupies or has reserved. Each is Infinity without a limit. */
   decide(
     { call, hasWaited }: { readonly call: string; readonly hasWaited: boolean },
-    room: { readonly callsPerSecond: number; readonly free: number },
+    room: Room,
     nowMs: number,
   ): TrunkVerdict {
     this.#expire(nowMs);
