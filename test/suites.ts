@@ -64,6 +64,8 @@ const beforeRelease = [
   'e2e/alarms',
   // `sim/session-handover` drains a module, and `cli/module-check/` and `cli/reload` run the same commands.
   'e2e/containers/module-deployment',
+  // `sim/own-sessions/modules` takes a call and a cookie session across a change of the cluster protocol level.
+  'e2e/module-upgrade',
   // `chaos/chaos` checks web sessions while peers join and leave, and `e2e/http-pools-browser` still runs Chromium.
   'e2e/http-browser',
   // `chaos/single-faults` kills a peer during calls, and `docs/first-steps` and `e2e/processes` still kill real ones.
