@@ -907,6 +907,17 @@ scenario('room', async (rig) => {
   await rig.hangUp(calls);
 });
 
+scenario('own-session', async (rig) => {
+  const browsers = Array.from({ length: several }, () => rig.browser());
+  const home = await rig.browser().visit('/own/board', '?room=board');
+  for (const browser of browsers) await browser.visit('/login', '?room=board');
+  for (const [at, browser] of browsers.entries()) await browser.visit(`/own/${at}`);
+  rig.killPeer(rig.servers.find(({ name }) => name === home)!.peer!);
+  await rig.pass(2 * spreadMs);
+  for (const [at, browser] of browsers.entries())
+    await browser.visit(`/own/${at}`, '?jsessionid=board');
+}).without(...sipOnly, { instances: 'sidecar' }, { instances: 'remote' });
+
 scenario('room-alarm', async (rig) => {
   const members = await openRooms(rig, several);
   const homes: (string | undefined)[] = [];

@@ -132,9 +132,10 @@ function* sipLines(evidence: Evidence): Iterable<string> {
 function* httpLines({ plan, journal, records, browserHost }: Evidence): Iterable<string> {
   const lines = records.filter(({ type }) => type === 'http');
   const common = { method: 'GET', client: browserHost, pool: plan.pool };
+  const loggedPathOf = (page: string): string => plan.webPrefix + page.split('?')[0]!;
   for (const [path, { status }] of journal.pages) {
     const { instance } = journal.webRequests.find(({ target }) => target === path) ?? {};
-    const found = lines.filter((line) => line['path'] === plan.webPrefix + path);
+    const found = lines.filter((line) => line['path'] === loggedPathOf(path));
     yield* compare(`the access log line of ${path}`, found, {
       ...common,
       status,
@@ -153,9 +154,8 @@ function* httpLines({ plan, journal, records, browserHost }: Evidence): Iterable
       client: '127.0.0.1',
       status: 200,
     });
-  const logged = lines.filter(
-    ({ path }) => !isInternal(path) && !journal.pages.has(String(path).replace(plan.webPrefix, '')),
-  );
+  const pagePaths = new Set<unknown>([...journal.pages.keys()].map(loggedPathOf));
+  const logged = lines.filter(({ path }) => !isInternal(path) && !pagePaths.has(path));
   for (const line of logged)
     yield* compare('the access log line of a WebSocket', [line], { ...common, status: 101 });
   const instances = [logged.map((it) => it['instance']), opened.map((it) => it.instance)];

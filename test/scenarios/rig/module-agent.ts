@@ -165,7 +165,10 @@ export class ModuleAgent implements Agent {
     return dialog;
   }
 
-  /** The page `/close-later/ROOM` sets an alarm, whose request to the room's session closes the WebSockets there. */
+  /**
+   * The page `/close-later/ROOM` sets an alarm, whose request to the room's session closes the WebSockets there.
+   * The page `/own/NAME` responds with 409 if its session has had another name.
+   */
   #serveWeb(request: embedded.EmbeddedHttpRequest): embedded.EmbeddedHttpResponse {
     const { instance } = this.#context!;
     const { target, isInternal } = request;
@@ -174,6 +177,10 @@ export class ModuleAgent implements Agent {
     if (page === 'close-later') request.session.setAlarm(room!, Date.now() + closeLaterMs);
     if (isInternal) for (const socket of request.session.webSockets) socket.close(1012);
     const headers = pageHeaders(instance, target);
+    if (page === 'own') {
+      if ((request.session.get('owner') ?? room) !== room) return { status: 409, headers };
+      request.session.set('owner', room);
+    }
     if (!request.isWebSocket) return { status: 200, headers };
     return { status: 101, headers, webSocket: () => undefined };
   }

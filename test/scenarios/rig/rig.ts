@@ -59,7 +59,7 @@ export interface Binding extends Target {
 /** A browser with a cookie jar. */
 export interface Browser {
   /** Requests a page below a path, expects 200, and returns the instance that served it. */
-  visit(path: string): Promise<string | undefined>;
+  visit(path: string, query?: string): Promise<string | undefined>;
 }
 
 /** Gives scenarios the parties of a deployment and the actions that they can take, and keeps their journal. */
@@ -311,8 +311,8 @@ export class Rig {
 
   browser(): Browser {
     const cookies = new Map<string, string>();
-    const visit: Browser['visit'] = async (below) => {
-      const path = `${below}/${++this.#pageCount}`;
+    const visit: Browser['visit'] = async (below, query = '') => {
+      const path = `${below}/${++this.#pageCount}${query}`;
       const cookie = cookies.size === 0 ? {} : { Cookie: [...cookies.values()].join('; ') };
       const { webPrefix } = this.plan;
       const body = webPrefix === '' ? '' : JSON.stringify({ prompt: path });
