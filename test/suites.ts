@@ -24,6 +24,7 @@ const longComputations = [
   'scenarios/{scenarios,suite}',
   'sip/{scanner-build,torture-mutations}',
   'sim/{gossip,overload}/*',
+  'sim/{crashing-sessions,full-instances}',
   'sim/{bans,broken,call-probes,call-records,differing-views,failover,held-keys,http-overload,http-pools,instances}',
   'sim/{key-schemes,long-ringing,matrix,media-calls,media-engines,notices,overview,paths,polled-rooms,pool-histories,random}',
   'sim/{restart,rooms,sessions,shared-state,silent-home,site-hops,site-status,slow-links,suspicion,trunk-accounts,trunk-limits}',

@@ -177,3 +177,39 @@ tests:
             value: 1
           - labels: '{alertname="SailringProblem", severity="ticket", subject="b"}'
             value: 1
+
+  - name: one instance is full, one is nearly full, and a draining one holds many replicas
+    interval: 1m
+    input_series:
+      - series: 'sailring_sessions_fill_ratio{job="sailring", instance="a", limit="sessions"}'
+        values: 1x30
+      - series: 'sailring_sessions_fill_ratio{job="sailring", instance="b", limit="sessions"}'
+        values: 0.1x30
+      - series: 'sailring_sessions_fill_ratio{job="sailring", instance="b", limit="characters"}'
+        values: 0.9x30
+      - series: 'sailring_sessions_fill_ratio{job="sailring", instance="c", limit="sessions"}'
+        values: 0.9x30
+      - series: 'sailring_draining{job="sailring", instance="a"}'
+        values: 0x30
+      - series: 'sailring_draining{job="sailring", instance="b"}'
+        values: 0x30
+      - series: 'sailring_draining{job="sailring", instance="c"}'
+        values: 1x30
+      - series: 'sailring_sessions_total{job="sailring", instance="a", reason="full"}'
+        values: 0+5x30
+      - series: 'sailring_sessions_total{job="sailring", instance="b", reason="unclaimed"}'
+        values: 0+5x30
+      - series: 'sailring_sessions_stranded{job="sailring", instance="b"}'
+        values: 7x30
+    promql_expr_test:
+      - expr: count by (alertname, instance, limit) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{alertname="SailringSessionsNearLimit", instance="a", limit="sessions"}'
+            value: 1
+          - labels: '{alertname="SailringSessionsNearLimit", instance="b", limit="characters"}'
+            value: 1
+          - labels: '{alertname="SailringSessionsRejected", instance="a"}'
+            value: 1
+          - labels: '{alertname="SailringSessionsStranded", instance="b"}'
+            value: 1

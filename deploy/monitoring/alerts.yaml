@@ -121,6 +121,34 @@ groups:
             Run "sailring status" on this peer to list them. Typical causes are an unresponsive backend, unusable TLS
             files, an unreachable etcd, or rules that differ from those of the cluster.
 
+      - alert: SailringSessionsNearLimit
+        expr: sailring_sessions_fill_ratio >= 0.8 and ignoring (limit) sailring_draining == 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}'
+          description: >-
+            At the limit it stores new sessions only for calls. Add instances, or store less and delete the values that
+            are no longer needed.
+
+      - alert: SailringSessionsRejected
+        expr: rate(sailring_sessions_total{reason=~"full|characters-full"}[5m]) > 0
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.instance }} is full and rejects writes to sessions'
+          description: >-
+            New visitors and registrations fail, or their proxyKeep values are not stored. Run "sailring status" to see
+            the limit. Add instances, or store less.
+
+      - alert: SailringSessionsStranded
+        expr: sailring_sessions_stranded > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'No other instance has room for {{ $value }} sessions of {{ $labels.instance }}'
+          description: >-
+            A crash can lose these sessions, and a drain cannot move them. Add an instance, or enable one that is drained.
+
       - alert: SailringKeysSplit
         expr: max by (job, served_by) (sailring_split_keys) > 0
         for: 1m

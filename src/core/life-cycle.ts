@@ -63,6 +63,8 @@ export interface LifeCycleOptions {
   readonly handoverObstacle: () => string | undefined;
   /** Called periodically to move a module's sessions to their replicas. Returns whether any is still to be moved. */
   readonly handOverSessions?: (stage: DrainStage) => boolean;
+  /** Returns the number of sessions that would be lost with this instance, because the others have no room for them. */
+  readonly strandedSessions?: () => number;
   /** Publishes a new status of the instance to the cluster. */
   readonly announce: (status: InstanceStatus) => void;
   readonly clock: Clock;
@@ -357,6 +359,11 @@ export class LifeCycle {
       const isCut = (calls > 0 && !hasOtherWorker()) || exchanges() > 0;
       const message = `drain timed out after ${config.drainTimeoutMs / 1_000} s with ${calls} calls and ${exchanges()} HTTP requests still active; raise drainTimeoutMs to wait longer`;
       if (isCut) log.warn(this.progress() ?? {}, message);
+      if (this.#stranded > 0)
+        log.warn(
+          { sessions: this.#stranded },
+          'the drain timed out, and sessions are lost because no other instance has room for them; add an instance before you stop another peer',
+        );
       drain.over.resolve();
     } else if (nowMs - drain.loggedAtMs >= lifeLimits.progressIntervalMs) {
       drain.loggedAtMs = nowMs;
@@ -369,9 +376,13 @@ export class LifeCycle {
    * sessions, because the peer does not see them end.
    */
   #retire(nowMs: number): void {
-    if (this.#retiredAtMs < Infinity || this.#isMovingSessions) return;
+    if (this.#retiredAtMs < Infinity || this.#isMovingSessions || this.#stranded > 0) return;
     this.#retiredAtMs = nowMs;
     this.#settle();
+  }
+
+  get #stranded(): number {
+    return this.#options.strandedSessions?.() ?? 0;
   }
 
   #settle(): void {
@@ -383,8 +394,9 @@ export class LifeCycle {
 
   #due(): InstanceStatus {
     const nowMs = this.#options.clock.now();
-    const graceMs =
-      this.#isMovingSessions && this.#status !== 'disabled' ? lifeLimits.lastHandoverMs : 0;
+    const movingMs = this.#isMovingSessions ? lifeLimits.lastHandoverMs : 0;
+    // The sessions of a disabled instance fail over, so those without a replica would begin again empty.
+    const graceMs = this.#status === 'disabled' ? 0 : this.#stranded > 0 ? Infinity : movingMs;
     if (this.#isEnding || Math.min(this.#disabledAtMs + graceMs, this.#retiredAtMs) <= nowMs)
       return 'disabled';
     if (this.#isDrained || this.#orders.status !== 'enabled') return 'draining';

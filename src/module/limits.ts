@@ -48,9 +48,7 @@ export const applicationLimits = {
    * some.
    */
   sequencesSkipped: 1_000,
-  /**
-   * A session without dialogs or timed values expires this long after its last use, or earlier if it is evicted for a new session.
-   */
+  /** A session without dialogs, alarms or timed values expires this long after its last use. */
   sessionIdleMs: 7_200_000,
   /**
    * If only calls have stored the values of a session, it expires this long after its last call instead, so that a later

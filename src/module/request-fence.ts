@@ -16,6 +16,8 @@ export class RequestFence {
   session: HeldSession | undefined;
   /** Whether a write through the request's own `Session` object was lost. */
   hasLostOwnWrite = false;
+  /** Whether such a write was rejected, because the instance is full. */
+  hasFoundNoRoom = false;
   /** Whether the request is a call that has begun to ring, which a move does not wait for. */
   hasRung = false;
   /** Whether the request is an open INVITE. Its answer may come after many moves, so each of its writes is watched. */

@@ -1,4 +1,4 @@
-import type { HeldSession } from '../replication/store.ts';
+import type { HeldSession, SessionUse } from '../replication/store.ts';
 
 /*
  * The values that a module stores in a session. The expiry time of a value is an entry of its own, so that peers of
@@ -24,14 +24,16 @@ export function writeValue(
   name: string,
   text: string | undefined,
   untilMs?: number,
+  use?: SessionUse,
 ): void {
   const before = held.get(valuePrefix + name);
-  held.set(valuePrefix + name, text);
+  held.set(valuePrefix + name, text, use);
   try {
     const isTimed = text !== undefined && untilMs !== undefined;
-    held.set(expiryPrefix + name, isTimed ? String(Math.ceil(untilMs)) : undefined);
+    held.set(expiryPrefix + name, isTimed ? String(Math.ceil(untilMs)) : undefined, use);
   } catch (error) {
-    held.set(valuePrefix + name, before);
+    // The former value may be larger, and must get back its room even at a full instance.
+    held.set(valuePrefix + name, before, 'dialog');
     throw error;
   }
 }

@@ -1,5 +1,10 @@
 import type { KeyDigest } from '../base/key-digest.ts';
-import type { HeldSession, SessionStore } from '../replication/store.ts';
+import {
+  InstanceFullError,
+  type HeldSession,
+  type SessionStore,
+  type SessionUse,
+} from '../replication/store.ts';
 import type { Alarms } from './alarms/alarms.ts';
 import type { Dialog, EmbeddedWebSocket, Session } from './interface.ts';
 import type { RequestFence } from './request-fence.ts';
@@ -15,12 +20,18 @@ export interface SessionParts {
   readonly unixMs: () => number;
 }
 
-/** The kind of request through which the module uses a session. */
-export type SessionUser = 'call' | 'other';
+/**
+ * The way in which the module has got a session: from a call, from the peer in an alarm or in `resumed`, from the HTTP
+ * request that issues the session's cookie, or from any other request.
+ */
+export type SessionUser = 'call' | 'peer' | 'new-cookie' | 'other';
+
+type Write = (held: HeldSession, use: SessionUse) => void;
 
 /** The part of `StoredDialogs` that a {@link SessionView} uses. */
 export interface SessionDialogs {
   liveDialogs(held: HeldSession): readonly Dialog[];
+  hasCall(session: Pick<HeldSession, 'key'>): boolean;
   outliveCalls(held: HeldSession): void;
   expiresAt(key: KeyDigest, untilMs: number): void;
   settle(key: KeyDigest): void;
@@ -71,10 +82,13 @@ export class SessionView implements Session {
     const text = value === undefined ? undefined : JSON.stringify(value);
     if (value !== undefined && text === undefined)
       throw new TypeError(`The session value "${name}" cannot be serialised as JSON`);
-    this.#change(text === undefined, (held) => {
-      writeValue(held, name, text, untilMs);
+    this.#change(text === undefined, (held, use) => {
+      writeValue(held, name, text, untilMs, use);
       if (untilMs !== undefined) this.#dialogs.expiresAt(this.key, untilMs);
-      if (this.#user === 'other') this.#dialogs.outliveCalls(held);
+      if (this.#user === 'other' || this.#user === 'new-cookie') this.#dialogs.outliveCalls(held);
+      // Such a value is meant to outlast the calls of its session.
+      if (this.#user === 'other' || (this.#user === 'call' && untilMs !== undefined))
+        this.#parts.store.claim(this.key);
     });
   }
 
@@ -89,7 +103,9 @@ export class SessionView implements Session {
       throw new TypeError(
         `Cannot set the alarm ${JSON.stringify(name)} to ${atUnixMs}; pass a name, and a Date or Unix milliseconds, as in setAlarm('reminder', Date.now() + 60_000)`,
       );
-    this.#change(atUnixMs === undefined, (held) => this.#parts.alarms.set(held, name, atUnixMs));
+    this.#change(atUnixMs === undefined, (held, use) =>
+      this.#parts.alarms.set(held, name, atUnixMs, use),
+    );
   }
 
   #readable(): HeldSession | undefined {
@@ -98,7 +114,7 @@ export class SessionView implements Session {
   }
 
   /** Applies a write, unless the session has left. */
-  #change(isDeletion: boolean, write: (held: HeldSession) => void): void {
+  #change(isDeletion: boolean, write: Write): void {
     const { store } = this.#parts;
     const apply = (): void => this.#apply(isDeletion, write);
     if (this.#fence !== undefined) this.#fence.write(this.key, apply);
@@ -106,16 +122,27 @@ export class SessionView implements Session {
     else apply();
   }
 
-  #apply(isDeletion: boolean, write: (held: HeldSession) => void): void {
+  #apply(isDeletion: boolean, write: Write): void {
     const { store } = this.#parts;
-    const held = isDeletion ? store.find(this.key) : store.open(this.key);
-    if (!isDeletion && held === undefined)
-      throw new RangeError('Cannot create a session: the limit on stored sessions was reached');
+    const use = this.#use();
+    const held = isDeletion ? store.find(this.key) : store.open(this.key, use);
     try {
-      if (held !== undefined) write(held);
+      if (held !== undefined) write(held, use);
+      else if (!isDeletion)
+        throw new InstanceFullError(
+          'Cannot create a session: this instance has reached its limit on the number or size of sessions; add instances or store less',
+        );
+    } catch (error) {
+      if (error instanceof InstanceFullError && this.#fence) this.#fence.hasFoundNoRoom = true;
+      throw error;
     } finally {
       this.#dialogs.settle(this.key);
     }
+  }
+
+  #use(): SessionUse {
+    if (this.#user === 'peer') return this.#dialogs.hasCall(this) ? 'call' : 'value';
+    return this.#user === 'other' ? 'value' : this.#user;
   }
 
   #expiryOf(name: string, lifeMs: number): number {

@@ -1,52 +1,94 @@
 import { sessionLimits } from './limits.ts';
 
-/** A session as {@link Capacity} sees it: the `Capacity` that counts it, and its size when it was last counted. */
-interface Counted {
+type Role = 'primary' | 'replica';
+
+/** The two limits of an instance: the number of its sessions, and their total size. */
+export type SessionLimit = 'sessions' | 'characters';
+
+/** What a session added to a {@link Capacity} when it was last counted. */
+export interface Counted {
+  readonly role: Role;
+  readonly characters: number;
+  readonly isUnclaimed: boolean;
+}
+
+interface Countable {
   readonly entries: { readonly characters: number };
-  capacity: Capacity | undefined;
-  characters: number;
+  readonly isUnclaimed: boolean;
+  counted: Counted | undefined;
 }
 
 /**
- * Limits the number and total size of sessions. The store has one `Capacity` for the sessions of which it is the
- * primary and one for replicas.
+ * The usage of one limit. It applies to the sessions for which the instance is the primary, and twice the limit applies to
+ * these and the replicas together. A promotion needs no memory, so it may take the primaries above the limit.
  */
+export class Budget {
+  readonly max: number;
+  readonly used: Record<Role, number> = { primary: 0, replica: 0 };
+  readonly #unclaimed: Record<Role, number> = { primary: 0, replica: 0 };
+  /**
+   * What the instance has written since it became full, less what it has freed. Promotions and replicas do not count, so
+   * they cannot use up a reserve.
+   */
+  #excess = 0;
+
+  constructor(max: number) {
+    this.max = max;
+  }
+
+  get total(): number {
+    return this.used.primary + this.used.replica;
+  }
+
+  /** The used share of the limit, without the sessions that would be dropped for new ones. */
+  get fill(): number {
+    const { primary, replica } = this.#unclaimed;
+    return Math.max(this.used.primary - primary, (this.total - primary - replica) / 2) / this.max;
+  }
+
+  get #room(): number {
+    return Math.min(this.max - this.used.primary, 2 * this.max - this.total);
+  }
+
+  /** @param reserve the share of the limit that may be written while the instance is full */
+  allows(amount: number, reserve: number): boolean {
+    return amount <= Math.max(this.#room, reserve * this.max - this.#excess);
+  }
+
+  add({ role, isUnclaimed }: Counted, amount: number): void {
+    this.used[role] += amount;
+    if (isUnclaimed) this.#unclaimed[role] += amount;
+  }
+
+  /** Must follow each change, with the amount that the instance has written or freed as the primary. */
+  settle(written: number): void {
+    this.#excess = Math.max(0, Math.min(this.#excess + written, -this.#room));
+  }
+}
+
+/** Counts the sessions and replicas of an instance against both limits. */
 export class Capacity {
-  #sessions = 0;
-  #characters = 0;
+  readonly sessions: Budget = new Budget(sessionLimits.sessionsMax);
+  readonly characters: Budget = new Budget(sessionLimits.charactersMax);
 
-  get size(): number {
-    return this.#sessions;
+  /** Counts a session after any change of its size or role. An undefined role stops counting it. */
+  count(record: Countable, role: Role | undefined): void {
+    const { counted: before, entries, isUnclaimed } = record;
+    const after = role && { role, characters: entries.characters, isUnclaimed };
+    record.counted = after;
+    recount(this.sessions, before, after, () => 1);
+    recount(this.characters, before, after, ({ characters }) => characters);
   }
+}
 
-  /** Returns whether another session of this size fits within the limits on number and total size. */
-  takes(characters: number): boolean {
-    return this.#sessions < sessionLimits.sessionsMax && this.fits(characters);
-  }
-
-  /** Returns whether the counted sessions may grow by this many characters. */
-  fits(characters: number): boolean {
-    return this.#characters + characters <= sessionLimits.charactersMax;
-  }
-
-  /** Starts counting a session against these limits, or updates its size after a change. */
-  count(record: Counted): void {
-    if (record.capacity !== this) {
-      record.capacity?.leave(record);
-      record.capacity = this;
-      this.#sessions++;
-    }
-    const { characters } = record.entries;
-    this.#characters += characters - record.characters;
-    record.characters = characters;
-  }
-
-  /** Stops counting a session against these limits. */
-  leave(record: Counted): void {
-    if (record.capacity !== this) return;
-    this.#sessions--;
-    this.#characters -= record.characters;
-    record.capacity = undefined;
-    record.characters = 0;
-  }
+function recount(
+  budget: Budget,
+  before: Counted | undefined,
+  after: Counted | undefined,
+  amountOf: (counted: Counted) => number,
+): void {
+  const { primary } = budget.used;
+  if (before !== undefined) budget.add(before, -amountOf(before));
+  if (after !== undefined) budget.add(after, amountOf(after));
+  budget.settle(before?.role === 'replica' ? 0 : budget.used.primary - primary);
 }

@@ -83,7 +83,8 @@ export class Entries {
     if (this.get(name) === undefined && this.#size >= entriesMax) {
       return `cannot add session entry "${name}": the session has the maximum of ${entriesMax} entries; remove some first`;
     }
-    return this.#characters + this.growth(name, text) > sessionCharactersMax
+    const growth = this.growth(name, text);
+    return growth > 0 && this.#characters + growth > sessionCharactersMax
       ? `cannot set session entry "${name}": the session would exceed ${sessionCharactersMax} characters; remove or shorten entries`
       : undefined;
   }

@@ -34,15 +34,33 @@ export const sessionLimits = {
    */
   homesMax: 8,
   /**
-   * The maximum number of sessions for which an instance is primary. At this limit the instance starts no new session.
-   * The same limit applies separately to the replicas that the instance stores; further replicas go to other instances.
+   * The number of sessions, and their total size in characters, at which their primary is full and starts no new one. It
+   * is also full once its sessions and replicas together reach twice a limit.
    */
   sessionsMax: 131_072,
-  /**
-   * The maximum total size, in characters, of the sessions for which an instance is primary. The same limit applies
-   * separately to the replicas that the instance stores.
-   */
   charactersMax: 134_217_728,
+  /**
+   * The shares of those limits up to which a full instance still accepts writes to existing sessions, then only the
+   * values of calls, and then only the dialogs of calls.
+   */
+  growthReserve: 1 / 16,
+  callReserve: 1 / 4,
+  dialogReserve: 1 / 2,
+  /**
+   * The multiples of those limits up to which an instance accepts further replicas, and then only those of calls and of a
+   * stopping instance. The first exceeds 2, so that the last sessions of an unevenly filled cluster get replicas too.
+   */
+  replicaFactor: 2.25,
+  urgentReplicaFactor: 3,
+  /** The time after a write of a call for which its session counts as having a call, although it may have no dialog yet. */
+  callWriteMs: 3_000,
+  /** The share of the sessions that may be dropped for room that is dropped at a time. */
+  droppedShare: 1 / 512,
+  /**
+   * The time after rejecting a replica for which an instance queries the others before it starts a session. A primary
+   * offers a rejected replica again every `retryMs`.
+   */
+  rejectedReplicaMs: 60_000,
   /**
    * The maximum number of tombstones (markers) of ended sessions. A tombstone keeps an instance that was unreachable
    * from reviving the session. At the limit, the oldest tombstone is discarded.
@@ -83,7 +101,7 @@ export const sessionLimits = {
   handlersMs: 3_000,
   /**
    * The interval at which a primary checks again for replicas that are not on their intended instances, and probes
-   * unresponsive or full instances.
+   * unresponsive instances.
    */
   retryMs: 1_000,
   /**
@@ -92,11 +110,21 @@ export const sessionLimits = {
    */
   promotionDelayMs: 1_000,
   /**
-   * A session whose primaries failed `deathsMax` times within `deathsMs` is ended instead of resumed, because it may be
-   * the cause of the failures.
+   * A session is suspected of crashing its peers after `crashesMax` of its primaries have failed, each within `crashesMs`
+   * of resuming it, or after one has failed within `trialMs` of resuming it.
    */
-  deathsMs: 60_000,
-  deathsMax: 3,
+  crashesMax: 3,
+  crashesMs: 60_000,
+  trialMs: 1_000,
+  /**
+   * The alarms and the `resumed` handler of a suspected session wait for between one and two times this delay. Each
+   * further crash multiplies it by the factor, up to the maximum.
+   */
+  postponedMs: 8_000,
+  postponedFactor: 6,
+  postponedMsMax: 43_200_000,
+  /** The further time for which they wait while no other instance can hold the session's replica. */
+  suspectAloneMs: 300_000,
   /** The number of sessions that are scanned without a pause, and the length of the pause between two batches. */
   batchSessions: 500,
   batchPauseMs: 5,

@@ -25,6 +25,17 @@ export function isSameProcess(one: Primary, other: Primary): boolean {
   return one.instance === other.instance && one.epoch === other.epoch;
 }
 
+/** The latest promotion of a session, from which `crash-guard.ts` judges the next one. */
+export interface Takeover {
+  /** The number of the session's primaries that have failed in a row. */
+  readonly crashes: number;
+  readonly atUnixMs: number;
+  /** The time after the promotion for which the module's code was postponed. */
+  readonly delayMs: number;
+  /** Whether the primary has yet to survive the start of that code. */
+  readonly isOnTrial: boolean;
+}
+
 /** The update that a primary sends to a replica for one session. The member names are part of the wire format. */
 export interface ReplicationItem {
   readonly key: KeyDigest;
@@ -34,8 +45,13 @@ export interface ReplicationItem {
   readonly homes: readonly string[];
   /** The instances that have replicas of the session, starting with the primary's failover target. */
   readonly copies: readonly string[];
-  /** The Unix times in ms at which primaries of the session recently failed. */
+  /** A peer of 0.7.0 needs this list, and ends the session if it has three entries. It is sent empty and not read. */
   readonly deaths: readonly number[];
+  readonly takeover?: Takeover;
+  /** Set while no request has come back with the cookie that the session has issued. */
+  readonly isUnclaimed?: true;
+  /** Set if the session has a call or its primary is stopping, so that a full receiver should store it too. */
+  readonly isUrgent?: true;
   /**
    * The logical time after which `entries` starts, or 0 for a full snapshot. A replica that is further behind needs a
    * snapshot.
@@ -90,7 +106,7 @@ export type ReplicationReply =
   | (PrimaryUpdate & { readonly result: 'kept' })
   /** The replica has missed changes and needs a full snapshot. */
   | { readonly result: 'whole' }
-  /** The receiver has no capacity for another replica. */
+  /** The receiver has no room for this new replica. It still takes the updates of those that it has. */
   | { readonly result: 'full' }
   /**
    * The sender is not the session's primary, because the primary `by` takes precedence. If `by` is the receiver itself,

@@ -1,5 +1,6 @@
 import type { Counters } from '../base/counters.ts';
 import type { KeyDigest } from '../base/key-digest.ts';
+import type { Log } from '../base/log.ts';
 import type { ReplicationItem, ReplicationReply } from './messages.ts';
 
 /** The state of another instance according to gossip and its link. */
@@ -22,6 +23,7 @@ export interface SessionPorts {
   readonly self: string;
   readonly epoch: number;
   readonly counters: Pick<Counters, 'count'>;
+  readonly log: Log<'info' | 'warn' | 'error'>;
   /**
    * Returns the instances that should hold replicas, starting with the failover target. These are the instances that
    * the session's next request would reach, now or after the instances in `without` have failed.

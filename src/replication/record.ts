@@ -2,8 +2,8 @@ import type { KeyDigest } from '../base/key-digest.ts';
 import { sessionLimits } from './limits.ts';
 import type { BlindWrites } from './blind-writes.ts';
 import { Entries, type EntryChange } from './entries.ts';
-import type { Primary, ReplicationItem } from './messages.ts';
-import type { Capacity } from './capacity.ts';
+import type { Primary, ReplicationItem, Takeover } from './messages.ts';
+import type { Counted } from './capacity.ts';
 import type { HeldSession } from './store.ts';
 
 /** The primary's view of one replica. */
@@ -16,10 +16,12 @@ export interface Replica {
   sent: number;
   /** The instruction to send to the replica with the next update: see {@link ReplicationItem.order}. */
   order: ReplicationItem['order'];
+  /** The kind of update for which the instance had no room. It is set until that instance has stored the replica. */
+  rejected: 'ordinary' | 'urgent' | undefined;
 }
 
 export function newReplica(epoch = 0): Replica {
-  return { epoch, acked: 0, sent: 0, order: undefined };
+  return { epoch, acked: 0, sent: 0, order: undefined, rejected: undefined };
 }
 
 /**
@@ -58,8 +60,15 @@ export class SessionRecord {
   holder: Primary;
   /** The instances that have served the session ({@link ReplicationItem.homes}), with the most recent one last. */
   homes: readonly string[] = [];
-  /** The Unix times in ms at which primaries of the session recently failed. */
-  deaths: readonly number[] = [];
+  takeover: Takeover | undefined;
+  /** On a new primary, whether the module's `resumed` handler and alarms are postponed. */
+  isPostponed = false;
+  /** Set while they only wait for the replication of the takeover. It ends that wait. */
+  resume: (() => void) | undefined;
+  /** See {@link ReplicationItem.isUnclaimed}. */
+  isUnclaimed = false;
+  /** On the primary, the time of the latest write of a call. */
+  callWriteMs = -Infinity;
   /** The application's handle on the session. It is set only while this instance is the primary. */
   held: HeldSession | undefined;
   /** On the primary, the time at which it was last confirmed to be the session's primary. */
@@ -93,16 +102,18 @@ export class SessionRecord {
   offeredUntilMs = 0;
   /** On a replica, the time since which the primary has been gone. */
   orphanedMs: number | undefined;
-  /**
-   * The {@link Capacity} against whose limits the session is counted, and the session's size when it was last counted.
-   */
-  capacity: Capacity | undefined;
-  characters = 0;
+  counted: Counted | undefined;
 
   constructor(key: KeyDigest, holder: Primary) {
     this.key = key;
     this.holder = holder;
     this.sureMs = -Infinity;
+  }
+
+  /** On the primary, whether any instance has had no room for a replica. */
+  get hasRejectedReplica(): boolean {
+    for (const { rejected } of this.copies.values()) if (rejected !== undefined) return true;
+    return false;
   }
 
   /** Adds to the list of instances that have served the session, and returns whether any of them was new. */
@@ -131,6 +142,7 @@ export class SessionRecord {
    */
   resetReplicas(): void {
     for (const [name, { epoch }] of this.copies) this.copies.set(name, newReplica(epoch));
+    this.placement = undefined;
   }
 }
 

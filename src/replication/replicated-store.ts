@@ -17,10 +17,19 @@ import { Departures } from './departures.ts';
 import type { EntryChange } from './entries.ts';
 import { RoleCheck } from './role-check.ts';
 import { newReplica, PrimarySession, SessionRecord } from './record.ts';
-import { Capacity } from './capacity.ts';
+import { Admission } from './admission.ts';
+import type { SessionLimit } from './capacity.ts';
+import { CrashGuard } from './crash-guard.ts';
 import { SessionScanner } from './session-scanner.ts';
 import { SessionHandover, type DrainStage } from './session-handover.ts';
-import type { HeldSession, SessionActivity, SessionOwner, SessionStore } from './store.ts';
+import {
+  InstanceFullError,
+  type HeldSession,
+  type SessionActivity,
+  type SessionOwner,
+  type SessionStore,
+  type SessionUse,
+} from './store.ts';
 import type { PrimaryQuery } from '../cluster/messages/index.ts';
 
 /*
@@ -39,7 +48,17 @@ import type { PrimaryQuery } from '../cluster/messages/index.ts';
  * the same winner, by term and then by name. The loser sends its entries to the winner, where the later change of each
  * entry wins, and becomes a replica. `role-check.ts` keeps a replaced primary from undoing its successor's changes.
  * An ended session leaves a tombstone, so that a returning instance cannot revive it.
+ *
+ * `admission.ts` bounds the memory, and `crash-guard.ts` protects the peers from a session whose code kills them.
  */
+
+/** How close an instance is to its limits. */
+export interface SessionRoom {
+  /** The used share of each limit. The instance is full at 1. */
+  readonly fill: Readonly<Record<SessionLimit, number>>;
+  /** The sessions that have no replica at any ready instance, because those instances have no room. */
+  readonly stranded: number;
+}
 
 /** The sessions of one instance: those for which it is the primary, and its replicas of other instances' sessions. */
 export class ReplicatedStore implements SessionStore {
@@ -47,8 +66,8 @@ export class ReplicatedStore implements SessionStore {
   readonly #records = new Map<KeyDigest, SessionRecord>();
   /** The records of ended sessions, oldest first. */
   readonly #tombstones = new Set<SessionRecord>();
-  readonly #held = new Capacity();
-  readonly #copied = new Capacity();
+  readonly #admission: Admission;
+  readonly #crashGuard: CrashGuard;
   readonly #scanner: SessionScanner;
   readonly #replicator: Replicator;
   readonly roles: RoleCheck;
@@ -58,6 +77,7 @@ export class ReplicatedStore implements SessionStore {
   #owner: SessionOwner | undefined;
   #activity: SessionActivity | undefined;
   #handover: SessionHandover | undefined;
+  #stage: DrainStage = 'none';
 
   constructor(ports: SessionPorts) {
     this.#ports = ports;
@@ -72,8 +92,21 @@ export class ReplicatedStore implements SessionStore {
       accepted: (record, instance) => {
         if (record.conflict?.instance === instance) this.#winConflict(record, record.conflict);
       },
+      isUrgent: ({ held, callWriteMs }) =>
+        held !== undefined &&
+        (this.#stage === 'ending' ||
+          ports.now() - callWriteMs < sessionLimits.callWriteMs ||
+          this.#owner?.hasCall(held) === true),
     });
     this.roles = new RoleCheck(ports, this.#replicator);
+    this.#crashGuard = new CrashGuard(ports, this.#replicator);
+    this.#admission = new Admission({
+      ports,
+      busyKeys: () => Array.from(this.#activity?.work() ?? [], ([key]) => key),
+      isInUse: ({ held }) => held !== undefined && this.#owner?.isInUse(held) === true,
+      claim: ({ key }) => this.claim(key),
+      drop: (record) => this.#drop(record),
+    });
   }
 
   /**
@@ -82,7 +115,19 @@ export class ReplicatedStore implements SessionStore {
    */
   get status(): { readonly held: number; readonly copies: number; readonly uncopied: number } {
     const uncopied = this.#replicator.uncopied + this.#scanner.left;
-    return { held: this.#held.size, copies: this.#copied.size, uncopied };
+    const { primary, replica } = this.#admission.capacity.sessions.used;
+    return { held: primary, copies: replica, uncopied };
+  }
+
+  get room(): SessionRoom {
+    const { sessions, characters } = this.#admission.capacity;
+    const fill = { sessions: sessions.fill, characters: characters.fill };
+    return { fill, stranded: this.#replicator.stranded };
+  }
+
+  /** Whether this instance has lately rejected a replica, so that a session which it does not know may still exist. */
+  get lacksReplicas(): boolean {
+    return this.#admission.lacksReplicas;
   }
 
   /** Whether the store has any record, including tombstones. */
@@ -116,6 +161,7 @@ export class ReplicatedStore implements SessionStore {
 
   /** Hands the next sessions over, and returns whether any is still to be moved. It must be called periodically. */
   handOver(stage: DrainStage): boolean {
+    this.#stage = stage;
     return this.#handover?.step(stage) === true;
   }
 
@@ -132,7 +178,7 @@ export class ReplicatedStore implements SessionStore {
     if (record === undefined || record.isOver) return undefined;
     if (this.find(key) === undefined)
       return this.#wayTo(record.holder) === 'searching' ? 'searching' : undefined;
-    if (this.#ports.now() < record.offeredUntilMs) return 'moving';
+    if (this.#ports.now() < record.offeredUntilMs || record.resume !== undefined) return 'moving';
     if (!isInDialog && this.#handover?.holdsBack(record) === true) return 'moving';
     return this.roles.isConfirmed(record, sinceMs) ? undefined : 'unconfirmed';
   }
@@ -200,12 +246,34 @@ export class ReplicatedStore implements SessionStore {
    * Opens a session with this instance as its primary. A local replica is promoted even if its primary is still alive,
    * because the request was routed here regardless.
    */
-  open(key: KeyDigest): HeldSession | undefined {
+  open(key: KeyDigest, use: SessionUse = 'value'): HeldSession | undefined {
+    // A ringing call writes without passing the gate, and the module must have resumed the session before that.
+    this.#records.get(key)?.resume?.();
     const record = this.#records.get(key);
-    if (record?.held !== undefined) return record.held;
-    const isElsewhere = record !== undefined && !record.isOver;
-    const taken = isElsewhere ? this.#promote(record) : undefined;
-    return taken ?? (isElsewhere && !record.isOver ? undefined : this.#begin(key, record));
+    if (record === undefined || record.isOver) return this.#begin(key, record, use);
+    return record.held ?? this.#promote(record);
+  }
+
+  claim(key: KeyDigest): void {
+    const record = this.#records.get(key);
+    if (record?.held === undefined) return;
+    this.#admission.keep(record);
+    if (!record.isUnclaimed) return;
+    record.isUnclaimed = false;
+    record.entries.tick(0);
+    this.#admission.count(record);
+    this.#replicator.changed(record);
+    // The claim counts as a write, so that the response waits for the replica.
+    this.#departures.nextWrite();
+  }
+
+  whenSafe(session: HeldSession, run: () => void): void {
+    const record = this.#recordOf(session);
+    if (record !== undefined) this.#crashGuard.whenSafe(record, run);
+  }
+
+  isPostponed(session: HeldSession): boolean {
+    return this.#recordOf(session)?.isPostponed === true;
   }
 
   find(key: KeyDigest): HeldSession | undefined {
@@ -315,7 +383,7 @@ export class ReplicatedStore implements SessionStore {
     this.#scanner.scanAll();
   }
 
-  /** Probes an instance whose link has come up, if replication was skipping it as unresponsive or full. */
+  /** Probes an instance whose link has come up, if replication was skipping it as unresponsive. */
   linkUp(instance: string): void {
     this.#replicator.probe(instance);
     this.#admittedApart = new Set(this.#activity?.handlers());
@@ -332,10 +400,6 @@ export class ReplicatedStore implements SessionStore {
       if (isOffered && this.#handover?.declines(item.key) !== true) this.#promote(record, true);
       return reply;
     });
-  }
-
-  get #unixMs(): number {
-    return this.#ports.originMs + this.#ports.now();
   }
 
   #count(reason: string): void {
@@ -396,20 +460,23 @@ export class ReplicatedStore implements SessionStore {
     }
   }
 
-  #begin(key: KeyDigest, former: SessionRecord | undefined): HeldSession | undefined {
-    if (!this.#hasRoom(0)) return undefined;
+  #begin(
+    key: KeyDigest,
+    former: SessionRecord | undefined,
+    use: SessionUse,
+  ): HeldSession | undefined {
     const { self, epoch } = this.#ports;
+    const record = former ?? new SessionRecord(own(key), { instance: self, epoch, term: 0 });
+    if (!this.#admission.admitsSession(record, use)) return undefined;
     const mayBeBehind = this.#admittedApart.delete(key) || this.#leadsElsewhere(key);
     const mayExistElsewhere = this.roles.hasJustPaused && this.#ports.standsIn?.(key) !== true;
     // If another instance has begun the session too, the one that was in doubt gives way.
     const givesWay = mayBeBehind || mayExistElsewhere || this.roles.isResuming;
-    const term = (former?.holder.term ?? 0) + (givesWay ? 0 : 1);
-    const holder = { instance: self, epoch, term };
-    const record = former ?? new SessionRecord(own(key), holder);
-    record.holder = holder;
+    record.holder = { instance: self, epoch, term: record.holder.term + (givesWay ? 0 : 1) };
     record.mayExistElsewhere = mayExistElsewhere;
     record.homes = [self];
-    record.deaths = [];
+    record.takeover = undefined;
+    record.isUnclaimed = use === 'new-cookie';
     this.#records.set(record.key, record);
     return this.#hold(record, mayBeBehind);
   }
@@ -419,18 +486,8 @@ export class ReplicatedStore implements SessionStore {
     return this.#handover?.isDraining === true || this.leftAtMs(key) !== undefined;
   }
 
-  #hasRoom(characters: number): boolean {
-    while (!this.#held.takes(characters)) {
-      if (this.#owner?.makeRoom() === true) continue;
-      this.#count('full');
-      return false;
-    }
-    return true;
-  }
-
-  /** Makes this instance the primary. Returns undefined if there is no capacity or the session had to be ended. */
-  #promote(record: SessionRecord, isOffered = false): HeldSession | undefined {
-    if (!this.#hasRoom(record.entries.characters)) return undefined;
+  /** Makes this instance the primary. */
+  #promote(record: SessionRecord, isOffered = false): HeldSession {
     const { holder } = record;
     const { self, epoch } = this.#ports;
     const hasDied = !this.#isReachable(holder) && !this.#ports.hasLeft(holder.instance);
@@ -439,12 +496,7 @@ export class ReplicatedStore implements SessionStore {
     record.copies = new Map([[holder.instance, newReplica(holder.epoch)]]);
     record.addReplicas(record.successors);
     record.copies.delete(self);
-    if (hasDied) this.#recordFailure(record);
-    if (record.deaths.length >= sessionLimits.deathsMax) {
-      this.#count('ended');
-      this.#end(record);
-      return undefined;
-    }
+    if (this.#activity !== undefined) this.#crashGuard.promoted(record, hasDied);
     record.addHomes([self]);
     const hasReturned = this.leftAtMs(record.key) !== undefined;
     const held = this.#hold(record, !isOffered);
@@ -456,50 +508,52 @@ export class ReplicatedStore implements SessionStore {
     return held;
   }
 
-  #recordFailure(record: SessionRecord): void {
-    const unixMs = this.#unixMs;
-    const lately = record.deaths.filter((atMs) => unixMs - atMs < sessionLimits.deathsMs);
-    record.deaths = [...lately, Math.floor(unixMs)];
-  }
-
   #hold(record: SessionRecord, mayBeBehind: boolean): HeldSession {
     record.isOver = false;
     record.resetReplicas();
-    record.placement = undefined;
+    record.isPostponed = false;
     record.offeredUntilMs = 0;
     record.wasOvertaken = false;
     record.orphanedMs = undefined;
     this.#tombstones.delete(record);
-    this.#held.count(record);
-    const write = (name: string, text: string | undefined): void => {
-      if (record.held === held) this.#write(record, name, text);
+    const write: HeldSession['set'] = (name, text, use = 'value') => {
+      if (record.held === held) this.#write(record, name, text, use);
       else this.discarded(record.key);
     };
     const held = new PrimarySession(record, write);
     record.held = held;
+    this.#admission.count(record);
     record.ownSince = record.entries.clock;
     this.roles.began(record, mayBeBehind);
     this.#departures.returned(record.key);
     return held;
   }
 
-  #write(record: SessionRecord, name: string, text: string | undefined): void {
+  #checkWrite(record: SessionRecord, name: string, text: string, use: SessionUse): void {
     const { entries } = record;
-    if (text !== undefined) {
-      const fits = this.#held.fits(entries.growth(name, text));
-      const error =
-        entries.errorOf(name, text) ??
-        (fits
-          ? undefined
-          : `cannot set session entry "${name}": the sessions of this instance would exceed ${sessionLimits.charactersMax} characters; store less or add instances`);
-      if (error !== undefined) {
-        this.#count('too-large');
-        throw new RangeError(error);
-      }
+    const error = entries.errorOf(name, text);
+    if (error !== undefined) {
+      this.#count('too-large');
+      throw new RangeError(error);
+    }
+    const cause = this.#admission.errorOfGrowth(record, entries.growth(name, text), use);
+    if (cause !== undefined)
+      throw new InstanceFullError(
+        `cannot set session entry "${name}": ${cause}; add instances or store less`,
+      );
+  }
+
+  #write(record: SessionRecord, name: string, text: string | undefined, use: SessionUse): void {
+    const { entries } = record;
+    if (text !== undefined) this.#checkWrite(record, name, text, use);
+    if (use === 'call' || use === 'dialog') {
+      record.callWriteMs = this.#ports.now();
+      // An instance that has rejected the replica takes it now.
+      if (record.hasRejectedReplica) record.placement = undefined;
     }
     record.blindWrites?.add(name, entries);
     if (!entries.set(name, text, this.roles.stampOf(record))) return;
-    this.#held.count(record);
+    this.#admission.count(record);
     this.#replicator.changed(record);
     record.lastWrite = this.#departures.nextWrite();
     // The replica may already have taken the session, without this change.
@@ -517,11 +571,23 @@ export class ReplicatedStore implements SessionStore {
     this.#replicator.changed(record);
   }
 
+  /**
+   * Ends a session for room. Its entries leave no tombstones, so the session survives at any instance that has taken it
+   * over unnoticed, and to which its client may have come back.
+   */
+  #drop(record: SessionRecord): void {
+    const { held, entries } = record;
+    entries.forget([], Infinity);
+    this.#end(record);
+    if (held !== undefined) this.#owner?.lost(held);
+  }
+
   #tombstone(record: SessionRecord): void {
-    record.held = undefined;
+    record.held = record.resume = undefined;
     record.conflict = undefined;
     record.isOver = true;
-    record.capacity?.leave(record);
+    record.isUnclaimed = false;
+    this.#admission.count(record);
     this.#tombstones.add(record);
     const [oldest] = this.#tombstones;
     if (oldest === undefined || this.#tombstones.size <= sessionLimits.tombstonesMax) return;
@@ -541,12 +607,12 @@ export class ReplicatedStore implements SessionStore {
     const isCurrent = record.wasOvertaken && !this.roles.hasJustPaused;
     const isKept = isCurrent && theirs && record.survives(holder.instance, theirs);
     entries.merge(theirs ?? []);
-    record.held = undefined;
+    record.held = record.resume = undefined;
     record.conflict = undefined;
     record.holder = holder;
     record.successors = [];
     record.copies = new Map();
-    this.#copied.count(record);
+    this.#admission.count(record);
     this.#departures.left(record.key, this.#ports.now());
     if (!isHandedOver && !isKept) this.#departures.discarded(record.key, record.lastWrite);
     this.#replicator.lost(record);
@@ -562,9 +628,12 @@ export class ReplicatedStore implements SessionStore {
     record.addReplicas(copies);
     record.copies.delete(this.#ports.self);
     if (!isChanged && !isMoved) return;
-    if (isChanged) record.resetReplicas();
+    if (isChanged) {
+      record.resetReplicas();
+      this.claim(record.key);
+    }
     record.entries.tick(this.roles.stampOf(record));
-    this.#held.count(record);
+    this.#admission.count(record);
     this.#replicator.changed(record);
     if (!isChanged || record.held === undefined) return;
     this.#count('merged');
@@ -629,10 +698,7 @@ export class ReplicatedStore implements SessionStore {
   #receiveFirst(holder: Primary, item: ReplicationItem): ReplicationReply {
     if (item.order === 'drop' || item.order === 'over') return { result: 'kept' };
     if (item.since > 0) return { result: 'whole' };
-    if (!this.#copied.takes(0)) {
-      this.#count('copies-full');
-      return { result: 'full' };
-    }
+    if (!this.#admission.admitsReplica(item.isUrgent === true)) return { result: 'full' };
     const record = new SessionRecord(item.key, holder);
     this.#records.set(record.key, record);
     this.#activity?.beganElsewhere(record.key);
@@ -679,15 +745,16 @@ export class ReplicatedStore implements SessionStore {
     this.#tombstones.delete(known);
     known.isOver = false;
     known.holder = holder;
-    known.deaths = item.deaths;
+    known.takeover = item.takeover;
+    known.isUnclaimed = item.isUnclaimed === true;
     known.successors = item.copies;
     known.orphanedMs = undefined;
     const { homes } = known;
     known.homes = [];
     known.addHomes([...item.homes, ...formerPrimaries, ...homes]);
-    this.#copied.count(known);
+    this.#admission.count(known);
     if (item.order === 'drop' && more.length === 0) {
-      this.#copied.leave(known);
+      this.#admission.capacity.count(known, undefined);
       this.#records.delete(known.key);
     }
     const isFull = item.homes.length >= sessionLimits.homesMax;

@@ -16,7 +16,7 @@ export interface ReplicationQueueEvents {
   itemOf(record: SessionRecord, queue: ReplicationQueue): Item | undefined;
   answered(queue: ReplicationQueue, item: Item, answer: ReplicationReply | undefined): void;
   /**
-   * Called when replication starts or stops skipping the receiving instance as unresponsive or full.
+   * Called when replication starts or stops skipping the receiving instance as unresponsive.
    * @param concerned The sessions that were waiting for the instance.
    */
   changed(queue: ReplicationQueue, concerned: Iterable<SessionRecord>): void;
@@ -29,6 +29,8 @@ export interface ReplicationQueueEvents {
 export class ReplicationQueue {
   /** The name of the receiving instance. */
   readonly name: string;
+  /** Whether that instance has rejected a replica since the last probe, so that the rejected ones need not be sent again. */
+  isFull = false;
   readonly #ports: Pick<SessionPorts, 'after' | 'send'>;
   readonly #events: ReplicationQueueEvents;
   readonly #waiting = new Set<SessionRecord>();
@@ -46,7 +48,7 @@ export class ReplicationQueue {
   }
 
   /**
-   * Whether replication skips the receiving instance because it is unresponsive or full. Other instances store its
+   * Whether replication skips the receiving instance because it is unresponsive. Other instances store its
    * replicas until it responds again.
    */
   get isSkipped(): boolean {
@@ -70,14 +72,15 @@ export class ReplicationQueue {
   }
 
   /**
-   * Sends an empty message to an instance that is being skipped as unresponsive or full, to find out whether it
+   * Sends an empty message to an instance that is being skipped as unresponsive, to find out whether it
    * responds again.
    */
   probe(): void {
+    this.isFull = false;
     if (this.#isSkipped && this.#inFlight === 0) this.#send([]);
   }
 
-  skip(concerned: readonly SessionRecord[] = []): void {
+  #skip(concerned: readonly SessionRecord[] = []): void {
     if (this.#isSkipped) return;
     this.#isSkipped = true;
     this.#events.changed(this, [...concerned, ...this.#waiting]);
@@ -101,13 +104,13 @@ export class ReplicationQueue {
   #send(items: readonly Item[]): void {
     this.#inFlight++;
     const cancel = this.#ports.after(sessionLimits.keptMs, () =>
-      this.skip(items.map(({ record }) => record)),
+      this.#skip(items.map(({ record }) => record)),
     );
     const updates = items.map(({ update }) => update);
     this.#ports.send(this.name, updates, (answers) => {
       cancel();
       this.#inFlight--;
-      if (answers === undefined) this.skip();
+      if (answers === undefined) this.#skip();
       else this.#markResponsive();
       items.forEach((item, at) => this.#events.answered(this, item, answers?.[at]));
       this.flush();

@@ -22,6 +22,8 @@ export interface ReplicatorEvents {
   conflict(record: SessionRecord, by: Primary, isConfirmed: boolean): void;
   /** Called when another instance has accepted this instance as the primary of a session. */
   accepted(record: SessionRecord, instance: string): void;
+  /** See {@link ReplicationItem.isUrgent}. */
+  isUrgent(record: SessionRecord): boolean;
 }
 
 const noPlacement: Placement = { version: -1, wanted: [], awaited: [] };
@@ -37,6 +39,7 @@ export class Replicator {
   readonly #queues = new Map<string, ReplicationQueue>();
   readonly #changed = new Set<SessionRecord>();
   readonly #uncopied = new Set<SessionRecord>();
+  readonly #stranded = new Set<SessionRecord>();
   /** Increases with every event that can change the placement of replicas, which invalidates cached placements. */
   #version = 0;
   #isFlushing = false;
@@ -54,6 +57,11 @@ export class Replicator {
   /** The number of sessions whose latest changes have not yet reached all the replicas that must acknowledge them. */
   get uncopied(): number {
     return this.#uncopied.size;
+  }
+
+  /** The number of sessions that have no replica at any ready instance, because those instances have no room. */
+  get stranded(): number {
+    return this.#stranded.size;
   }
 
   /** Whether the links to all live instances that hold replicas are up. */
@@ -76,8 +84,8 @@ export class Replicator {
   }
 
   /**
-   * Probes all instances that are being skipped as unresponsive or full, or only the given one, to find out whether
-   * they respond again.
+   * Probes all instances that are being skipped as unresponsive, or only the given one, to find out whether they respond
+   * again. Their rejected replicas are offered again too.
    */
   probe(instance?: string): void {
     for (const queue of this.#queues.values()) {
@@ -107,6 +115,7 @@ export class Replicator {
   /** Releases the callers that wait for a session, because this instance is no longer its primary. */
   lost(record: SessionRecord): void {
     this.#uncopied.delete(record);
+    this.#stranded.delete(record);
     const { waits } = record;
     record.waits = [];
     for (const { end } of waits) end();
@@ -147,14 +156,16 @@ export class Replicator {
    */
   reconcile(record: SessionRecord): void {
     const { clock } = record.entries;
+    this.#forgetEnded(record);
     const placement = clock === 0 ? noPlacement : this.#placesOf(record);
     const { awaited } = placement;
-    this.#forgetEnded(record);
     record.addReplicas([...placement.wanted, ...awaited]);
     const isSettled = this.#enqueue(record, placement);
     const isCopied = clock === 0 || (awaited.length > 0 && hasAll(record, awaited, clock));
     if (isCopied || record.held === undefined) this.#uncopied.delete(record);
     else this.#uncopied.add(record);
+    if (!isSettled && this.#isStranded(record)) this.#stranded.add(record);
+    else this.#stranded.delete(record);
     this.#scanner.track(record, isSettled);
     this.#endWaits(record, awaited);
     if (!isSettled) this.#flushSoon();
@@ -181,6 +192,17 @@ export class Replicator {
     return isSettled;
   }
 
+  #isStranded({ held, copies, hasRejectedReplica }: SessionRecord): boolean {
+    if (held === undefined || !hasRejectedReplica) return false;
+    const ready = [...copies].filter(([name]) => this.#ports.seen(name)?.takesOver === true);
+    return ready.some(([, it]) => it.rejected) && ready.every(([, it]) => it.acked === 0);
+  }
+
+  /** Returns whether an instance had no room for a replica, and the session has not become more urgent since. */
+  #isRejected(record: SessionRecord, { rejected }: Replica): boolean {
+    return rejected === 'urgent' || (rejected === 'ordinary' && !this.#events.isUrgent(record));
+  }
+
   /** Removes the replicas that were lost when their process restarted. */
   #forgetEnded({ copies }: SessionRecord): void {
     for (const [name, { epoch }] of copies) {
@@ -205,7 +227,9 @@ export class Replicator {
   ): readonly string[] {
     if (repliers === 'awaited') return awaited;
     const isLinked = (name: string): boolean => this.#ports.seen(name)?.isLinked === true;
-    const live = [...copies.keys()].filter((name) => this.#ports.seen(name) !== undefined);
+    const live = [...copies.keys()].filter(
+      (name) => this.#ports.seen(name) !== undefined && copies.get(name)?.rejected === undefined,
+    );
     if (repliers === 'linked') return live.filter(isLinked);
     if (repliers === 'live' || awaited.length === 0) return live;
     return [
@@ -221,7 +245,8 @@ export class Replicator {
     const { self } = this.#ports;
     const wanted = this.#ports.placesOf(key, homes, [self]);
     const silent = [...this.#queues.values()].filter((queue) => queue.isSkipped);
-    const without = [self, ...silent.map(({ name }) => name)];
+    const full = [...record.copies].filter(([, replica]) => this.#isRejected(record, replica));
+    const without = [self, ...silent.map(({ name }) => name), ...full.map(([name]) => name)];
     const isAnswering = wanted.every((name) => !without.includes(name));
     const awaited = isAnswering ? wanted : this.#ports.placesOf(key, homes, without);
     record.placement = { version: this.#version, wanted, awaited };
@@ -243,8 +268,8 @@ export class Replicator {
   #queueFor(name: string): ReplicationQueue {
     const known = this.#queues.get(name);
     if (known !== undefined) return known;
-    const queue = new ReplicationQueue(name, this.#ports, {
-      itemOf: (record) => this.#itemOf(record, name),
+    const queue: ReplicationQueue = new ReplicationQueue(name, this.#ports, {
+      itemOf: (record) => this.#itemOf(record, queue),
       answered: (_, item, answer) => this.#answered(queue, item, answer),
       changed: (_, concerned) => {
         this.#version++;
@@ -256,10 +281,12 @@ export class Replicator {
     return queue;
   }
 
-  #itemOf(record: SessionRecord, name: string): Item | undefined {
+  #itemOf(record: SessionRecord, { name, isFull }: ReplicationQueue): Item | undefined {
     const replica = record.copies.get(name);
     if (replica === undefined || !isOurs(record)) return undefined;
-    const { key, holder, homes, deaths, copies, placement = noPlacement } = record;
+    if (isFull && replica.order === undefined && this.#isRejected(record, replica))
+      return undefined;
+    const { key, holder, homes, takeover, isUnclaimed, copies, placement = noPlacement } = record;
     const { clock, forgottenTo } = record.entries;
     replica.epoch = this.#ports.seen(name)?.epoch ?? replica.epoch;
     replica.sent = sentWith(replica, clock);
@@ -267,25 +294,29 @@ export class Replicator {
       key,
       term: holder.term,
       homes,
-      deaths,
+      deaths: [],
       clock,
       forgottenTo,
       copies: [...new Set([...placement.wanted, ...copies.keys()])],
       ...record.entries.after(replica.acked),
       ...(replica.order === undefined ? {} : { order: replica.order }),
+      ...(takeover && { takeover }),
+      ...(isUnclaimed && { isUnclaimed }),
+      ...(replica.acked === 0 && this.#events.isUrgent(record) && { isUrgent: true as const }),
     };
     return { record, replica, update };
   }
 
-  #answered({ name }: ReplicationQueue, item: Item, answer: ReplicationReply | undefined): void {
+  #answered(queue: ReplicationQueue, item: Item, answer: ReplicationReply | undefined): void {
+    const { name } = queue;
     const { record, replica } = item;
     // A former primary names its replicas only once, so the list counts even in an outdated reply.
     if (answer?.result === 'kept' && isOurs(record))
       record.addReplicas((answer.copies ?? []).filter((it) => it !== this.#ports.self));
     // The session may have been lost, ended or reset for a full snapshot while the update was in flight.
     if (record.copies.get(name) !== replica) return;
+    if (answer !== undefined) noteRoom(queue, item, answer.result === 'full');
     this.#apply(name, item, answer);
-    if (answer?.result === 'full') this.#queueFor(name).skip();
     if (isOurs(record)) this.reconcile(record);
   }
 
@@ -312,6 +343,19 @@ export class Replicator {
     if (record.isOver) record.copies.delete(name);
     else this.#events.conflict(record, by, by.instance === name && update.since === 0);
   }
+}
+
+/** A rejection concerns one session. The queue goes on, because a full instance still takes updates and urgent replicas. */
+function noteRoom(
+  queue: ReplicationQueue,
+  { record, replica, update }: Item,
+  isFull: boolean,
+): void {
+  if (!isFull && replica.rejected === undefined) return;
+  const kind = update.isUrgent === true ? 'urgent' : 'ordinary';
+  replica.rejected = isFull ? kind : undefined;
+  record.placement = undefined;
+  queue.isFull ||= isFull;
 }
 
 /** Makes a replica an ordinary one again after its reply to an order, so that it gets further updates if it keeps its copy. */

@@ -1,5 +1,14 @@
 import type { KeyDigest } from '../base/key-digest.ts';
 
+/**
+ * The purpose of a write, which decides whether a full instance accepts it (`admission.ts`): an ordinary value, a value
+ * of the request that issues the session's cookie, a value of a call, or the state of a call's dialog.
+ */
+export type SessionUse = 'value' | 'new-cookie' | 'call' | 'dialog';
+
+/** The error of a write for which the instance has no room. */
+export class InstanceFullError extends RangeError {}
+
 /** The state of one routing key, as its primary sees it. Entries are named texts, usually JSON. */
 export interface HeldSession {
   /** The digest of the routing key, 22 characters long. */
@@ -14,7 +23,7 @@ export interface HeldSession {
   /** Returns the names with a prefix of two characters, oldest change first, without a scan of a large session. */
   namesWith(prefix: string): ReadonlySet<string>;
   /** Sets an entry, or removes it if `value` is undefined. Throws a RangeError if a limit would be exceeded. */
-  set(name: string, value: string | undefined): void;
+  set(name: string, value: string | undefined, use?: SessionUse): void;
 }
 
 /** The application's callbacks for changes that the store initiates. */
@@ -25,8 +34,10 @@ export interface SessionOwner {
   lost(session: HeldSession): void;
   /** Called when entries from another primary have been merged in. */
   merged(session: HeldSession): void;
-  /** Ends an unused session to free capacity for another one. Returns false if there is none to end. */
-  makeRoom(): boolean;
+  /** Returns whether a session has a call, whose replica even a full instance stores. */
+  hasCall(session: HeldSession): boolean;
+  /** Returns whether a session has a dialog, an alarm or a WebSocket, so that it must not be dropped for room. */
+  isInUse(session: HeldSession): boolean;
 }
 
 /** The part of an application's state that is not replicated, which stays here when a session moves. */
@@ -60,9 +71,18 @@ export interface SessionStore {
   observe(activity: SessionActivity): void;
   /**
    * Returns the session with this instance as its primary, after promoting a replica or starting a new session if
-   * necessary. Returns undefined if there is no capacity.
+   * necessary. Returns undefined if a new session finds no room. A promotion always succeeds.
    */
-  open(key: KeyDigest): HeldSession | undefined;
+  open(key: KeyDigest, use?: SessionUse): HeldSession | undefined;
+  /** Records that a client has come back to a session, which is therefore never dropped for room. */
+  claim(key: KeyDigest): void;
+  /**
+   * Calls back when the module's code may run for a session that has just been promoted, unless it has left by then.
+   * {@link SessionOwner.resumed} must call it.
+   */
+  whenSafe(session: HeldSession, run: () => void): void;
+  /** Returns whether that code is postponed, because the session may have crashed its former primaries. */
+  isPostponed(session: HeldSession): boolean;
   /**
    * Returns the session if this instance is its primary, or has a replica and cannot reach the primary. Never starts
    * one.

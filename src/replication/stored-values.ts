@@ -1,16 +1,28 @@
 import type { KeyDigest } from '../base/key-digest.ts';
+import { own } from '../base/own-text.ts';
 import { applicationLimits } from '../module/limits.ts';
 import { sessionLimits } from './limits.ts';
 import { pairLength, readKeepFields, writeKeepField, type StoredPair } from './keep-field.ts';
-import { hasRoom, type HeldSession, type SessionOwner, type SessionStore } from './store.ts';
+import {
+  hasRoom,
+  type HeldSession,
+  type SessionOwner,
+  type SessionStore,
+  type SessionUse,
+} from './store.ts';
 
 /** The prefix of the entry names of stored values, which separates them from the entries of embedded modules. */
 const prefix = 'k:';
+
+/** The message that carries values, if it belongs to a call or issues the cookie of a new session. */
+export type ValueOrigin = { readonly callId: string } | 'new-cookie';
 
 export interface StoredValuesOptions {
   readonly store: SessionStore;
   /** Increments the `sessions` metric, with the given reason as its label. */
   readonly count: (reason: string) => void;
+  /** Returns whether a call is ringing or established at the server. */
+  readonly isActive: (callId: string) => boolean;
   /** Returns monotonic time in ms. */
   readonly now: () => number;
   /** Calls back once and never synchronously. */
@@ -31,6 +43,8 @@ export class StoredValues implements SessionOwner {
   readonly #handedOver = new Map<KeyDigest, string | undefined>();
   /** The time at which each session was last used, least recent first. */
   readonly #usedMs = new Map<KeyDigest, number>();
+  /** The Call-ID of the last call that has stored a value in each session. */
+  readonly #callIds = new Map<KeyDigest, string>();
   #isSweeping = false;
 
   constructor(options: StoredValuesOptions) {
@@ -39,23 +53,29 @@ export class StoredValues implements SessionOwner {
   }
 
   /**
-   * Stores the values from a message of the server. A session without any remaining value is ended.
+   * Stores the values from a message of the server. A session without any remaining value is ended. If the instance is
+   * full, the message still passes, because the server has done its work and needs the values only after a failover.
    *
    * @param key The digest of the session's routing key, or undefined if the message has none.
    * @param fields The values of all `proxy-keep` fields of the message.
    * @param done Called once, possibly synchronously, when the values are replicated or the wait has timed out.
    */
-  keep(key: KeyDigest | undefined, fields: readonly string[], done: () => void): void {
+  keep(
+    key: KeyDigest | undefined,
+    fields: readonly string[],
+    done: () => void,
+    origin?: ValueOrigin,
+  ): void {
     const { store, count } = this.#options;
     const pairs = readKeepFields(fields);
     for (const pair of pairs) if (pair === undefined) count('unreadable');
     if (key === undefined) count('keyless');
-    const held = key === undefined ? undefined : store.open(key);
+    const use = typeof origin === 'object' ? 'call' : (origin ?? 'value');
+    const held = key === undefined ? undefined : store.open(key, use);
     if (held === undefined) return done();
-    this.#change(
-      held,
-      pairs.filter((pair) => pair !== undefined),
-    );
+    if (typeof origin === 'object') this.#called(held.key, origin.callId);
+    const readable = pairs.filter((pair) => pair !== undefined);
+    this.#change(held, readable, use);
     const [first] = held.names();
     if (first === undefined) {
       this.lost(held);
@@ -71,7 +91,8 @@ export class StoredValues implements SessionOwner {
    * here.
    *
    * @param key The digest of the routing key.
-   * @param request Identifies a request that can be retransmitted, so that its retransmissions get the same values.
+   * @param request Identifies a SIP request, so that its retransmissions get the same values. It begins with the Call-ID
+   *   and a space.
    * @param isSeen False if the server may ignore the request. The next request then carries the values too.
    */
   tell(key: KeyDigest, request?: string, isSeen = true): string {
@@ -82,6 +103,7 @@ export class StoredValues implements SessionOwner {
     const held = isElsewhere ? store.open(key) : store.find(key);
     if (held === undefined) return '';
     this.#used(key);
+    if (request?.startsWith(`${this.#callIds.get(key) ?? ''} `) !== true) store.claim(key);
     if (!this.#handedOver.has(key)) return '';
     const handedOver = this.#handedOver.get(key);
     if (handedOver !== undefined && handedOver !== request) return '';
@@ -103,22 +125,32 @@ export class StoredValues implements SessionOwner {
   lost({ key }: HeldSession): void {
     this.#handedOver.delete(key);
     this.#usedMs.delete(key);
+    this.#callIds.delete(key);
   }
 
-  makeRoom(): boolean {
-    const [oldest] = this.#usedMs.keys();
-    if (oldest !== undefined) this.#end(oldest);
-    return oldest !== undefined;
+  hasCall({ key }: HeldSession): boolean {
+    const callId = this.#callIds.get(key);
+    return callId !== undefined && this.#options.isActive(callId);
   }
 
-  #change(held: HeldSession, pairs: readonly StoredPair[]): void {
+  isInUse(held: HeldSession): boolean {
+    return this.hasCall(held);
+  }
+
+  /** Only one call of a session is tracked, so a session with several is never dropped for room. */
+  #called(key: KeyDigest, callId: string): void {
+    if ((this.#callIds.get(key) ?? callId) !== callId) this.#options.store.claim(key);
+    this.#callIds.set(key, own(callId));
+  }
+
+  #change(held: HeldSession, pairs: readonly StoredPair[], use: SessionUse): void {
     let length = lengthOf(valuesOf(held));
     for (const [name, value] of pairs) {
       const before = pairLength(name, held.get(prefix + name));
       const changed = length - before + pairLength(name, value);
       if (value !== undefined && changed > sessionLimits.fieldCharactersMax) {
         this.#options.count('field-full');
-      } else if (hasRoom(() => held.set(prefix + name, value))) length = changed;
+      } else if (hasRoom(() => held.set(prefix + name, value, use))) length = changed;
     }
   }
 
@@ -150,6 +182,7 @@ export class StoredValues implements SessionOwner {
     const held = store.find(key);
     this.#handedOver.delete(key);
     this.#usedMs.delete(key);
+    this.#callIds.delete(key);
     if (held !== undefined) store.release(held);
   }
 

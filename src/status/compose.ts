@@ -18,6 +18,7 @@ import { rejectionCheck } from './checks/rejections.ts';
 import { repairCheck } from './checks/repairs.ts';
 import { requestCheck, lesserRequestCheck } from './checks/requests.ts';
 import { seedCheck } from './checks/seeds.ts';
+import { sessionCheck } from './checks/sessions.ts';
 import { settingsCheck } from './checks/settings.ts';
 import { splitCheck } from './checks/split-keys.ts';
 import { trunkCheck } from './checks/trunks.ts';
@@ -36,6 +37,7 @@ export const checks: readonly Check[] = [
   hopCheck,
   requestCheck,
   instanceCheck,
+  sessionCheck,
   rejectionCheck,
   splitCheck,
   unconfirmedCallCheck,

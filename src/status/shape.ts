@@ -111,6 +111,9 @@ const instance = z.object({
     .describe(
       'routing keys whose registration leads calls to its SIP server; omitted while the cluster has peers of 0.3.0 or earlier',
     ),
+  strandedSessions: count
+    .exactOptional()
+    .describe('its sessions for which no other instance has room; omitted if there are none'),
   probes: z
     .array(
       z.object({

@@ -77,6 +77,8 @@ const bytes = (value: number): string =>
   inUnits(value, { GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, bytes: 1 });
 const time = (ms: number): string => inUnits(ms, { h: 3_600_000, min: 60_000, s: 1_000, ms: 1 });
 const days = (ms: number): string => inUnits(ms, { days: 86_400_000 });
+const sessionReserve = (share: number): string =>
+  `${count(sessionLimits.sessionsMax * share)} sessions and ${count(sessionLimits.charactersMax * share)} characters`;
 
 const { sip, http, drainTimeoutMs } = configDefaults;
 const backend = upstreamHttp.parse({ host: 'localhost' });
@@ -258,13 +260,18 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Open requests of `context.fetch` at one instance', count(applicationLimits.internalRequestsMax), `\`context.fetch\` rejects until ${time(applicationLimits.internalBarMs)} after the waiting requests have left, which ends a loop.`, 'application_http{internal-request-limit}'],
     ['Request body for `context.fetch`', bytes(applicationLimits.internalBodyBytesMax), '`context.fetch` rejects.', 'application_http{internal-body-limit}'],
     ['Wait of `context.fetch` for a response without a `signal`, or for the module to read on', time(applicationLimits.internalResponseMs), 'The status is 504, or the body fails.', 'application_http{internal-timeout}'],
-    ['Sessions of an instance', count(sessionLimits.sessionsMax), 'No further session is stored. The instance can hold as many replicas again.', 'sessions{full}'],
+    ['Sessions of an instance', `${count(sessionLimits.sessionsMax)}, or twice as many with its replicas`, 'The instance is [full](#a-full-instance).', 'sessions_fill_ratio sessions{full}'],
+    ['Size of the sessions of an instance', `${count(sessionLimits.charactersMax)} characters, or twice as many with its replicas`, 'The instance is [full](#a-full-instance).', 'sessions_fill_ratio sessions{characters-full}'],
+    ['Growth of existing sessions at a full instance', `${count(sessionLimits.charactersMax * sessionLimits.growthReserve)} characters`, 'A write that adds characters is rejected.', 'sessions{characters-full}'],
+    ['Values of calls at a full instance', sessionReserve(sessionLimits.callReserve), 'The oldest sessions that ended calls have left in this reserve are dropped. If there are none, the write is rejected.', 'sessions{ended}'],
+    ['Dialogs of calls at a full instance', sessionReserve(sessionLimits.dialogReserve), 'The call gets 503.', 'application_sip{session-full}'],
+    ['Sessions and replicas at which an instance rejects further replicas', `${sessionLimits.replicaFactor} times those limits, or ${sessionLimits.urgentReplicaFactor} times for calls and for a stopping instance`, 'The replica goes to another instance, if one has room.', 'sessions{copies-full} sessions_stranded'],
     ['Requests that wait for their session to move, or for its primary to be confirmed', count(sessionLimits.gatedRequestsMax), 'Further requests are rejected.', 'sessions{gate-full}'],
     ['Wait of a request while a move waits for running handlers', time(sessionLimits.handlersMs), 'The session moves, and the requests of those handlers fail if one writes.', 'sessions{set-late}'],
     ['Size of one session', `${count(sessionLimits.entriesMax)} values, ${count(sessionLimits.sessionCharactersMax)} characters`, 'The new value is rejected.'],
     ['One session value', `${count(sessionLimits.textCharactersMax)} characters`, 'The value is rejected.'],
     ['`proxy-keep` values of one session', `${count(sessionLimits.fieldCharactersMax)} characters`, 'The new value is not stored.', 'sessions{field-full}'],
-    ['Failures of the instances that hold a session', `${sessionLimits.deathsMax} in ${time(sessionLimits.deathsMs)}`, 'The session is ended, because it may be causing the crashes.', 'sessions{ended}'],
+    ['Crashes of the primaries of one session', `${sessionLimits.crashesMax} in a row, each within ${time(sessionLimits.crashesMs)}, or one within ${time(sessionLimits.trialMs)} of a takeover`, 'Its alarms and `resumed` are [postponed](guarantees.md#a-session-that-crashes-its-peers).', 'sessions{postponed}'],
   ],
   cluster: [
     ['Names in `tls.acme`', count(acmeLimits.namesMax), 'The file is rejected.'],

@@ -689,10 +689,6 @@ describe('what a module keeps', () => {
     assert.equal(sessions.sessions.size, 1);
     await end.advance(200_000);
     assert.equal(sessions.sessions.size, 0);
-    assert.equal(sessions.makeRoom(), false);
-    await call('two');
-    assert.equal(sessions.makeRoom(), true);
-    assert.equal(sessions.sessions.size, 0);
   });
 
   const otherUses: Record<string, (end: FarEnd) => Promise<unknown>> = {

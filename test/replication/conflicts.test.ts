@@ -5,6 +5,7 @@ import { Entries } from '../../src/replication/entries.ts';
 import type { ReplicationReply } from '../../src/replication/messages.ts';
 import { ReplicatedStore } from '../../src/replication/replicated-store.ts';
 import { Clock } from '../../src/testing/clock.ts';
+import { silentLog } from '../support/silent-log.ts';
 
 /** Moves the replica of a session from `old` to `new`. `old` rejects that once, because it follows `other`. */
 function rejectedRemoval() {
@@ -19,6 +20,7 @@ function rejectedRemoval() {
     counters: new Counters(),
     placesOf: () => [place],
     seen: () => ({ epoch: 1, isServing: true, isLinked: true }),
+    log: silentLog,
     detourTo: () => 'none',
     hasLeft: () => false,
     send: (to, [item], answered) => {
@@ -40,7 +42,13 @@ function rejectedRemoval() {
     after: (delayMs, callback) => clock.schedule(clock.nowMs + delayMs, callback),
   });
   const ignore = () => undefined;
-  store.attach({ resumed: ignore, lost: ignore, merged: ignore, makeRoom: () => false });
+  store.attach({
+    resumed: ignore,
+    lost: ignore,
+    merged: ignore,
+    hasCall: () => false,
+    isInUse: () => false,
+  });
   const session = store.open('room')!;
   session.set('topic', 'sailing');
   clock.run(50);
@@ -138,6 +146,7 @@ it("a replica's tombstone does not undo the first write of a session that begins
       counters: new Counters(),
       placesOf: () => [other],
       seen: () => ({ epoch: 1, isServing: true, isLinked: true }),
+      log: silentLog,
       detourTo: () => 'none',
       hasLeft: () => false,
       send: (_, keeps, answered) =>

@@ -4,6 +4,7 @@ import { ReplicatedStore } from '../../src/replication/replicated-store.ts';
 import type { HeldSession } from '../../src/replication/store.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
+import { silentLog } from '../support/silent-log.ts';
 
 /** A connection that is held up for so long breaks. */
 const silenceMs = 2_000;
@@ -39,6 +40,7 @@ export class FalseInstance {
         const isLinked = cluster.isLinked(this, other);
         return started === undefined ? undefined : { epoch: started, isServing: true, isLinked };
       },
+      log: silentLog,
       detourTo: () => 'none',
       hasLeft: () => cluster.isOrderly,
       send: (to, keeps, answered) => cluster.send(this, to, { from: name, epoch, keeps }, answered),
@@ -54,7 +56,8 @@ export class FalseInstance {
       resumed: (session) => this.held.push(session),
       lost: () => undefined,
       merged: () => undefined,
-      makeRoom: () => false,
+      hasCall: () => false,
+      isInUse: () => false,
     });
   }
 

@@ -8,6 +8,7 @@ import type { HeldSession, SessionOwner } from '../../src/replication/store.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { FalseCluster, type FalseInstance } from './false-cluster.ts';
+import { silentLog } from '../support/silent-log.ts';
 
 /** How another instance answers; undefined: not at all. */
 type Answer = ((keep: ReplicationItem) => ReplicationReply) | undefined;
@@ -34,6 +35,7 @@ class Alone {
           .filter((name) => !without.includes(name))
           .slice(0, 1),
       seen: (name) => (name === 'gone' ? undefined : { epoch: 1, isServing: true, isLinked: true }),
+      log: silentLog,
       detourTo: () => 'none',
       hasLeft: () => true,
       send: (to, keeps, answered) => {
@@ -121,7 +123,7 @@ describe('a session', () => {
 
 describe('an instance', () => {
   const sessionsMax = 100;
-  const { charactersMax, textCharactersMax, sessionCharactersMax, tombstonesMax } = sessionLimits;
+  const { tombstonesMax } = sessionLimits;
 
   it('holds at most sessionsMax sessions, and has room again when one is over', (t) => {
     lowerLimits(t, sessionLimits, { sessionsMax });
@@ -134,28 +136,55 @@ describe('an instance', () => {
     assert.equal(keeper.status.held, sessionsMax);
   });
 
-  it(`holds at most ${charactersMax} characters`, () => {
-    const { keeper } = new Alone({});
-    const text = 't'.repeat(textCharactersMax - 10);
-    const entries = sessionCharactersMax / textCharactersMax;
-    const write = (): void => {
-      for (let number = 0; ; number++) {
-        const session = keeper.open(`key-${number}`)!;
-        for (let at = 0; at < entries; at++) session.set(String(at).padStart(10), text);
-      }
-    };
-    assert.throws(write, /would exceed/);
-    assert.equal(keeper.status.held, charactersMax / sessionCharactersMax + 1);
+  it('starts no session at charactersMax, and lets the others grow into a reserve and shrink', (t) => {
+    lowerLimits(t, sessionLimits, { charactersMax: 1_600 });
+    const { keeper, counters } = new Alone({});
+    const session = keeper.open('key')!;
+    session.set('a', 't'.repeat(1_599));
+    assert.equal(keeper.open('another'), undefined);
+    session.set('b', 't'.repeat(99));
+    assert.throws(() => session.set('c', ''), /its limit of 1600 characters/);
+    session.set('b', 'u'.repeat(99));
+    session.set('b', 'u');
+    session.set('a', undefined);
+    assert.ok(keeper.open('another') !== undefined);
+    assert.equal(counters.get('sessions', 'characters-full'), 2);
   });
 
-  it('takes at most sessionsMax copies', (t) => {
+  it('has a reserve for the values of calls and a further one for dialogs, also after a failover', (t) => {
+    lowerLimits(t, sessionLimits, { sessionsMax });
+    const { keeper, clock } = new Alone({});
+    const nothing = (): void => undefined;
+    const isUsed = (): boolean => true;
+    keeper.attach({
+      resumed: nothing,
+      lost: nothing,
+      merged: nothing,
+      hasCall: isUsed,
+      isInUse: isUsed,
+    });
+    const keeps = Array.from({ length: 2 * sessionsMax }, (_, at) => told(`key-${at}`));
+    keeper.receive({ from: 'gone', epoch: 1, keeps });
+    keeper.viewChanged();
+    clock.run(1_000);
+    assert.equal(keeper.status.held, 2 * sessionsMax);
+    const admitted = (['value', 'call', 'dialog'] as const).map(
+      (use) => keeps.filter((_, at) => keeper.open(`${use}-${at}`, use)).length,
+    );
+    assert.deepEqual(admitted, [0, 25, 25]);
+  });
+
+  it('stores replicas up to a limit, urgent ones up to a higher one, and all their updates', (t) => {
     lowerLimits(t, sessionLimits, { sessionsMax });
     const { keeper, counters } = new Alone({});
-    const keeps = Array.from({ length: sessionsMax + 1 }, (_, at) => told(`key-${at}`));
-    const answers = keeper.receive({ from: 'other', epoch: 1, keeps });
-    assert.equal(answers.filter(({ result }) => result === 'kept').length, sessionsMax);
-    assert.deepEqual(answers.at(-1), { result: 'full' });
-    assert.equal(counters.get('sessions', 'copies-full'), 1);
+    const keeps = Array.from({ length: 4 * sessionsMax }, (_, at) => told(`key-${at}`));
+    const stored = (more: Partial<ReplicationItem>): number =>
+      keeper
+        .receive({ from: 'other', epoch: 1, keeps: keeps.map((it) => ({ ...it, ...more })) })
+        .filter(({ result }) => result === 'kept').length;
+    assert.deepEqual([stored({}), keeper.open('own')], [225, undefined]);
+    assert.equal(counters.get('sessions', 'copies-full'), 175);
+    assert.deepEqual([stored({ isUrgent: true }), stored({})], [300, 300]);
   });
 
   it(`remembers ${tombstonesMax} sessions that are over`, () => {
@@ -192,6 +221,19 @@ describe('copies', () => {
     session.set('name', '1');
     assert.equal(alone.waitedMs(session), 2);
     assert.equal(alone.keeper.status.uncopied, 0);
+  });
+
+  it('are updated at a full instance, which is offered few of the rejected ones again', () => {
+    const alone = new Alone({ full: ({ key }) => (key === 'old' ? kept() : { result: 'full' }) });
+    const session = alone.keeper.open('old')!;
+    const text = 't'.repeat(sessionLimits.textCharactersMax);
+    for (let at = 0; at < 500; at++) alone.keeper.open(`key-${at}`)!.set('name', text);
+    alone.clock.run(1_500);
+    alone.sent.length = 0;
+    session.set('name', '1');
+    assert.equal(alone.waitedMs(session), 1);
+    const offered = alone.sent.flatMap(([, keys]) => keys).length;
+    assert.ok(offered > 1 && offered < 100, `${offered} sessions were sent`);
   });
 
   it(`are waited for ${sessionLimits.keptMs} ms where nobody can have them`, () => {
@@ -274,24 +316,15 @@ function begin(cluster: FalseCluster, key: string): HeldSession {
 describe('a session whose holders die', () => {
   const names = ['a', 'b', 'c', 'd', 'e'];
 
-  for (const [pauseMs, isEnded] of [
-    [5_000, true],
-    [sessionLimits.deathsMs, false],
-  ] as const) {
-    it(`one ${pauseMs} ms after another ${isEnded ? 'is ended' : 'goes on'}`, () => {
-      const cluster = new FalseCluster(1, names);
-      begin(cluster, 'key');
-      for (let death = 1; death <= sessionLimits.deathsMax; death++) {
-        const holder = holderOf(cluster, 'key');
-        assert.ok(holder !== undefined, `nobody holds it after ${death - 1} deaths`);
-        cluster.kill(holder);
-        cluster.clock.run(pauseMs);
-      }
-      assert.equal(holderOf(cluster, 'key') === undefined, isEnded);
-      const ended = cluster.living.map(({ counters }) => counters.get('sessions', 'ended'));
-      assert.equal(Math.max(...ended), Number(isEnded));
-    });
-  }
+  it('keeps its entries', () => {
+    const cluster = new FalseCluster(1, names);
+    begin(cluster, 'key');
+    for (let death = 1; death < names.length; death++) {
+      cluster.kill(holderOf(cluster, 'key')!);
+      cluster.clock.run(5_000);
+    }
+    assert.equal(holderOf(cluster, 'key')?.keeper.find('key')?.get('name'), 'x');
+  });
 
   it('is promoted at the next failover target if the first one does not promote it', () => {
     const alone = new Alone({});
@@ -299,7 +332,7 @@ describe('a session whose holders die', () => {
     const resumed: number[] = [];
     const nothing = (): void => undefined;
     const owner: SessionOwner = {
-      ...{ lost: nothing, merged: nothing, makeRoom: () => false },
+      ...{ lost: nothing, merged: nothing, hasCall: () => false, isInUse: () => false },
       resumed: () => resumed.push(alone.clock.nowMs),
     };
     alone.keeper.attach(owner);
@@ -308,6 +341,20 @@ describe('a session whose holders die', () => {
     alone.clock.run(10_000);
     assert.deepEqual(resumed, [sessionLimits.promotionDelayMs]);
   });
+});
+
+it('a session that is dropped for room survives at an instance that has taken it over', (t) => {
+  lowerLimits(t, sessionLimits, { sessionsMax: 1 });
+  const cluster = new FalseCluster(1, ['a', 'b']);
+  const [former, successor] = cluster.living;
+  former!.keeper.open('key', 'new-cookie')!.set('name', 'x', 'new-cookie');
+  cluster.clock.run(100);
+  const session = successor!.keeper.open('key')!;
+  successor!.keeper.claim('key');
+  assert.ok(former!.keeper.open('another') !== undefined);
+  cluster.clock.run(5_000);
+  assert.equal(former!.counters.get('sessions', 'unclaimed'), 1);
+  assert.deepEqual([session.isHeld, session.get('name')], [true, 'x']);
 });
 
 describe('a session that is released', () => {

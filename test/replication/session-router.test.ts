@@ -18,6 +18,7 @@ import { request } from '../support/sip-text.ts';
 import { asked } from '../support/waiting.ts';
 import { rejectRequest, type Messenger } from '../../src/cluster/messages/index.ts';
 import { replicationRequest } from '../../src/replication/index.ts';
+import { silentLog } from '../support/silent-log.ts';
 
 const key = digestOf('a room');
 
@@ -77,6 +78,7 @@ class Sides {
       const side = new SessionRouter({
         isUpstream: false,
         detours: noDetours,
+        log: silentLog,
         clock: { ...peerClock, now: () => peerClock.now() + this.stillMs },
         ...{ epoch: 1, counters: this.counters, cluster, keyOverrides: new KeyOverrides() },
         links: () => this.#links(),
@@ -349,7 +351,8 @@ describe('an HTTP request whose session appears while the peers are queried for 
       resumed: () => events.push('resumed'),
       lost: () => events.push('lost'),
       merged: () => undefined,
-      makeRoom: () => false,
+      hasCall: () => false,
+      isInUse: () => false,
     });
     const { query, outcome } = visit(sides, 2);
     const session = await sides.begin('a');

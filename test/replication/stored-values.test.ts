@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, type TestContext } from 'node:test';
 import { applicationLimits } from '../../src/module/limits.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { readKeepFields } from '../../src/replication/keep-field.ts';
-import { StoredValues } from '../../src/replication/stored-values.ts';
+import { StoredValues, type ValueOrigin } from '../../src/replication/stored-values.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { FalseCluster, type FalseInstance } from './false-cluster.ts';
 
@@ -12,6 +12,7 @@ const key = 'a key';
 /** Instances with servers beside them. */
 class Servers {
   readonly cluster: FalseCluster;
+  readonly calls = new Set<string>();
   readonly #values: ReadonlyMap<string, StoredValues>;
 
   constructor(names: readonly string[] = ['a', 'b', 'c']) {
@@ -21,6 +22,7 @@ class Servers {
       new StoredValues({
         store: instance.keeper,
         count: (reason) => instance.counters.count('sessions', reason),
+        isActive: (callId) => this.calls.has(callId),
         now: () => clock.nowMs,
         after: (delayMs, callback) => void clock.after(delayMs, () => instance.run(callback)),
       });
@@ -122,23 +124,40 @@ describe('what a server keeps in its session', () => {
     assert.equal(keeper.status.held, 0);
   });
 
-  it('makes room for that of others when it was not used for the longest time', (t) => {
-    lowerLimits(t, sessionLimits, { sessionsMax: 100 });
+  /** A lone instance that has room for eight sessions. `keep` returns whether its value was stored. */
+  function small(t: TestContext) {
+    lowerLimits(t, sessionLimits, { sessionsMax: 8 });
     const servers = new Servers(['a']);
-    const [only] = servers.cluster.living;
-    const values = servers.at(only!);
-    const keep = (number: number): void =>
-      values.keep(`key-${number}`, ['room=NDI'], () => undefined);
-    for (let number = 0; number < sessionLimits.sessionsMax; number++) keep(number);
-    values.tell('key-0');
-    keep(sessionLimits.sessionsMax);
-    const { keeper, counters } = only!;
-    assert.equal(keeper.status.held, sessionLimits.sessionsMax);
-    assert.deepEqual(
-      [0, 1, 2].map((number) => keeper.find(`key-${number}`) !== undefined),
-      [true, false, true],
-    );
-    assert.equal(counters.get('sessions', 'full'), 0);
+    const { keeper, counters } = servers.cluster.living[0]!;
+    const values = servers.at(servers.cluster.living[0]!);
+    const has = (name: string): boolean => keeper.find(name) !== undefined;
+    const keep = (name: string, origin?: ValueOrigin): boolean => {
+      let hasPassed = false;
+      values.keep(name, ['room=NDI'], () => (hasPassed = true), origin);
+      assert.ok(hasPassed);
+      return has(name);
+    };
+    return { calls: servers.calls, values, counters, has, keep };
+  }
+  const eight = Array.from({ length: 8 }, (_, at) => `key-${at}`);
+
+  it('stays at a full instance, which stores further values only for calls', (t) => {
+    const { calls, counters, has, keep } = small(t);
+    for (const name of eight) keep(name);
+    assert.deepEqual([keep('another'), counters.get('sessions', 'full')], [false, 1]);
+    calls.add('long');
+    assert.ok(keep('long', { callId: 'long' }));
+    assert.ok(eight.every((name) => keep(`short-${name}`, { callId: name })));
+    assert.ok([...eight, 'long'].every(has));
+  });
+
+  it('is dropped for room only if its cookie never came back', (t) => {
+    const { values, counters, has, keep } = small(t);
+    keep('visitor', 'new-cookie');
+    values.tell('visitor');
+    assert.ok(eight.every((name) => keep(name, 'new-cookie')));
+    assert.deepEqual([has('visitor'), has('key-0'), has('key-1')], [true, false, true]);
+    assert.equal(counters.get('sessions', 'unclaimed'), 1);
   });
 
   it('is not kept without a key, or where it cannot be read, and the message goes at once', () => {

@@ -22,9 +22,16 @@ export class LocalSessions implements SessionStore {
     this.activity = activity;
   }
 
-  /** Another session needs room. */
-  makeRoom(): boolean {
-    return this.#owner?.makeRoom() === true;
+  claim(): void {
+    // Nothing is dropped here.
+  }
+
+  whenSafe(_session: HeldSession, run: () => void): void {
+    run();
+  }
+
+  isPostponed(): boolean {
+    return false;
   }
 
   open(key: string): HeldSession {

@@ -8,6 +8,7 @@ import type { AnnouncedMember, ClusterView } from '../../src/cluster/view/index.
 import { viewOf } from '../../src/cluster/view/build-view.ts';
 import { moduleMember, noDetours } from './module-members.ts';
 import type { SessionOrder, SessionReport } from './session-process.ts';
+import { silentLog } from './silent-log.ts';
 import { createMessenger } from '../../src/cluster/messages/index.ts';
 import { replicationRequest } from '../../src/replication/index.ts';
 
@@ -46,6 +47,7 @@ const cluster = {
 const side: SessionRouter = new SessionRouter({
   isUpstream: false,
   detours: noDetours,
+  log: silentLog,
   clock: peerClock,
   ...{ epoch: 1, counters, cluster, keyOverrides: new KeyOverrides(), links: () => links },
   messenger: createMessenger(

@@ -3,7 +3,6 @@ import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EmbeddedApplication, Session } from '../../src/module/interface.ts';
 import { applicationLimits } from '../../src/module/limits.ts';
-import { sessionLimits } from '../../src/replication/limits.ts';
 import { simulate } from '../../src/testing/index.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
@@ -175,14 +174,12 @@ describe('An alarm', () => {
     assert.equal(runs.length, 4);
   });
 
-  it('keeps its session from expiry and eviction until it has fired', async (t) => {
+  it('keeps its session from expiry until it has fired', async (t) => {
     lowerLimits(t, applicationLimits, { sessionIdleMs: 1_000 });
-    lowerLimits(t, sessionLimits, { sessionsMax: 1 });
     const { cluster, time, runs, act, set } = await site(undefined, 1);
     await act((it) => it.set('plain', 1));
     await act((it) => it.set('timed', 1, { lifeMs: 2_000 }));
     await set('x', 20_000);
-    assert.deepEqual(await act((it) => it.set('other', 1), 'b'), { status: 500 });
     await time.run(30_000);
     assert.deepEqual([runs.length, cluster.peer('p1').application.sessions.status.held], [1, 0]);
   });

@@ -116,8 +116,8 @@ export const clusterCounters: CounterTexts = {
     found none failed partial`,
   servers_left_out: `Remote servers that were ignored because the server limit was reached.
     full`,
-  sessions: `Session replication events and errors of the embedded application.
-    resumed handed-over lost merged ended passed-on looked-for passed-over late unsure full copies-full forgotten too-large
+  sessions: `Session replication events and errors of the embedded application. A full instance rejects writes (full, characters-full) and replicas (copies-full), and drops sessions whose cookie never came back (unclaimed) or that a call has left in its reserve (ended).
+    resumed handed-over lost merged ended unclaimed postponed passed-on looked-for passed-over late unsure full characters-full copies-full forgotten too-large
     set-late gated gate-full keyless unreadable field-full unwaited`,
   state_files: `Writes and errors of the cluster state file and the login file in dataDir.
     ${storedFiles}`,

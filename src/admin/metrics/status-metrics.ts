@@ -51,10 +51,11 @@ export function splitMetrics(splits: readonly Split[], instances: readonly strin
 }
 
 const noSessions = { held: 0, copies: 0, uncopied: 0 };
+const unusedRoom = { fill: { sessions: 0, characters: 0 }, stranded: 0 };
 
 function ownMetrics(status: PeerStatus, nowMs: number): string[] {
   const { state, exchanges = 0, keysInUse = 0, drain } = status;
-  const { certificates = [], warnings, sessions = noSessions } = status;
+  const { certificates = [], warnings, sessions = noSessions, sessionRoom = unusedRoom } = status;
   const isLeaving = state === 'draining' || state === 'disabled';
   return [
     gauge(
@@ -83,6 +84,17 @@ function ownMetrics(status: PeerStatus, nowMs: number): string[] {
       'sessions_uncopied',
       'Primary sessions without a confirmed replica, which a crash of this peer could lose.',
       sessions.uncopied,
+    ),
+    gauge(
+      'sessions_stranded',
+      'Primary sessions without a replica at any ready instance, because those instances are full.',
+      sessionRoom.stranded,
+    ),
+    metricText(
+      'gauge',
+      'sessions_fill_ratio',
+      'Used share of the limit on the number (sessions) or the size (characters) of sessions. From 1 on, the instance stores new sessions only for calls.',
+      Object.entries(sessionRoom.fill).map(([limit, value]) => ({ labels: { limit }, value })),
     ),
     gauge('draining', '1 if the local instance is draining or disabled.', isLeaving),
     gauge(

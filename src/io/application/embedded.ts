@@ -113,7 +113,7 @@ export class EmbeddedApplicationHost implements Application {
       unixMs: options.unixMs ?? Date.now,
       store: options.sessions,
       application: lateApplication(application),
-      sessionOf: (key, fence) => this.#calls!.dialogs.session(key, 'call', fence),
+      sessionOf: (key, fence) => this.#calls!.dialogs.session(key, 'peer', fence),
       settle: (key) => this.#calls!.dialogs.settle(key),
       newToken: options.newTag ?? randomToken,
       count: (reason) => counters.count('module_alarms', reason),

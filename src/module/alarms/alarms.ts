@@ -1,6 +1,11 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { sessionLimits } from '../../replication/limits.ts';
-import { hasRoom, type HeldSession, type SessionStore } from '../../replication/store.ts';
+import {
+  hasRoom,
+  type HeldSession,
+  type SessionStore,
+  type SessionUse,
+} from '../../replication/store.ts';
 import type { EmbeddedApplication, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 import { RequestFence } from '../request-fence.ts';
@@ -67,7 +72,7 @@ export class Alarms {
     return typeof this.#options.application.alarm === 'function';
   }
 
-  /** Whether a session must neither expire nor be evicted. */
+  /** Whether a session must not expire. */
   keepsAlive(held: HeldSession | undefined): boolean {
     return this.isInUse && held !== undefined && alarmCount(held) > 0;
   }
@@ -82,11 +87,11 @@ export class Alarms {
     return alarm?.id === this.#firing.get(held.key + name)?.alarm.id ? undefined : alarm?.atUnixMs;
   }
 
-  set(held: HeldSession, name: string, atUnixMs: number | undefined): void {
+  set(held: HeldSession, name: string, atUnixMs: number | undefined, use?: SessionUse): void {
     if (atUnixMs === undefined) writeAlarm(held, name, undefined);
     else {
       this.#checkNew(held, name);
-      writeAlarm(held, name, { atUnixMs, id: this.#options.newToken(), failures: 0 });
+      writeAlarm(held, name, { atUnixMs, id: this.#options.newToken(), failures: 0 }, use);
     }
     const firing = this.#firing.get(held.key + name);
     if (firing !== undefined) firing.storedId = readAlarm(held, name)?.id;
@@ -144,6 +149,7 @@ export class Alarms {
       count('no-handler');
       return this.#arm(held, name, applicationLimits.sessionSweepMs);
     }
+    if (store.isPostponed(held)) return this.#arm(held, name, sessionLimits.retryMs);
     store.confirmRole(held, (isConfirmed) => {
       // The end of a running handler arms its alarm again, so two runs of one name never overlap.
       if (this.#isStopped || !held.isHeld || this.#firing.has(key + name)) return;

@@ -1,4 +1,4 @@
-import type { HeldSession } from '../../replication/store.ts';
+import type { HeldSession, SessionUse } from '../../replication/store.ts';
 
 /* An alarm is one entry of its session. A peer of 0.6.0 replicates that entry, but does not fire it. */
 
@@ -19,8 +19,13 @@ export function readAlarm(held: HeldSession | undefined, name: string): StoredAl
 }
 
 /** Stores an alarm, or deletes it. Throws a RangeError if a limit of the session would be exceeded. */
-export function writeAlarm(held: HeldSession, name: string, alarm: StoredAlarm | undefined): void {
-  held.set(prefix + name, alarm && JSON.stringify([alarm.atUnixMs, alarm.id, alarm.failures]));
+export function writeAlarm(
+  held: HeldSession,
+  name: string,
+  alarm: StoredAlarm | undefined,
+  use?: SessionUse,
+): void {
+  held.set(prefix + name, alarm && JSON.stringify([alarm.atUnixMs, alarm.id, alarm.failures]), use);
 }
 
 export function alarmNames(held: HeldSession): string[] {

@@ -1,7 +1,12 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { applicationLimits } from '../limits.ts';
 import { transactionLimits } from '../../sip/limits.ts';
-import { hasRoom, type HeldSession, type SessionOwner } from '../../replication/store.ts';
+import {
+  hasRoom,
+  type HeldSession,
+  type SessionOwner,
+  type SessionUse,
+} from '../../replication/store.ts';
 import {
   dialogName,
   HeaderId,
@@ -99,14 +104,28 @@ export class StoredDialogs implements SessionOwner {
       if (connecting > 0) yield session.key;
   }
 
-  /** @param user `other` if the module gets the session from an HTTP request or from a SIP request outside a call */
-  session(key: KeyDigest, user: SessionUser = 'call', fence?: RequestFence): KeyedSession {
+  session(key: KeyDigest, user: SessionUser = 'peer', fence?: RequestFence): KeyedSession {
     return new SessionView(key, user, this.#options, this, fence);
   }
 
   /** Must be called when a request reaches the module. */
   fence(key: KeyDigest): RequestFence {
     return new RequestFence(this.#options.store, key);
+  }
+
+  /** Records that a client has come back to a session, which is therefore never dropped for room. */
+  claim(key: KeyDigest): void {
+    this.#options.store.claim(key);
+  }
+
+  hasCall({ key }: Pick<HeldSession, 'key'>): boolean {
+    return this.#bySession.get(key)?.some(({ method }) => method === 'INVITE') === true;
+  }
+
+  isInUse(held: HeldSession): boolean {
+    const { alarms, sockets } = this.#options;
+    const { key } = held;
+    return this.#bySession.has(key) || alarms.keepsAlive(held) || sockets.of(key).length > 0;
   }
 
   /** Returns the dialogs of a session in the order of their entries, except those that are being hung up. */
@@ -173,7 +192,7 @@ export class StoredDialogs implements SessionOwner {
     const held = this.#options.store.find(dialog.session.key);
     if (held === undefined) return;
     const text = writeAnswer(invite, response);
-    if (!hasRoom(() => held.set(prefixes.answer + dialog.id, text))) {
+    if (!hasRoom(() => held.set(prefixes.answer + dialog.id, text, useOf(dialog)))) {
       this.#options.count('session-full');
     }
   }
@@ -198,12 +217,13 @@ export class StoredDialogs implements SessionOwner {
     const name = nameOf(record.state);
     const dialog = this.#create(name, key, record);
     const { store, count } = this.#options;
-    const held = store.open(key);
+    const held = store.open(key, useOf(dialog));
     if (
       held === undefined ||
-      !hasRoom(() => held.set(prefixes.dialog + name, JSON.stringify(record)))
+      !hasRoom(() => held.set(prefixes.dialog + name, JSON.stringify(record), useOf(dialog)))
     ) {
       count('session-full');
+      this.settle(key);
       return undefined;
     }
     dialog.owesAck = !record.isCaller;
@@ -217,7 +237,7 @@ export class StoredDialogs implements SessionOwner {
     const held = this.#options.store.find(dialog.session.key);
     if (dialog.isOver || held === undefined) return;
     const text = JSON.stringify(dialog.record);
-    if (!hasRoom(() => held.set(prefixes.dialog + dialog.id, text))) {
+    if (!hasRoom(() => held.set(prefixes.dialog + dialog.id, text, useOf(dialog)))) {
       this.#options.count('session-full');
     }
   }
@@ -251,11 +271,19 @@ export class StoredDialogs implements SessionOwner {
     held?.set(prefixes.dialog + id, undefined);
     held?.set(prefixes.answer + id, undefined);
     if (held !== undefined) trimEnded(held);
-    if (held !== undefined && hasRoom(() => held.set(prefixes.ended + id, String(unixMs())))) {
+    if (
+      held !== undefined &&
+      hasRoom(() => held.set(prefixes.ended + id, String(unixMs()), useOf(dialog)))
+    ) {
       this.#ended.set(id, { key: session.key, atMs: now() });
     }
-    guard(() => application.ended?.(dialog, dialogEndOf(ending)));
-    this.settle(session.key, true);
+    const report = (): void => {
+      guard(() => application.ended?.(dialog, dialogEndOf(ending)));
+      this.settle(session.key, true);
+    };
+    // If the handler is what kills the process, the next primary must not find the dialog and call it again.
+    if (held !== undefined && store.isPostponed(held)) store.whenReplicated(held, report);
+    else report();
   }
 
   /** Removes a dialog whose 2xx was not sent. If the dialog has moved with its session, the new primary ends it instead. */
@@ -311,13 +339,19 @@ export class StoredDialogs implements SessionOwner {
   // --- Promotion, merging and loss of sessions
 
   resumed(held: HeldSession): void {
-    const { application, guard } = this.#options;
-    const dialogs = this.#load(held);
-    guard(() => application.resumed?.(this.session(held.key)));
-    for (const dialog of dialogs) {
-      this.#completeHangUp(dialog, dialog.record);
-      this.#endIfLeftAlone(dialog);
-    }
+    const { application, guard, store } = this.#options;
+    const loaded = [...this.#load(held)];
+    const completeHangUps = (): void => {
+      for (const dialog of loaded.splice(0).filter(({ isOver }) => !isOver)) {
+        this.#completeHangUp(dialog, dialog.record);
+        this.#endIfLeftAlone(dialog);
+      }
+    };
+    store.whenSafe(held, () => {
+      guard(() => application.resumed?.(this.session(held.key)));
+      completeHangUps();
+    });
+    if (store.isPostponed(held)) completeHangUps();
     this.settle(held.key);
   }
 
@@ -440,21 +474,7 @@ export class StoredDialogs implements SessionOwner {
     dialog.close();
   }
 
-  // --- Expiry and eviction
-
-  /** Evicts a session without dialogs or alarms. Sessions with timed values, such as registrations, go last. */
-  makeRoom(): boolean {
-    const [oldest = this.#oldestTimed()] = this.#idle.keys();
-    if (oldest !== undefined) this.#endIdle(oldest);
-    return oldest !== undefined;
-  }
-
-  #oldestTimed(): KeyDigest | undefined {
-    const { store, alarms } = this.#options;
-    for (const key of this.#timed.keys())
-      if (!this.#bySession.has(key) && !alarms.keepsAlive(store.find(key))) return key;
-    return undefined;
-  }
+  // --- Expiry
 
   #endIdle(key: KeyDigest): void {
     this.#idle.delete(key);
@@ -495,6 +515,11 @@ export class StoredDialogs implements SessionOwner {
 
 export function nameOf({ callId, localTag, remoteTag }: DialogState): string {
   return dialogName(callId, localTag, remoteTag);
+}
+
+/** A subscription is no call, so a full instance rejects a new one. */
+function useOf({ method }: StoredDialog): SessionUse {
+  return method === 'INVITE' ? 'dialog' : 'value';
 }
 
 /** Makes room in a session for the record of one more ended dialog. */

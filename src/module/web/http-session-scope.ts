@@ -1,5 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { applicationCookies } from '../../http-proxy/limits.ts';
+import { InstanceFullError } from '../../replication/store.ts';
 import { digestInPool } from '../../ring/index.ts';
 import { digestOf } from '../../routing/routing-key.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
@@ -13,6 +14,12 @@ const moved = plainResponse(
   503,
   'The session moved to another instance during this request, whose changes may be lost',
   [['Retry-After', '1']],
+);
+
+const full = plainResponse(
+  503,
+  'This instance has reached its limit on the number or size of sessions',
+  [['Retry-After', '5']],
 );
 
 /** A request without the members that its {@link HttpSessionScope} adds. */
@@ -42,6 +49,7 @@ export class HttpSessionScope {
     this.#pool = pool;
     this.#key = key;
     this.#fence = dialogs.fence(key);
+    dialogs.claim(key);
     this.#dialogs = dialogs;
     this.#newToken = newToken;
   }
@@ -63,19 +71,37 @@ export class HttpSessionScope {
     handler: (request: EmbeddedHttpRequest) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>,
   ): Promise<EmbeddedHttpResponse> {
     const openSession = (): Session => this.#opened();
-    const response = await handler({
-      ...request,
-      isInternal: this.#isInternal,
-      get session() {
-        return openSession();
-      },
-    });
+    const response = await this.#unlessFull(() =>
+      handler({
+        ...request,
+        isInternal: this.#isInternal,
+        get session() {
+          return openSession();
+        },
+      }),
+    );
+    // The client of a connection has no reason to come back with its cookie while that is open.
+    if (this.#cookie !== undefined && opensConnection(response)) this.#dialogs.claim(this.#key);
     if (this.#session === undefined && !this.#fence.maySeeWrites) return response;
     if (this.#session !== undefined) this.#dialogs.settle(this.#key);
     const isKept = await new Promise<boolean>((resolve) => this.#fence.settle(this.#key, resolve));
     if (!isKept) return closeUnread(response.body).then(() => moved);
     const cookie = this.#dialogs.hasSession(this.#key) ? this.#cookie : undefined;
     return cookie === undefined ? response : withCookie(response, cookie);
+  }
+
+  /** Responds with 503 if the handler fails because the instance is full. A framework turns that error into 500 itself. */
+  async #unlessFull(
+    handle: () => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>,
+  ): Promise<EmbeddedHttpResponse> {
+    try {
+      const response = await handle();
+      if (response.status !== 500 || !this.#fence.hasFoundNoRoom) return response;
+      await closeUnread(response.body);
+    } catch (error) {
+      if (!(error instanceof InstanceFullError || this.#fence.hasFoundNoRoom)) throw error;
+    }
+    return full;
   }
 
   /**
@@ -87,8 +113,16 @@ export class HttpSessionScope {
       this.#cookie = `${applicationCookies.moduleSession}=${this.#newToken()}${this.#newToken()}`;
       this.#key = digestInPool(digestOf(this.#cookie), this.#pool);
     }
-    return (this.#session ??= this.#dialogs.session(this.#key, 'other', this.#fence));
+    const user = this.#cookie === undefined ? 'other' : 'new-cookie';
+    return (this.#session ??= this.#dialogs.session(this.#key, user, this.#fence));
   }
+}
+
+function opensConnection({ status, headers = [] }: EmbeddedHttpResponse): boolean {
+  return (
+    status === 101 ||
+    headers.some(([name, value]) => /^content-type:text\/event-stream/iu.test(`${name}:${value}`))
+  );
 }
 
 function withCookie(response: EmbeddedHttpResponse, cookie: string): EmbeddedHttpResponse {

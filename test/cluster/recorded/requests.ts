@@ -103,6 +103,19 @@ const moduleReport: Partial<PeerReport> = {
   failedHandshakes: { 'tls-cipher': 20 },
 };
 
+/** The members that reports and replication items have gained since 0.7.0. */
+const roomReport: Partial<PeerReport> = {
+  sessionRoom: { fill: { sessions: 0.5, characters: 1.125 }, stranded: 3 },
+};
+const [replicated] = recorded['POST /sessions'];
+const guardedItem = {
+  ...replicated!.content.keeps[0],
+  key: 'Zk3vQ1cWb8m2Ty0uHq5LxA',
+  takeover: { crashes: 3, atUnixMs: 1_800_000_000_000, delayMs: 9_000, isOnTrial: true },
+  isUnclaimed: true,
+  isUrgent: true,
+};
+
 const reports = recorded['POST /report'];
 const filters = { instance: 'p2', trunk: 'acme', digests: ['1HNeOiZeFu7gP1lxi5tdAw'] };
 
@@ -123,6 +136,10 @@ const failover = { atMs: 1_800_000_000_000, instance: 'p3', reason: 'fallback', 
 
 export const requests = {
   ...recorded,
+  'POST /sessions': [
+    ...recorded['POST /sessions'],
+    { ...replicated, content: { ...replicated!.content, keeps: [guardedItem] } },
+  ],
   'GET /trace': [
     ...recorded['GET /trace'],
     { ...traced, reply: { ...traced!.reply, hops: [repairedHop, hiddenHop] } },
@@ -135,7 +152,7 @@ export const requests = {
   ],
   'POST /report': [
     ...reports,
-    ...[laterReport, latestReport, moduleReport].map((members) => ({
+    ...[laterReport, latestReport, moduleReport, roomReport].map((members) => ({
       ...reports[0],
       reply: { ...reports[0]!.reply, ...members },
     })),
