@@ -1,11 +1,11 @@
 import { randomFillSync } from 'node:crypto';
-import type { KeyDigest } from '../../base/key-digest.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../http/index.ts';
 import type { Envelope } from '../../routing/envelope.ts';
 import type { SessionStore } from '../../replication/store.ts';
-import { parseSipMessage } from '../../sip/index.ts';
+import { dialogNameOf, parseSipMessage } from '../../sip/index.ts';
 import type { Application, ApplicationOutlet } from '../../core/application.ts';
 import { DialogRequests } from '../../module/dialogs/dialog-requests.ts';
 import { DigestAuthenticator } from '../../module/authentication/digest-authenticator.ts';
@@ -15,6 +15,7 @@ import { MemoryListener } from '../../http-proxy/exchange/memory-listener.ts';
 import type { ExchangeContext } from '../../http-proxy/exchange/ports.ts';
 import { Alarms } from '../../module/alarms/alarms.ts';
 import { InternalRequests } from '../../module/web/internal-requests.ts';
+import { BodyPacer } from './body-pacer.ts';
 import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
 import { loadModule } from './load-module.ts';
 import { EmbeddedSip } from '../../module/embedded-sip.ts';
@@ -49,6 +50,8 @@ export interface EmbeddedApplicationHostOptions {
   readonly clock: { now(): number };
   /** Schedules a callback on `clock`, and returns a function that cancels it. */
   readonly schedule: Clock['schedule'];
+  /** The default suits a virtual clock, which advances by 1 ms with each turn. */
+  readonly pacer?: BodyPacer;
   /** Returns Unix time in ms. The default is `Date.now`. */
   readonly unixMs?: () => number;
   /** Returns a unique token for a tag, a branch or a Call-ID. The default is 64 random bits. */
@@ -97,9 +100,17 @@ export class EmbeddedApplicationHost implements Application {
     const count = (reason: string): void => counters.count('application_http', reason);
     const application = (): EmbeddedApplication | undefined => this.#application;
     const errors = new ModuleErrorLog((line) => options.log('error', line), counters, clock.now);
+    const { pacer = new BodyPacer(clock.now, (next) => schedule(clock.now() + 1, next)) } = options;
     this.#options = options;
     this.#errors = errors;
-    this.#web = new EmbeddedWeb({ ...clock, application, calls: () => this.#calls, errors, count });
+    this.#web = new EmbeddedWeb({
+      ...clock,
+      application,
+      calls: () => this.#calls,
+      errors,
+      count,
+      pacer,
+    });
     this.#listener = new MemoryListener(options.http, clock);
     this.#internalRequests = new InternalRequests({
       ...clock,
@@ -107,6 +118,7 @@ export class EmbeddedApplicationHost implements Application {
       pool,
       store: options.sessions,
       count,
+      pacer,
     });
     this.#alarms = new Alarms({
       ...clock,
@@ -188,6 +200,8 @@ export class EmbeddedApplicationHost implements Application {
       handlers: () => this.#handlers(),
       ringing: () => this.#sip?.keys(true) ?? [],
       bridging: () => calls.dialogs.bridging(),
+      sessionOfDialog: (request) =>
+        calls.dialogs.find(noDigest, dialogNameOf(request))?.session.key,
       hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
       // The connections of a session follow it later. The others have no reason to stay.
       drainBegan: () => this.#web.endConnections((key) => sessions.find(key) === undefined),
@@ -234,6 +248,7 @@ export class EmbeddedApplicationHost implements Application {
       newToken: newTag,
       send: (message) => outlet.sipRequest(message),
       lastTargetSinceMs: (invite) => outlet.lastTargetSinceMs?.(invite),
+      isTrustedDestination: (uri, routes) => outlet.isTrustedDestination?.(uri, routes) === true,
       defaultProbeSent: this.#options.defaultProbeSent,
       publicAddress: () => outlet.publicAddress(),
       callResumed: (dialog) => outlet.callResumed?.(dialog),
