@@ -13,7 +13,8 @@ import type { DialogRequests } from './dialogs/dialog-requests.ts';
 import type { DigestAuthenticator } from './authentication/digest-authenticator.ts';
 import type { EmbeddedCalls } from './embedded-calls.ts';
 import { UnknownDialogError, UnknownDialogs } from './dialogs/unknown-dialogs.ts';
-import { IncomingRequest } from './incoming-request.ts';
+import { InstanceFullError } from '../replication/store.ts';
+import { IncomingRequest, instanceFull } from './incoming-request.ts';
 import { applicationLimits } from './limits.ts';
 import type { ModuleErrorLog } from './module-error-log.ts';
 import type { ApplicationContext, EmbeddedApplication } from './interface.ts';
@@ -218,6 +219,7 @@ export class EmbeddedSip {
 
   #fail(request: IncomingRequest, error: unknown): void {
     if (error instanceof UnknownDialogError) return;
+    if (error instanceof InstanceFullError) return this.#answerForModule(request, instanceFull);
     this.#count('handler-error');
     this.#options.errors.report(`the application failed on ${request.method}`, error);
     this.#answerForModule(request, { status: 500 });

@@ -53,6 +53,9 @@ export const sessionMoved: ResponseParts = {
   headers: [['Retry-After', '1']],
 };
 
+/** The response to a request whose dialog or values find no room. */
+export const instanceFull: ResponseParts = { status: 503, headers: [['Retry-After', '5']] };
+
 /** The implementation of {@link EmbeddedSipRequest}. It tracks whether the request has been answered or cancelled. */
 export class IncomingRequest implements EmbeddedSipRequest {
   readonly message: SipMessage;

@@ -20,7 +20,8 @@ export const sessionLimits = {
   waitingMessagesMax: 1_024,
   /**
    * The number of SIP requests whose routing key is cached, so that the server's response to a request can be matched
-   * to its session, or whose forwarding to a primary is cached. Each cache holds up to twice this number.
+   * to its session, or whose forwarding to a primary is cached, and the number of cached session cookies that have come
+   * back. Each cache holds up to twice this number.
    */
   requestsRemembered: 16_384,
   /**

@@ -356,8 +356,10 @@ export class ReplicatedStore implements SessionStore {
   /**
    * Answers another peer's query for the primary of a session. If that peer cannot reach the primary, this instance
    * serves the session from its replica. A running handler counts too, because it may still begin the session.
+   * Only a request causes a query, so the session's cookie has come back.
    */
   findPrimary({ digest, unreachable }: Omit<PrimaryQuery, 'kind'>): string | undefined {
+    if (this.#records.get(digest)?.isUnclaimed === true) this.claim(digest);
     const primary = this.whereIs(digest);
     if (primary !== undefined) return primary === unreachable ? this.#ports.self : primary;
     const mayBegin =

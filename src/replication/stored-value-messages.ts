@@ -19,6 +19,16 @@ import type { Stamper } from '../routing/stamp.ts';
 import { defaultPool } from '../base/pool.ts';
 import { digestInPool } from '../ring/index.ts';
 
+/** The methods that occur only in calls, whose values even a full instance stores. */
+const callMethods: ReadonlySet<string> = new Set([
+  'INVITE',
+  'ACK',
+  'PRACK',
+  'UPDATE',
+  'INFO',
+  'BYE',
+]);
+
 export interface StoredValueMessagesOptions {
   readonly values: Pick<StoredValues, 'keep' | 'tell'>;
   readonly stamper: Stamper;
@@ -51,7 +61,13 @@ export class StoredValueMessages implements SessionValues {
   }
 
   store(message: SipMessage, instance: string, replicated: () => void): void {
-    this.#options.values.keep(this.#keyOf(message, instance), fieldsOf(message), replicated);
+    const origin = callMethods.has(message.cseqMethod) ? { callId: message.callId } : undefined;
+    this.#options.values.keep(
+      this.#keyOf(message, instance),
+      fieldsOf(message),
+      replicated,
+      origin,
+    );
   }
 
   /**

@@ -51,8 +51,11 @@ export class StoredValuePages {
     const fields = head.headers.all(keepField);
     if (fields.length === 0) return goOn(head);
     const headers = head.headers.filtered((lower) => lower !== keepField);
-    const key = lastingKey(envelope) || this.#keyOfBegun(head, envelope);
-    this.#values.keep(key && sessionAt(key, envelope), fields, () => goOn({ ...head, headers }));
+    const brought = lastingKey(envelope);
+    const key = brought || this.#keyOfBegun(head, envelope);
+    const origin = brought === '' ? 'new-cookie' : undefined;
+    const replicated = (): void => goOn({ ...head, headers });
+    this.#values.keep(key && sessionAt(key, envelope), fields, replicated, origin);
   }
 
   /**

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
-import type { ResponseReceiver } from '../../src/http/index.ts';
+import { HeaderBlock, type ResponseReceiver } from '../../src/http/index.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { SessionRouter, type SessionRouterOptions } from '../../src/replication/session-router.ts';
 import { peerClock } from '../../src/peer/clock.ts';
@@ -172,7 +172,7 @@ describe('a request that comes to a copy', () => {
     await sides.begin('a');
     const copy = sides.all.get('b')!;
     assert.equal(copy.sip(bye.bytes, envelopeFor('b'), bye, missed), true);
-    const head = { method: 'GET', target: '/', headers: undefined as never } as const;
+    const head = { method: 'GET', target: '/', headers: HeaderBlock.empty } as const;
     const web = { ...head, framing: { kind: 'none' } } as const;
     const response = { ...nothing, head: () => undefined } as ResponseReceiver;
     copy.http(web, envelopeFor('b', 0), response, () => assert.fail('it was served here'));
@@ -290,7 +290,7 @@ describe('an HTTP request whose session appears while the peers are queried for 
   function visit(sides: Sides, hop: Envelope['hop'] = 1) {
     const router = sides.all.get('a')!;
     const served: (readonly string[] | undefined)[] = [];
-    const head = { method: 'GET', target: '/', headers: undefined as never } as const;
+    const head = { method: 'GET', target: '/', headers: HeaderBlock.empty } as const;
     const response = { ...nothing, head: () => undefined } as ResponseReceiver;
     sides.delayedQueries = [];
     router.http({ ...head, framing: { kind: 'none' } }, envelopeFor('a', hop), response, () => {

@@ -37,6 +37,7 @@ for (const [limit, lowered] of Object.entries(limits)) {
         (await site.browser.fetch('/?key=new&caught=507', { method: 'POST' })).status,
         507,
       );
+      assert.deepEqual([await site.message('new'), await site.message(rooms[2]!)], [503, 200]);
       assert.equal(site.warnings.length, 1);
       assert.match(site.warnings[0]!, new RegExp(`its limit of \\d+ ${limit}`));
       assert.match(await site.problems(), /critical: instance p1 is at 100 % of its limit/);
@@ -117,6 +118,20 @@ for (const [limit, lowered] of Object.entries(limits)) {
         assert.match(site.warnings.join(), /sessions are lost because no other instance has room/);
       });
     }
+
+    it('keeps the session of a visitor who comes back only to a page with a routing key', async (t) => {
+      const site = await start(t, 3);
+      const rooms = range(9, 'room');
+      const visitors = rooms.map(() => new SimulatedBrowser(site.cluster, site.time, true));
+      for (const [at, visitor] of visitors.entries()) {
+        await visitor.fetch('/', { method: 'POST' });
+        await visitor.fetch(`/?key=${rooms[at]}`);
+      }
+      for (let page = 0; page < 100; page++) await site.browser.fetch('/', { method: 'POST' });
+      assert.ok(site.count('unclaimed') >= 50);
+      for (const visitor of visitors)
+        assert.match(await (await visitor.fetch('/')).text(), /"has":true/);
+    });
 
     it('drops the sessions of a crawler, and no session whose client has come back or uses it', async (t) => {
       const site = await start(t, 3);

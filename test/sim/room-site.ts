@@ -36,7 +36,7 @@ async function* silence(signal: AbortSignal): AsyncGenerator<Uint8Array> {
   await new Promise((resolve) => signal.addEventListener('abort', resolve));
 }
 
-/** Stores a value for each POST, WebSocket and call. */
+/** Stores a value for each POST, WebSocket and initial SIP request. */
 function roomModule(handlers: RoomHandlers): CreateApplication {
   return ({ instance }): EmbeddedApplication => ({
     http(request) {
@@ -62,9 +62,10 @@ function roomModule(handlers: RoomHandlers): CreateApplication {
       return { status: 200, body: JSON.stringify({ instance, has, key: session.key }) };
     },
     sip(request) {
-      if (request.method !== 'INVITE' || request.dialog) return;
+      if (request.method === 'ACK' || request.dialog) return;
       request.session.set('caller', 'x'.repeat(1_000));
-      request.accept();
+      if (request.method === 'INVITE') request.accept();
+      else request.respond({ status: 200 });
     },
     resumed: (session) => handlers.resumed?.(session, instance),
     alarm: (session) => handlers.alarm?.(session, instance),
@@ -149,6 +150,10 @@ export class RoomSite {
     await this.time.run(100);
     assert.equal(call.state, 'established', room);
     return call;
+  }
+
+  async message(room: string): Promise<number> {
+    return (await this.#phone.send({ method: 'MESSAGE', uri: `sip:${room}@example.com` })).status;
   }
 
   /** Kills a peer, and waits until the others have taken its sessions over. */

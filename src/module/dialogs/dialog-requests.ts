@@ -22,7 +22,12 @@ import {
   type Field,
 } from '../messages/content.ts';
 import type { EmbeddedCalls } from '../embedded-calls.ts';
-import { sessionMoved, type IncomingRequest, type RequestActions } from '../incoming-request.ts';
+import {
+  instanceFull,
+  sessionMoved,
+  type IncomingRequest,
+  type RequestActions,
+} from '../incoming-request.ts';
 import type { RequestFence } from '../request-fence.ts';
 import type { Acknowledgement } from './invitation.ts';
 import { admitInTurn } from './overlapping-requests.ts';
@@ -121,7 +126,7 @@ export class DialogRequests implements RequestActions {
         : this.#subscription(message, secondsOf(headers))),
     });
     if (dialog === undefined) {
-      request.answer({ status: 503, headers: [['Retry-After', '5']] });
+      request.answer(instanceFull);
       throw new RangeError(
         'Cannot store the dialog: a session limit was reached; the request was rejected with 503',
       );

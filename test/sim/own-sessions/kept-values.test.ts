@@ -2,10 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { discardBody, HeaderBlock } from '../../../src/http/index.ts';
+import { sessionLimits } from '../../../src/replication/limits.ts';
 import { buildResponse, parseSipMessage } from '../../../src/sip/index.ts';
 import type { Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { WebEntry } from '../../../src/testing/web-entry.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 import { announceLevel } from '../announce-level.ts';
 import { Clients, copyStamps, roomRules, type Jar } from './site.ts';
 
@@ -129,6 +131,34 @@ describe('the values that a server stores with proxyKeep', () => {
       'call=MQ',
     );
     assert.equal((await clients.http(ann!, '/rooms/board')).fields.get('x-told'), 'board=MQ');
+  });
+
+  it('of a returning visitor outlast a crawler, which keeps out no later login', async (t) => {
+    lowerLimits(t, sessionLimits, { sessionsMax: 4 });
+    const { cluster, clients } = start(true, 'web');
+    const [ann, bob]: Jar[] = [new Map(), new Map()];
+    const { fields } = await clients.http(ann!, '/login', login('ann'));
+    await clients.http(ann!, '/me');
+    for (let page = 0; page < 30; page++) await clients.http(new Map(), '/', login(`page${page}`));
+    await clients.http(bob!, '/login', login('bob'));
+    assert.ok(cluster.running.every(({ counters }) => counters.get('sessions', 'unclaimed') > 0));
+    assert.ok(cluster.running.every(({ counters }) => counters.get('sessions', 'full') === 0));
+    await clients.crash(fields.get('x-instance')!);
+    assert.equal((await clients.http(ann!, '/me')).fields.get('x-told'), 'ann=MQ');
+  });
+
+  it('of a call are stored at a full instance, unlike those of another request', async (t) => {
+    lowerLimits(t, sessionLimits, { sessionsMax: 4 });
+    const { cluster, clients } = start();
+    const held = (): number =>
+      cluster.running.reduce((sum, { core }) => sum + core.sessions!.store.status.held, 0);
+    const headers = ['X-Keep: value=MQ'];
+    for (let at = 0; at < 40; at++)
+      await clients.sip({ method: 'MESSAGE', callId: `m${at}`, headers });
+    const before = held();
+    assert.ok(before <= 12);
+    await clients.sip({ method: 'INVITE', callId: 'call', headers });
+    assert.equal(held(), before + 1);
   });
 
   it('still follow a sticky cookie from before the upgrade', async () => {
