@@ -359,11 +359,7 @@ export class LifeCycle {
       const isCut = (calls > 0 && !hasOtherWorker()) || exchanges() > 0;
       const message = `drain timed out after ${config.drainTimeoutMs / 1_000} s with ${calls} calls and ${exchanges()} HTTP requests still active; raise drainTimeoutMs to wait longer`;
       if (isCut) log.warn(this.progress() ?? {}, message);
-      if (this.#stranded > 0)
-        log.warn(
-          { sessions: this.#stranded },
-          'the drain timed out, and sessions are lost because no other instance has room for them; add an instance before you stop another peer',
-        );
+      this.#reportStranded();
       drain.over.resolve();
     } else if (nowMs - drain.loggedAtMs >= lifeLimits.progressIntervalMs) {
       drain.loggedAtMs = nowMs;
@@ -379,6 +375,14 @@ export class LifeCycle {
     if (this.#retiredAtMs < Infinity || this.#isMovingSessions || this.#stranded > 0) return;
     this.#retiredAtMs = nowMs;
     this.#settle();
+  }
+
+  #reportStranded(): void {
+    if (this.#stranded === 0) return;
+    this.#options.log.warn(
+      { sessions: this.#stranded },
+      'the drain timed out, and sessions are lost because no other instance has room for them; add an instance before you stop another peer',
+    );
   }
 
   get #stranded(): number {

@@ -19,6 +19,8 @@ import type { Replicator } from './replicator.ts';
  * delay does not count, so they soon part from the guilty one.
  */
 
+const noTakeover: Takeover = { crashes: 0, atUnixMs: 0, delayMs: 0, isOnTrial: false };
+
 export class CrashGuard {
   readonly #ports: SessionPorts;
   readonly #replicator: Replicator;
@@ -36,7 +38,12 @@ export class CrashGuard {
 
   /** @param hasCrashed whether the former primary has failed, as opposed to handing the session over */
   promoted(record: SessionRecord, hasCrashed: boolean): void {
-    record.takeover = nextTakeover(record.takeover, record.key, hasCrashed, this.#unixMs);
+    record.takeover = nextTakeover(
+      record.takeover ?? noTakeover,
+      record.key,
+      hasCrashed,
+      this.#unixMs,
+    );
   }
 
   /** Calls `run` later, unless the session has left by then. It must be called in the turn of the promotion. */
@@ -94,16 +101,16 @@ function delayLeftMs({ atUnixMs, delayMs }: Takeover, unixMs: number): number {
 }
 
 function nextTakeover(
-  last: Takeover | undefined,
+  last: Takeover,
   key: KeyDigest,
   hasCrashed: boolean,
   unixMs: number,
 ): Takeover {
   const { crashesMax, crashesMs, postponedMs, postponedMsMax, postponedFactor } = sessionLimits;
-  const { atUnixMs = 0, delayMs = 0, isOnTrial = false } = last ?? {};
-  const leftMs = last === undefined ? 0 : delayLeftMs(last, unixMs);
+  const { atUnixMs, delayMs, isOnTrial } = last;
+  const leftMs = delayLeftMs(last, unixMs);
   const isRecent = isOnTrial || unixMs < atUnixMs + delayMs + crashesMs;
-  const before = isRecent ? (last?.crashes ?? 0) : 0;
+  const before = isRecent ? last.crashes : 0;
   const takeover = { crashes: before, atUnixMs: unixMs, delayMs: leftMs, isOnTrial: false };
   if (!hasCrashed || leftMs > 0) return takeover;
   const crashes = Math.max(before + 1, isOnTrial ? crashesMax : 0);

@@ -1,5 +1,5 @@
 import { ReplicationQueue, type Item } from './replication-queue.ts';
-import type { Primary, ReplicationReply, PrimaryUpdate } from './messages.ts';
+import type { Primary, ReplicationItem, ReplicationReply, PrimaryUpdate } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
 import {
   newReplica,
@@ -286,11 +286,15 @@ export class Replicator {
     if (replica === undefined || !isOurs(record)) return undefined;
     if (isFull && replica.order === undefined && this.#isRejected(record, replica))
       return undefined;
+    replica.epoch = this.#ports.seen(name)?.epoch ?? replica.epoch;
+    replica.sent = sentWith(replica, record.entries.clock);
+    return { record, replica, update: this.#updateOf(record, replica) };
+  }
+
+  #updateOf(record: SessionRecord, replica: Replica): ReplicationItem {
     const { key, holder, homes, takeover, isUnclaimed, copies, placement = noPlacement } = record;
     const { clock, forgottenTo } = record.entries;
-    replica.epoch = this.#ports.seen(name)?.epoch ?? replica.epoch;
-    replica.sent = sentWith(replica, clock);
-    const update = {
+    return {
       key,
       term: holder.term,
       homes,
@@ -304,7 +308,6 @@ export class Replicator {
       ...(isUnclaimed && { isUnclaimed }),
       ...(replica.acked === 0 && this.#events.isUrgent(record) && { isUrgent: true as const }),
     };
-    return { record, replica, update };
   }
 
   #answered(queue: ReplicationQueue, item: Item, answer: ReplicationReply | undefined): void {

@@ -143,7 +143,9 @@ describe('an instance', () => {
     session.set('a', 't'.repeat(1_599));
     assert.equal(keeper.open('another'), undefined);
     session.set('b', 't'.repeat(99));
-    assert.throws(() => session.set('c', ''), /its limit of 1600 characters/);
+    assert.throws(() => {
+      session.set('c', '');
+    }, /its limit of 1600 characters/);
     session.set('b', 'u'.repeat(99));
     session.set('b', 'u');
     session.set('a', undefined);

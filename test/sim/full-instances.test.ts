@@ -90,7 +90,9 @@ for (const [limit, lowered] of Object.entries(limits)) {
 
     const stops = {
       SIGTERM: (site: RoomSite) => void site.cluster.terminate('p2', 1e9),
-      'an order to disable it': (site: RoomSite) => site.cluster.disable('p2'),
+      'an order to disable it': (site: RoomSite) => {
+        site.cluster.disable('p2');
+      },
     };
     for (const [name, stop] of Object.entries(stops)) {
       it(`gives its sessions to a full instance after ${name}`, async (t) => {
