@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
-import type { ResponseReceiver } from '../../src/http/index.ts';
+import { HeaderBlock, type ResponseReceiver } from '../../src/http/index.ts';
 import { sessionLimits } from '../../src/replication/limits.ts';
 import { SessionRouter, type SessionRouterOptions } from '../../src/replication/session-router.ts';
 import { peerClock } from '../../src/peer/clock.ts';
@@ -18,6 +18,7 @@ import { request } from '../support/sip-text.ts';
 import { asked } from '../support/waiting.ts';
 import { rejectRequest, type Messenger } from '../../src/cluster/messages/index.ts';
 import { replicationRequest } from '../../src/replication/index.ts';
+import { silentLog } from '../support/silent-log.ts';
 
 const key = digestOf('a room');
 
@@ -77,6 +78,7 @@ class Sides {
       const side = new SessionRouter({
         isUpstream: false,
         detours: noDetours,
+        log: silentLog,
         clock: { ...peerClock, now: () => peerClock.now() + this.stillMs },
         ...{ epoch: 1, counters: this.counters, cluster, keyOverrides: new KeyOverrides() },
         links: () => this.#links(),
@@ -170,7 +172,7 @@ describe('a request that comes to a copy', () => {
     await sides.begin('a');
     const copy = sides.all.get('b')!;
     assert.equal(copy.sip(bye.bytes, envelopeFor('b'), bye, missed), true);
-    const head = { method: 'GET', target: '/', headers: undefined as never } as const;
+    const head = { method: 'GET', target: '/', headers: HeaderBlock.empty } as const;
     const web = { ...head, framing: { kind: 'none' } } as const;
     const response = { ...nothing, head: () => undefined } as ResponseReceiver;
     copy.http(web, envelopeFor('b', 0), response, () => assert.fail('it was served here'));
@@ -288,7 +290,7 @@ describe('an HTTP request whose session appears while the peers are queried for 
   function visit(sides: Sides, hop: Envelope['hop'] = 1) {
     const router = sides.all.get('a')!;
     const served: (readonly string[] | undefined)[] = [];
-    const head = { method: 'GET', target: '/', headers: undefined as never } as const;
+    const head = { method: 'GET', target: '/', headers: HeaderBlock.empty } as const;
     const response = { ...nothing, head: () => undefined } as ResponseReceiver;
     sides.delayedQueries = [];
     router.http({ ...head, framing: { kind: 'none' } }, envelopeFor('a', hop), response, () => {
@@ -350,7 +352,8 @@ describe('an HTTP request whose session appears while the peers are queried for 
       resumed: () => events.push('resumed'),
       lost: () => events.push('lost'),
       merged: () => undefined,
-      makeRoom: () => false,
+      hasCall: () => false,
+      isInUse: () => false,
     });
     const { query, outcome } = visit(sides, 2);
     const session = await sides.begin('a');

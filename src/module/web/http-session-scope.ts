@@ -1,5 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { moduleCookieField, moduleSessionOf } from '../../http-proxy/module-cookie.ts';
+import { InstanceFullError } from '../../replication/store.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import { closeUnread } from './embedded-body.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from '../interface.ts';
@@ -11,6 +12,12 @@ const moved = plainResponse(
   503,
   'The session moved to another instance during this request, whose changes may be lost',
   [['Retry-After', '1']],
+);
+
+const full = plainResponse(
+  503,
+  'This instance has reached its limit on the number or size of sessions',
+  [['Retry-After', '5']],
 );
 
 /** A request without the members that its {@link HttpSessionScope} adds. */
@@ -40,6 +47,7 @@ export class HttpSessionScope {
     this.#pool = pool;
     this.#key = key;
     this.#fence = dialogs.fence(key);
+    dialogs.claim(key);
     this.#dialogs = dialogs;
     this.#newToken = newToken;
   }
@@ -61,19 +69,37 @@ export class HttpSessionScope {
     handler: (request: EmbeddedHttpRequest) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>,
   ): Promise<EmbeddedHttpResponse> {
     const openSession = (): Session => this.#opened();
-    const response = await handler({
-      ...request,
-      isInternal: this.#isInternal,
-      get session() {
-        return openSession();
-      },
-    });
+    const response = await this.#unlessFull(() =>
+      handler({
+        ...request,
+        isInternal: this.#isInternal,
+        get session() {
+          return openSession();
+        },
+      }),
+    );
+    // The client of a connection has no reason to come back with its cookie while that is open.
+    if (this.#cookie !== undefined && opensConnection(response)) this.#dialogs.claim(this.#key);
     if (this.#session === undefined && !this.#fence.maySeeWrites) return response;
     if (this.#session !== undefined) this.#dialogs.settle(this.#key);
     const isKept = await new Promise<boolean>((resolve) => this.#fence.settle(this.#key, resolve));
     if (!isKept) return closeUnread(response.body).then(() => moved);
     const cookie = this.#dialogs.hasSession(this.#key) ? this.#cookie : undefined;
     return cookie === undefined ? response : withCookie(response, cookie);
+  }
+
+  /** Responds with 503 if the handler fails because the instance is full. A framework turns that error into 500 itself. */
+  async #unlessFull(
+    handle: () => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>,
+  ): Promise<EmbeddedHttpResponse> {
+    try {
+      const response = await handle();
+      if (response.status !== 500 || !this.#fence.hasFoundNoRoom) return response;
+      await closeUnread(response.body);
+    } catch (error) {
+      if (!(error instanceof InstanceFullError || this.#fence.hasFoundNoRoom)) throw error;
+    }
+    return full;
   }
 
   /**
@@ -85,8 +111,16 @@ export class HttpSessionScope {
       this.#cookie = this.#newToken() + this.#newToken();
       this.#key = moduleSessionOf(this.#cookie, this.#pool);
     }
-    return (this.#session ??= this.#dialogs.session(this.#key, 'other', this.#fence));
+    const user = this.#cookie === undefined ? 'other' : 'new-cookie';
+    return (this.#session ??= this.#dialogs.session(this.#key, user, this.#fence));
   }
+}
+
+function opensConnection({ status, headers = [] }: EmbeddedHttpResponse): boolean {
+  return (
+    status === 101 ||
+    headers.some(([name, value]) => /^content-type:text\/event-stream/iu.test(`${name}:${value}`))
+  );
 }
 
 function withCookie(response: EmbeddedHttpResponse, secret: string): EmbeddedHttpResponse {
