@@ -2,14 +2,22 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { buildResponse, parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
 import { endPeerProcess, ringOf, startPeers, type PeerProcess } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 
 const host = '127.0.0.1';
+
+/** A page reaches the values of a call only if a rule makes the Call-ID a routing key. */
+const callIdRule = `<user-centric-rules>
+  <sip-rules><header name="Call-ID" return="request.Call-ID"><exist/></header></sip-rules>
+</user-centric-rules>`;
 
 /** A SIP and HTTP server that knows its calls and visitors, and has its peer keep what it knows. */
 class KeepingServer {
@@ -108,10 +116,14 @@ class Machines {
   static async start(t: TestContext): Promise<Machines> {
     const servers = ['peer-1', 'peer-2', 'peer-3'].map((name) => new KeepingServer(name));
     const http = { listeners: [{ address: host, port: 0 }], affinityKeys: ['call'] };
+    const folder = await mkdtemp(join(tmpdir(), 'sailring-rules-'));
+    t.after(() => rm(folder, { recursive: true, force: true }));
+    const rules = { file: join(folder, 'rules.xml') };
+    await writeFile(rules.file, callIdRule);
     const applications = await Promise.all(servers.map((server) => server.start(t)));
     const { peers } = await startPeers(
       t,
-      applications.map((application) => ({ application, http })),
+      applications.map((application) => ({ application, http, rules })),
     );
     return new Machines(servers, peers);
   }

@@ -1,5 +1,6 @@
 import type { Extent, Health } from '../../base/health.ts';
 import { defaultPool } from '../../base/pool.ts';
+import type { SessionKeeper } from '../../base/session-keeper.ts';
 import { gossipLimits } from '../../gossip/limits.ts';
 import { tagsBytes, type Member, type Tags } from '../../gossip/index.ts';
 
@@ -13,9 +14,6 @@ export interface WebServer {
   readonly protocol: 'http1' | 'http2';
   readonly isTls: boolean;
 }
-
-/** What keeps replicated sessions at an instance: an embedded module, or a sidecar server with `proxyKeep`. */
-export type SessionKeeper = 'module' | 'server';
 
 /** The facts that a peer publishes about itself in its gossip tags. */
 export interface Announcement {

@@ -1,4 +1,4 @@
-import type { SessionKeeper } from './announcement.ts';
+import type { SessionKeeper } from '../../base/session-keeper.ts';
 import type { ClusterView } from './view.ts';
 
 const known = new WeakMap<ClusterView, SessionKeeper | 'none'>();

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import type { SessionKeeper } from '../../cluster/view/announcement.ts';
+import type { SessionKeeper } from '../../base/session-keeper.ts';
 import { z } from 'zod';
 import { formatHostPort } from '../../base/network.ts';
 import { httpLimits, httpTimeouts } from '../../http/limits.ts';
