@@ -14,5 +14,5 @@ export const createApplication: CreateApplication = () => ({
     if (request.method === 'INFO')
       request.respond({ status: 200, headers: count(request.session) });
   },
-  resumed() {},
+  resumed: () => undefined,
 });
