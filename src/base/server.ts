@@ -2,6 +2,8 @@
 export interface Server {
   /** The instance name, which is unique among peers and servers. */
   readonly name: string;
+  /** Set if the name shows an address or a host name, so that stamps must conceal it. Each peer sets it for itself. */
+  readonly hasDerivedName?: true;
   readonly sip?: ServerAddress & { readonly transport: 'udp' | 'tcp' | 'tls' };
   readonly http?: ServerAddress;
   /** The suffix that the server appends to its HTTP session IDs, after the last dot, to identify itself. */

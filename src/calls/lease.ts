@@ -1,4 +1,5 @@
 import { own } from '../base/own-text.ts';
+import type { OpaqueNames } from '../routing/opaque-names.ts';
 import {
   HeaderId,
   parseNameAddress,
@@ -52,12 +53,16 @@ export function leaseOfInvite(invite: SipMessage): Lease {
  *
  * @param sender the instance that sent the response, or undefined if it goes to the instance
  */
-export function leaseOfResponse(response: SipMessage, sender: string | undefined): Lease {
+export function leaseOfResponse(
+  response: SipMessage,
+  sender: string | undefined,
+  names: OpaqueNames,
+): Lease {
   const { fromTag = '', toTag = '', cseqNumber, cseqMethod } = response;
   const expires = response.header('session-expires');
   const seconds = expires === undefined ? 0 : Number.parseInt(expires, 10);
   const refresh: Refresh = [cseqNumber, seconds > 0 ? Math.min(seconds, 2 ** 31) : 0];
-  const paths = cseqMethod === 'INVITE' ? pathsOfAnswer(response, sender) : [];
+  const paths = cseqMethod === 'INVITE' ? pathsOfAnswer(response, sender, names) : [];
   return fromTag < toTag ? [paths, refresh, noRefresh] : [paths, noRefresh, refresh];
 }
 
@@ -105,17 +110,20 @@ export function probeFor([paths]: Lease, dialog: string, callId: string): Probed
   return probes.find(({ isCaller }) => !isCaller) ?? probes[0];
 }
 
-function pathsOfAnswer(answer: SipMessage, sender: string | undefined): Path[] {
+function pathsOfAnswer(answer: SipMessage, sender: string | undefined, names: OpaqueNames): Path[] {
   if (sender === undefined) return pathsOf(answer, answer.fromTag, answer.toTag, '', '');
-  const routes = serverRoutesOf(recordRoutesOf(answer), sender);
+  const routes = serverRoutesOf(recordRoutesOf(answer), sender, names);
   return pathsOf(answer, answer.toTag, answer.fromTag, answer.first(HeaderId.contact), routes);
 }
 
 /** The server's side of the route set is above the last Record-Routes that carry the stamp of its instance. */
-function serverRoutesOf(routes: readonly string[], instance: string): string {
+function serverRoutesOf(routes: readonly string[], instance: string, names: OpaqueNames): string {
   // Most answers have only our pair, which need not be parsed.
-  if (routes.length <= 2 && routes[0]?.includes(`;beroute=${instance};`) === true) return '';
-  const stamped = routes.map((route) => readRouteUri(route)?.beroute === instance);
+  if (routes.length <= 2 && routes[0]?.includes(`;beroute=${names.conceal(instance)};`) === true)
+    return '';
+  const stamped = routes.map(
+    (route) => names.reveal(readRouteUri(route)?.beroute ?? '') === instance,
+  );
   let end = stamped.lastIndexOf(true);
   while (stamped[end - 1] === true) end--;
   return end > 0 ? routes.slice(0, end).reverse().join(', ') : '';

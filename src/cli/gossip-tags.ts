@@ -62,6 +62,7 @@ export function checkGossipTags(config: Config): {
       pool,
       group,
       heir,
+      hasDerivedName: config.hasDerivedName,
     }),
     ...(config.pools === undefined ? {} : { fallbacksDigest: longestDigest }),
     stateDigest: longestDigest,

@@ -111,6 +111,8 @@ export type ResolvedSettings = Resolved<
   Settings,
   {
     name: string;
+    /** Set if the file has no `name`, so that the peer is named after its host. */
+    hasDerivedName?: true;
     gossip: GossipConfig;
     stamps: StampConfig;
     sip: SipConfig;
@@ -184,6 +186,7 @@ export function resolveSettings(settings: Settings, resolver: Resolver): Resolve
   return {
     ...rest,
     name: name ?? nameFromHost(resolver.world.hostname),
+    ...(name === undefined && { hasDerivedName: true }),
     gossip: resolveGossip(gossip, resolver),
     link: resolveLink(link, resolver),
     sip: resolveSip(sip, resolver),

@@ -1,5 +1,6 @@
 import { noDigest } from '../base/key-digest.ts';
 import { sdpOf } from '../media/sdp-body.ts';
+import type { OpaqueNames } from '../routing/opaque-names.ts';
 import type { Stamp } from '../routing/stamp.ts';
 import { readRouteUri, type SipMessage } from '../sip/index.ts';
 import { contactOf, savedSdp } from './messages.ts';
@@ -36,6 +37,7 @@ interface NewAnswer extends Pick<Answer, 'routes' | 'serverTag'> {
 export function readAnswer(
   response: SipMessage,
   { answer, partySdp }: Call,
+  opaqueNames: OpaqueNames,
 ): NewAnswer | undefined {
   const routes = response.headers('record-route');
   const { beroute, bekey = noDigest } = readRouteUri(routes[0] ?? '') ?? {};
@@ -43,7 +45,13 @@ export function readAnswer(
   const isAnswered = Boolean(savedSdp(sdp ?? '')) === Boolean(partySdp);
   if (routes.length !== answer.routes.length || !isAnswered) return undefined;
   if (beroute === undefined || contact === undefined || serverTag === undefined) return undefined;
-  return { stamp: { bekey, beroute }, routes, serverTag, contact, sdp };
+  return {
+    stamp: { bekey, beroute: opaqueNames.reveal(beroute) },
+    routes,
+    serverTag,
+    contact,
+    sdp,
+  };
 }
 
 /** Returns the facts that stay true when a call changes its server. Its flow is part of the new route set. */

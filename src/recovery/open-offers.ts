@@ -47,7 +47,7 @@ export class OpenOffers {
 
   /** Takes a verified response that still has our Via. */
   responded(response: SipMessage): void {
-    const { calls, view } = this.#parts;
+    const { calls, view, opaqueNames } = this.#parts;
     const name = nameOf(response, response.secondVia);
     const offer = this.#offers.get(name);
     // A call is shared as soon as it rings, so that it outlives this peer.
@@ -57,7 +57,8 @@ export class OpenOffers {
     if (response.status >= 300) return;
     // After a failover, the response may still come from the first instance.
     const { beroute = '' } = readRouteUri(response.header('record-route') ?? '') ?? {};
-    const instance = isInitial && view().instances.has(beroute) ? beroute : offer.instance;
+    const stamped = opaqueNames.reveal(beroute);
+    const instance = isInitial && view().instances.has(stamped) ? stamped : offer.instance;
     calls.merge(instance, offer.key, offer.facts, response.status >= 200);
   }
 }

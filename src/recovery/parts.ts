@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { LostCallMode } from '../base/lost-calls.ts';
 import type { ClusterView } from '../cluster/view/index.ts';
+import type { OpaqueNames } from '../routing/opaque-names.ts';
 import type { AcceptedByes } from './accepted-byes.ts';
 import type { SavedCalls } from './saved-calls.ts';
 import type { Translations } from './translations.ts';
@@ -28,6 +29,7 @@ export interface RecoveryParts {
   readonly clock: Clock & { readonly unixMs: () => number };
   readonly counters: Counters;
   readonly view: () => ClusterView;
+  readonly opaqueNames: OpaqueNames;
   readonly calls: SavedCalls;
   readonly unanswered: UnansweredCalls;
   readonly acceptedByes: AcceptedByes;

@@ -260,8 +260,8 @@ export class Repairs {
   /** Hands a call over to the server that has answered it again. Returns false if the 2xx cannot serve for that. */
   #takeOver(call: Call, response: SipMessage, offer: SentOffer, loss: Loss): boolean {
     const { sequence, offeredAtMs } = offer;
-    const { calls, translations, clock } = this.#parts;
-    const [before, accepted] = [this.#translationOf(call), readAnswer(response, call)];
+    const { calls, translations, clock, opaqueNames } = this.#parts;
+    const [before, accepted] = [this.#translationOf(call), readAnswer(response, call, opaqueNames)];
     if (before === undefined || accepted === undefined) return false;
     const { stamp, routes, serverTag, contact, sdp } = accepted;
     const origin = originAfter(call.serverSdp, sdp);

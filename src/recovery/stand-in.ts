@@ -340,7 +340,8 @@ export class StandIn {
     if (this.#isUnwanted(message)) return;
     if (name === 'server') {
       const own = [message.header('route') ?? '', `<${message.requestUri}>`].map(readRouteUri);
-      const sender = own.find((uri) => uri?.beroute !== undefined)?.beroute;
+      const stamped = own.find((uri) => uri?.beroute !== undefined)?.beroute;
+      const sender = stamped && this.#parts.opaqueNames.reveal(stamped);
       return pipeline.standIn(message, { sender: sender ?? pipeline.options.view().instance });
     }
     const keyDigest = sessionKeyOf({ message, arrival: { flow: moduleFlow } }) ?? noDigest;

@@ -114,7 +114,7 @@ function stampedKey(
     const { bekey = noDigest, beroute = '', besig } = readRouteUri(text) ?? {};
     if (besig === undefined || bekey === '') continue;
     if (!stamper.verifyDialog({ bekey, beroute }, message.callId, besig)) continue;
-    if (beroute === instance) return bekey;
+    if (stamper.opaqueNames.reveal(beroute) === instance) return bekey;
     first ??= bekey;
   }
   return first;

@@ -9,6 +9,8 @@ export const stampLimits = {
    * is set up within seconds, and signing again for its later messages is cheaper than caching every call.
    */
   callsRemembered: 512,
+  /** The number of instance names whose encrypted form is cached, in each of the cache's two tables. */
+  opaqueNamesRemembered: 4_096,
   /** The longest text in bytes (kind, value and Call-ID) that is signed directly. A longer one is hashed first. */
   signedTextBytesMax: 8_192,
 } as const;

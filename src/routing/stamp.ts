@@ -3,6 +3,7 @@ import type { KeyDigest } from '../base/key-digest.ts';
 import { writeLatin1 } from '../base/latin1-text.ts';
 import { stampLimits } from './limits.ts';
 import { BoundedCache, own } from '../base/bounded-cache.ts';
+import { OpaqueNames } from './opaque-names.ts';
 import { Sealer } from './sealer.ts';
 import { sha256Latin1, sha256Of16 } from './sha256.ts';
 
@@ -17,6 +18,9 @@ import { sha256Latin1, sha256Of16 } from './sha256.ts';
  * and, within a call, the Call-ID, so a stamp is not valid elsewhere. The first configured key signs and all keys
  * verify, which allows key rotation. `stamps.onInvalid` decides whether an invalid stamp is ignored or its request
  * rejected.
+ *
+ * A stamp may name its instance in an opaque form (`opaque-names.ts`). Signatures cover a stamp as it is written, so
+ * conceal a stamp before signing it, and reveal it after verifying it.
  */
 
 /** The values that route a session's requests back to its instance. */
@@ -131,6 +135,7 @@ interface SignedDialog {
 /** Signs and verifies stamps. A stamp comes back with every message of its session, so recent results are cached. */
 export class Stamper {
   readonly sealer: Sealer;
+  readonly opaqueNames: OpaqueNames;
   readonly #keys: readonly MacKey[];
   readonly #signer: MacKey;
   readonly #calls = new BoundedCache<SignedCall>(stampLimits.callsRemembered);
@@ -141,13 +146,27 @@ export class Stamper {
   #lastCallId = '';
   #lastCall: SignedCall | undefined;
 
-  /** @param keys at least one signing key; the first one signs, and all of them verify */
-  constructor(keys: readonly StampKey[]) {
+  /**
+   * @param keys at least one signing key; the first one signs, and all of them verify
+   * @param isNamePrivate whether the name of an instance must be opaque in the stamps that are written now
+   */
+  constructor(keys: readonly StampKey[], isNamePrivate: (name: string) => boolean = () => false) {
     this.#keys = keys.map((key) => new MacKey(key));
     const [signer] = this.#keys;
     if (signer === undefined) throw new Error('Stamper needs at least one key');
     this.#signer = signer;
     this.sealer = new Sealer(keys.map(({ secret }) => secret));
+    this.opaqueNames = new OpaqueNames(this.sealer, isNamePrivate);
+  }
+
+  /** Returns a stamp as it is signed and written. */
+  concealed(stamp: Stamp): Stamp {
+    return withRoute(stamp, this.opaqueNames.conceal(stamp.beroute));
+  }
+
+  /** Returns a written stamp with the real name of its instance. */
+  revealed(stamp: Stamp): Stamp {
+    return withRoute(stamp, this.opaqueNames.reveal(stamp.beroute));
   }
 
   /**
@@ -344,6 +363,10 @@ export function brief(signature: string): string {
 /** Returns the text that is signed for the stamp of a dialog or Path. */
 export function stampText(stamp: Stamp): string {
   return `${stamp.bekey};${stamp.beroute}`;
+}
+
+function withRoute(stamp: Stamp, beroute: string): Stamp {
+  return beroute === stamp.beroute ? stamp : { bekey: stamp.bekey, beroute };
 }
 
 function viaText({ bekey, beroute }: Stamp, { ingressPeer, flow }: ViaOrigin): string {

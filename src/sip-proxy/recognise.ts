@@ -148,6 +148,7 @@ function readRoutes(
 class OwnUris {
   readonly #message: SipMessage;
   readonly #stamper: Stamper;
+  /** The valid stamp as it is written. */
   #stamp: Stamp | undefined;
   /**
    * The signature of the valid stamp in `#stamp`, kept so that a second Route with the same stamp need not be verified.
@@ -239,7 +240,7 @@ class OwnUris {
   }
 
   result({ removed, nextRoute, requestUri, appendedRoute, laterRoute }: Routing): Recognised {
-    const stamp = this.#stamp;
+    const stamp = this.#stamp && this.#stamper.revealed(this.#stamp);
     // Every member is named, because V8 adds members to a spread object on a slow path.
     return {
       stamp,

@@ -1,4 +1,5 @@
 import { formatProblem, parseConfig, processConfig, type Config } from '../config/index.ts';
+import { machine } from '../config/parse.ts';
 
 export const stampSecret = 'the stamp key of all simulated peers';
 
@@ -11,7 +12,7 @@ export interface ConfigKeys {
   readonly [key: string]: unknown;
 }
 
-/** A cache of parsed configurations by their text, because thousands of simulation runs use the same few. */
+/** A cache of parsed configurations by their host and text, because thousands of simulation runs use the same few. */
 const parsed = new Map<string, Config>();
 
 /**
@@ -47,12 +48,12 @@ export function configsOf(
       ...keys.sip,
     },
   });
-  let config = parsed.get(text);
+  let config = parsed.get(name + text);
   if (config === undefined) {
-    const result = parseConfig(text, 'simulated.yaml');
+    const result = parseConfig(text, 'simulated.yaml', { ...machine, hostname: name });
     if (!result.ok) throw new Error(result.problems.map(formatProblem).join('\n'));
     config = result.config;
-    parsed.set(text, config);
+    parsed.set(name + text, config);
   }
   const first = config;
   if (workers === 1) return [first];

@@ -8,6 +8,7 @@ import { RecoverySite, type RecoverySiteOptions } from './recovery-site.ts';
 
 const layouts: Record<string, RecoverySiteOptions> = {
   'remote servers': {},
+  'remote servers that are named by address': { namesByAddress: true },
   sidecars: { remoteServers: 0 },
   'remote servers and anchored media': { isAnchored: true },
   'sidecars over TCP with anchored media': {

@@ -22,7 +22,7 @@ import { account } from '../sim/site/account-carrier.ts';
 import { platformLogin } from '../sim/site/trunk-login.ts';
 import { listenerPorts } from '../sim/site/peer-sockets.ts';
 import { mediaKeys } from '../sim/site/simulated-engine.ts';
-import { hiddenTopology } from './invariants/topology.ts';
+import { hiddenTopology, opaqueStamps } from './invariants/topology.ts';
 
 /** The effects of one value of an option. */
 interface Value {
@@ -263,6 +263,17 @@ const table = {
       },
       excludes: [{ caller: 'phone' }, { transport: 'ws' }],
       invariants: [hiddenTopology],
+    },
+  },
+  names: {
+    chosen: {},
+    /** The files have no `name`, so the peers and their instances are named after their hosts. */
+    derived: {
+      plan: ({ config }) => {
+        config['name'] = undefined;
+      },
+      excludes: [{ instances: 'remote' }],
+      invariants: [opaqueStamps],
     },
   },
   knownBy: {

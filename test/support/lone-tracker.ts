@@ -2,6 +2,7 @@ import { KeysInUse } from '../../src/affinity/keys-in-use.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { CallTracker } from '../../src/calls/call-tracker.ts';
 import { SharedTables } from '../../src/cluster/tables/index.ts';
+import { Stamper } from '../../src/routing/stamp.ts';
 import { Clock } from '../../src/testing/clock.ts';
 
 const ignore = (): undefined => undefined;
@@ -21,6 +22,7 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
   const tracker = new CallTracker({
     ...{ instance: 'a', coverage: 'all', tables, clock: time, counters },
     keysOf: () => keys,
+    opaqueNames: new Stamper([{ id: 'k1', secret: Buffer.alloc(16) }]).opaqueNames,
     hasLeases: () => true,
     hasRules: () => true,
     mayBatch: () => false,

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { stringify } from 'yaml';
 import { formatHostPort } from '../../base/network.ts';
+import { nameAfter } from '../../base/server-name.ts';
 import { isLoopback, isWildcard } from '../../config/address.ts';
 import { parseConfig, YamlSource } from '../../config/index.ts';
 import type { ConfigResult, KeyPath, Problem } from '../../config/index.ts';
@@ -84,15 +85,8 @@ function distinct(servers: readonly GivenServer[]): readonly GivenServer[] {
 /** The nth SIP server and the nth HTTP server form one instance, so that a routing key leads both protocols to it. */
 function paired(sip: readonly GivenServer[], http: readonly GivenServer[]): Instance[] {
   return Array.from({ length: Math.max(sip.length, http.length) }, (_, at) => {
-    return { name: nameOf((sip[at] ?? http[at])!), sip: sip[at], http: http[at] };
+    return { name: nameAfter((sip[at] ?? http[at])!), sip: sip[at], http: http[at] };
   });
-}
-
-/** An instance name has at most 64 characters and no colon, so `[2001:db8::21]:5060` becomes `ipv6-2001-db8--21_5060`. */
-function nameOf({ host, port }: GivenServer): string {
-  if (host === '::1') return `ipv6-loopback_${port}`;
-  const text = isIP(host) === 6 ? `ipv6-${host.replaceAll(':', '-')}` : host;
-  return `${text.slice(0, 58)}_${port}`;
 }
 
 function pairingWarnings(

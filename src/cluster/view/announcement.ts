@@ -29,6 +29,8 @@ export interface Announcement {
    * and that instance has the name of the first worker; see {@link instanceNameOf}.
    */
   readonly isFurtherWorker?: true;
+  /** Set if the instance's name shows an address or a host name, so that stamps must conceal it. */
+  readonly hasDerivedName?: true;
   /** Set while the peer stops and leaves its servers to the other peers; see `core/handover.ts`. */
   readonly isHandingOver?: true;
   readonly weight: number;
@@ -97,6 +99,7 @@ export function announcementTags(announcement: Announcement): Record<string, str
     ...statusTags(announcement),
     // Every worker announces the pool, so that the instance stays in it after gossip has forgotten the first worker.
     ...(pool === undefined ? {} : { po: pool }),
+    ...(announcement.hasDerivedName && { hn: '1' }),
     ...(isFurtherWorker === true ? {} : instanceTags(announcement)),
     weight: String(weight),
     ...(announcement.share === undefined ? {} : { share: String(announcement.share) }),
@@ -194,6 +197,7 @@ const optionalTags = new Map([
   ['fl', 'floating addresses'],
   ['hd', 'failure of the HTTP server'],
   ['de', 'extent of a failure'],
+  ['hn', 'concealing of the host name in stamps'],
 ]);
 
 export interface FittedTags {
@@ -243,6 +247,7 @@ export function readAnnouncement(tags: Readonly<Record<string, string>>): Announ
     weight,
     ...announcedShare(tags['share']),
     ...announcedHandover(tags['ho']),
+    ...announcedDerivedName(tags['hn']),
     link,
     sipInternal: sip[2]!,
     sipTransport: announcedTransport(sip[1]!, tags['tls']),
@@ -298,6 +303,10 @@ function announcedShare(tag: string | undefined): { share?: number } {
 
 function announcedHandover(tag: string | undefined): Pick<Announcement, 'isHandingOver'> {
   return tag === undefined ? {} : { isHandingOver: true };
+}
+
+function announcedDerivedName(tag: string | undefined): Pick<Announcement, 'hasDerivedName'> {
+  return tag === undefined ? {} : { hasDerivedName: true };
 }
 
 function announcedFloating(tag = ''): Pick<Announcement, 'floatingSince'> {
@@ -374,7 +383,15 @@ function announcedDigest(
 /** The optional properties of an instance that affect routing, besides its weight. */
 export type Traits = Pick<
   Announcement,
-  'jvmRoute' | 'health' | 'extent' | 'isHttpDown' | 'pool' | 'priority' | 'group' | 'heir'
+  | 'jvmRoute'
+  | 'health'
+  | 'extent'
+  | 'isHttpDown'
+  | 'pool'
+  | 'priority'
+  | 'group'
+  | 'heir'
+  | 'hasDerivedName'
 >;
 
 /**
@@ -383,9 +400,18 @@ export type Traits = Pick<
 export function traitsOf(traits: {
   readonly [Name in keyof Traits]?: Traits[Name] | 'up' | undefined;
 }): Traits {
-  const { jvmRoute, health, extent, isHttpDown, priority, group, heir } = traits;
+  const { jvmRoute, health, extent, isHttpDown, priority, group, heir, hasDerivedName } = traits;
   const isUsual = (value: unknown): boolean => value === undefined || value === 'up' || value === 1;
-  const all = Object.entries({ jvmRoute, health, extent, isHttpDown, priority, group, heir });
+  const all = Object.entries({
+    jvmRoute,
+    health,
+    extent,
+    isHttpDown,
+    priority,
+    group,
+    heir,
+    hasDerivedName,
+  });
   const { pool = defaultPool } = traits;
   const unusual = Object.fromEntries(all.filter(([, value]) => !isUsual(value)));
   return pool === defaultPool ? unusual : { ...unusual, pool };

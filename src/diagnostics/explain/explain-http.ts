@@ -232,7 +232,7 @@ function seenStamp(
   const [named = '', ...signature] = text.split(/\.(?=[^.]*\.[^.]*$|[^.]*$)/);
   return {
     state: 'invalid',
-    instance: named,
+    instance: stamper.opaqueNames.reveal(named),
     why: whyInvalid(signature.join('.'), stampKeys, 'the cookie'),
   };
 }

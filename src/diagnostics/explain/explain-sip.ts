@@ -106,7 +106,7 @@ export async function explainSip(
     ...explainedAccount(dialling, identified, options),
     ...first.anchoring,
     flow: seenFlow(recognised),
-    stamp: seenStamp(opened, recognised, stampKeys),
+    stamp: seenStamp(opened, recognised, stampKeys, options.stamper.opaqueNames),
     ...explainedPool(latest, view),
     steps: keys.steps,
     ...(digest === ''
@@ -264,7 +264,8 @@ function asSent(
 function recordedInstance(message: SipMessage, stamper: Stamper): string | undefined {
   for (const { text } of routeValues(message, HeaderId.recordRoute)) {
     const { bekey = noDigest, beroute = '', besig = '' } = readRouteUri(text) ?? {};
-    if (stamper.verifyDialog({ bekey, beroute }, message.callId, besig)) return beroute;
+    if (stamper.verifyDialog({ bekey, beroute }, message.callId, besig))
+      return stamper.opaqueNames.reveal(beroute);
   }
   return undefined;
 }

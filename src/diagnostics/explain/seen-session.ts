@@ -1,3 +1,4 @@
+import type { OpaqueNames } from '../../routing/opaque-names.ts';
 import {
   HeaderId,
   readRouteUri,
@@ -17,16 +18,17 @@ export function seenStamp(
   message: SipMessage,
   { stamp }: Recognised,
   stampKeys: readonly string[],
+  opaqueNames: OpaqueNames,
 ): SeenStamp {
   if (stamp !== undefined) return { state: 'valid', instance: stamp.beroute, digest: stamp.bekey };
   const requestUri = readUri(message.text.slice(message.uriStart, message.uriEnd));
   const routes = routeValues(message, HeaderId.route).map(({ text }) => readRouteUri(text));
   const uri = [requestUri, ...routes].find(isStamped);
   if (uri === undefined) return { state: 'none' };
-  const { beroute: instance = '', besig = '' } = uri;
+  const { beroute = '', besig = '' } = uri;
   return {
     state: 'invalid',
-    instance,
+    instance: opaqueNames.reveal(beroute),
     why: whyInvalid(besig, stampKeys, 'the Call-ID or the Route'),
   };
 }

@@ -1,3 +1,4 @@
+import type { Stamp, Stamper } from '../../routing/stamp.ts';
 import type { Via } from '../../sip/index.ts';
 import type { Arrival } from '../arrival.ts';
 import { answeredAt } from '../flows/client-address.ts';
@@ -23,6 +24,14 @@ export function callingServerText(instance: string, via: Via, arrival: Arrival):
       ? answeredAt(via, arrival)
       : addressText(arrival.address, via.port ?? 5060);
   return `${instance}*${address}`;
+}
+
+/** Reveals the name of the instance in the stamp of a return path, in which an address may follow that name. */
+export function withRealSender(stamp: Stamp, stamper: Stamper): Stamp {
+  const { bekey, beroute } = stamp;
+  const at = beroute.indexOf('*');
+  if (at <= 0) return stamper.revealed(stamp);
+  return { bekey, beroute: stamper.opaqueNames.reveal(beroute.slice(0, at)) + beroute.slice(at) };
 }
 
 /** Decodes the result of {@link callingServerText}, or returns undefined for any other text. */

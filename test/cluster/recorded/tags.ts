@@ -27,6 +27,10 @@ const plainTags = {
 export const announcements: readonly (readonly [Announcement, tags: Record<string, string>])[] = [
   [plain, plainTags],
   [
+    { ...plain, hasDerivedName: true },
+    { ...plainTags, hn: '1' },
+  ],
+  [
     { ...plain, sessions: 'module' },
     { ...plainTags, se: 'm' },
   ],

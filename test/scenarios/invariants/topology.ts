@@ -33,3 +33,13 @@ export function* topologyLeaks({
 
 export const hiddenTopology: Invariant = (evidence) =>
   Array.from(topologyLeaks(evidence), ([text]) => text);
+
+/** No stamp that a phone or gateway gets names its instance. */
+export function* opaqueStamps({ journal }: Evidence): Iterable<string> {
+  for (const exchange of journal.exchanges)
+    for (const { party, message } of [...exchange.copies, ...exchange.responses]) {
+      const [stamp] = /;beroute=p\d+[;*]/u.exec(message.head) ?? [];
+      if (stamp !== undefined && party.role !== 'server')
+        yield `${party.name} got ${stamp} in ${exchange.toString()}`;
+    }
+}

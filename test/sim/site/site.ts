@@ -27,6 +27,8 @@ export interface SiteOptions {
   readonly peers: number;
   /** The number of remote servers. With 0, each peer has a sidecar server, which dies with it. */
   readonly remoteServers: number;
+  /** Whether the remote servers are named after their addresses, instead of `s1`, `s2` and so on. */
+  readonly namesByAddress?: boolean;
   /** Whether each sidecar server and its peer reach each other on 127.0.0.1. */
   readonly isLoopback?: boolean | undefined;
   readonly serverTransport: 'UDP' | 'TCP';
@@ -90,7 +92,10 @@ export class Site {
       Array.from({ length: serverCount }, (_, index) =>
         isSidecar
           ? [`p${index + 1}`, `${insideOf(index + 1, options)}:5080`]
-          : [`s${index + 1}`, `10.0.2.${index + 1}:5080`],
+          : [
+              options.namesByAddress === true ? `10.0.2.${index + 1}_5080` : `s${index + 1}`,
+              `10.0.2.${index + 1}:5080`,
+            ],
       ),
     );
     this.#addresses = addresses;
