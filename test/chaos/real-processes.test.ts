@@ -22,6 +22,8 @@ const choices: Choices = {
     { duration: 'limited' },
     // On loopback, the inside has the public address.
     { topology: 'hidden' },
+    // All peers have the same host name.
+    { names: 'derived' },
   ]),
   hostCounts: [3],
   kinds: [

@@ -360,14 +360,18 @@ const impossible = Object.entries(options).flatMap(([name, values]) =>
   ),
 );
 
-/** Returns rows that contain every possible pair, or larger combination, of values except the given ones. */
+/**
+ * Returns rows that contain every possible pair, or larger combination, of values except the given ones. The option
+ * `names` merely alternates, because one more option in the search would give every chaos seed another history.
+ */
 export function rowsWithout(excluded: readonly Partial<Row>[] = [], strength = 2, seed = 1): Row[] {
-  return coveringRows(
-    valueNames,
-    [...impossible, ...excluded],
-    strength,
-    seededRandom(seed),
-  ) as Row[];
+  const { names: _, ...searched } = valueNames;
+  const forbidden = [...impossible, ...excluded];
+  return coveringRows(searched, forbidden, strength, seededRandom(seed)).map((row, at) => {
+    const derived = { ...row, names: 'derived' };
+    const isDerived = at % 2 === 1 && !forbidden.some((it) => includes(derived, it));
+    return (isDerived ? derived : { ...row, names: 'chosen' }) as Row;
+  });
 }
 
 /** Returns the values of a row, in the order of the table. */
