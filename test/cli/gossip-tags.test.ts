@@ -31,8 +31,14 @@ describe('check counts the gossip tags in their largest state', () => {
   };
 
   it('accepts long names that always fit', async () => {
-    const { exitCode, err } = await check({ ...sidecar, heir: 'peer-2' });
+    const { exitCode, err } = await check({ ...sidecar, heir: 'peer-2', name: 'peer-1' });
     assert.deepEqual([exitCode, err], [0, '']);
+  });
+
+  it('counts the tag of a peer that is named after its host', async () => {
+    const { exitCode, err } = await check({ ...sidecar, heir: 'peer-2' });
+    assert.equal(exitCode, 0);
+    assert.match(err, /warning: .* may have to omit: stamp key digest;/u);
   });
 
   it('warns when they fit at start but not later', async () => {
