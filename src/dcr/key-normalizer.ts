@@ -129,6 +129,13 @@ export function createKeyNormalizer(
   };
 }
 
+/** Returns the spelling to which a number, an address or a domain name is normalized if a rule file requires that. */
+export function normalSpelling(text: string): string {
+  if (bareDomainName.test(text)) return steps.host(text);
+  const isNormalized = numberOrAddress.test(text) || typedNumber.test(text);
+  return isNormalized ? globalNumber(steps.address(text)) : text;
+}
+
 /** Returns the normalization steps required by each variable whose value can become the routing key unchanged. */
 function requirementsOf(node: RuleNode, protocol: Protocol): readonly Requirement[] {
   const ofAll = (nodes: readonly RuleNode[]): Requirement[] =>

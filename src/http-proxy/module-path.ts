@@ -1,5 +1,7 @@
 import type { KeyDigest } from '../base/key-digest.ts';
-import { uniformTarget } from '../dcr/index.ts';
+import { percentDecoded } from '../base/unicode.ts';
+import { normalSpelling, uniformTarget } from '../dcr/index.ts';
+import { httpLimits } from '../http/limits.ts';
 import type { PendingKey } from '../routing/routing-key.ts';
 import { withUnnamedPath } from './request-path.ts';
 
@@ -19,15 +21,29 @@ export function hasAmbiguousPath(target: string): boolean {
   return /^[^?]*(?:\\|\/(?:\.|%2e){1,2}(?:[/?#]|$))/iu.test(target);
 }
 
-/**
- * Returns a request as a module must get it, or undefined if its path is ambiguous and must be rejected.
- * @param digestOf returns the digest of a request's own routing key
- */
-export function withPathOfSession<Request extends { readonly target: string }>(
+/** Matches a path that may contain a number, an address or a domain name that has another spelling. */
+const normalizable = /^[^?]*?[+@:.]/;
+
+interface Targeted {
+  readonly target: string;
+}
+
+/** Returns the digest of a request's own routing key. */
+type DigestOf<Request> = (request: Request) => KeyDigest | PendingKey;
+
+/** Returns a request as a module must get it, or undefined if its path is ambiguous and must be rejected. */
+export function withPathOfSession<Request extends Targeted>(
   request: Request,
-  digestOf: (request: Request) => KeyDigest | PendingKey,
+  digestOf: DigestOf<Request>,
 ): Request | undefined {
-  if (!unusual.test(request.target)) return request;
+  const uniform = unusual.test(request.target) ? withUniformPath(request, digestOf) : request;
+  return uniform && normalizable.test(uniform.target) ? withNormalKey(uniform, digestOf) : uniform;
+}
+
+function withUniformPath<Request extends Targeted>(
+  request: Request,
+  digestOf: DigestOf<Request>,
+): Request | undefined {
   const digest = digestOf(request);
   if (typeof digest !== 'string' || digest === '' || digest === digestOf(withUnnamedPath(request)))
     return request;
@@ -37,4 +53,37 @@ export function withPathOfSession<Request extends { readonly target: string }>(
   if (hasAmbiguousPath(request.target) || hasAmbiguousPath(uniform.target)) return undefined;
   // A plug-in reads the path as it is written, and may give each spelling a session of its own.
   return digestOf(uniform) === digest ? uniform : request;
+}
+
+/** Respells each segment that is part of the routing key, if both spellings give the same key, as `+49-30` and `+4930` can. */
+function withNormalKey<Request extends Targeted>(
+  request: Request,
+  digestOf: DigestOf<Request>,
+): Request {
+  const [path = ''] = request.target.split('?', 1);
+  const query = request.target.slice(path.length);
+  const segments = path.split('/');
+  const withSegments = (all: readonly string[]): Request => ({
+    ...request,
+    target: all.join('/') + query,
+  });
+  // Each candidate costs three evaluations of the rules, so their number is limited.
+  const candidates = [...segments.map(normalSegment).entries()].filter(
+    ([at, it]) => it !== segments[at],
+  );
+  for (const [at, normal] of candidates.slice(0, httpLimits.respelledSegmentsMax)) {
+    const [digest, respelled, other] = [segments[at]!, normal, `${normal}0`].map((segment) =>
+      digestOf(withSegments(segments.with(at, segment))),
+    );
+    if (digest !== '' && digest === respelled && digest !== other) segments[at] = normal;
+  }
+  return withSegments(segments);
+}
+
+function normalSegment(segment: string): string {
+  const text = percentDecoded(segment);
+  const normal = normalSpelling(text);
+  return normal === text
+    ? segment
+    : normal.replace(/[%/]/gu, encodeURIComponent).replace(escaped, encodeURIComponent);
 }

@@ -9,6 +9,7 @@ import {
   withHeadersOnly,
 } from './context-root.ts';
 import { hasPrefix, replacePrefix, RequestPath, withoutFinalSlash } from './request-path.ts';
+import { moduleCookie } from '../routing/limits.ts';
 
 /** A rule that was applied to a request. */
 export interface ReplacedPrefix extends PrefixRule {
@@ -125,6 +126,8 @@ function publicUrl(url: string, prefix: ReplacedPrefix, sent: HeaderBlock): stri
 function publicCookie(cookie: string, prefix: ReplacedPrefix): string {
   // Browsers reject such a cookie unless its path is `/` (RFC 6265bis section 4.1.3.2).
   if (/^__host-/i.test(cookie)) return cookie;
+  // A module's visitor has one session on all paths.
+  if (cookie.startsWith(`${moduleCookie}=`)) return cookie;
   return cookie.replace(
     /(;[ \t]*path[ \t]*=[ \t]*)(\/[^;\s]*)/gi,
     (_, name: string, path: string) => {

@@ -3,7 +3,7 @@ import type { Config } from '../config/index.ts';
 import type { Application } from '../core/application.ts';
 import type { Core } from '../core/core.ts';
 import { BodyPacer } from '../io/application/body-pacer.ts';
-import { paceFailedWrites } from '../io/application/failed-writes.ts';
+import { paceHiddenProducers } from '../io/application/hidden-producers.ts';
 import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
 import { UpstreamApplication } from '../io/application/upstream.ts';
 import { atTurnEnd } from '../io/turn.ts';
@@ -41,7 +41,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
     surviveUncaughtErrors(log, counters);
     // The end of this turn would come before the next read of the sockets.
     const pacer = new BodyPacer(peerClock.now, (next) => atTurnEnd(() => atTurnEnd(next)));
-    paceFailedWrites(pacer);
+    paceHiddenProducers(pacer);
     return new EmbeddedApplicationHost({
       instance: core.config.name,
       pool: core.config.pool,

@@ -151,6 +151,7 @@ describe('an error that nothing catches', () => {
 describe('a stream that never waits', () => {
   const endlessModule = `
 import { Hono } from '${import.meta.resolve('hono')}';
+import { compress } from '${import.meta.resolve('hono/compress')}';
 import { stream } from '${import.meta.resolve('hono/streaming')}';
 const state = { isAborted: false, writesAfterAbort: 0 };
 const app = new Hono().get('/state', (c) => c.json(state)).get('/endless', (c) =>
@@ -162,7 +163,27 @@ const app = new Hono().get('/state', (c) => c.json(state)).get('/endless', (c) =
     }
   }),
 );
+app.get('/compressed', compress(), (c) => {
+  c.header('Content-Type', 'text/plain');
+  return stream(c, async (out) => {
+    let hasPaused = false;
+    setImmediate(() => (hasPaused = true));
+    let rows = 0;
+    for (; !hasPaused; rows++) await out.write('row ');
+    await out.write(String(rows));
+  });
+});
 export const createApplication = () => ({ fetch: app.fetch });`;
+
+  it('lets the event loop turn long before it has filled the queue of a CompressionStream', async (t) => {
+    const application = { kind: 'embedded', module: 'code.mjs' };
+    const { peer } = await start(t, endlessModule, { application });
+    const response = await fetch(`http://${peer.http}/compressed`);
+    const words = (await response.text()).split(' ');
+    assert.equal(response.headers.get('content-encoding'), 'gzip');
+    assert.equal(Number(words.at(-1)), words.length - 1);
+    assert.ok(words.length < 16_384, `${words.length} rows were produced without a pause`);
+  });
 
   it('keeps the peer serving, also when it ignores that its client has disconnected', async (t) => {
     const application = { kind: 'embedded', module: 'code.mjs' };

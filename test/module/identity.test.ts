@@ -32,8 +32,9 @@ async function relayed(end: FarEnd, headers: readonly string[]): Promise<SipMess
 
 async function established(
   end: FarEnd,
+  headers: readonly string[] = [],
 ): Promise<{ invite: SipMessage; toTag: string | undefined }> {
-  const invite = await relayed(end, []);
+  const invite = await relayed(end, headers);
   await end.answer(invite, 200, { body });
   const toTag = end.bench.responses()[0]?.toTag;
   await end.send('ACK', { toTag });
@@ -130,6 +131,16 @@ describe('An identity in a bridge', () => {
     ] as const) {
       const invite = await relayed(await bridging({ trusted: 'caller' }), headers);
       assert.equal(shows(invite), isShown, headers.join());
+    }
+  });
+
+  it('stays withheld if later requests do not repeat Privacy, also after a failover', async () => {
+    const first = await bridging({ trusted: 'caller' });
+    const { toTag } = await established(first, withheld);
+    const end = await failOver(first);
+    for (const [at, method] of ['UPDATE', 'BYE'].entries()) {
+      await end.send(method, { toTag, cseq: 2 + at, headers: [asserted] });
+      assert.equal(shows(end.request(method)), false, method);
     }
   });
 

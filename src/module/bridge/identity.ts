@@ -14,6 +14,8 @@ import type { Field } from '../messages/content.ts';
 export interface Trust {
   readonly isSenderTrusted: boolean;
   readonly isReceiverTrusted: boolean;
+  /** Whether the sender has withheld its identity at the start of the call, which its later messages need not repeat. */
+  readonly isSenderPrivate: boolean;
 }
 
 /** What a dialog stores about its remote party. An absent member counts as false. */
@@ -74,6 +76,7 @@ export function trustBetween(sender: Party, receiver: Party): Trust {
   return {
     isSenderTrusted: sender.isTrusted === true,
     isReceiverTrusted: receiver.isTrusted === true,
+    isSenderPrivate: sender.isPrivate === true,
   };
 }
 
@@ -89,23 +92,26 @@ export function shownCaller(from: string, caller: Party, callee: Party): string 
 export function withPermittedIdentities(
   fields: readonly Field[],
   message: SipMessage,
-  { isSenderTrusted, isReceiverTrusted }: Trust,
+  { isSenderTrusted, isReceiverTrusted, isSenderPrivate }: Trust,
 ): readonly Field[] {
   if (isSenderTrusted && isReceiverTrusted) return fields;
   const kept = fields.filter(([name, value]) => {
     const canonical = canonicalName(name);
     if (!isSenderTrusted && assertions.has(canonical)) return false;
-    return isReceiverTrusted || !isWithheld(canonical, value, message);
+    if (isReceiverTrusted) return true;
+    // The token in Identity contains the caller's number (RFC 8224 section 4.1).
+    const namesSender = assertions.has(canonical) || canonical === 'identity';
+    return namesSender
+      ? !isSenderPrivate && !isPrivate(message)
+      : !isPrivateRedirection(canonical, value, message);
   });
   if (asksForPrivacy(message) || !hasPrivateRemoteParty(message)) return kept;
   // Remote-Party-ID was the sender's only request for privacy, and it has been removed.
   return [...kept.filter(([name]) => canonicalName(name) !== 'privacy'), privacyField];
 }
 
-/** Returns whether a header shows a party who has asked for privacy (RFC 5379 section 4.1). */
-function isWithheld(name: string, value: string, message: SipMessage): boolean {
-  // The token in Identity contains the caller's number (RFC 8224 section 4.1).
-  if (assertions.has(name) || name === 'identity') return isPrivate(message);
+/** Returns whether a header shows a redirecting party who has asked for privacy (RFC 5379 section 4.1). */
+function isPrivateRedirection(name: string, value: string, message: SipMessage): boolean {
   if (name === 'diversion') return privacyParameter.test(value);
   if (name !== 'history-info') return false;
   return privacyParameter.test(value) || hasPrivacy(message, /\b(?:history|header)\b/i);

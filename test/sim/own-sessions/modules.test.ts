@@ -10,6 +10,7 @@ import { publicAddress } from '../../../src/testing/configs.ts';
 import { hostModule, moduleConfig } from '../../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { announceLevel } from '../announce-level.ts';
+import { rulesOf } from '../tenants.ts';
 import { Clients, copyStamps, roomRules, type Jar } from './site.ts';
 
 /** Adds the owner of a request to the session that it has opened, and returns all owners so far. */
@@ -19,7 +20,7 @@ function sign(session: Session, owner: string): string {
   return JSON.stringify(owners);
 }
 
-async function start(http: object = {}, seed = 1) {
+async function start(http: object = {}, seed = 1, rules = roomRules) {
   const contexts: ApplicationContext[] = [];
   /** The `http` handler takes the room from the path as it is written, as a simple guard does. */
   const module: CreateApplication = (context) => {
@@ -50,7 +51,7 @@ async function start(http: object = {}, seed = 1) {
   };
   const config = () => ({ ...moduleConfig(), http: { contextRoots: [converged], ...http } });
   const cluster = new SimulatedCluster(
-    { seed, sprayer: 'per-packet', peers: 3, rules: roomRules, config },
+    { seed, sprayer: 'per-packet', peers: 3, rules, config },
     hostModule(module, () => undefined),
   );
   await Promise.all(cluster.running.map(({ application }) => application.started));
@@ -290,6 +291,13 @@ describe('the cookie SAILRING', () => {
     assert.deepEqual(await scopesOf(), []);
   });
 
+  it('opens one session on all paths, although a context root replaces its prefix', async () => {
+    const contextRoots = [converged, { path: '/api', replacePrefix: '/' }];
+    const { clients } = await start({ contextRoots });
+    const { fields } = await clients.http(new Map(), '/api/login', `${as('ann')}\r\n`);
+    assert.match(fields.all('set-cookie').join('\n'), /^SAILRING=\w+; Path=\/;/m);
+  });
+
   it('is not needed by a client that any other cookie has made sticky', async () => {
     const { clients } = await start();
     const jar: Jar = new Map();
@@ -318,6 +326,24 @@ describe('the path that a module gets', () => {
       assert.equal(fields.get('x-target'), expected);
     });
   }
+
+  it('has the normal spelling of a number or an address only where that is the routing key', async () => {
+    const rules = rulesOf(`<user-centric-rules>
+      <sip-rules><request-uri><match>^sip:([^@]+)@rooms\\.example</match></request-uri></sip-rules>
+      <http-rules><request-uri><match>^/rooms/([^/?]+)</match></request-uri></http-rules>
+    </user-centric-rules>`);
+    const { clients } = await start({}, 1, rules);
+    for (const [target, expected = target] of [
+      ['/rooms/+49-30-123/+49-30?n=+49-30', '/rooms/+4930123/+49-30?n=+49-30'],
+      ['/rooms/%2B49%2030/note', '/rooms/+4930/note'],
+      ['/rooms/Ann@EXAMPLE.com./Report.PDF', '/rooms/Ann@example.com/Report.PDF'],
+      ['/rooms/John.Smith'],
+      ['/users/+49-30'],
+    ]) {
+      const { fields } = await clients.http(new Map(), target!, 'X-Only-Look: 1\r\n');
+      assert.equal(fields.get('x-target'), expected);
+    }
+  });
 
   it('has no dot segment or backslash if it selects the session', async () => {
     const { clients } = await start();
