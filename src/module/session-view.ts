@@ -87,7 +87,7 @@ export class SessionView implements Session {
       if (untilMs !== undefined) this.#dialogs.expiresAt(this.key, untilMs);
       if (this.#user === 'other' || this.#user === 'new-cookie') this.#dialogs.outliveCalls(held);
       // Such a value is meant to outlast the calls of its session.
-      if (this.#user === 'other' || (this.#user === 'call' && untilMs !== undefined))
+      if (this.#user === 'call' ? untilMs !== undefined : this.#user !== 'new-cookie')
         this.#parts.store.claim(this.key);
     });
   }

@@ -30,6 +30,9 @@ export interface AdmissionParts {
 /** What a write adds, for each limit that applies to it. */
 type Need = Readonly<Partial<Record<SessionLimit, number>>>;
 
+/** The sessions of one kind that may be dropped, oldest first, each with the time from which it may be. */
+type Droppable = Map<SessionRecord, number>;
+
 const limits: readonly SessionLimit[] = ['sessions', 'characters'];
 
 const rejections = { sessions: 'full', characters: 'characters-full' } as const;
@@ -38,9 +41,9 @@ export class Admission {
   readonly capacity: Capacity = new Capacity();
   readonly #parts: AdmissionParts;
   readonly #warning: LimitWarning;
-  /** The sessions of each kind that may be dropped, oldest first. This instance is their primary. */
-  readonly #unclaimed = new Set<SessionRecord>();
-  readonly #inReserve = new Set<SessionRecord>();
+  /** This instance is the primary of the sessions that may be dropped. */
+  readonly #unclaimed: Droppable = new Map();
+  readonly #inReserve: Droppable = new Map();
   #replicaRejectedAtMs = -Infinity;
 
   constructor(parts: AdmissionParts) {
@@ -57,8 +60,9 @@ export class Admission {
   count(record: SessionRecord): void {
     const isHeld = record.held !== undefined;
     this.capacity.count(record, record.isOver ? undefined : isHeld ? 'primary' : 'replica');
-    if (isHeld && record.isUnclaimed) this.#unclaimed.add(record);
-    else this.#unclaimed.delete(record);
+    if (!isHeld || !record.isUnclaimed) this.#unclaimed.delete(record);
+    else if (!this.#unclaimed.has(record))
+      this.#unclaimed.set(record, this.#parts.ports.now() + sessionLimits.newCookieMs);
     if (!isHeld) this.#inReserve.delete(record);
   }
 
@@ -74,7 +78,7 @@ export class Admission {
     if (this.#dropUnclaimed(need, record) || this.#exceeded(need, 0) === undefined) return true;
     const isCall = use === 'call' || use === 'dialog';
     if (this.#rejection(need, isCall ? use : undefined, record) !== undefined) return false;
-    this.#inReserve.add(record);
+    this.#inReserve.set(record, -Infinity);
     return true;
   }
 
@@ -131,20 +135,20 @@ export class Admission {
   }
 
   /** Drops unused sessions until there is room or a batch has been checked. Returns whether it has dropped any. */
-  #dropOldest(records: Set<SessionRecord>, hasRoom: () => boolean, own?: SessionRecord): boolean {
+  #dropOldest(records: Droppable, hasRoom: () => boolean, own?: SessionRecord): boolean {
     if (records.size === 0 || hasRoom()) return false;
-    const { busyKeys, isInUse, claim } = this.#parts;
+    const { ports, busyKeys, isInUse, claim } = this.#parts;
     const busy = new Set(busyKeys());
     // The list of busy sessions is costly, so one round makes room for further writes too.
     const wanted = records.size * sessionLimits.droppedShare;
     let left = Math.min(records.size, sessionLimits.batchSessions);
     let dropped = 0;
-    for (const record of records) {
-      if (left-- === 0 || (dropped >= wanted && hasRoom())) break;
+    for (const [record, fromMs] of records) {
+      if (left-- === 0 || ports.now() < fromMs || (dropped >= wanted && hasRoom())) break;
       records.delete(record);
       const isUsed = isInUse(record);
       if (isUsed && record.isUnclaimed) claim(record);
-      else if (isUsed || record === own || busy.has(record.key)) records.add(record);
+      else if (isUsed || record === own || busy.has(record.key)) records.set(record, fromMs);
       else {
         this.#drop(record);
         dropped++;

@@ -18,14 +18,11 @@ interface Countable {
   counted: Counted | undefined;
 }
 
-/**
- * The usage of one limit. It applies to the sessions for which the instance is the primary, and twice the limit applies to
- * these and the replicas together. A promotion needs no memory, so it may take the primaries above the limit.
- */
+/** The usage of one limit. Sessions and replicas share it, because a promotion needs no memory. */
 export class Budget {
   readonly max: number;
   readonly used: Record<Role, number> = { primary: 0, replica: 0 };
-  readonly #unclaimed: Record<Role, number> = { primary: 0, replica: 0 };
+  #unclaimed = 0;
   /**
    * What the instance has written since it became full, less what it has freed. Promotions and replicas do not count, so
    * they cannot use up a reserve.
@@ -42,12 +39,11 @@ export class Budget {
 
   /** The used share of the limit, without the sessions that would be dropped for new ones. */
   get fill(): number {
-    const { primary, replica } = this.#unclaimed;
-    return Math.max(this.used.primary - primary, (this.total - primary - replica) / 2) / this.max;
+    return (this.total - this.#unclaimed) / this.max;
   }
 
   get #room(): number {
-    return Math.min(this.max - this.used.primary, 2 * this.max - this.total);
+    return this.max - this.total;
   }
 
   /** @param reserve the share of the limit that may be written while the instance is full */
@@ -57,7 +53,7 @@ export class Budget {
 
   add({ role, isUnclaimed }: Counted, amount: number): void {
     this.used[role] += amount;
-    if (isUnclaimed) this.#unclaimed[role] += amount;
+    if (isUnclaimed) this.#unclaimed += amount;
   }
 
   /** Must follow each change, with the amount that the instance has written or freed as the primary. */

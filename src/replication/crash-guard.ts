@@ -16,7 +16,7 @@ import type { Replicator } from './replicator.ts';
  * further crash, but serves its requests and calls.
  *
  * The other sessions of a crashed peer are suspected too. Each session has a delay of its own, and a crash during that
- * delay does not count, so they soon part from the guilty one.
+ * delay does not count, so they part from the guilty one. If the crashes have another cause, their delays grow too.
  */
 
 const noTakeover: Takeover = { crashes: 0, atUnixMs: 0, delayMs: 0, isOnTrial: false };

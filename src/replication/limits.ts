@@ -35,24 +35,26 @@ export const sessionLimits = {
    */
   homesMax: 8,
   /**
-   * The number of sessions, and their total size in characters, at which their primary is full and starts no new one. It
-   * is also full once its sessions and replicas together reach twice a limit.
+   * The number of sessions and replicas, and their total size in characters, at which an instance is full and starts no
+   * new session.
    */
-  sessionsMax: 131_072,
-  charactersMax: 134_217_728,
+  sessionsMax: 262_144,
+  charactersMax: 268_435_456,
   /**
    * The shares of those limits up to which a full instance still accepts writes to existing sessions, then only the
    * values of calls, and then only the dialogs of calls.
    */
-  growthReserve: 1 / 16,
-  callReserve: 1 / 4,
-  dialogReserve: 1 / 2,
+  growthReserve: 1 / 32,
+  callReserve: 1 / 8,
+  dialogReserve: 1 / 4,
   /**
    * The multiples of those limits up to which an instance accepts further replicas, and then only those of calls and of a
-   * stopping instance. The first exceeds 2, so that the last sessions of an unevenly filled cluster get replicas too.
+   * stopping instance. The first lets two full instances take the replicas of all sessions that a third can still begin.
    */
-  replicaFactor: 2.25,
-  urgentReplicaFactor: 3,
+  replicaFactor: 1.5,
+  urgentReplicaFactor: 1.75,
+  /** The time that a client has to come back with a new cookie before its session may be dropped for room. */
+  newCookieMs: 10_000,
   /** The time after a write of a call for which its session counts as having a call, although it may have no dialog yet. */
   callWriteMs: 3_000,
   /** The share of the sessions that may be dropped for room that is dropped at a time. */

@@ -122,7 +122,7 @@ describe('a session', () => {
 });
 
 describe('an instance', () => {
-  const sessionsMax = 100;
+  const sessionsMax = 200;
   const { tombstonesMax } = sessionLimits;
 
   it('holds at most sessionsMax sessions, and has room again when one is over', (t) => {
@@ -137,15 +137,15 @@ describe('an instance', () => {
   });
 
   it('starts no session at charactersMax, and lets the others grow into a reserve and shrink', (t) => {
-    lowerLimits(t, sessionLimits, { charactersMax: 1_600 });
+    lowerLimits(t, sessionLimits, { charactersMax: 3_200 });
     const { keeper, counters } = new Alone({});
     const session = keeper.open('key')!;
-    session.set('a', 't'.repeat(1_599));
+    session.set('a', 't'.repeat(3_199));
     assert.equal(keeper.open('another'), undefined);
     session.set('b', 't'.repeat(99));
     assert.throws(() => {
       session.set('c', '');
-    }, /its limit of 1600 characters/);
+    }, /its limit of 3200 characters/);
     session.set('b', 'u'.repeat(99));
     session.set('b', 'u');
     session.set('a', undefined);
@@ -165,11 +165,11 @@ describe('an instance', () => {
       hasCall: isUsed,
       isInUse: isUsed,
     });
-    const keeps = Array.from({ length: 2 * sessionsMax }, (_, at) => told(`key-${at}`));
+    const keeps = Array.from({ length: sessionsMax }, (_, at) => told(`key-${at}`));
     keeper.receive({ from: 'gone', epoch: 1, keeps });
     keeper.viewChanged();
     clock.run(1_000);
-    assert.equal(keeper.status.held, 2 * sessionsMax);
+    assert.equal(keeper.status.held, sessionsMax);
     const admitted = (['value', 'call', 'dialog'] as const).map(
       (use) => keeps.filter((_, at) => keeper.open(`${use}-${at}`, use)).length,
     );
@@ -179,14 +179,14 @@ describe('an instance', () => {
   it('stores replicas up to a limit, urgent ones up to a higher one, and all their updates', (t) => {
     lowerLimits(t, sessionLimits, { sessionsMax });
     const { keeper, counters } = new Alone({});
-    const keeps = Array.from({ length: 4 * sessionsMax }, (_, at) => told(`key-${at}`));
+    const keeps = Array.from({ length: 2 * sessionsMax }, (_, at) => told(`key-${at}`));
     const stored = (more: Partial<ReplicationItem>): number =>
       keeper
         .receive({ from: 'other', epoch: 1, keeps: keeps.map((it) => ({ ...it, ...more })) })
         .filter(({ result }) => result === 'kept').length;
-    assert.deepEqual([stored({}), keeper.open('own')], [225, undefined]);
-    assert.equal(counters.get('sessions', 'copies-full'), 175);
-    assert.deepEqual([stored({ isUrgent: true }), stored({})], [300, 300]);
+    assert.deepEqual([stored({}), keeper.open('own')], [300, undefined]);
+    assert.equal(counters.get('sessions', 'copies-full'), 100);
+    assert.deepEqual([stored({ isUrgent: true }), stored({})], [350, 350]);
   });
 
   it(`remembers ${tombstonesMax} sessions that are over`, () => {
@@ -346,7 +346,7 @@ describe('a session whose holders die', () => {
 });
 
 it('a session that is dropped for room survives at an instance that has taken it over', (t) => {
-  lowerLimits(t, sessionLimits, { sessionsMax: 1 });
+  lowerLimits(t, sessionLimits, { sessionsMax: 1, newCookieMs: 0 });
   const cluster = new FalseCluster(1, ['a', 'b']);
   const [former, successor] = cluster.living;
   former!.keeper.open('key', 'new-cookie')!.set('name', 'x', 'new-cookie');

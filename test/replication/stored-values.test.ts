@@ -124,9 +124,9 @@ describe('what a server keeps in its session', () => {
     assert.equal(keeper.status.held, 0);
   });
 
-  /** A lone instance that has room for eight sessions. `keep` returns whether its value was stored. */
+  /** A lone instance that has room for sixteen sessions. `keep` returns whether its value was stored. */
   function small(t: TestContext) {
-    lowerLimits(t, sessionLimits, { sessionsMax: 8 });
+    lowerLimits(t, sessionLimits, { sessionsMax: 16, newCookieMs: 0 });
     const servers = new Servers(['a']);
     const { keeper, counters } = servers.cluster.living[0]!;
     const values = servers.at(servers.cluster.living[0]!);
@@ -139,23 +139,23 @@ describe('what a server keeps in its session', () => {
     };
     return { calls: servers.calls, values, counters, has, keep };
   }
-  const eight = Array.from({ length: 8 }, (_, at) => `key-${at}`);
+  const sixteen = Array.from({ length: 16 }, (_, at) => `key-${at}`);
 
   it('stays at a full instance, which stores further values only for calls', (t) => {
     const { calls, counters, has, keep } = small(t);
-    for (const name of eight) keep(name);
+    for (const name of sixteen) keep(name);
     assert.deepEqual([keep('another'), counters.get('sessions', 'full')], [false, 1]);
     calls.add('long');
     assert.ok(keep('long', { callId: 'long' }));
-    assert.ok(eight.every((name) => keep(`short-${name}`, { callId: name })));
-    assert.ok([...eight, 'long'].every(has));
+    assert.ok(sixteen.every((name) => keep(`short-${name}`, { callId: name })));
+    assert.ok([...sixteen, 'long'].every(has));
   });
 
   it('is dropped for room only if its cookie never came back', (t) => {
     const { values, counters, has, keep } = small(t);
     keep('visitor', 'new-cookie');
     values.tell('visitor');
-    assert.ok(eight.every((name) => keep(name, 'new-cookie')));
+    assert.ok(sixteen.every((name) => keep(name, 'new-cookie')));
     assert.deepEqual([has('visitor'), has('key-0'), has('key-1')], [true, false, true]);
     assert.equal(counters.get('sessions', 'unclaimed'), 1);
   });

@@ -6,8 +6,8 @@ import { SimulatedBrowser } from '../../src/testing/browser.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { RoomSite, range } from './room-site.ts';
 
-/** Each limit is lowered to 16 sessions of the size that {@link RoomSite.write} stores. */
-const limits = { sessions: { sessionsMax: 16 }, characters: { charactersMax: 16 * 10_009 } };
+/** Each limit is lowered to 32 sessions of the size that {@link RoomSite.write} stores. */
+const limits = { sessions: { sessionsMax: 32 }, characters: { charactersMax: 32 * 10_009 } };
 
 for (const [limit, lowered] of Object.entries(limits)) {
   async function start(t: TestContext, peers: number): Promise<RoomSite> {
@@ -19,16 +19,23 @@ for (const [limit, lowered] of Object.entries(limits)) {
   async function full(t: TestContext, peers = 3): Promise<[RoomSite, string[]]> {
     const site = await start(t, peers);
     const rooms: string[] = [];
-    for (const room of range(peers * 32, 'idle'))
+    for (const room of range(peers * 48, 'idle'))
       if ((await site.write(room)) === 200) rooms.push(room);
     assert.ok(site.stores.every(({ room }) => Math.max(...Object.values(room.fill)) >= 1));
     return [site, rooms];
   }
 
+  /** Returns a full site that takes no further ordinary replicas, like a larger one that has lost several instances. */
+  async function withoutSpareRoom(t: TestContext): Promise<[RoomSite, string[]]> {
+    const filled = await full(t);
+    lowerLimits(t, sessionLimits, { replicaFactor: 1.125 });
+    return filled;
+  }
+
   describe(`An instance at its limit on ${limit}`, () => {
     it('rejects new sessions with 503, names the limit once, and keeps the others writable', async (t) => {
       const [site, rooms] = await full(t, 1);
-      assert.deepEqual([rooms.length, await site.write('new')], [16, 503]);
+      assert.deepEqual([rooms.length, await site.write('new')], [32, 503]);
       assert.equal(
         (await site.browser.fetch('/?key=new&caught=500', { method: 'POST' })).status,
         503,
@@ -68,7 +75,7 @@ for (const [limit, lowered] of Object.entries(limits)) {
     });
 
     it('loses nothing in a drain, which says that it has found no room', async (t) => {
-      const [site, rooms] = await full(t);
+      const [site, rooms] = await withoutSpareRoom(t);
       site.cluster.drain('p1');
       await site.time.run(5_000);
       assert.equal(site.store('p1').status.held, 0);
@@ -96,7 +103,7 @@ for (const [limit, lowered] of Object.entries(limits)) {
     };
     for (const [name, stop] of Object.entries(stops)) {
       it(`gives its sessions to a full instance after ${name}`, async (t) => {
-        const [site, rooms] = await full(t);
+        const [site, rooms] = await withoutSpareRoom(t);
         await site.crash('p1');
         assert.ok(site.store('p2').room.stranded > 0);
         const { life } = site.cluster.peer('p2').core;
@@ -108,8 +115,8 @@ for (const [limit, lowered] of Object.entries(limits)) {
       });
 
       it(`goes on serving after ${name} if even that fails`, async (t) => {
+        const [site, rooms] = await withoutSpareRoom(t);
         lowerLimits(t, sessionLimits, { urgentReplicaFactor: sessionLimits.replicaFactor });
-        const [site, rooms] = await full(t);
         await site.crash('p1');
         stop(site);
         await site.time.run(100_000);
@@ -121,7 +128,47 @@ for (const [limit, lowered] of Object.entries(limits)) {
       });
     }
 
+    it('accepts new sessions after a rolling restart has given it most primaries', async (t) => {
+      const site = await start(t, 3);
+      const rooms = range(27, 'room');
+      for (const room of rooms) assert.equal(await site.write(room), 200);
+      for (const name of ['p1', 'p2', 'p3']) {
+        site.cluster.drain(name);
+        await site.time.run(5_000);
+        site.cluster.leave(name);
+        await site.time.run(5_000);
+        site.cluster.join(name);
+        await site.time.run(5_000);
+      }
+      assert.ok(site.stores.some(({ status }) => status.held > 16));
+      for (const room of range(5, 'new')) assert.equal(await site.write(room), 200);
+      assert.deepEqual(await site.missing(rooms), []);
+    });
+
+    it('has room again when instances are added', async (t) => {
+      const [site, rooms] = await full(t, 2);
+      site.cluster.join();
+      site.cluster.join();
+      await site.time.run(10_000);
+      for (const room of range(8, 'new')) assert.equal(await site.write(room), 200);
+      assert.deepEqual(await site.missing(rooms), []);
+    });
+
+    it('gives a new visitor time to come back before it drops that session', async (t) => {
+      const site = await start(t, 1);
+      for (const room of range(31)) await site.write(room);
+      const [first, second] = range(2).map(
+        () => new SimulatedBrowser(site.cluster, site.time, true),
+      );
+      const post = { method: 'POST' };
+      assert.equal((await first!.fetch('/', post)).status, 200);
+      assert.equal((await second!.fetch('/', post)).status, 503);
+      await site.time.run(sessionLimits.newCookieMs);
+      assert.equal((await second!.fetch('/', post)).status, 200);
+    });
+
     it('keeps the session of a visitor who comes back only to a page with a routing key', async (t) => {
+      lowerLimits(t, sessionLimits, { newCookieMs: 0 });
       const site = await start(t, 3);
       const rooms = range(9, 'room');
       const visitors = rooms.map(() => new SimulatedBrowser(site.cluster, site.time, true));
@@ -136,6 +183,7 @@ for (const [limit, lowered] of Object.entries(limits)) {
     });
 
     it('drops the sessions of a crawler, and no session whose client has come back or uses it', async (t) => {
+      lowerLimits(t, sessionLimits, { newCookieMs: 0 });
       const site = await start(t, 3);
       const visitors = range(5).map(() => new SimulatedBrowser(site.cluster, site.time, true));
       const [returning, afterFailover, withSocket, withStream, withAlarm] = visitors;
@@ -162,7 +210,7 @@ for (const [limit, lowered] of Object.entries(limits)) {
       assert.doesNotMatch(await site.problems(), /its limit/);
       await site.crash(site.cluster.running[0]!.name);
       await crawl(20);
-      assert.ok(site.stores.every(({ status }) => status.held <= 17));
+      assert.ok(site.stores.every(({ status }) => status.held + status.copies <= 48));
       for (const visitor of visitors)
         assert.match(await (await visitor.fetch('/')).text(), /"has":true/);
     });

@@ -134,7 +134,7 @@ describe('the values that a server stores with proxyKeep', () => {
   });
 
   it('of a returning visitor outlast a crawler, which keeps out no later login', async (t) => {
-    lowerLimits(t, sessionLimits, { sessionsMax: 4 });
+    lowerLimits(t, sessionLimits, { sessionsMax: 8, newCookieMs: 0 });
     const { cluster, clients } = start(true, 'web');
     const [ann, bob]: Jar[] = [new Map(), new Map()];
     const { fields } = await clients.http(ann!, '/login', login('ann'));
@@ -148,7 +148,7 @@ describe('the values that a server stores with proxyKeep', () => {
   });
 
   it('of a call are stored at a full instance, unlike those of another request', async (t) => {
-    lowerLimits(t, sessionLimits, { sessionsMax: 4 });
+    lowerLimits(t, sessionLimits, { sessionsMax: 8, newCookieMs: 0 });
     const { cluster, clients } = start();
     const held = (): number =>
       cluster.running.reduce((sum, { core }) => sum + core.sessions!.store.status.held, 0);
@@ -156,7 +156,7 @@ describe('the values that a server stores with proxyKeep', () => {
     for (let at = 0; at < 40; at++)
       await clients.sip({ method: 'MESSAGE', callId: `m${at}`, headers });
     const before = held();
-    assert.ok(before <= 12);
+    assert.ok(before < 24);
     await clients.sip({ method: 'INVITE', callId: 'call', headers });
     assert.equal(held(), before + 1);
   });
