@@ -11,7 +11,7 @@ export const httpStickiness = {
 /** The limits of the stamp cookies of pools. */
 export const poolCookieLimits = {
   /**
-   * The number of pools, besides the default pool, for which one browser keeps stamps on one host. Each adds about 130
+   * The number of pools, besides the default pool, for which one browser keeps stamps on one host. Each adds about 145
    * bytes to the Cookie header, and many servers reject a header line above 8 KiB.
    */
   poolsMax: 32,

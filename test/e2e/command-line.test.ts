@@ -4,6 +4,8 @@ import { once } from 'node:events';
 import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { describe, it, type TestContext } from 'node:test';
+import type { KeyDigest } from '../../src/base/key-digest.ts';
+import { digestOfCall } from '../../src/ring/digest-kind.ts';
 import { clusterPorts, wantedPorts } from '../../src/cli/local-cluster/cluster-ports.ts';
 import { findOccupied } from '../../src/cli/local-cluster/free-ports.ts';
 import { Child } from '../cli/child.ts';
@@ -133,7 +135,11 @@ describe('sailring dcr explain', () => {
     });
     const ofPlain = await explain(t, plain);
     assert.deepEqual([ofPlain.key, ofPlain.source], [null, 'fallback']);
-    assert.equal(stampedKey(await ask(socket, cluster.sip.udp, plain)), ofPlain.digest);
+    // The peers of a module mark the digest of a Call-ID.
+    assert.equal(
+      stampedKey(await ask(socket, cluster.sip.udp, plain)),
+      digestOfCall(ofPlain.digest as KeyDigest),
+    );
   });
 });
 

@@ -285,7 +285,7 @@ describe('HTTP pools', () => {
       .map((pool) => cookieNamesOf(defaultHttpRouting, pool))
       .flatMap(({ bekeyCookie, berouteCookie }) => [bekeyCookie, berouteCookie]);
     assert.deepEqual([...jar.keys()], ['sid', ...kept]);
-    assert.ok([...jar].flat().join('; ').length < 4_096);
+    assert.ok([...jar].flat().join('; ').length < 4_500);
     assert.equal(site.cluster.peer('p1').counters.get('http_overlooked', 'pool-stamps'), 32);
   });
 

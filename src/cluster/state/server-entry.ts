@@ -6,7 +6,7 @@ import type { Json, JsonObject } from './json.ts';
 
 /** The cluster state entry of a server that registered itself. */
 export interface RegisteredServer {
-  readonly server: Omit<Server, 'machine'>;
+  readonly server: Omit<Server, 'machine' | 'hasDerivedName'>;
   /**
    * A counter that peers raise periodically while the server is alive. The registration is removed if it stops growing.
    */

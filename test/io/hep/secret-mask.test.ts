@@ -24,31 +24,32 @@ function masked(text: string): string {
 }
 
 describe('The mask of HEP copies', () => {
-  for (const [line, expected = line] of [
+  // Each `#` stands for an overwritten character.
+  for (const [line, pattern = line] of [
     [
       'a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:a+/b==|2^20|1:4;INLINE:cd|2:4 FEC_KEY=inline:ef KDR=1',
-      'a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:XXXX==|2^20|1:4;INLINE:XX|2:4 FEC_KEY=inline:XX KDR=1',
+      'a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:####==|2^20|1:4;INLINE:##|2:4 FEC_KEY=inline:## KDR=1',
     ],
-    ['a=acap:1 crypto:1 F8 inline:abc', 'a=acap:1 crypto:1 F8 inline:XXX'],
-    ['k=base64:abc=', 'k=base64:XXX='],
-    ['k=clear:a b;c', 'k=clear:X XXX'],
-    ['a=key-mgmt:mikey AQAF', 'a=key-mgmt:mikey XXXX'],
-    ['a=ice-pwd:abcd', 'a=ice-pwd:XXXX'],
-    ['x-pin : 99\r\n\t99', 'x-pin : XX\r\n\tXX'],
-    ['X-Token: new', 'X-Token: XXX'],
-    ['Api.Key: old', 'Api.Key: XXX'],
-    ['User-Agent: agent 7', 'User-Agent: XXXXX X'],
-    ['P-Asserted-Identity: <sip:77@a.b>', 'P-Asserted-Identity: <sip:XX@XXX>'],
-    ['Proxy-Keep: room=NDI, gone=, since=MT', 'Proxy-Keep: room=XXX, gone=, since=XX'],
+    ['a=acap:1 crypto:1 F8 inline:abc', 'a=acap:1 crypto:1 F8 inline:###'],
+    ['k=base64:abc=', 'k=base64:###='],
+    ['k=clear:a b;c', 'k=clear:# ###'],
+    ['a=key-mgmt:mikey AQAF', 'a=key-mgmt:mikey ####'],
+    ['a=ice-pwd:abcd', 'a=ice-pwd:####'],
+    ['x-pin : 99\r\n\t99', 'x-pin : ##\r\n\tXX'],
+    ['X-Token: new', 'X-Token: ###'],
+    ['Api.Key: old', 'Api.Key: ###'],
+    ['User-Agent: agent 7', 'User-Agent: ##### #'],
+    ['P-Asserted-Identity: <sip:77@a.b>', 'P-Asserted-Identity: <sip:##@###>'],
+    ['Proxy-Keep: room=NDI, gone=, since=MT', 'Proxy-Keep: room=###, gone=, since=##'],
     [
       'Proxy-Authorization: Digest username="ann", nonce="n",\r\n Response = "6f2a", nc=01',
       'Proxy-Authorization: Digest username="ann", nonce="n",\r\n Response = "0000", nc=01',
     ],
-    ['Authorization: Bearer a.b', 'Authorization: Bearer XXX'],
-    ['Authorization: a b', 'Authorization: X X'],
+    ['Authorization: Bearer a.b', 'Authorization: Bearer ###'],
+    ['Authorization: a b', 'Authorization: # #'],
     ['Authentication-Info: qop=auth, rspauth="ab"', 'Authentication-Info: qop=auth, rspauth="00"'],
     ['WWW-Authenticate: Digest ck="ab", ik=cd', 'WWW-Authenticate: Digest ck="00", ik=00'],
-    ['Contact: <sip:ann:pass@a.b:5060>', 'Contact: <sip:ann:XXXX@a.b:5060>'],
+    ['Contact: <sip:ann:pass@a.b:5060>', 'Contact: <sip:ann:####@a.b:5060>'],
     ['Route: <sip:a.b:5060;x=c@d>, <sip:ann@[::1]:5060>'],
     ['User-Agent: phone'],
     ['P-Asserted-Identity: <sip:78@a.b>'],
@@ -58,6 +59,7 @@ describe('The mask of HEP copies', () => {
     ['k=prompt'],
     ['a=fingerprint:sha-256 AB:CD'],
   ] as [string, string?][]) {
+    const expected = pattern.replaceAll('#', 'X');
     it(`${line === expected ? 'keeps' : 'overwrites'} ${JSON.stringify(line)}`, () => {
       for (const after of ['\r\nTo: b\r\n', '\n--boundary--', ''])
         assert.equal(masked(`From: a\r\n${line}${after}`), `From: a\r\n${expected}${after}`);
@@ -67,7 +69,7 @@ describe('The mask of HEP copies', () => {
   it('overwrites a compressed SDP, and no other body', () => {
     const bodyOf = (encoding: string, type: string): string =>
       masked(`SIP/2.0 200 OK\r\ne: ${encoding}\r\nContent-Type: ${type}\r\n\r\nabc`).slice(-5);
-    assert.equal(bodyOf('gzip', 'application/sdp'), '\r\nXXX');
+    assert.equal(bodyOf('gzip', 'application/sdp'), `\r\n${'X'.repeat(3)}`);
     assert.equal(bodyOf('identity', 'application/sdp'), '\r\nabc');
     assert.equal(bodyOf('gzip', 'application/pidf+xml'), '\r\nabc');
   });
