@@ -72,7 +72,7 @@ function withNormalKey<Request extends Targeted>(
     ([at, it]) => it !== segments[at],
   );
   for (const [at, normal] of candidates.slice(0, httpLimits.respelledSegmentsMax)) {
-    const [digest, respelled, other] = [segments[at]!, normal, `${normal}0`].map((segment) =>
+    const [digest, respelled, other] = [segments[at]!, normal, otherName(normal)].map((segment) =>
       digestOf(withSegments(segments.with(at, segment))),
     );
     if (digest !== '' && digest === respelled && digest !== other) segments[at] = normal;
@@ -86,4 +86,9 @@ function normalSegment(segment: string): string {
   return normal === text
     ? segment
     : normal.replace(/[%/]/gu, encodeURIComponent).replace(escaped, encodeURIComponent);
+}
+
+/** Changes only the first letter or digit, so that a rule which merely tests a file extension still matches. */
+function otherName(segment: string): string {
+  return segment.replace(/[a-z\d]/iu, (first) => (first === '1' ? '2' : '1'));
 }

@@ -22,7 +22,7 @@ interface Countable {
 export class Budget {
   readonly max: number;
   readonly used: Record<Role, number> = { primary: 0, replica: 0 };
-  #unclaimed = 0;
+  readonly #unclaimed: Record<Role, number> = { primary: 0, replica: 0 };
   /**
    * What the instance has written since it became full, less what it has freed. Promotions and replicas do not count, so
    * they cannot use up a reserve.
@@ -39,11 +39,13 @@ export class Budget {
 
   /** The used share of the limit, without the sessions that would be dropped for new ones. */
   get fill(): number {
-    return (this.total - this.#unclaimed) / this.max;
+    const { primary, replica } = this.#unclaimed;
+    return (this.total - primary - replica) / this.max;
   }
 
+  /** Only its primary can drop an unclaimed session, so its replica must not keep out a new session. */
   get #room(): number {
-    return this.max - this.total;
+    return this.max - this.total + this.#unclaimed.replica;
   }
 
   /** @param reserve the share of the limit that may be written while the instance is full */
@@ -53,7 +55,7 @@ export class Budget {
 
   add({ role, isUnclaimed }: Counted, amount: number): void {
     this.used[role] += amount;
-    if (isUnclaimed) this.#unclaimed += amount;
+    if (isUnclaimed) this.#unclaimed[role] += amount;
   }
 
   /** Must follow each change, with the amount that the instance has written or freed as the primary. */

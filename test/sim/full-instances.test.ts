@@ -132,17 +132,18 @@ for (const [limit, lowered] of Object.entries(limits)) {
       const site = await start(t, 3);
       const rooms = range(27, 'room');
       for (const room of rooms) assert.equal(await site.write(room), 200);
-      for (const name of ['p1', 'p2', 'p3']) {
-        site.cluster.drain(name);
-        await site.time.run(5_000);
-        site.cluster.leave(name);
-        await site.time.run(5_000);
-        site.cluster.join(name);
-        await site.time.run(5_000);
-      }
+      await restartInTurn(site);
       assert.ok(site.stores.some(({ status }) => status.held > 16));
       for (const room of range(5, 'new')) assert.equal(await site.write(room), 200);
       assert.deepEqual(await site.missing(rooms), []);
+    });
+
+    it("accepts new sessions although a restart has left it only the replicas of a crawler's", async (t) => {
+      const site = await start(t, 3);
+      for (let page = 0; page < 100; page++) await site.browser.fetch('/', { method: 'POST' });
+      await restartInTurn(site);
+      await site.time.run(sessionLimits.newCookieMs);
+      for (const room of range(12, 'new')) assert.equal(await site.write(room), 200);
     });
 
     it('has room again when instances are added', async (t) => {
@@ -215,6 +216,17 @@ for (const [limit, lowered] of Object.entries(limits)) {
         assert.match(await (await visitor.fetch('/')).text(), /"has":true/);
     });
   });
+}
+
+async function restartInTurn({ cluster, time }: RoomSite): Promise<void> {
+  for (const name of ['p1', 'p2', 'p3']) {
+    cluster.drain(name);
+    await time.run(5_000);
+    cluster.leave(name);
+    await time.run(5_000);
+    cluster.join(name);
+    await time.run(5_000);
+  }
 }
 
 async function drainOutput(site: RoomSite, name: string): Promise<string> {

@@ -33,7 +33,7 @@ async function rejectLater(error: unknown): Promise<never> {
   throw error;
 }
 
-/** Node's `CompressionStream` accepts 65,536 chunks before it applies backpressure, so its input gets a pace of its own. */
+/** Node's `CompressionStream` accepts 65,536 chunks before it applies backpressure, so a paced input passes them on one by one. */
 function paceCompression(): void {
   const { prototype } = CompressionStream;
   const unpaced = Object.getOwnPropertyDescriptor(prototype, 'writable')!;
@@ -50,13 +50,11 @@ function paceCompression(): void {
 
 function pacedInputOf(target: WritableStream): WritableStream {
   const pace = current?.forReader();
-  const { readable, writable } = new TransformStream({
-    transform: (chunk: unknown, output): Promise<void> | undefined => {
-      output.enqueue(chunk);
-      return pace?.();
-    },
+  const writer = target.getWriter();
+  return new WritableStream({
+    start: (input) => void writer.closed.catch((error: unknown) => input.error(error)),
+    write: (chunk: unknown) => writer.write(chunk).then(pace),
+    close: () => writer.close(),
+    abort: (reason: unknown) => writer.abort(reason),
   });
-  // The pipe passes each failure on to both streams, whose users see it there.
-  readable.pipeTo(target).catch(() => undefined);
-  return writable;
 }

@@ -330,7 +330,10 @@ describe('the path that a module gets', () => {
   it('has the normal spelling of a number or an address only where that is the routing key', async () => {
     const rules = rulesOf(`<user-centric-rules>
       <sip-rules><request-uri><match>^sip:([^@]+)@rooms\\.example</match></request-uri></sip-rules>
-      <http-rules><request-uri><match>^/rooms/([^/?]+)</match></request-uri></http-rules>
+      <http-rules>
+        <request-uri><match>^/rooms/([^/?]+)</match></request-uri>
+        <request-uri><match>^/live/([^/]+)/.*\\.ts$</match></request-uri>
+      </http-rules>
     </user-centric-rules>`);
     const { clients } = await start({}, 1, rules);
     for (const [target, expected = target] of [
@@ -338,6 +341,7 @@ describe('the path that a module gets', () => {
       ['/rooms/%2B49%2030/note', '/rooms/+4930/note'],
       ['/rooms/Ann@EXAMPLE.com./Report.PDF', '/rooms/Ann@example.com/Report.PDF'],
       ['/rooms/John.Smith'],
+      ['/live/a/Seg_A1.ts'],
       ['/users/+49-30'],
     ]) {
       const { fields } = await clients.http(new Map(), target!, 'X-Only-Look: 1\r\n');
