@@ -140,7 +140,7 @@ for (const [limit, lowered] of Object.entries(limits)) {
 
     it("accepts new sessions although a restart has left it only the replicas of a crawler's", async (t) => {
       const site = await start(t, 3);
-      for (let page = 0; page < 100; page++) await site.browser.fetch('/', { method: 'POST' });
+      for (let page = 0; page < 150; page++) await site.browser.fetch('/', { method: 'POST' });
       await restartInTurn(site);
       await site.time.run(sessionLimits.newCookieMs);
       for (const room of range(12, 'new')) assert.equal(await site.write(room), 200);
@@ -177,7 +177,7 @@ for (const [limit, lowered] of Object.entries(limits)) {
         await visitor.fetch('/', { method: 'POST' });
         await visitor.fetch(`/?key=${rooms[at]}`);
       }
-      for (let page = 0; page < 100; page++) await site.browser.fetch('/', { method: 'POST' });
+      for (let page = 0; page < 150; page++) await site.browser.fetch('/', { method: 'POST' });
       assert.ok(site.count('unclaimed') >= 50);
       for (const visitor of visitors)
         assert.match(await (await visitor.fetch('/')).text(), /"has":true/);
@@ -206,7 +206,7 @@ for (const [limit, lowered] of Object.entries(limits)) {
       await socket.close();
       site.cluster.join(instance);
       await site.time.run(5_000);
-      await crawl(100);
+      await crawl(150);
       assert.ok(site.count('unclaimed') >= 50);
       assert.doesNotMatch(await site.problems(), /its limit/);
       await site.crash(site.cluster.running[0]!.name);
