@@ -3,8 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { env } from 'node:process';
 import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
-import { ineffectiveKeys } from './ineffective-keys.ts';
-import { keyTypeWarnings } from './sections/acme.ts';
+import { acmeWarnings, keyTypeWarnings } from './sections/acme.ts';
 import { missingNumberKeys } from './missing-number-keys.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigError, Problem } from './problem.ts';
@@ -110,7 +109,7 @@ export function parseConfig(
   if (errors.length > 0) return rejected(locate(errors));
   const warnings = [
     ...values.warnings,
-    ...ineffectiveKeys(config, values.content),
+    ...acmeWarnings(config),
     ...keyTypeWarnings(config, values.content),
     ...missingNumberKeys(config),
   ];

@@ -139,11 +139,6 @@ export class ReplicatedStore implements SessionStore {
     return this.#activity;
   }
 
-  /** Lists the keys of the sessions and replicas. */
-  *keys(): Generator<KeyDigest> {
-    for (const { key, isOver } of this.#records.values()) if (!isOver) yield key;
-  }
-
   attach(owner: SessionOwner): void {
     this.#owner = owner;
   }

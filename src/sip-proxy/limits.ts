@@ -1,4 +1,6 @@
 export const pipelineLimits = {
+  /** The default of `sip.failover.responseMs`. */
+  responseMs: 2_500,
   /** The number of instances that are tried for one request before it is rejected. */
   candidatesMax: 3,
   /** The number of recent requests that are stored as received, so that they can be rerouted if delivery fails. */

@@ -60,8 +60,6 @@ export interface OutboundRoute {
 /** The keys of `sip.failover`. `failover/pool-failover.ts` turns them into the policy of a pool. */
 interface FailoverSettings extends Required<Omit<FailoverPolicy, 'responseMs'>> {
   readonly responseMs?: number;
-  /** The default of `responseMs`, unless `statuses` is empty. */
-  readonly silenceMs: number;
   readonly budget: boolean;
   readonly failFast: boolean;
 }

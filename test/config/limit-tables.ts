@@ -1,11 +1,6 @@
 /** The tables of docs/reference/limits.md. Every value is read from the source, so that the page cannot go stale. */
 import { adminLimits, trialLimits } from '../../src/admin/limits.ts';
-import {
-  connectionLimits,
-  formerKeyLimits,
-  leaseLimits,
-  registrationLimits,
-} from '../../src/affinity/limits.ts';
+import { connectionLimits, leaseLimits, registrationLimits } from '../../src/affinity/limits.ts';
 import { admissionQueueLimits, windowLimits } from '../../src/overload/limits.ts';
 import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
@@ -182,7 +177,6 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['From, To, Call-ID and route set of a call with a `callDurationMs`', `${bytes(trunkCallLimits.dialogBytesMax)} in the INVITE, ${bytes(recoveryLimits.headerBytesMax)} in the 2xx`, 'The INVITE gets 513. After a larger 2xx, the call is not limited.', 'sip_refusals{trunk-limit} sip_call_duration{too-large}'],
     ['Calls that one peer hangs up, recovers or moves', `${count(recoveryLimits.callsPerSecond)} per second`, 'The others wait.'],
     ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'The oldest key without calls loses its affinity lease, so its sessions may be split when the ring changes.', 'claims{keys-full}'],
-    ['Routing keys that keep their spelling after an upgrade', count(formerKeyLimits.keysMax), 'Further keys change their spelling at once, and may start a new session.', 'claims{former-keys-full}'],
     ['Affinity lease of an unused routing key', `${time(leaseLimits.emptyMs)} after a call, ${time(leaseLimits.sessionMs)} after HTTP`, 'The routing key follows the ring again.'],
     ['Routing keys with a registration, at one peer', count(registrationLimits.keysMax), 'The oldest keys follow the ring, so their phones may be unreachable after a ring change until they register again.', 'claims{registrations-full}'],
     ['Rooms with connections, or routing keys away from their owner on the ring', count(leaseLimits.leasesMax), 'The oldest routing key follows the ring again.', 'claims{full}'],

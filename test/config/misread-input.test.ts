@@ -131,29 +131,6 @@ describe('pasted YAML', () => {
   });
 });
 
-describe('a key that has no effect', () => {
-  const ofFailover = (failover: object, pools = {}): string =>
-    warningsOf({ sip: { listeners: [{ transport: 'udp' }], failover }, pools });
-
-  it('is named with its position', () => {
-    const expected = /^peer\.yaml:5:\d+: warning: sip\.failover\.silenceMs has no effect/u;
-    assert.match(ofFailover({ silenceMs: 2_500, responseMs: 0 }), expected);
-    assert.match(ofFailover({ silenceMs: '1s', statuses: [] }), expected);
-    for (const countCalls of [true, false])
-      assert.match(
-        warningsOf({ instances: { countCalls } }),
-        /instances\.countCalls has no effect/u,
-      );
-  });
-
-  it('is not named if the file omits it, or if it applies', () => {
-    for (const keys of [{ responseMs: 0 }, { statuses: [] }, { silenceMs: 0 }, { budget: true }])
-      assert.equal(ofFailover(keys), '');
-    const pools = { acme: { sip: { failover: { statuses: [503] } } } };
-    assert.equal(ofFailover({ silenceMs: 0, statuses: [] }, pools), '');
-  });
-});
-
 describe('a key that numbers may need', () => {
   const trunk = (name: string, numbers?: object) => ({ name, gateways: ['192.0.2.1'], numbers });
 

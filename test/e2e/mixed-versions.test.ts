@@ -1,11 +1,15 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ownLevel } from '../../src/cluster/features.ts';
 import { lockName } from '../../src/io/state/folder-lock.ts';
+import { CallServer } from '../support/call-server.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { browse } from '../support/http-browse.ts';
 import {
@@ -34,8 +38,7 @@ const rules = readFileSync(join(import.meta.dirname, '../../dcr-examples/confere
 /** What is read of `/status`, which all versions answer. */
 interface Status {
   readonly state: string;
-  /** The first release does not report its cluster protocol level. */
-  readonly level?: number;
+  readonly level: number;
   readonly clusterState: { readonly digest: string };
   readonly rules: { readonly source: string };
   readonly ring: {
@@ -56,22 +59,48 @@ async function statusOf({ admin }: PeerProcess): Promise<Status> {
   return (await (await fetch(`http://${admin}/status`)).json()) as Status;
 }
 
+/** Returns the keys that give the peer at an index its instances. */
+type Layout = (at: number) => object;
+
+const withModule: Layout = () => ({ application: { kind: 'embedded', module: 'demo' } });
+
+/** Starts a SIP server, and a web server that rejects the sessions of other servers. */
+async function startServer(t: TestContext, name: string) {
+  const calls = new CallServer();
+  const web = createServer(({ headers: { cookie = '' } }, response) => {
+    const [, owner = name] = /CONFSESSION=([\w-]+)/u.exec(cookie) ?? [];
+    if (owner !== name) response.statusCode = 409;
+    else if (cookie === '') response.setHeader('Set-Cookie', `CONFSESSION=${name}; Path=/`);
+    response.end(name);
+  }).listen(0, '127.0.0.1');
+  t.after(() => web.close().closeAllConnections());
+  await once(web, 'listening');
+  const sip = { host: '127.0.0.1', port: await calls.start(t) };
+  return { name, calls, sip, http: { ...sip, port: (web.address() as AddressInfo).port } };
+}
+
 /** Three peers whose processes are replaced by those of other versions: name, ports and dataDir stay. */
 class MixedCluster {
   readonly #t: TestContext;
   readonly #data: string;
   readonly #ports: readonly number[];
+  readonly layout: Layout;
   readonly peers = new Map<string, PeerProcess>();
 
   /** @param programs the `main.ts` of each peer; this version runs where one is missing */
-  static async start(t: TestContext, programs: readonly string[]): Promise<MixedCluster> {
-    const cluster = new MixedCluster(t, await freeSipPorts(names.length * 4));
+  static async start(
+    t: TestContext,
+    programs: readonly string[],
+    layout = withModule,
+  ): Promise<MixedCluster> {
+    const cluster = new MixedCluster(t, await freeSipPorts(names.length * 4), layout);
     for (const [at, name] of names.entries()) await cluster.replace(name, programs[at]);
     return cluster;
   }
 
-  private constructor(t: TestContext, ports: readonly number[]) {
+  private constructor(t: TestContext, ports: readonly number[], layout: Layout) {
     this.#t = t;
+    this.layout = layout;
     this.#ports = ports;
     this.#data = mkdtempSync(join(tmpdir(), 'sailring-data-'));
     t.after(() => {
@@ -88,7 +117,6 @@ class MixedCluster {
     await this.#whole();
   }
 
-  /** A configuration file of the first release. */
   #configOf(name: string): Readonly<Record<string, unknown>> {
     const own = names.findIndex((each) => each === name) * 4;
     const listen = (at: number): object => ({ address: '127.0.0.1', port: this.#ports[at] });
@@ -108,7 +136,7 @@ class MixedCluster {
         contextRoots: [{ path: '/', kind: 'converged' }],
         cookies: { sessionCookies: ['CONFSESSION'] },
       },
-      application: { kind: 'embedded', module: 'demo' },
+      ...this.layout(own / 4),
       dataDir: join(this.#data, name),
       drainTimeoutMs: 60_000,
       drainQuietMs: 1_000,
@@ -127,7 +155,7 @@ class MixedCluster {
       const isWhole = seen.every(
         ({ state, ring, members }) =>
           state === 'ready' &&
-          ring.members.length === size &&
+          ring.members.length >= size &&
           members.filter(({ link }) => link === 'up').length === size - 1,
       );
       const digests = new Set(seen.map(({ clusterState }) => clusterState.digest));
@@ -167,7 +195,8 @@ async function underLoad(
   const target = sip.udp;
   const load: readonly [scenario: string, args: readonly string[]][] = [
     ['call', ['-r', '15', '-d', '1000']],
-    ['cancelled', ['-r', '5']],
+    // Only the demo has a user that rings.
+    ...(cluster.layout === withModule ? [['cancelled', ['-r', '5']] as const] : []),
   ];
   // A 180 behind its 200 is no fault, on the way of a repeated INVITE, nor a 487 again whose ACK was late.
   const lenient = ['-m', '9999', '-default_behaviors', 'all,-abortunexp'];
@@ -253,6 +282,7 @@ async function replaceAllDuringCalls(
   const calls: Call[] = [];
   await asked(async () => {
     calls.push(await caller.call(`${level}00${calls.length}`, addressOf(calls.length)));
+    if (cluster.layout !== withModule) return calls.length >= 12;
     return names.every((name) => calls.some(({ instance }) => instance === name));
   });
   for (const name of names) await cluster.replace(name, program);
@@ -264,45 +294,47 @@ async function replaceAllDuringCalls(
 }
 
 describe('peers of several versions', () => {
-  it('are one cluster of the oldest release, the newest and this version, while the oldest goes and returns', async (t) => {
+  it('are one cluster of the previous release and this version, while one goes and returns', async (t) => {
     if (!requireTool('sipp', t)) return;
-    const oldest = await installRelease(t, releases[0]!);
-    const newest = await installRelease(t, releases.at(-1)!);
-    if (oldest === undefined || newest === undefined) return;
-    const cluster = await MixedCluster.start(t, [oldest, newest]);
+    const released = await installRelease(t, releases.at(-1)!);
+    if (released === undefined) return;
+    const cluster = await MixedCluster.start(t, [released, released]);
     await underLoad(t, cluster, async () => {
       await cluster.order('peer-1', '/rules', rules);
       await cluster.replace('peer-1', undefined);
       await cluster.order('peer-3', '/instances/peer-2', '{"weight":2}');
       await cluster.order('peer-2', '/policy', '{"algorithm":"round-robin"}');
-      await cluster.replace('peer-1', oldest);
+      await cluster.replace('peer-1', released);
     });
     await assertAgreement(cluster);
-    const overview = await fetch(`http://${cluster.peers.get('peer-3')!.admin}/overview`);
-    assert.match(await overview.text(), /DEPRECATED in a cluster: upgrade peer-1"/u);
   });
 
-  // Each of the following tests replaces peers of one version under load, which takes a minute.
+  // Each of the following tests replaces all peers under load, which takes a minute.
   if (suite !== 'release') return;
-  for (const release of releases) {
-    it(`are one cluster: ${release} is replaced by this version peer by peer, and comes back`, async (t) => {
+  for (const kind of ['sidecar', 'remote'] as const)
+    it(`keep the calls and logins of ${kind} servers when all are upgraded and rolled back`, async (t) => {
       if (!requireTool('sipp', t)) return;
+      const release = releases.at(-1)!;
       const released = await installRelease(t, release);
       if (released === undefined) return;
-      const cluster = await MixedCluster.start(t, [released, released, released]);
+      const servers = await Promise.all(['a', 'b', 'c'].map((name) => startServer(t, name)));
+      const list = servers.map(({ name, sip, http }) => ({ name, sip, http }));
+      const layout: Layout = (at) =>
+        kind === 'remote'
+          ? { instances: { list } }
+          : {
+              application: { kind: 'upstream', sip: list[at]!.sip, http: list[at]!.http },
+              shutdown: 'handover',
+            };
+      const cluster = await MixedCluster.start(t, [released, released, released], layout);
       await underLoad(t, cluster, async () => {
-        await cluster.order('peer-1', '/rules', rules);
-        await cluster.replace('peer-1', undefined);
-        await cluster.order('peer-1', '/instances/peer-2', '{"weight":2}');
-        await cluster.replace('peer-2', undefined);
-        await cluster.order('peer-3', '/policy', '{"algorithm":"round-robin"}');
-        await cluster.replace('peer-3', undefined);
-        await cluster.reachLevel(ownLevel);
-        await cluster.replace('peer-2', released);
+        await replaceAllDuringCalls(t, cluster, undefined, ownLevel);
+        await replaceAllDuringCalls(t, cluster, released, releaseLevels[release]!);
       });
-      await assertAgreement(cluster);
+      for (const { calls } of servers)
+        assert.deepEqual([calls.calls > 0, calls.strays], [true, []]);
+      assert.deepEqual(await violations(cluster), [0, 0, 0]);
     });
-  }
 
   it('keep their calls and data folders when all are upgraded from the newest release and rolled back', async (t) => {
     if (!requireTool('sipp', t)) return;

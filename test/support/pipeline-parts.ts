@@ -305,7 +305,6 @@ export function configWith(
       statuses: [503],
       budget: false,
       failFast: false,
-      silenceMs: 2_500,
       progressMs: 0,
       attemptsMax: 3,
     },

@@ -9,7 +9,7 @@ export const clusterCounters: CounterTexts = {
   census: `Call count updates from other peers that were dropped.
     full malformed`,
   claims: `Affinity leases that were announced to other peers (told) or dropped.
-    told full keys-full registrations-full former-keys-full malformed`,
+    told full keys-full registrations-full malformed`,
   cluster_state: `Changes to the cluster state that were made locally (changed), merged from other peers or rejected.
     changed merged not-caught-up entries-full bytes-full clock-full too-large malformed other-format
     too-many-entries`,

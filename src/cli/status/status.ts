@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import type { ApiBody } from '../../admin/index.ts';
-import { warnsOfOldReleases } from '../../status/checks/old-releases.ts';
 import type { Overview, Severity } from '../../status/shape.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';
 import { visible } from '../dcr/explanation.ts';
@@ -105,6 +104,6 @@ function textOf(snapshot: Snapshot, { check, verbose }: StatusOptions): string {
   ];
   if (check === true) return intro.join('\n');
   const details = verbose === true ? ['', peerText(status)] : [];
-  const upgrade = verbose === true || warnsOfOldReleases(overview) ? [] : olderText(status);
+  const upgrade = verbose === true ? [] : olderText(status);
   return [...intro, ...upgrade, ...overviewTables(overview), ...details].join('\n');
 }

@@ -1,6 +1,7 @@
 import type { Extent, Health } from '../../base/health.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { SessionKeeper } from '../../base/session-keeper.ts';
+import { oldestLevel } from '../features.ts';
 import { gossipLimits } from '../../gossip/limits.ts';
 import { tagsBytes, type Member, type Tags } from '../../gossip/index.ts';
 
@@ -435,6 +436,8 @@ export interface AnnouncedMember extends Member {
   readonly isPeerless?: true;
   /** Set while this peer treats the instance as gone because it returned a request undelivered. */
   readonly hasReturnedRequest?: true;
+  /** The announcement of a peer whose release is too old, which therefore has no `announced`; see `old-peers.ts`. */
+  readonly refused?: Announcement;
 }
 
 /** One of the peers that deliver requests to the same instance. */
@@ -469,7 +472,9 @@ const announcements = new WeakMap<Member['tags'], Announcement | undefined>();
 export function announcedMember(member: Member): AnnouncedMember {
   const { tags } = member;
   if (!announcements.has(tags)) announcements.set(tags, readAnnouncement(tags));
-  return { ...member, announced: announcements.get(tags) };
+  const announced = announcements.get(tags);
+  if (announced === undefined || announced.level >= oldestLevel) return { ...member, announced };
+  return { ...member, announced: undefined, refused: announced };
 }
 
 /** Whether a text is a valid jvmRoute. The syntax is that of the configuration, which excludes dots. */

@@ -26,7 +26,7 @@ export const sipFailover = z
     responseMs: responseMs
       .exactOptional()
       .describe(
-        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. A call with a routing key from a rule also needs `failFast`. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
+        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. A call with a routing key from a rule also needs `failFast`. 0 turns this off. Defaults to 2.5 s.',
       )
       .meta(reloadable),
     progressMs: progressMs
@@ -52,10 +52,6 @@ export const sipFailover = z
       .describe(
         'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs and the calls of idle phones. If no server responds, a call gets no 100 Trying, or 500 after 7.5 s. If the server was only paused, a call that would have outlasted the pause can fail. Use the same value on all peers.',
       )
-      .meta(reloadable),
-    silenceMs: responseMs
-      .default(2_500)
-      .describe('Older name of `responseMs`, which takes precedence.')
       .meta(reloadable),
   })
   .prefault({})

@@ -142,13 +142,6 @@ export const instances = z.strictObject({
     .describe(
       'DNS name that resolves to the servers, or a list of such names. Changed records are picked up while the peer runs.',
     ),
-  countCalls: z
-    .boolean()
-    .exactOptional()
-    .describe(
-      'Needed only during an upgrade from an old release, as the upgrade guide describes. It then tracks the active calls of remote servers for `sailring status` and `instance drain --wait`, as `least-calls` and `callsMax` do. Set it on all peers. Once all peers are upgraded, these calls are always tracked.',
-    )
-    .meta({ reloadable: true }),
   ...remoteSettingKeys,
   register: z
     .strictObject({

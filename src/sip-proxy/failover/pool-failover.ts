@@ -2,6 +2,7 @@ import type { FailoverPolicy } from '../../base/failover-policy.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { tagOfDigest } from '../../ring/index.ts';
+import { pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 
 /** Returns the failover policy of a routing key's pool: the pool's own keys, and `sip.failover` for the others. */
@@ -9,10 +10,10 @@ export function poolFailover(keyDigest: KeyDigest, options: PipelineOptions): Fa
   const own = ownKeys(keyDigest, options);
   const { failover } = options.config.sip;
   const keys = own === undefined ? failover : { ...failover, ...own };
-  const { statuses, responseMs, silenceMs, progressMs, attemptsMax } = keys;
+  const { statuses, responseMs, progressMs, attemptsMax } = keys;
   return {
     statuses,
-    responseMs: responseMs ?? (statuses.length > 0 ? silenceMs : 0),
+    responseMs: responseMs ?? (statuses.length > 0 ? pipelineLimits.responseMs : 0),
     progressMs,
     attemptsMax,
   };

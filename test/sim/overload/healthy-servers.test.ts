@@ -273,7 +273,7 @@ describe('a server that freezes at low traffic', () => {
   it('keeps all calls if failover is turned off', () => {
     const off = (failover: object): Layout => ({ ...remote, config: { sip: { failover } } });
     for (const { site, slowestMs } of [
-      freezeDuringCalls(off({ silenceMs: 0 })),
+      freezeDuringCalls(off({ responseMs: 0 })),
       freezeDuringCalls(off({ statuses: [] })),
     ]) {
       assert.ok(slowestMs > 8_000);

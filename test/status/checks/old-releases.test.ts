@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { warnsOfOldReleases } from '../../../src/status/checks/old-releases.ts';
-import { overviewSource, ownWarnings } from '../../../src/status/cluster-overview.ts';
+import { oldestLevel } from '../../../src/cluster/features.ts';
+import { overviewSource } from '../../../src/status/cluster-overview.ts';
 import { overviewLimits } from '../../../src/status/limits.ts';
 import { overview as shape } from '../../../src/status/shape.ts';
 import { announceLevel } from '../../sim/announce-level.ts';
@@ -22,36 +22,34 @@ function given() {
     cluster.clock.run(overviewLimits.reportTimeoutMs);
     return shape.parse(await gathered);
   };
-  const logged = () => lines.filter((line) => line.includes('DEPRECATED'));
-  return { cluster, monitor, look, logged };
+  const logged = () => lines.filter((line) => line.includes('too old'));
+  return { cluster, look, logged };
 }
 
-describe('A peer older than 0.4.0', () => {
-  for (const level of [1, 3, 4])
-    it(`is named at level ${level}, logged once, and raises no alarm`, async () => {
-      const { cluster, monitor, look, logged } = given();
-      announceLevel(cluster, 'p2', level);
-      const overview = await look();
-      const { text, advice } = overview.notes![0]!;
-      assert.equal(text, 'releases older than 0.4.0 are DEPRECATED in a cluster: upgrade p2');
-      assert.ok(warnsOfOldReleases(overview));
-      assert.deepEqual(logged(), [`${text}. ${advice}`]);
-      assert.deepEqual([overview.severity, overview.problems], ['ok', []]);
-      const report = monitor.report({ hasHistory: false, hasEvents: false });
-      assert.deepEqual(ownWarnings(monitor.knowledge(), report), []);
-    });
+describe('A peer of an older release', () => {
+  it('is a critical problem, is logged once, and is neither on the ring nor linked', async () => {
+    const { cluster, look, logged } = given();
+    announceLevel(cluster, 'p2', oldestLevel - 1);
+    const { severity, problems } = await look();
+    const text = /^the release of peer p2 is too old .*; upgrade to 0\.7\.0 first/u;
+    assert.equal(severity, 'critical');
+    assert.match(problems.find(({ subject }) => subject === 'p2')!.text, text);
+    assert.equal(logged().length, 1);
+    const { view, core } = cluster.peer('p1');
+    assert.deepEqual([[...view.instances.keys()], core.membership.peers], [['p1'], []]);
+  });
 
-  it('is not named after its upgrade, and is logged again after a rollback', async () => {
+  it('is welcome if it has the previous release, and is logged again after a rollback', async () => {
     const { cluster, look, logged } = given();
     const seen = [];
-    for (const level of [4, 5, 4]) {
+    for (const level of [oldestLevel - 1, oldestLevel, oldestLevel - 1]) {
       announceLevel(cluster, 'p2', level);
-      seen.push([warnsOfOldReleases(await look()), logged().length]);
+      seen.push([(await look()).severity, logged().length]);
     }
     assert.deepEqual(seen, [
-      [true, 1],
-      [false, 1],
-      [true, 2],
+      ['critical', 1],
+      ['ok', 1],
+      ['critical', 2],
     ]);
   });
 });
