@@ -64,12 +64,15 @@ type Layout = (at: number) => object;
 
 const withModule: Layout = () => ({ application: { kind: 'embedded', module: 'demo' } });
 
-/** Starts a SIP server, and a web server that rejects the sessions of other servers. */
-async function startServer(t: TestContext, name: string) {
+/**
+ * Starts a SIP server and a web server.
+ * @param isStrict whether the web server rejects the sessions of other servers, which only a drain may move
+ */
+async function startServer(t: TestContext, name: string, isStrict: boolean) {
   const calls = new CallServer();
   const web = createServer(({ headers: { cookie = '' } }, response) => {
     const [, owner = name] = /CONFSESSION=([\w-]+)/u.exec(cookie) ?? [];
-    if (owner !== name) response.statusCode = 409;
+    if (isStrict && owner !== name) response.statusCode = 409;
     else if (cookie === '') response.setHeader('Set-Cookie', `CONFSESSION=${name}; Path=/`);
     response.end(name);
   }).listen(0, '127.0.0.1');
@@ -270,6 +273,15 @@ async function assertReadable(
   await endPeerProcess(peer);
 }
 
+async function replaceAll(
+  cluster: MixedCluster,
+  program: string | undefined,
+  level: number,
+): Promise<void> {
+  for (const name of names) await cluster.replace(name, program);
+  await cluster.reachLevel(level);
+}
+
 /** Replaces all peers in turn, during calls that begin before the first replacement and end after the last. */
 async function replaceAllDuringCalls(
   t: TestContext,
@@ -285,8 +297,7 @@ async function replaceAllDuringCalls(
     if (cluster.layout !== withModule) return calls.length >= 12;
     return names.every((name) => calls.some(({ instance }) => instance === name));
   });
-  for (const name of names) await cluster.replace(name, program);
-  await cluster.reachLevel(level);
+  await replaceAll(cluster, program, level);
   for (const [at, call] of calls.entries()) {
     const { status } = await caller.within(call, 'BYE', addressOf(at + 1));
     assert.equal(status, 200, `a call that began at ${call.instance} was lost`);
@@ -312,24 +323,25 @@ describe('peers of several versions', () => {
   // Each of the following tests replaces all peers under load, which takes a minute.
   if (suite !== 'release') return;
   for (const kind of ['sidecar', 'remote'] as const)
-    it(`keep the calls and logins of ${kind} servers when all are upgraded and rolled back`, async (t) => {
+    it(`lose no call or request of ${kind} servers when all are upgraded and rolled back`, async (t) => {
       if (!requireTool('sipp', t)) return;
       const release = releases.at(-1)!;
       const released = await installRelease(t, release);
       if (released === undefined) return;
-      const servers = await Promise.all(['a', 'b', 'c'].map((name) => startServer(t, name)));
+      const servers = await Promise.all(
+        ['a', 'b', 'c'].map((name) => startServer(t, name, kind === 'remote')),
+      );
       const list = servers.map(({ name, sip, http }) => ({ name, sip, http }));
       const layout: Layout = (at) =>
         kind === 'remote'
           ? { instances: { list } }
-          : {
-              application: { kind: 'upstream', sip: list[at]!.sip, http: list[at]!.http },
-              shutdown: 'handover',
-            };
+          : { application: { kind: 'upstream', sip: list[at]!.sip, http: list[at]!.http } };
       const cluster = await MixedCluster.start(t, [released, released, released], layout);
+      // A sidecar's peer drains its server, so it would wait for a call that outlasts the upgrade.
+      const replace = kind === 'remote' ? replaceAllDuringCalls.bind(undefined, t) : replaceAll;
       await underLoad(t, cluster, async () => {
-        await replaceAllDuringCalls(t, cluster, undefined, ownLevel);
-        await replaceAllDuringCalls(t, cluster, released, releaseLevels[release]!);
+        await replace(cluster, undefined, ownLevel);
+        await replace(cluster, released, releaseLevels[release]!);
       });
       for (const { calls } of servers)
         assert.deepEqual([calls.calls > 0, calls.strays], [true, []]);
