@@ -47,7 +47,7 @@ describe('What an earlier release has stored', () => {
   });
 
   it("opens as pins, which apply to today's spelling of their routing keys", async (t) => {
-    const { admin, gossip } = await peerOn(t, 'data-0.3.0', { weight: 0.01 });
+    const { admin, gossip } = await peerOn(t, 'data-0.3.0', { weight: 0.1 });
     await startPeerProcess(t, 'peer-2', {
       application: { kind: 'embedded', module: 'demo' },
       gossip: { listen: anyPort, keys: [gossipKey], seeds: [gossip] },
