@@ -331,11 +331,15 @@ describe('peers of several versions', () => {
       const servers = await Promise.all(
         ['a', 'b', 'c'].map((name) => startServer(t, name, kind === 'remote')),
       );
-      const list = servers.map(({ name, sip, http }) => ({ name, sip, http }));
+      const list = servers.map(({ name, sip, http }) => ({
+        name,
+        sip: `${sip.host}:${sip.port}`,
+        http: `${http.host}:${http.port}`,
+      }));
       const layout: Layout = (at) =>
         kind === 'remote'
           ? { instances: { list } }
-          : { application: { kind: 'upstream', sip: list[at]!.sip, http: list[at]!.http } };
+          : { application: { kind: 'upstream', sip: servers[at]!.sip, http: servers[at]!.http } };
       const cluster = await MixedCluster.start(t, [released, released, released], layout);
       // A sidecar's peer drains its server, so it would wait for a call that outlasts the upgrade.
       const replace = kind === 'remote' ? replaceAllDuringCalls.bind(undefined, t) : replaceAll;

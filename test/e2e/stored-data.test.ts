@@ -51,6 +51,7 @@ describe('What an earlier release has stored', () => {
     await startPeerProcess(t, 'peer-2', {
       application: { kind: 'embedded', module: 'demo' },
       gossip: { listen: anyPort, keys: [gossipKey], seeds: [gossip] },
+      weight: 100,
     });
     await ringOf([admin], 2);
     const isPinned = async (user: string): Promise<boolean> =>
