@@ -55,7 +55,7 @@ describe('What an earlier release has stored', () => {
     });
     await ringOf([admin], 2);
     const isPinned = async (user: string): Promise<boolean> =>
-      /goes to peer-1/u.test(
+      /INVITE goes to peer-1/u.test(
         (await run(['explain', `sip:${user}@example.com`, '--admin', admin])).out,
       );
     const users = ['555-0100', '+3120555', '555-0101'];
