@@ -1,5 +1,5 @@
 import { hash64, HeaderId, readVia, splitList, type SipMessage } from '../sip/index.ts';
-import { ownBranch } from '../sip-proxy/rewrite/branch.ts';
+import { ownBranch } from '../routing/own-branch.ts';
 
 /** Returns the fixed-length name under which peers track and query a call. A Call-ID can be of any length. */
 export function callName(callId: string): string {

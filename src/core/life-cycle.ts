@@ -6,6 +6,7 @@ import type { Log } from '../base/log.ts';
 import type { Dialogs } from '../calls/dialogs.ts';
 import type { InstanceStatus } from '../cluster/view/index.ts';
 import type { DrainStage } from '../replication/index.ts';
+import { clusterLimits } from '../cluster/state/limits.ts';
 
 /** The runtime override of the local instance's status, which an operator has set for the whole cluster. */
 export interface Orders {
@@ -221,7 +222,7 @@ export class LifeCycle {
     this.#settle();
   }
 
-  #disabledAt({ status, quiesceMs = lifeLimits.quiesceMs }: Orders): number {
+  #disabledAt({ status, quiesceMs = clusterLimits.quiesceMs }: Orders): number {
     if (status !== 'disabled') return Infinity;
     const nowMs = this.#options.clock.now();
     // A peer that has just started has no sessions, and sessions that have already failed over do not return.

@@ -6,8 +6,6 @@ export const lifeLimits = {
   gossipDelayMs: 1_000,
   /** The interval at which the progress of a drain is logged. */
   progressIntervalMs: 10_000,
-  /** The default time for which a disabled instance keeps its sessions: 64 times the SIP timer T1. */
-  quiesceMs: 32_000,
   /** The time that a module's sessions get for their move before a drain times out, or after an order to disable. */
   lastHandoverMs: 5_000,
 } as const;
@@ -21,17 +19,6 @@ export const peerLimits = {
   linkStopMs: 2_000,
   /** The interval at which a stopping peer checks whether its last SIP requests have received their responses. */
   answersPollMs: 10,
-  /** The time for which a peer with seeds waits for another member before it serves alone. */
-  joinWaitMs: 3_000,
-  /** The interval at which a peer checks for configuration mismatches with other peers. */
-  differencesMs: 1_000,
-  /** The time after which a missing link to a live peer is reported. */
-  unlinkedMs: 10_000,
-  /** The clock offset between two peers above which a warning is logged, and the interval at which it is measured. */
-  clockDifferenceMs: 1_000,
-  clockCompareMs: 5_000,
-  /** The time after such an offset for which Unix times do not order registrations. Most registrations last an hour. */
-  wrongClockMemoryMs: 3_600_000,
 } as const;
 
 export const floatingLimits = {

@@ -1,3 +1,5 @@
+import { leaseLimits } from '../affinity/limits.ts';
+
 /** Limits of the recovery of calls whose server or media engine has died. */
 export const recoveryLimits = {
   /** The number of calls that one peer saves, and of recovered calls in the cluster. Above it, the oldest is evicted. */
@@ -61,7 +63,7 @@ export const recoveryLimits = {
   /** The wait for an engine's reply about a call. */
   queryMs: 2_000,
   /** The rate at which one peer hangs up, recovers or moves calls, and its burst. */
-  callsPerSecond: 50,
+  callsPerSecond: leaseLimits.offersPerSecond,
   callsBurst: 10,
   /**
    * The pause after an attempt that may succeed later, and the time after which the last attempt begins. Only the BYE for a

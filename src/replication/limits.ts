@@ -14,11 +14,6 @@ export const sessionLimits = {
    */
   fieldCharactersMax: 8_000,
   /**
-   * The maximum number of SIP messages that wait until their `proxy-keep` values are replicated. Further messages are
-   * sent without waiting.
-   */
-  waitingMessagesMax: 1_024,
-  /**
    * The number of SIP requests whose routing key is cached, so that the server's response to a request can be matched
    * to its session, or whose forwarding to a primary is cached, and the number of cached session cookies that have come
    * back. Each cache holds up to twice this number.

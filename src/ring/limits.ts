@@ -26,6 +26,8 @@ export const rampUpLimits = {
 export const quorumLimits = {
   /** Members that fail within this many ms of each other count as lost in the same partition. */
   lostTogetherMs: 60_000,
+  /** The time for which a peer with seeds waits for another member before it serves alone. */
+  joinWaitMs: 3_000,
 } as const;
 
 export const ringLimits = {

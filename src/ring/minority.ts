@@ -1,5 +1,5 @@
-import { peerLimits } from '../core/limits.ts';
 import { Quorum, type CountedMember } from './quorum.ts';
+import { quorumLimits } from './limits.ts';
 
 /**
  * Tracks whether this peer acts as part of the minority side of a network partition. That state begins when the
@@ -45,7 +45,7 @@ export class Minority {
     const { isMinority } = this.#quorum;
     if (isMinority || !this.#isPresent) this.#healedAtMs = Infinity;
     else if (this.#healedAtMs === Infinity) this.#healedAtMs = nowMs;
-    const waitsUntilMs = this.#healedAtMs + peerLimits.joinWaitMs;
+    const waitsUntilMs = this.#healedAtMs + quorumLimits.joinWaitMs;
     const isWaiting = waitsUntilMs !== Infinity && nowMs < waitsUntilMs && !isLinked();
     this.#dueMs = isWaiting ? waitsUntilMs : Infinity;
     if (isWaiting || isMinority === this.#isPresent) return false;

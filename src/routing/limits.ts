@@ -17,3 +17,14 @@ export const stampLimits = {
 
 /** The name of the session cookie that an embedded module sets for a client without a routing key. */
 export const moduleCookie = 'SAILRING';
+
+/** The choice of the instances that a request tries. */
+export const candidateLimits = {
+  /** The number of instances that are tried for one request before it is rejected. */
+  candidatesMax: 3,
+  /**
+   * The longest time in ms for which an instance counts as gone because it has returned a request undelivered. This
+   * gives the instance's peer time to announce the failure by gossip.
+   */
+  returnedGoneMs: 2_000,
+} as const;

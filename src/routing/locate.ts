@@ -1,5 +1,4 @@
 import type { KeyDigest } from '../base/key-digest.ts';
-import { pipelineLimits } from '../sip-proxy/limits.ts';
 import type { Assignment } from '../sip/index.ts';
 import { disputedUntil, mayServe, ringsFor, type ClusterView } from '../cluster/view/index.ts';
 import type { RoutingReason } from './envelope.ts';
@@ -8,6 +7,7 @@ import type { Stamp } from './stamp.ts';
 import { consistentHash, selectInstances, type SelectionPolicy } from './selection.ts';
 import { tagOfDigest } from '../ring/index.ts';
 import { digestAt, poolOfInstance } from './instance-pool.ts';
+import { candidateLimits } from './limits.ts';
 
 /*
  * Finds the instance for a SIP request, with one function for each kind of evidence. `sip-proxy/decide.ts` determines
@@ -175,7 +175,7 @@ export function successorsOf(
   rejecters: readonly string[] = [],
 ): readonly string[] {
   const { keyDigest, instance, isNew } = located;
-  const count = pipelineLimits.candidatesMax + rejecters.length;
+  const count = candidateLimits.candidatesMax + rejecters.length;
   const successors = isNew
     ? selectInstances(consistentHash, view, keyDigest, count)
     : nextOnRing(keyDigest, instance ?? '', count, view);
@@ -184,7 +184,7 @@ export function successorsOf(
   const others = successors
     .filter((name) => name !== instance && !rejecters.includes(name))
     .sort((one, other) => goneRank(one) - goneRank(other))
-    .slice(0, pipelineLimits.candidatesMax - 1);
+    .slice(0, candidateLimits.candidatesMax - 1);
   const { instance: own } = view;
   const isOwnLeft = isNew && ![instance, ...others, ...rejecters].includes(own);
   const isOwnReady = view.instances.get(own)?.status === 'ready' && mayServe(view, own, keyDigest);

@@ -7,9 +7,9 @@ import { looseRoute } from './outgoing/next-hop.ts';
 import type { PipelineOptions } from './ports.ts';
 import { recognise } from './recognise.ts';
 import type { SipRequest } from './request.ts';
-import { ownBranch } from './rewrite/branch.ts';
 import { readReturnPath } from './rewrite/return-path.ts';
 import type { SipStage, Verdict } from './stage.ts';
+import { ownBranch } from '../routing/own-branch.ts';
 
 const badStamp: Rejection = { status: 403, reason: 'Forbidden', cause: 'stamp' };
 const badToken: Rejection = { status: 403, reason: 'Forbidden', cause: 'flow-token' };

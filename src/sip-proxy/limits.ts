@@ -1,19 +1,12 @@
 export const pipelineLimits = {
   /** The default of `sip.failover.responseMs`. */
   responseMs: 2_500,
-  /** The number of instances that are tried for one request before it is rejected. */
-  candidatesMax: 3,
   /** The number of recent requests that are stored as received, so that they can be rerouted if delivery fails. */
   recentRequestsMax: 128,
   /** The number of in-dialog requests for connections at other peers that are stored in case they are returned. */
   returnableRequestsMax: 2_048,
   /** The number of times that one request may be returned undelivered before it is rejected. */
   returnsMax: 8,
-  /**
-   * The longest time in ms for which an instance counts as gone because it has returned a request undelivered. This
-   * gives the instance's peer time to announce the failure by gossip.
-   */
-  returnedGoneMs: 2_000,
   /** The number of requests that may wait for an ENUM response at the same time. */
   pendingRequestsMax: 1_024,
   /** The number of consecutive ENUM lookups that one request may wait for. */
@@ -28,6 +21,11 @@ export const pipelineLimits = {
    * An outgoing request of more bytes than this is sent over TCP if the target accepts TCP (RFC 3261 section 18.1.1).
    */
   datagramBytesMax: 1_300,
+  /**
+   * The maximum number of SIP messages that wait until their `proxy-keep` values are replicated. Further messages are
+   * sent without waiting.
+   */
+  replicationWaitsMax: 1_024,
 } as const;
 
 /** The times that apply to all waiting messages; see `waiting.ts`. */

@@ -1,13 +1,13 @@
-import { sessionLimits } from '../replication/limits.ts';
 import { parseSipMessage, type SipMessage } from '../sip/index.ts';
 import type { PipelineOptions, SessionValues } from './ports.ts';
 import { withMessage } from './request.ts';
 import type { Outcome, SipStage, StageWaitKind } from './stage.ts';
 import type { Waiter } from './waiting.ts';
+import { pipelineLimits } from './limits.ts';
 
 const replicationWait: StageWaitKind = {
   dropReason: 'retransmitted-while-asking',
-  messagesMax: sessionLimits.waitingMessagesMax,
+  messagesMax: pipelineLimits.replicationWaitsMax,
   isLimitTotal: true,
   appliesTo: ({ sender }) => sender !== undefined,
 };

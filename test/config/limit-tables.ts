@@ -58,6 +58,7 @@ import {
 } from '../../src/sip/limits.ts';
 import { configDefaults } from './defaults.ts';
 import { acmeLimits } from '../../src/acme/limits.ts';
+import { candidateLimits } from '../../src/routing/limits.ts';
 
 type Row = readonly [limit: string, value: string, effect: string, metricOrKey?: string];
 
@@ -140,7 +141,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],
     ['Retries of rejected calls that do not help, if the budget is on', `${retryLimits.spareTokens}, then one for ${1 / retryLimits.tokensPerCall} accepted calls and one every ${time(retryLimits.tokenMs)}`, 'The caller gets the rejection.', 'sip.failover.budget sip_retries_withheld{budget}'],
-    ['Instances on the ring tried for one SIP request', count(pipelineLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
+    ['Instances on the ring tried for one SIP request', count(candidateLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
     ['Challenges that a peer answers for one request', count(accountLimits.challengesMax), 'The server gets the next challenge.', 'trunk_logins{rejected}'],
     ['Challenged re-INVITEs and REFERs, and dialogs with a large CSeq, that are remembered', count(accountLimits.reinvitesMax), 'A later request that names the oldest one has the wrong CSeq.', 'trunk_logins{reinvites-full}'],
     ['Registrations at trunks', count(accountLimits.bindingsMax), 'Calls no longer follow the oldest one.', 'trunk_logins{bindings-full}'],

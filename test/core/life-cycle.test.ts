@@ -8,6 +8,7 @@ import { loneTracker } from '../support/lone-tracker.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { parsed } from '../support/pipeline-parts.ts';
+import { clusterLimits } from '../../src/cluster/state/limits.ts';
 
 interface Given {
   readonly life: LifeCycle;
@@ -133,7 +134,7 @@ describe('the life of an instance', () => {
     const { life, announced, pass } = given(t);
     life.joined();
     life.order({ status: 'disabled' });
-    pass(lifeLimits.quiesceMs - lifeLimits.pollIntervalMs);
+    pass(clusterLimits.quiesceMs - lifeLimits.pollIntervalMs);
     assert.equal(announced.at(-1), 'draining');
     pass(lifeLimits.pollIntervalMs);
     assert.equal(announced.at(-1), 'disabled');

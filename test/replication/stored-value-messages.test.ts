@@ -14,6 +14,7 @@ import {
 } from '../support/pipeline-parts.ts';
 import { PipelinePeer } from '../support/pipeline-peer.ts';
 import { request, type RequestOptions } from '../support/sip-text.ts';
+import { pipelineLimits } from '../../src/sip-proxy/limits.ts';
 
 const field = ['Proxy-Keep', 'room=NDI'] as const;
 const ofServer = arrivalOf({ flow: 'a0', listener: listenerNames({ type: 'internal' }) });
@@ -167,10 +168,10 @@ describe('a SIP server that keeps values', () => {
     assert.deepEqual(keeping.counted, ['field-full']);
   });
 
-  it(`has ${sessionLimits.waitingMessagesMax} messages wait; others go at once`, () => {
+  it(`has ${pipelineLimits.replicationWaitsMax} messages wait; others go at once`, () => {
     const keeping = new KeepingPeer();
     const invite = keeping.ask({ callId: 'one' });
-    const most = sessionLimits.waitingMessagesMax;
+    const most = pipelineLimits.replicationWaitsMax;
     keeping.respond(invite, 180, field);
     for (let message = 1; message < most; message++)
       keeping.respond(invite, 180, ['RSeq', `${message}`]);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { peerLimits } from '../../src/core/limits.ts';
 import { Minority, type CountedMember } from '../../src/ring/index.ts';
+import { quorumLimits } from '../../src/ring/limits.ts';
 
 const linked = (): boolean => true;
 const unlinked = (): boolean => false;
@@ -41,7 +41,7 @@ describe('Minority', () => {
       minority.update(members(state), backMs);
       minority.judge(unlinked, backMs);
     }
-    assert.equal(minority.dueMs, 4_000 + peerLimits.joinWaitMs);
+    assert.equal(minority.dueMs, 4_000 + quorumLimits.joinWaitMs);
     assert.equal(minority.judge(unlinked, minority.dueMs - 1), false);
     assert.equal(minority.judge(unlinked, minority.dueMs), true);
     assert.equal(minority.isPresent, false);

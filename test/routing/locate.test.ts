@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { pipelineLimits } from '../../src/sip-proxy/limits.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import {
   locateFailover,
@@ -12,6 +11,7 @@ import {
 } from '../../src/routing/locate.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
 import { roundRobinAt, suspected, clusterView } from '../support/pipeline-parts.ts';
+import { candidateLimits } from '../../src/routing/limits.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e'];
 const five = Object.fromEntries(names.map((name) => [name, 'ready' as const]));
@@ -67,15 +67,15 @@ describe('What begins', () => {
     const few = suspecting(1, 2, 3, 4);
     const doubtful = successorsOf(locateNew(key, few), few).filter((name) => name !== 'a');
     assert.deepEqual(doubtful, [order[1], order[2]]);
-    assert.equal(successors.length, pipelineLimits.candidatesMax - 1);
+    assert.equal(successors.length, candidateLimits.candidatesMax - 1);
   });
 
   it('has the own instance left when none of those that are tried can be reached', () => {
     for (const self of names) {
       const view = clusterView(self, five);
       const at = order.indexOf(self);
-      const others = order.slice(1, pipelineLimits.candidatesMax);
-      const own = at >= pipelineLimits.candidatesMax ? [self] : [];
+      const others = order.slice(1, candidateLimits.candidatesMax);
+      const own = at >= candidateLimits.candidatesMax ? [self] : [];
       assert.deepEqual(successorsOf(locateNew(key, view), view), [...others, ...own]);
       const away = clusterView(self, { ...five, [self]: 'draining' });
       const located = locateNew(key, away);

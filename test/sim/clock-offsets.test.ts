@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { featureLevels } from '../../src/cluster/features.ts';
-import { peerLimits } from '../../src/core/limits.ts';
 import { originMs } from '../../src/testing/clock.ts';
 import { announceLevel } from './announce-level.ts';
 import { Simulation } from './simulation.ts';
+import { differenceLimits } from '../../src/cluster/state/limits.ts';
 
 function start(): Simulation {
   const simulation = new Simulation({ seed: 1, sprayer: 'per-packet', peers: 3 });
@@ -18,7 +18,7 @@ function warnedOf(simulation: Simulation, aheadMs: Readonly<Record<string, numbe
     const unixMs = (): number => originMs + simulation.clock.nowMs + (aheadMs[name] ?? 0);
     Object.assign(core.world.clock, { unixMs });
   }
-  simulation.clock.run(peerLimits.clockCompareMs + 2 * peerLimits.differencesMs);
+  simulation.clock.run(differenceLimits.clockCompareMs + 2 * differenceLimits.differencesMs);
   const { list } = simulation.peer('p1').core.membership.differences;
   return list.flatMap(({ kind, peer }) => (kind === 'clock' ? peer : [])).sort();
 }

@@ -1,5 +1,5 @@
-import { peerLimits } from '../../core/limits.ts';
 import type { Messenger } from '../messages/index.ts';
+import { differenceLimits } from './limits.ts';
 
 /** Finds the peers whose wall clock differs from this one's. A clock can step at any time, so the queries are repeated. */
 export class ClockOffsets {
@@ -17,7 +17,7 @@ export class ClockOffsets {
 
   /** Whether the shared tables may still have Unix times from a wrong clock. */
   get haveDiffered(): boolean {
-    return this.#clock.now() - this.#differedAtMs < peerLimits.wrongClockMemoryMs;
+    return this.#clock.now() - this.#differedAtMs < differenceLimits.wrongClockMemoryMs;
   }
 
   /** Must be called periodically with the peers that can respond. */
@@ -26,7 +26,7 @@ export class ClockOffsets {
     this.#queriedAtMs = new Map(peers.map((it) => [it, this.#queriedAtMs.get(it) ?? -Infinity]));
     for (const peer of this.aheadMs.keys()) if (!peers.includes(peer)) this.aheadMs.delete(peer);
     for (const [peer, atMs] of this.#queriedAtMs) {
-      if (nowMs - atMs < peerLimits.clockCompareMs) continue;
+      if (nowMs - atMs < differenceLimits.clockCompareMs) continue;
       this.#queriedAtMs.set(peer, nowMs);
       this.#messenger.query([peer], { kind: 'read-clock' }, (answer) => {
         if (answer !== undefined) this.#judge(peer, Number(answer.instance), nowMs);
@@ -38,7 +38,7 @@ export class ClockOffsets {
   #judge(peer: string, peerUnixMs: number, sentAtMs: number): void {
     const errorMs = (this.#clock.now() - sentAtMs) / 2;
     const aheadMs = peerUnixMs + errorMs - this.#clock.unixMs();
-    const excessMs = Math.abs(aheadMs) - peerLimits.clockDifferenceMs;
+    const excessMs = Math.abs(aheadMs) - differenceLimits.clockDifferenceMs;
     if (excessMs > errorMs) this.aheadMs.set(peer, aheadMs);
     else if (excessMs < -errorMs) this.aheadMs.delete(peer);
     if (this.aheadMs.has(peer)) this.#differedAtMs = this.#clock.now();

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { targetFailover } from '../../base/failover-policy.ts';
-import { pipelineLimits } from '../../sip-proxy/limits.ts';
 import { failoverConfigLimits } from '../limits.ts';
 import { milliseconds } from '../values.ts';
+import { candidateLimits } from '../../routing/limits.ts';
 
 /*
  * The `failover` groups of `sip`, of a pool and of a trunk, which have the same keys. A pool inherits from `sip`. A
@@ -36,7 +36,7 @@ export const sipFailover = z
       )
       .meta(reloadable),
     attemptsMax: attemptsMax
-      .default(pipelineLimits.candidatesMax)
+      .default(candidateLimits.candidatesMax)
       .describe('Number of instances that get one call, including the first.')
       .meta(reloadable),
     budget: z

@@ -7,7 +7,7 @@ import { digestOf } from '../../routing/routing-key.ts';
 import { locateNew } from '../../routing/locate.ts';
 import type { KeyLocation, LocatedKey } from './explanation.ts';
 import { consistentHash, selectInstances } from '../../routing/selection.ts';
-import { pipelineLimits } from '../../sip-proxy/limits.ts';
+import { candidateLimits } from '../../routing/limits.ts';
 
 /**
  * Returns the instances that serve a routing key in this peer's view. The result is the JSON output of `sailring
@@ -46,7 +46,7 @@ export function locationOfKey(
     digest,
     ...(owner === undefined ? {} : { owner }),
     ...(instance === undefined ? {} : { instance }),
-    successors: selectInstances(consistentHash, view, digest, pipelineLimits.candidatesMax).filter(
+    successors: selectInstances(consistentHash, view, digest, candidateLimits.candidatesMax).filter(
       (name) => name !== owner,
     ),
     ...(isElsewhere ? { home, homeBy } : {}),

@@ -3,7 +3,6 @@ import { leaseLimits } from '../../affinity/limits.ts';
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
-import { recoveryLimits } from '../../recovery/limits.ts';
 import { hash64, type SipMessage } from '../../sip/index.ts';
 
 interface Offers {
@@ -20,7 +19,7 @@ interface Offers {
 export class OfferedKeys {
   /** The pace of the repairs bounds the number of recent offers. */
   readonly #offers = new BoundedCache<Offers>(
-    (recoveryLimits.callsPerSecond * leaseLimits.offeredMs) / 1_000,
+    (leaseLimits.offersPerSecond * leaseLimits.offeredMs) / 1_000,
   );
 
   add(invite: SipMessage, digest: KeyDigest, instance: string, nowMs: number): void {

@@ -7,7 +7,6 @@ import { attemptParameter, isChallenge, type SipMessage } from '../../sip/index.
 import { deliverTo } from '../deliver.ts';
 import type { Directory } from '../directory/directory.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
-import { pipelineLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
 import {
@@ -22,6 +21,7 @@ import { watchLink } from './link-watch.ts';
 import { RetryBudget } from './retry-budget.ts';
 import { withoutKey } from './stakes.ts';
 import { tagOfDigest } from '../../ring/index.ts';
+import { candidateLimits } from '../../routing/limits.ts';
 
 /** The parts of a peer that a failover between instances needs. */
 export interface InstanceTools {
@@ -371,7 +371,7 @@ export class InstanceDestination implements Destination {
     const { options, directory } = this.#tools;
     const { located, transaction } = this.#route;
     const rejectedBy = [...this.rejectedBy, this.#instance];
-    const count = rejectedBy.length + pipelineLimits.candidatesMax;
+    const count = rejectedBy.length + candidateLimits.candidatesMax;
     const ranked = selectInstances(consistentHash, options.view(), located.keyDigest, count);
     const known = directory.recall(transaction)?.instance ?? this.#instance;
     const homes = this.#keepsKey ? this.#bond!.otherHomes() : none;

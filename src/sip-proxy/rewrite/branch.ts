@@ -1,8 +1,6 @@
 import { hash64, hasMagicCookie, type SipMessage, type Via } from '../../sip/index.ts';
 import { usableVia } from '../flows/client-address.ts';
-
-/** The prefix of the branch in every Via that the cluster adds. */
-export const ownBranch = 'z9hG4bKsr';
+import { ownBranch } from '../../routing/own-branch.ts';
 
 /** The prefix of the branch below our Via in the ACK and BYE with which a peer ends an unwanted dialog. */
 export const unwantedBranch = 'z9hG4bKunwanted';

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
-import { peerLimits } from '../../../src/core/limits.ts';
 import type { UnknownSource } from '../../../src/gossip/index.ts';
 import type { LinkFindings } from '../../../src/base/link-findings.ts';
 import { Differences } from '../../../src/cluster/state/index.ts';
 import { Stamper } from '../../../src/routing/stamp.ts';
 import type { Announcement, LivingPeer } from '../../../src/cluster/view/index.ts';
+import { differenceLimits } from '../../../src/cluster/state/limits.ts';
 
 const stamper = (...secrets: readonly string[]): Stamper =>
   new Stamper(secrets.map((secret) => ({ id: `k${secret}`, secret: Buffer.alloc(32, secret) })));
@@ -112,7 +112,7 @@ describe('differences between peers', () => {
     });
     given.findings.set('b', failing('certificate does not name b', true, nowMs));
     given.findings.set('c', failing('ECONNREFUSED', false, nowMs));
-    given.findings.set('d', failing('ECONNREFUSED', false, nowMs - peerLimits.unlinkedMs));
+    given.findings.set('d', failing('ECONNREFUSED', false, nowMs - differenceLimits.unlinkedMs));
     assert.deepEqual(given.look(), ['link b', 'link d']);
     assert.ok(given.lines[0]!.includes(` at ${given.living[1]!.announced.link}, `));
     assert.match(given.lines[0]!, /link\.tls.*: certificate does not name b$/);

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ringChangeLimits } from '../../../src/ring/limits.ts';
-import { pipelineLimits } from '../../../src/sip-proxy/limits.ts';
 import { transactionLimits } from '../../../src/sip/limits.ts';
 import type { Member } from '../../../src/gossip/index.ts';
 import {
@@ -11,6 +10,7 @@ import {
   type Announcement,
 } from '../../../src/cluster/view/index.ts';
 import { ViewKeeper } from '../../../src/cluster/view/view-keeper.ts';
+import { candidateLimits } from '../../../src/routing/limits.ts';
 
 const { quietMs, waitMsMax } = ringChangeLimits;
 
@@ -200,7 +200,7 @@ describe('ViewKeeper', () => {
     keeper.requestReturned('b', 1_000);
     keeper.membersChanged([member('a'), member('b')], 1_100);
     assert.equal(keeper.view.instances.get('b')?.health, 'gone');
-    assert.equal(keeper.dueMs, 1_000 + pipelineLimits.returnedGoneMs);
+    assert.equal(keeper.dueMs, 1_000 + candidateLimits.returnedGoneMs);
     keeper.catchUp(keeper.dueMs);
     assert.equal(keeper.view.unavailable.size, 0);
   });

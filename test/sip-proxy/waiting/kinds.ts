@@ -4,7 +4,6 @@ import { mediaLimits } from '../../../src/media/limits.ts';
 import type { Relayed, Sessions } from '../../../src/media/sessions.ts';
 import { admissionQueueLimits } from '../../../src/overload/limits.ts';
 import type { PipelineWindows } from '../../../src/overload/sip-windows.ts';
-import { sessionLimits } from '../../../src/replication/limits.ts';
 import { StoredValueMessages } from '../../../src/replication/stored-value-messages.ts';
 import { pipelineLimits, slowLinkLimits, trunkCallLimits } from '../../../src/sip-proxy/limits.ts';
 import { Anchoring } from '../../../src/sip-proxy/media/anchoring.ts';
@@ -268,7 +267,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     create: mediaEngine,
   },
   replication: {
-    messagesMax: sessionLimits.waitingMessagesMax,
+    messagesMax: pipelineLimits.replicationWaitsMax,
     dropReason: 'retransmitted-while-asking',
     whenFull: ['sessions', 'unwaited', 'forwarded'],
     create: replication,
