@@ -15,7 +15,6 @@ const features = [
   'media',
   'recovery',
   'affinity',
-  'legacy',
   'replication',
   'module',
   'diagnostics',

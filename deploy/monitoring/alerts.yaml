@@ -57,7 +57,7 @@ groups:
         annotations:
           summary: 'Media anchoring has a problem {{ $labels.subject }}'
           description: >-
-            An engine is down, lacks an interface or has few free ports, or an older peer prevents anchoring. Run
+            An engine is down, lacks an interface or has few free ports. Run
             "sailring status" to see the cause and the remedy.
 
       - alert: SailringInstanceCritical

@@ -27,10 +27,7 @@ export interface Server {
 }
 
 /** A remote server that DNS lists. */
-export interface FoundServer extends Server {
-  /** Set if the server is named after its SRV target: the name by which older peers know it. */
-  readonly nameByAddress?: string;
-}
+export interface FoundServer extends Server {}
 
 /** The transports towards a SIP server, as a Via header spells them. */
 export const viaTransports = { udp: 'UDP', tcp: 'TCP', tls: 'TLS' } as const;

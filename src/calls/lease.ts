@@ -24,7 +24,7 @@ type Path = readonly [
   otherTag: string,
   /** The server's Contact. The 2xx of an outgoing call does not show it, and leaves it empty. */
   contact: string,
-  /** The route set on the server's side of the cluster, which shows that it is a proxy. Peers of level 6 need its text. */
+  /** The route set on the server's side of the cluster, which shows that it is a proxy. */
   routes: string,
   /** The Call-ID if the call has only a truncated one, or else an empty string. */
   longCallId: string,

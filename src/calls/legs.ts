@@ -6,7 +6,7 @@ export const stages = {
   trying: 'a',
   ringing: 'b',
   cancelled: 'c',
-  /** An older peer has reported the INVITE, and it is unknown whether the call was answered. */
+  /** It is unknown whether the call was answered. Only a call table that comes from 0.7.0 can have this stage. */
   presumed: 'd',
   rejected: 'e',
   /** The 2xx has no ACK yet. */

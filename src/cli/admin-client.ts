@@ -79,12 +79,11 @@ export class AdminClient {
     this.#out = out;
   }
 
-  /** Sends one request. Unless the response is 2xx or has the status `expected`, it prints an error and returns undefined. */
+  /** Sends one request. Unless the response is 2xx, it prints an error and returns undefined. */
   async request(
     method: AdminCall['method'],
     path: string,
     body?: string,
-    expected?: number,
   ): Promise<AdminAnswer | undefined> {
     try {
       this.#target ??= await findAdminTarget(this.#options);
@@ -103,7 +102,7 @@ export class AdminClient {
       );
       return undefined;
     }
-    if (Math.trunc(answer.status / 100) === 2 || answer.status === expected) return answer;
+    if (Math.trunc(answer.status / 100) === 2) return answer;
     const { error: reason, faults = [] } = (answer.body ?? {}) as Partial<ApiBody<'Fault'>>;
     const hint = answer.status === 401 ? `; ${tokenRemedy}` : '';
     printError(

@@ -11,7 +11,7 @@ interface Arrival {
   readonly from: string;
   /** The time of joining, in ISO 8601. */
   readonly since: string;
-  /** The instance that served the call when it began. Peers of earlier releases do not store it. */
+  /** The instance that served the call when it began. A stored participant may lack it. */
   readonly joinedAt?: string;
 }
 

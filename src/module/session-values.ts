@@ -1,8 +1,7 @@
 import type { HeldSession, SessionUse } from '../replication/store.ts';
 
 /*
- * The values that a module stores in a session. The expiry time of a value is an entry of its own, so that peers of
- * 0.2.0 can still read the value.
+ * The values that a module stores in a session. The expiry time of a value is an entry of its own.
  */
 
 const valuePrefix = 'v:';

@@ -16,7 +16,7 @@ export type Outcome =
 /** A call that has reached its `callDurationMs` is reported in the same way, but is no lost call. */
 export type ShownOutcome = Outcome | 'max-duration';
 
-/** The outcomes that every release with `lostCalls` can show. */
+/** The outcomes that a report has in `repairs`. The others are in `furtherRepairs`. */
 export const basicOutcomes = [
   'recovered',
   'hung-up',

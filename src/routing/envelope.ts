@@ -67,7 +67,7 @@ export interface Envelope {
    * target does not show the context root, because that has a host or the path prefix was replaced.
    */
   readonly contextRoot?: string;
-  /** HTTP only: set if a module has sent the request. It is no header, because an older peer would let a client's copy through. */
+  /** HTTP only: set if a module has sent the request. It is no header, so that a client cannot forge it. */
   readonly isInternal?: boolean;
   /** HTTP only: names the client, if the request has no routing key of its own and its server may store values for it. */
   readonly visitor?: string;

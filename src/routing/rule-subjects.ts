@@ -41,7 +41,7 @@ export function httpSubject(head: HttpHead, clientHost?: () => string | undefine
 
 /**
  * An HTTP request as the rules read it. `header`, `parameter` and `cookie` are bound functions, because plug-ins
- * written for version 0.1.0 may destructure them.
+ * may destructure them.
  */
 class ReceivedHttp implements HttpSubject {
   readonly method: string;

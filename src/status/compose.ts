@@ -83,18 +83,20 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
     trunks,
     ...(engines.length > 0 && { engines }),
     peers: peers.map(({ row }) => row),
-    ...(settings && { settings }),
+    settings,
     ...(floating && { floating }),
     ...(paths.length > 0 && { paths }),
   };
 }
 
-type Sections = Verdict & Required<Pick<Verdict, 'pools' | 'trunks' | 'engines' | 'paths'>>;
+type Sections = Verdict &
+  Required<Pick<Verdict, 'pools' | 'trunks' | 'engines' | 'settings' | 'paths'>>;
 
 function runChecks(evidence: Evidence): { found: Problem[]; notes: Note[]; sections: Sections } {
   const found: Problem[] = [];
   const notes: Note[] = [];
-  const sections: Sections = { pools: [], trunks: [], engines: [], paths: [] };
+  const settings = { differingKeys: [], notCompared: [] };
+  const sections: Sections = { pools: [], trunks: [], engines: [], settings, paths: [] };
   for (const check of checks) {
     const verdict = check.judge(evidence, found);
     found.push(...(verdict.problems ?? []));

@@ -86,9 +86,8 @@ export class Reports {
     for (const [instance, count] of report.connections) this.of(instance).connections += count;
     for (const [instance, why] of report.unavailable)
       this.of(instance).unavailable.set(process, why);
-    for (const shard of report.shards ?? []) this.of(shard.instance).shards.set(process, shard);
-    for (const instance of report.unacknowledged ?? [])
-      this.of(instance).unacknowledgedAt.push(process);
+    for (const shard of report.shards) this.of(shard.instance).shards.set(process, shard);
+    for (const instance of report.unacknowledged) this.of(instance).unacknowledgedAt.push(process);
     for (const instance of report.throttled) this.of(instance).isThrottled = true;
     for (const member of ['failingForMs', 'slowForMs'] as const) {
       for (const [instance, ms] of report[member])
@@ -111,7 +110,7 @@ export class Reports {
     }
   }
 
-  #addTraffic({ traffic, trunkTraffic = [], spanMs }: PeerReport): void {
+  #addTraffic({ traffic, trunkTraffic, spanMs }: PeerReport): void {
     for (const [trunk, kind, row, own] of trunkTraffic) {
       const load = this.trunkLoads.get(trunk) ?? new Load();
       this.trunkLoads.set(trunk, load);

@@ -48,8 +48,6 @@ const problem = z.object({
     'restart',
     'limit',
     'gossip',
-    // Only a peer of 0.4.0 reports this kind.
-    'guessing',
     'other',
   ]),
   subject: text.describe(
@@ -99,18 +97,14 @@ const instance = z.object({
         callId: text,
         ageMs: count,
         isRinging: z.boolean(),
-        silentMs: count.exactOptional().describe('time since the call was last confirmed'),
+        silentMs: count.describe('time since the call was last confirmed'),
       }),
     )
     .exactOptional()
-    .describe(
-      'the oldest calls of a draining instance; omitted for a remote server while the cluster has peers of 0.3.0 or earlier',
-    ),
+    .describe('the oldest calls of a draining instance'),
   registrations: count
     .exactOptional()
-    .describe(
-      'routing keys whose registration leads calls to its SIP server; omitted while the cluster has peers of 0.3.0 or earlier',
-    ),
+    .describe('routing keys whose registration leads calls to its SIP server'),
   strandedSessions: count
     .exactOptional()
     .describe('its sessions for which no other instance has room; omitted if there are none'),
@@ -166,9 +160,7 @@ export const trunkNumbers = z
   .exactOptional()
   .describe('the country and format, and the requests with converted numbers since the start');
 
-const recentUsage = trunkUsage
-  .exactOptional()
-  .describe('calls, limits and recent rejections; omitted if all peers are of 0.3.0');
+const recentUsage = trunkUsage.exactOptional().describe('calls, limits and recent rejections');
 
 const trunk = z.object({
   name: text,
@@ -246,10 +238,7 @@ const path = z.object({
 
 const floating = z.object({
   addresses: z.array(floatingAddress),
-  standbys: z
-    .array(text)
-    .exactOptional()
-    .describe('the peers that could take the addresses over now; omitted by peers of 0.4.0'),
+  standbys: z.array(text).describe('the peers that could take the addresses over now'),
   moves: z
     .array(z.object({ atUnixMs: count, from: text, to: text }))
     .describe('the last 10 moves between the hosts of two peers, the newest first'),
@@ -301,10 +290,7 @@ export const overview = z.object({
         .describe('they become a problem when no deployment is under way'),
       notCompared: z.array(text).describe('the peers that run another release or sent no report'),
     })
-    .exactOptional()
-    .describe(
-      'the comparison of the keys that must be equal on all peers; omitted by peers of 0.4.0',
-    ),
+    .describe('the comparison of the keys that must be equal on all peers'),
   history: z
     .object({ stepMs: count, points: z.array(historyPoint).describe('the oldest first') })
     .exactOptional()

@@ -13,9 +13,6 @@ export type TallyRow = readonly number[];
 /** The errors that peers have generated themselves, by `STATUS CAUSE`. */
 export type OwnErrors = readonly (readonly [key: string, count: number])[];
 
-/** The cause under which all errors of a peer of 0.4.0 or older are counted, because it does not report who sent them. */
-export const unreported = '?';
-
 /**
  * The meaning of a final status.
  *
@@ -56,17 +53,14 @@ export class Tally {
   slow = 0;
   /** The number of requests by final status, for statuses from 400 on. Status 0 means no response. */
   readonly statuses: Map<number, number> = new Map<number, number>();
-  /** The part of `statuses` that is not known to come from a server. See {@link OwnErrors}. */
+  /** The part of `statuses` that does not come from a server. See {@link OwnErrors}. */
   readonly own: Map<string, number> = new Map<string, number>();
 
-  static ofRow(row: TallyRow, own: OwnErrors | undefined): Tally {
+  static ofRow(row: TallyRow, own: OwnErrors): Tally {
     const tally = new Tally();
     [tally.requests = 0, tally.timed = 0, tally.totalMs = 0, tally.slow = 0] = row;
     for (let at = 4; at < row.length; at += 2) tally.statuses.set(row[at]!, row[at + 1]!);
-    addAll(
-      tally.own,
-      own ?? [...tally.statuses].map(([status, count]) => [`${status} ${unreported}`, count]),
-    );
+    addAll(tally.own, own);
     return tally;
   }
 

@@ -49,7 +49,7 @@ export class Dashboard {
     const form = new Map(new URLSearchParams(await this.#request.body()));
     const [message, rules, draft] = [form.get('message'), form.get('rules'), form.get('draft')];
     if (message !== undefined) return this.#explain(message);
-    // The tab calls its text `draft`, because an older peer behind the same address applies every field named `rules`.
+    // The tab calls its text `draft`, because a field named `rules` is applied at once.
     if (rules !== undefined) return this.#apply({ draft: rules }, '/');
     if (draft !== undefined) {
       const fields = { ...Object.fromEntries(form), draft };

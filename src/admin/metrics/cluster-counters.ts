@@ -7,7 +7,7 @@ const storedFiles = 'written write-failed timeout checksum format too-large half
 /** The counters of gossip, links and cluster state. */
 export const clusterCounters: CounterTexts = {
   census: `Call count updates from other peers that were dropped.
-    full malformed`,
+    full`,
   claims: `Affinity leases that were announced to other peers (told) or dropped.
     told full keys-full registrations-full malformed`,
   cluster_state: `Changes to the cluster state that were made locally (changed), merged from other peers or rejected.

@@ -42,15 +42,14 @@ export const sipCounters: CounterTexts = {
   media_silent: `Media sessions that ended with one-way audio or none, by the side that sent nothing. A call through a SIP proxy has two sessions.
     outside inside both`,
   media_unrelayed: `Messages that were forwarded without passing a media engine, so that their call may have no audio.
-    older-peer no-session timeout refused too-many too-large bad-sdp error`,
+    no-session timeout refused too-many too-large bad-sdp error`,
   sip_admission_queue: `New sessions that waited at this peer for room at an overloaded instance, or found that queue full.
     waited full`,
   sip_auth_failures: `Requests with credentials that a server challenged again without stale=true, or rejected with 403.
     challenged forbidden`,
-  // Only 0.4.0 counts source-rate, spared-full and grace-full. The series stay, so that queries keep working.
   sip_bans: `Bans that this peer has issued, guessers that it has only reported, and limits of the ban tables that were reached.
-    account source manual reported attempts-full evidence-full bans-full source-rate
-    manual-full logins-full phones-full spared-full grace-full long-account`,
+    account source manual reported attempts-full evidence-full bans-full
+    manual-full logins-full phones-full long-account`,
   sip_retries_withheld: `Rejected calls that were not offered to another instance: other servers reject the callee too, or the retry budget is used up.
     callee budget`,
   sip_certificates: `Reloads of changed TLS files of SIP listeners, by result.

@@ -8,7 +8,7 @@ import { uriReader } from '../../routing/rule-subjects.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
 
-/** The response to `GET /rules`. Release 0.1.0 omits `running`. */
+/** The response to `GET /rules`. */
 type RulesAnswer = ApiBody<'Rules'>;
 
 /** Adds `sailring rules`, which shows or replaces the rules of all peers through any one of them. */

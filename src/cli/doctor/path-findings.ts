@@ -60,11 +60,8 @@ function untestedPorts(settings: Settings, paths: readonly PathOverview[]): stri
 function untestedReason(hosts: number, running: Settings | undefined, isOwn: boolean): string {
   if (hosts < 2) return 'the cluster has only one host';
   const probePaths = running?.cluster.probePaths;
-  if (running !== undefined && probePaths === undefined)
-    return `the release of ${running.name} knows no such probes`;
   if (isOwn && probePaths === false) return 'cluster.probePaths is false';
-  const causes =
-    'the peer is starting or stopping, the hosts share an address, or there are older peers';
+  const causes = 'the peer is starting or stopping, or the hosts share an address';
   return isOwn ? causes : `cluster.probePaths is false there, ${causes}`;
 }
 

@@ -1,9 +1,8 @@
 import type { ApiBody } from '../../admin/index.ts';
 import { moduleNotes } from '../../status/checks/modules.ts';
-import type { Overview } from '../../status/shape.ts';
+import type { Overview, Severity } from '../../status/shape.ts';
 import { sharedDigests } from '../../config/shared-settings.ts';
 import { packageVersion } from '../package.ts';
-import { severityOf } from '../status/status.ts';
 import type { OwnPeer } from './cluster.ts';
 import { finding, statusCheck, type Finding } from './finding.ts';
 import type { Settings } from './targets.ts';
@@ -38,8 +37,15 @@ function bundleFindings({ media }: ApiBody<'Status'>): Finding[] {
   return [finding('ok', 'browsers', text)];
 }
 
+/** Judges the cluster from one peer's own status, for the case that the query for the overview has failed. */
+function ownSeverity({ state, reasons, warnings, members }: ApiBody<'Status'>): Severity {
+  const isUnready = state === 'ready' && reasons.length > 0;
+  if (isUnready || members.some((member) => member.state === 'dead')) return 'critical';
+  return warnings.length > 0 ? 'warning' : 'ok';
+}
+
 function withoutOverview(status: ApiBody<'Status'>): Finding {
-  const severity = severityOf({ status, overview: undefined });
+  const severity = ownSeverity(status);
   const text = `${status.name} has sent no overview of the cluster`;
   return severity === 'ok'
     ? finding('skipped', statusCheck, text)
@@ -52,10 +58,9 @@ function withoutOverview(status: ApiBody<'Status'>): Finding {
 }
 
 /** Says how far the peers have compared their shared settings. A lasting difference is among the problems. */
-function comparisonFindings({ peer, peers, settings, problems }: Overview): Finding[] {
+function comparisonFindings({ peers, settings, problems }: Overview): Finding[] {
   if (peers.filter(({ processes }) => processes > 0).length < 2) return [];
   const skipped = (text: string): Finding[] => [finding('skipped', 'settings', text)];
-  if (settings === undefined) return skipped(`the release of ${peer} does not compare them`);
   const { differingKeys, notCompared } = settings;
   if (problems.some(({ kind }) => kind === 'settings')) return [];
   if (differingKeys.length > 0)

@@ -104,7 +104,7 @@ export function generatedNames(folder: string, host: ResolvedHost, site: Site): 
 
 /**
  * Returns a new link certificate for a host whose present one is from this site's CA and lacks the name of a worker
- * process, as those of release 0.3.0 do.
+ * process, as those of an existing site may.
  */
 export function certificateForProcesses(
   folder: string,

@@ -42,7 +42,7 @@ export type FrontEnd = 'haproxy' | 'nftables' | 'nginx';
 /** The names that Linux allows for a network interface, without characters that keepalived would interpret. */
 export const interfaceName = /^[\w.-]{1,15}$/u;
 
-/** The settings of a site that an option sets. The releases 0.1.0 and 0.2.0 saved only `publicAddress`. */
+/** The settings of a site that an option sets. A stored site may have only `publicAddress`. */
 interface SiteOptions {
   /** The `host:port` to which clients send SIP requests. */
   readonly publicAddress?: string | undefined;
@@ -64,10 +64,10 @@ export interface SetUp extends SiteOptions {
   readonly hosts: readonly Host[];
   /**
    * Whether the admin servers listen on the network, for health checks and Prometheus. The value is saved, so that
-   * adding or removing a host does not change it. It is undefined in a site of release 0.2.0, which used loopback.
+   * adding or removing a host does not change it. A stored site that lacks it uses loopback.
    */
   readonly isAdminOpen?: boolean | undefined;
-  /** Whether the peers ban sources that guess passwords. It is undefined in a site of release 0.3.0 or older. */
+  /** Whether the peers ban sources that guess passwords. A stored site may lack it. */
   readonly hasBans?: boolean | undefined;
   /** Whether requests leave from `floatingInternal`. It is undefined in an older site, whose servers may not admit that address. */
   readonly sendsFromInternal?: boolean | undefined;
@@ -148,7 +148,7 @@ export function isDemo({ servers }: SetUp): boolean {
 }
 
 /**
- * Returns whether release 0.2.0 generated the site. It wrote no files for systemd, Prometheus or a front end, so files
+ * Returns whether a stored site has the first format. It has no generated files for systemd, Prometheus or a front end, so files
  * with those names may be the operator's own.
  */
 export function mayHaveOwnDeployFiles({ isAdminOpen }: SetUp): boolean {

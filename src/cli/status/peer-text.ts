@@ -15,7 +15,7 @@ import { table } from '../table.ts';
 const links: Readonly<Record<LinkStatus, string>> = { up: 'up', down: 'DOWN', self: 'this peer' };
 
 /** Formats one peer's own view: its hashes, and the members of the cluster with its links to them. */
-export function peerText(status: PeerStatus): string {
+export function peerText(status: ApiBody<'Status'>): string {
   const { members, clusterState } = status;
   const { digest } = clusterState;
   const sorted = members.toSorted((one, other) => byName(one.name, other.name));
@@ -33,7 +33,7 @@ export function peerText(status: PeerStatus): string {
   const header = ['member', 'gossip', 'instance', 'weight', 'link', 'cluster state', 'address'];
   const intro = [
     summaryText(status),
-    ...workLines(status),
+    workText(status),
     ...olderText(status),
     ...problemLines(status),
   ];
@@ -88,9 +88,8 @@ function trunkLines({ trunks = [] }: PeerStatus): string[] {
 }
 
 /** Summarises the peer in one line. */
-function summaryText(status: PeerStatus): string {
-  const { name, state, ring, clusterState } = status;
-  const { health = 0, reasons = [] } = status as Partial<ApiBody<'Status'>>;
+function summaryText(status: ApiBody<'Status'>): string {
+  const { name, state, ring, clusterState, health, reasons } = status;
   const isAvoided = state === 'ready' && reasons.length > 0;
   const parts = [
     `${name} is ${state}${isAvoided ? ', but fails its readiness check' : ''}`,
@@ -101,23 +100,17 @@ function summaryText(status: PeerStatus): string {
   return parts.join('; ');
 }
 
-/**
- * Formats the peer's number of active calls and the hash of its rules. Returns no line for a peer of release 0.1.0,
- * which does not report these values.
- */
-function workLines(status: PeerStatus): string[] {
-  const { calls, rules, udp } = status as Partial<PeerStatus>;
-  if (calls === undefined || rules === undefined) return [];
+/** Formats the peer's number of active calls and the hash of its rules. */
+function workText({ calls, rules, udp }: PeerStatus): string {
   const intro = [calls === 1 ? '1 call' : `${calls} calls`, `rules ${rules.digest}`];
-  return [[...intro, ...(udp === undefined ? [] : [`UDP ${udp}`])].join('; ')];
+  return [...intro, ...(udp === undefined ? [] : [`UDP ${udp}`])].join('; ');
 }
 
 /**
  * Formats the reasons why the peer is not ready, and the peer's warnings. Control characters are escaped, because these
  * messages contain text from other peers.
  */
-function problemLines(status: PeerStatus): string[] {
-  const { reasons = [], warnings = [] } = status as Partial<ApiBody<'Status'>>;
+function problemLines({ reasons, warnings }: ApiBody<'Status'>): string[] {
   return [
     ...reasons.map((reason) => `NOT READY: ${reason}`),
     ...warnings.map((warning) => `WARNING: ${warning}`),

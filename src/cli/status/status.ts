@@ -17,8 +17,7 @@ export interface StatusOptions extends AdminOptions {
 
 interface Snapshot {
   readonly status: ApiBody<'Status'>;
-  /** Undefined if the peer runs a release without `GET /overview`. */
-  readonly overview: Overview | undefined;
+  readonly overview: Overview;
 }
 
 /** The exit codes of the Nagios plug-in interface. */
@@ -72,29 +71,20 @@ async function watch(
 
 async function query(client: AdminClient): Promise<Snapshot | undefined> {
   const status = await client.request('GET', '/status');
-  const answer = status && (await client.request('GET', '/overview', undefined, 404));
+  const answer = status && (await client.request('GET', '/overview'));
   if (status === undefined || answer === undefined) return undefined;
-  const isServed = (answer.body as Partial<Overview> | undefined)?.summary !== undefined;
-  return {
-    status: status.body as ApiBody<'Status'>,
-    overview: isServed ? (answer.body as Overview) : undefined,
-  };
+  return { status: status.body as ApiBody<'Status'>, overview: answer.body as Overview };
 }
 
-/** An older peer has no overview, so its severity comes from its own warnings and members. */
-export function severityOf({ status, overview }: Snapshot): Severity {
-  const { reasons = [], warnings = [] } = status as Partial<Snapshot['status']>;
-  const isUnready = status.state === 'ready' && reasons.length > 0;
-  if (overview !== undefined)
-    return overview.severity === 'ok' && isUnready ? 'warning' : overview.severity;
-  if (isUnready || status.members.some(({ state }) => state === 'dead')) return 'critical';
-  return warnings.length > 0 ? 'warning' : 'ok';
+/** Returns the overview's severity, or a warning if only the queried peer's readiness check fails. */
+function severityOf({ status, overview }: Snapshot): Severity {
+  const isUnready = status.state === 'ready' && status.reasons.length > 0;
+  return overview.severity === 'ok' && isUnready ? 'warning' : overview.severity;
 }
 
 function textOf(snapshot: Snapshot, { check, verbose }: StatusOptions): string {
   const { status, overview } = snapshot;
   const verdict = `${severityOf(snapshot).toUpperCase()}: `;
-  if (overview === undefined) return `${check === true ? verdict : ''}${peerText(status)}`;
   const problems = problemLines(overview);
   const intro = [
     visible(`${check === true ? verdict : ''}${overview.summary}`),

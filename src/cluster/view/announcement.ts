@@ -57,7 +57,7 @@ export interface Announcement {
   readonly isHttpDown?: true;
   /** The instance's pool; omitted for the default pool. */
   readonly pool?: string;
-  /** Set if the peer's rules select pools. It changes only what older peers read; see {@link statusForOlderPeers}. */
+  /** Set if the peer's rules select pools. It changes only how the status is encoded; see {@link maskedStatus}. */
   readonly selectsPools?: true;
   /** The digest of the fallbacks in the peer's `pools` section; omitted if no pool has a fallback. */
   readonly fallbacksDigest?: string;
@@ -103,7 +103,7 @@ export function announcementTags(announcement: Announcement): Record<string, str
     weight: String(weight),
     ...(announcement.share === undefined ? {} : { share: String(announcement.share) }),
     grpc: link,
-    // Older peers ignore a member whose `sip` tag names another transport than these two, so TLS has its own tag.
+    // The `sip` tag has only these two transports, so TLS has its own tag.
     sip: `${sipTransport === 'UDP' ? 'udp' : 'tcp'}:${sipInternal}`,
     ...(sipTransport === 'TLS' ? { tls: '1' } : {}),
     ...(announcement.health === undefined ? {} : { dn: healthTags[announcement.health] }),
@@ -134,27 +134,24 @@ function digestTags(announcement: Announcement): Record<string, string> {
   };
 }
 
-/** Older peers read the status from `state` or `in`. If that is not the real status, `ps` carries the real one. */
+/** Encodes the status as 0.7.0 does. If `state` or `in` does not have the real status, `ps` carries it. */
 function statusTags(announcement: Announcement): Record<string, string> {
   const { status, isFurtherWorker } = announcement;
-  const forOlder = statusForOlderPeers(announcement);
+  const masked = maskedStatus(announcement);
   return {
-    // Peers below `featureLevels.workers` do not support worker processes. An additional worker announces itself to
-    // them as disabled, so that they use only the first worker.
-    state: isFurtherWorker === true ? 'disabled' : forOlder,
-    ...(isFurtherWorker === true ? { in: shortStatusTags[forOlder] } : {}),
-    ...(forOlder === status ? {} : { ps: shortStatusTags[status] }),
+    // An additional worker has its status in `in`, and that tag marks it as such.
+    state: isFurtherWorker === true ? 'disabled' : masked,
+    ...(isFurtherWorker === true ? { in: shortStatusTags[masked] } : {}),
+    ...(masked === status ? {} : { ps: shortStatusTags[status] }),
     ...(announcement.isHandingOver === true ? { ho: '1' } : {}),
   };
 }
 
 /**
- * A peer below `featureLevels.pools` would send any tenant's request to any instance on its ring. An instance of a
- * named pool therefore appears disabled to it. If the rules select pools, an instance of the default pool appears to
- * drain, so that it keeps its sessions but gets no other pool's requests. This does not depend on the cluster protocol
- * level, because an older peer routes before the others have noticed that it has joined.
+ * Returns the status for the tags `state` and `in`. An instance of a named pool appears disabled there. If the rules
+ * select pools, a ready instance of the default pool appears to drain.
  */
-function statusForOlderPeers({ status, pool, selectsPools }: Announcement): InstanceStatus {
+function maskedStatus({ status, pool, selectsPools }: Announcement): InstanceStatus {
   if (status === 'joining') return status;
   if (pool !== undefined) return 'disabled';
   return selectsPools === true && status === 'ready' ? 'draining' : status;
@@ -166,7 +163,7 @@ function statusForOlderPeers({ status, pool, selectsPools }: Announcement): Inst
  */
 function instanceTags(announcement: Announcement): Record<string, string> {
   const { applications, webServer: web, jvmRoute, pool, priority, group, heir } = announcement;
-  // An older peer adopts the server of a disabled peer, so a pooled instance uses tags that it does not read.
+  // An instance of a named pool has tags of its own, as in 0.7.0.
   const [app, jvm] = pool === undefined ? ['app', 'jvm'] : ['pa', 'pj'];
   return {
     ...(applications.length === 0 ? {} : { [app]: applications.join(',') }),
@@ -280,7 +277,7 @@ function announcedLevel(tag: string | undefined): number {
  * Decodes the status. An unknown one from a later version counts as `draining`: the instance keeps its sessions and
  * gets no new ones.
  *
- * @param worker the `in` tag of an additional worker, whose `state` tag is meant for older peers
+ * @param worker the `in` tag of an additional worker, whose `state` tag is always `disabled`
  * @param real the `ps` tag, which takes precedence over both
  */
 function announcedStatus(

@@ -52,7 +52,7 @@ export function serversAt(
     return {
       ...(machine === undefined
         ? { name: nameByAddress }
-        : { name: validName(machine, end), machine, nameByAddress }),
+        : { name: validName(machine, end), machine }),
       ...(pool === defaultPool ? {} : { pool }),
       ...sip,
       ...(http === undefined ? {} : { http: { host, port: http } }),

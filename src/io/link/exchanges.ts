@@ -205,7 +205,7 @@ export class OutboundExchanges extends Exchanges<ClientEnd> {
       this.#limitWarning ??= new LimitWarning(this.context.log, () => performance.now());
       this.#limitWarning.warn(
         { limit },
-        'A link to another peer has reached its limit of concurrent HTTP requests, so it rejects further ones; add peers or worker processes, or raise http.connections.max once all peers run 0.4.0 or later',
+        'A link to another peer has reached its limit of concurrent HTTP requests, so it rejects further ones; add peers or worker processes, or raise http.connections.max',
       );
       return 'exchanges_max';
     }

@@ -128,8 +128,8 @@ export interface FrameSink extends SipFrameSink {
 }
 
 /**
- * The values of the routing `Reason` in link.proto. The receiver uses them only for statistics. Release 0.1.0 closes a
- * link on a value above 9, so a new reason must reuse the value of the most similar existing reason.
+ * The values of the routing `Reason` in link.proto. The receiver uses them only for statistics. A reason without a value of
+ * its own has that of the most similar reason.
  */
 export const reasonNumbers: Readonly<Record<RoutingReason, number>> = {
   flow: 1,

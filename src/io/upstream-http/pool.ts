@@ -75,8 +75,8 @@ export interface UpstreamHttpOptions {
   readonly createPoolAt?: (port: number, config: UpstreamHttpConfig) => UpstreamHttpPool;
   /** Returns whether another instance is available. The last one gets its requests whatever statuses it returns. */
   readonly hasAlternative?: () => boolean;
-  /** Returns whether a routing key has calls or connections at the server, or undefined if older peers hide that. */
-  readonly isKeyActive?: (digest: KeyDigest) => boolean | undefined;
+  /** Returns whether a routing key has calls or connections at the server. */
+  readonly isKeyActive?: (digest: KeyDigest) => boolean;
   /** The queue that all remote servers of the peer share. It needs `instance`. */
   readonly sharedQueue?: SharedQueue | undefined;
   /** The context roots, whose `timeouts` take precedence over those of the server. */

@@ -1,6 +1,6 @@
 import type { HeldSession, SessionUse } from '../../replication/store.ts';
 
-/* An alarm is one entry of its session. A peer of 0.6.0 replicates that entry, but does not fire it. */
+/* An alarm is one entry of its session. */
 
 const prefix = 'w:';
 

@@ -71,7 +71,7 @@ export class Relay {
     trust: Trust,
     destination: string,
   ): readonly Field[] {
-    // The request's own source counts too, because a dialog from an older peer does not record its trust.
+    // The request's own source counts too, because a stored dialog may lack its trust.
     const isSenderTrusted = trust.isSenderTrusted || isFromTrustedSource(request);
     const fields = crossingFields(request, { ...trust, isSenderTrusted });
     const message = { ...direction, method: request.method, status: undefined };

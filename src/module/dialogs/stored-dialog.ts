@@ -30,7 +30,7 @@ export interface DialogRecord extends Party {
   readonly sinceMs: number;
   /** The id of the dialog that this one is bridged to. */
   readonly partner?: string | undefined;
-  /** The leg of the bridge that this dialog is. Dialogs that release 0.2.0 stored do not have it. */
+  /** The leg of the bridge that this dialog is. A stored dialog may lack it. */
   readonly side?: Side;
   /** True if this leg stays up when the other leg of its bridge ends. */
   readonly isKept?: boolean;

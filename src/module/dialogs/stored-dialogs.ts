@@ -378,7 +378,7 @@ export class StoredDialogs implements SessionOwner {
   /** Sends the BYE of a hang-up that another primary began just before it lost the session. */
   #completeHangUp(dialog: StoredDialog, { isEnding, end }: DialogRecord): void {
     if (isEnding !== true || dialog.ending !== undefined) return;
-    // A dialog that release 0.2.0 was hanging up has no stored cause.
+    // A stored dialog may lack the cause.
     this.#options.actions.terminate(dialog, end ?? { by: 'peer', cause: 'hangup' });
   }
 

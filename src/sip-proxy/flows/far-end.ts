@@ -11,7 +11,6 @@ import { addressText, readAddress } from './flow-token.ts';
  *
  * The peer that sets up the dialog therefore writes these facts into the signed `fe` parameter of our Record-Route. The
  * server returns the parameter in the Route of each in-dialog request, so any peer can use it without shared state.
- * Peers of older releases ignore it.
  *
  * The signature covers the far end's tag. The branches of a forked INVITE thus keep separate values, and a value never
  * applies to a request in the opposite direction.

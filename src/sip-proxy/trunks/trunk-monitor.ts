@@ -16,7 +16,6 @@ export interface TrunkStatus extends AccountStatus {
   /** The number of requests that servers have sent through this process by naming the trunk. */
   readonly requestsOut: number;
   readonly gateways: GatewayHealth[];
-  /** Peers of 0.3.0 omit the usage of both directions. */
   readonly incoming?: TrunkUsage;
   readonly outgoing?: TrunkUsage;
   /** The DNS names in `sources`; omitted if there are none. */

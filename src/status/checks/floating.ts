@@ -17,7 +17,7 @@ import { judgePaths } from './paths.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** Omitted without `sip.floating`, and by peers of 0.3.0. */
+    /** Omitted without `sip.floating`. */
     readonly floating?: FloatingReport;
   }
 }

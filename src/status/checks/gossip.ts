@@ -20,7 +20,6 @@ import { namesText } from '../words.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** Peers of 0.4.0 omit it. */
     readonly gossipGaps?: readonly GossipGap[];
   }
 }

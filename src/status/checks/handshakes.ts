@@ -6,7 +6,7 @@ import type { Note } from '../shape.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** The TLS handshakes of clients that have lately failed, by reason. Peers of 0.6.0 and older omit it. */
+    /** The TLS handshakes of clients that have lately failed, by reason. */
     readonly failedHandshakes?: Readonly<Record<string, number>>;
   }
 }

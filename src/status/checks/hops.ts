@@ -25,7 +25,7 @@ import { byName, namesText } from '../words.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** The results of recent calls between servers that had credentials. Peers of 0.4.0 omit it. */
+    /** The results of recent calls between servers that had credentials. */
     readonly hops?: readonly HopReport[];
   }
 }

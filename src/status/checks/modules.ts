@@ -17,7 +17,7 @@ export interface ModuleVersions {
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** Older peers omit this, and so do peers that run the demo or no module. */
+    /** Omitted by peers that run the demo or no module. */
     readonly module?: ModuleVersions;
   }
 }

@@ -1,5 +1,5 @@
 import type { JudgedPeer, Check } from '../check.ts';
-import { noticeText, plainNotice } from '../notice.ts';
+import { noticeText } from '../notice.ts';
 import { peerNames } from '../peer-names.ts';
 import type { Problem } from '../shape.ts';
 import { namesText } from '../words.ts';
@@ -10,9 +10,7 @@ export const noticeCheck: Check = { judge: ({ peers }) => ({ problems: noticePro
 function noticeProblems(peers: readonly JudgedPeer[]): Problem[] {
   const nameOf = peerNames(peers.map(({ member }) => member));
   const all = peers.flatMap(({ member, reports }) =>
-    reports
-      .flatMap(({ findings, notices }) => findings ?? notices.map(plainNotice))
-      .map((notice) => ({ notice, at: nameOf(member) })),
+    reports.flatMap(({ findings }) => findings).map((notice) => ({ notice, at: nameOf(member) })),
   );
   return Array.from(Map.groupBy(all, ({ notice }) => notice.text).values(), (alike) => {
     const { notice, at: subject } = alike[0]!;

@@ -13,7 +13,7 @@ import { namesText } from '../words.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** The results of other hosts' probes of this one. Peers of 0.4.0 omit it. */
+    /** The results of other hosts' probes of this one. */
     readonly paths?: readonly PathReport[];
   }
 }

@@ -16,7 +16,6 @@ import type { Finding } from '../words.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** Peers of 0.3.0 omit it. */
     readonly registers?: readonly RegisterReport[];
   }
 }

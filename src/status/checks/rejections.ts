@@ -8,7 +8,7 @@ import { namesText } from '../words.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** The requests that this process has lately rejected for overload. Peers of 0.3.0 omit it. */
+    /** The requests that this process has lately rejected for overload. */
     readonly rejections?: Rejections;
   }
 }

@@ -7,9 +7,9 @@ import type { Note } from '../shape.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** The results of `lostCalls` and `media.recover`. Older peers omit it. */
+    /** The results of `lostCalls` and `media.recover`. */
     readonly repairs?: readonly RepairReport[];
-    /** The outcomes on which an older peer would fail if they were in `repairs`. */
+    /** The other outcomes. A receiver skips those that it does not know, so a new outcome belongs here. */
     readonly furtherRepairs?: readonly RepairReport[];
   }
 }

@@ -4,8 +4,7 @@ import { namesText } from '../words.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** Peers of 0.4.0 omit it. */
-    readonly settings?: SettingsReport;
+    readonly settings: SettingsReport;
   }
 }
 
@@ -59,12 +58,12 @@ interface Difference {
  */
 function judgeSettings({ peers }: Evidence): Verdict {
   const living = peers.filter(({ row }) => row.processes > 0);
-  const reporting = living.filter(({ reports }) => reports[0]?.settings !== undefined);
+  const reporting = living.filter(({ reports }) => reports.length > 0);
   // Another release may have other members and defaults, so only the most common release is compared.
   const [compared = []] = largestFirst(Map.groupBy(reporting, ({ row }) => row.version));
   const differences = differencesOf(compared);
   const isDeploying = reporting.some(
-    ({ reports }) => reports[0]!.settings!.ageMs < settingsLimits.deploymentMs,
+    ({ reports }) => reports[0]!.settings.ageMs < settingsLimits.deploymentMs,
   );
   const alike = Map.groupBy(differences, ({ groups }) => JSON.stringify(groups));
   return {
@@ -82,7 +81,7 @@ function largestFirst<Item>(groups: ReadonlyMap<unknown, Item[]>): Item[][] {
 
 function differencesOf(peers: readonly JudgedPeer[]): Difference[] {
   const values = peers.flatMap(({ row: { name }, reports }) =>
-    Object.entries(reports[0]!.settings!.digests).map(([key, digest]) => ({ key, digest, name })),
+    Object.entries(reports[0]!.settings.digests).map(([key, digest]) => ({ key, digest, name })),
   );
   return [...Map.groupBy(values, ({ key }) => key)].flatMap(([key, all]) => {
     const groups = largestFirst(Map.groupBy(all, ({ digest }) => digest));

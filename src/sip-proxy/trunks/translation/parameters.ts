@@ -134,7 +134,7 @@ function packDialog(dialog: DialogTranslation): string {
   const head = `${callerTag}${isCarrierCaller ? 'i' : 'o'}${isSpaced ? 's' : ''}${first}`;
   const { caller, callee, contact } = dialog;
   const users = [...caller, ...callee].map(({ user }) => user);
-  // The hosts come last, where peers of 0.4.0 ignore them.
+  // The order is fixed, because running dialogs carry this text.
   return pack([head, ...users, contact, ...[...callee, ...caller].map(({ host }) => host)]);
 }
 
