@@ -20,7 +20,14 @@ function rowsOf(counts: RequestCounts): readonly TrafficRow[] {
 /** Returns the text and the advice for the instance `web`. */
 function findingOf(traffic: readonly TrafficRow[]): string {
   const empty = { calls: [], connections: [], unavailable: [], throttled: [] };
-  const report: Partial<PeerReport> = { ...empty, failingForMs: [], slowForMs: [], traffic };
+  const shared = { trunkTraffic: [], shards: [], unacknowledged: [] };
+  const report: Partial<PeerReport> = {
+    ...empty,
+    ...shared,
+    failingForMs: [],
+    slowForMs: [],
+    traffic,
+  };
   const reports = new Reports();
   reports.add('p1', report as PeerReport);
   const load = reports.of('web');

@@ -30,6 +30,7 @@ export function overviewWith(changes: Partial<Overview> = {}): Overview {
     ...{ severity: 'ok', summary: '2 of 2 instances up', problems: [], pools: [], trunks: [] },
     instances: [instanceWith({}), instanceWith({ name: 'peer-2' })],
     peers: [peerWith({}), peerWith({ name: 'peer-2' })],
+    settings: { differingKeys: [], notCompared: [] },
     history: { stepMs: 10_000, points },
     events: [],
     ...changes,

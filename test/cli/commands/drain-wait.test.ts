@@ -6,7 +6,7 @@ import { waitForDrain } from '../../../src/cli/status/drain-wait.ts';
 async function follow(calls: (number | null)[], timeoutMs: number): Promise<[number, string]> {
   let [nowMs, text] = [0, ''];
   const write = (more: string): void => void (text += more);
-  const oldestCalls = [{ callId: 'a@b', ageMs: 65_000, isRinging: false }];
+  const oldestCalls = [{ callId: 'a@b', ageMs: 65_000, isRinging: false, silentMs: 4_000 }];
   const bodyOf = (path: string): object => {
     if (path !== '/overview') return { peers: [{ hops: [{ from: 'anna', to: '42', atMs: 0 }] }] };
     const left = calls.length > 1 ? calls.shift() : calls[0];
@@ -39,7 +39,7 @@ describe('sailring instance drain --wait', () => {
     assert.equal(exitCode, 1);
     assert.match(
       text,
-      /65 s +answered +- +anna +42 +a@b\nsailring: error: the drain timed out after 10 s/u,
+      /65 s +answered +4 s ago +anna +42 +a@b\nsailring: error: the drain timed out after 10 s/u,
     );
   });
 

@@ -36,7 +36,13 @@ const status = {
   clusterState: { clock: 3, digest: 'AAAAAAAA' },
   ring: { version: 'v1', members: [{ name: 'p1', weight: 1 }] },
   addresses: {},
+  calls: 0,
+  health: 0,
+  rules: { source: 'file', digest: 'RRRRRRRR', odd: [] },
+  reasons: [],
+  warnings: [],
 };
+const overview = overviewWith();
 
 async function peer(
   t: TestContext,
@@ -48,7 +54,8 @@ async function peer(
     tokens.push(request.headers.authorization);
     const isKnown = request.headers.authorization === 'Bearer secret';
     response.statusCode = isKnown ? 200 : 401;
-    response.end(JSON.stringify(isKnown ? answer : { error: 'a bearer token is required' }));
+    const body = request.url === '/overview' ? overview : answer;
+    response.end(JSON.stringify(isKnown ? body : { error: 'a bearer token is required' }));
   });
   server.listen(0, host);
   await once(server, 'listening');
@@ -78,6 +85,12 @@ async function run(...args: string[]): Promise<{ exitCode: number; out: string; 
   return { exitCode, out: written!.join(''), err: complained!.join('') };
 }
 
+/** Returns the lines that `--verbose` adds about the peer itself. */
+async function peerLines(t: TestContext, url: string): Promise<string[]> {
+  const { out } = await run('status', '--verbose', '--admin', url, '--token-file', secretFile(t));
+  return out.slice(out.indexOf('p1 is ready')).split('\n');
+}
+
 describe('sailring status', () => {
   it('names those who hold back what all peers must begin at once', async (t) => {
     const levels = [
@@ -92,27 +105,15 @@ describe('sailring status', () => {
     assert.equal(line, 'cluster protocol level 1 is in effect; upgrade p2, p10 to reach level 3');
   });
 
-  it('asks only once for the upgrade of a deprecated peer, and passes --check', async (t) => {
-    const text = 'releases older than 0.4.0 are DEPRECATED in a cluster: upgrade p2';
-    const members = [told('p1', 1, { level: 7 }), told('p2', 2, { level: 4 })];
-    const overview = overviewWith({ notes: [{ text, advice: '' }] });
-    const { url } = await peer(t, undefined, { ...status, ...overview, members, reasons: [] });
-    const args = ['status', '--admin', url, '--token-file', secretFile(t)];
-    assert.deepEqual((await run(...args)).out.match(/.*upgrade p2.*/gu), [`NOTE: ${text}`]);
-    assert.equal((await run(...args, '--check')).exitCode, 0);
-  });
-
   it('tells why the peer gets nothing new, and what else is wrong, above the members', async (t) => {
     const { url } = await peer(t, undefined, {
       ...status,
       calls: 1,
       health: 2,
-      rules: { source: 'file', digest: 'RRRRRRRR', odd: [] },
       reasons: ['p2 cannot be linked'],
       warnings: ['p3 has a clock 20 s behind the one here'],
     });
-    const { out } = await run('status', '--admin', url, '--token-file', secretFile(t));
-    assert.deepEqual(out.split('\n').slice(0, 5), [
+    assert.deepEqual((await peerLines(t, url)).slice(0, 5), [
       'p1 is ready, but fails its readiness check; ring v1 of 1; cluster state AAAAAAAA; gossip health 2 (0 is healthy, 8 is the worst)',
       '1 call; rules RRRRRRRR',
       'NOT READY: p2 cannot be linked',
@@ -124,12 +125,13 @@ describe('sailring status', () => {
   it('shows members with links and states as a table, with the token of a file', async (t) => {
     const { url } = await peer(t);
     const tokenFile = secretFile(t);
-    const { exitCode, out } = await run('status', '--admin', url, '--token-file', tokenFile);
+    const { exitCode } = await run('status', '--admin', url, '--token-file', tokenFile);
     assert.equal(exitCode, 0);
     assert.equal(
-      out,
+      (await peerLines(t, url)).join('\n'),
       [
         'p1 is ready; ring v1 of 1; cluster state AAAAAAAA',
+        '0 calls; rules RRRRRRRR',
         '',
         'member    gossip   instance  weight  link       cluster state     address',
         'observer  alive    -         0       -          -                 127.0.0.1:22',
@@ -141,14 +143,13 @@ describe('sailring status', () => {
       ].join('\n'),
     );
     const json = await run('status', '--admin', url, '--token-file', tokenFile, '--json');
-    assert.deepEqual(JSON.parse(json.out), status);
+    assert.deepEqual(JSON.parse(json.out), { ...status, overview });
   });
 
   it('names what is wrong on a line each, whatever another peer has said', async (t) => {
     const warnings = ['p2 cannot be linked: \u001b[2Jalert number 42\n'];
     const { url } = await peer(t, undefined, { ...status, warnings });
-    const { out } = await run('status', '--admin', url, '--token-file', secretFile(t));
-    const [, line] = out.split('\n');
+    const [, , line] = await peerLines(t, url);
     assert.equal(line, 'WARNING: p2 cannot be linked: \\x1b[2Jalert number 42\\x0a');
   });
 

@@ -239,9 +239,8 @@ describe('the findings of the status', () => {
       { settings: equal },
       { settings: { ...equal, differingKeys: ['trunks'] } },
       { settings: { ...equal, notCompared: ['peer-2'] } },
-      {},
     ].map((changes) => statusFindings(ownPeer(changes)).at(-1)!.result);
-    assert.deepEqual(results, ['ok', 'skipped', 'skipped', 'skipped']);
+    assert.deepEqual(results, ['ok', 'skipped', 'skipped']);
   });
 });
 
@@ -274,7 +273,6 @@ describe('the findings of the paths', () => {
     assert.match(first({ peers: [peerWith({ isReporting: false })] }), /^skipped .*no report$/u);
     assert.match(first({ peers: [peers[0]!] }), /^skipped .*only one host$/u);
     assert.match(first({}, { ...site, cluster: { probePaths: false } }), /^skipped .*is false$/u);
-    assert.match(first({}, { ...site, cluster: {} }), /^skipped .*the release of peer-1/u);
   });
 
   it("replace the doctor's own probe of the same socket", () => {

@@ -116,7 +116,21 @@ const guardedItem = {
   isUrgent: true,
 };
 
-const reports = recorded['POST /report'];
+/** Adds the members that `requests.json` lacks, and that 0.7.0 sends in every report. */
+const reports = recorded['POST /report'].map(({ content, reply }) => ({
+  content,
+  reply: {
+    ...{ trunkTraffic: [], unacknowledged: [], settings: { digests: {}, ageMs: 0 } },
+    ...reply,
+    traffic: reply.traffic.map(([instance, kind, row]) => [instance, kind, row, []]),
+    findings: reply.notices.map((text) => ({ severity: 'warning', kind: 'other', text })),
+    oldestCalls: [],
+    shards: (reply.shards ?? []).map((each) => ({
+      ...each,
+      oldestCalls: each.oldestCalls.map((listed) => ({ ...listed, silentMs: 0 })),
+    })),
+  },
+}));
 const filters = { instance: 'p2', trunk: 'acme', digests: ['1HNeOiZeFu7gP1lxi5tdAw'] };
 
 /** The members that recoveries add to the traces and the call records. */
