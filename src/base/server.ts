@@ -26,9 +26,6 @@ export interface Server {
   readonly status?: 'draining' | 'disabled';
 }
 
-/** A remote server that DNS lists. */
-export interface FoundServer extends Server {}
-
 /** The transports towards a SIP server, as a Via header spells them. */
 export const viaTransports = { udp: 'UDP', tcp: 'TCP', tls: 'TLS' } as const;
 

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { defaultPool } from '../../base/pool.ts';
-import type { FoundServer } from '../../base/server.ts';
+import type { Server } from '../../base/server.ts';
 import { compareText } from '../../cluster/state/entry.ts';
 import { serverAddressText } from '../../cluster/state/index.ts';
 import { serverLimits } from '../../cluster/state/limits.ts';
@@ -30,7 +30,7 @@ export interface ServerEndpoint {
 export function serversAt(
   endpoints: readonly ServerEndpoint[],
   { name, transport, httpPort, nameBy, pool = defaultPool }: InstancesDnsConfig,
-): readonly FoundServer[] {
+): readonly Server[] {
   const ranks = [...new Set(endpoints.map(({ priority }) => priority))].sort((a, b) => a - b);
   const isHttp = /^_https?\./iu.test(name);
   // One address may serve several pools, so the name includes the pool's tag. A pool's name could be too long.
@@ -85,13 +85,13 @@ function weightOf(weight: number, lightest: number | undefined): number {
  * because it may still have calls. It is removed at once if another name has its address.
  */
 export class FoundServers {
-  #seen: ReadonlyMap<string, { readonly server: FoundServer; readonly atMs: number }> = new Map();
+  #seen: ReadonlyMap<string, { readonly server: Server; readonly atMs: number }> = new Map();
 
   /**
    * Records a DNS result and returns all current servers.
    * @param nowMs monotonic time in ms
    */
-  take(listed: readonly FoundServer[], nowMs: number): readonly FoundServer[] {
+  take(listed: readonly Server[], nowMs: number): readonly Server[] {
     const taken = new Set(listed.map(serverAddressText));
     const kept = [...this.#seen].filter(
       ([, { server, atMs }]) =>

@@ -1,6 +1,6 @@
 import type { Counters } from '../../base/counters.ts';
 import type { Log } from '../../base/log.ts';
-import type { FoundServer } from '../../base/server.ts';
+import type { Server } from '../../base/server.ts';
 import { plainNotice, type Notice } from '../../status/notice.ts';
 import { discoveryLimits } from './limits.ts';
 import { serverLimits } from '../../cluster/state/limits.ts';
@@ -20,7 +20,7 @@ export interface ServerNamesOptions {
   /** The preferred address family, so that a dual-stack server counts once. The other family is the fallback. */
   readonly family: 4 | 6;
   /** Called with all servers after each successful lookup. */
-  readonly onFound: (servers: readonly FoundServer[]) => void;
+  readonly onFound: (servers: readonly Server[]) => void;
   readonly counters: Counters;
   readonly log: Log;
   /** Overrides for the timeouts in `discoveryLimits` and `serverLimits`. */
