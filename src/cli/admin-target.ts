@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { lenientText } from '../base/file-text.ts';
 import { readBoundedFileSync } from '../config/bounded-file.ts';
 import { configLimits } from '../config/limits.ts';
 import { defaultPorts } from '../config/ports.ts';
@@ -102,7 +103,7 @@ export function isAbsent(file: string): boolean {
 
 function readToken(file: string): string {
   try {
-    return readBoundedFileSync(file, configLimits.secretFileBytesMax).toString().trim();
+    return lenientText(readBoundedFileSync(file, configLimits.secretFileBytesMax)).trim();
   } catch (error) {
     throw new Error(`cannot read --token-file: ${(error as Error).message}`, { cause: error });
   }

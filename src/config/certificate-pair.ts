@@ -1,5 +1,6 @@
 import { X509Certificate, createPrivateKey, type KeyObject } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
+import { lenientText } from '../base/file-text.ts';
 import { FileTooLargeError } from './bounded-file.ts';
 import { certificateLimits } from './limits.ts';
 
@@ -9,13 +10,10 @@ export interface PemFile {
   readonly content: Buffer;
 }
 
-/** Strips the byte order mark that some editors write, because OpenSSL does not find the BEGIN line after it. */
+/** Converts a PEM file to UTF-8 without a byte order mark, because OpenSSL does not find the BEGIN line otherwise. */
 export function pemFile(path: string, content: Buffer): PemFile {
-  const isMarked = content.subarray(0, 3).equals(byteOrderMark);
-  return { path, content: isMarked ? content.subarray(3) : content };
+  return { path, content: Buffer.from(lenientText(content)) };
 }
-
-const byteOrderMark = Buffer.from([0xef, 0xbb, 0xbf]);
 
 /** The validity period of a certificate. */
 export type Validity = Pick<X509Certificate, 'validFromDate' | 'validToDate'>;

@@ -1,4 +1,5 @@
 import { extname, resolve } from 'node:path';
+import { decodeFile } from '../base/file-text.ts';
 import { FileTooLargeError } from './bounded-file.ts';
 import { configLimits } from './limits.ts';
 import { unsetVariableError, type ConfigError, type KeyPath } from './problem.ts';
@@ -52,7 +53,8 @@ export class Resolver {
     return resolve(this.#directory, file);
   }
 
-  secret(path: KeyPath, source: SecretSource): Buffer | undefined {
+  /** @param form whether a file holds text, which is converted to UTF-8, or arbitrary bytes */
+  secret(path: KeyPath, source: SecretSource, form: 'text' | 'bytes' = 'text'): Buffer | undefined {
     if (typeof source === 'string') return Buffer.from(source, 'utf8');
     if ('env' in source) {
       const value = this.world.env[source.env];
@@ -64,7 +66,12 @@ export class Resolver {
     const read = this.#read(at, source.file, configLimits.secretFileBytesMax);
     if (read.kind === 'too-large')
       this.reject(at, `${source.file} ${read.excess}`, 'use a file that contains only the secret');
-    return read.kind === 'content' ? Buffer.from(withoutLineEnd(read.bytes)) : undefined;
+    if (read.kind !== 'content') return undefined;
+    if (form === 'bytes') return Buffer.from(withoutLineEnd(read.bytes));
+    const decoded = decodeFile(read.bytes);
+    if (decoded.ok) return Buffer.from(withoutLineEnd(Buffer.from(decoded.text)));
+    this.reject(at, `${source.file}: ${decoded.problem.message}`, decoded.problem.remedy);
+    return undefined;
   }
 
   /** Reads the optional `password` of the section at `path`. */

@@ -65,24 +65,13 @@ describe('Java properties', () => {
     });
 });
 
-function report(bytes: Uint8Array): string[] {
-  const result = translate(bytes, '');
+function report(file: string): string[] {
+  const result = translate(file, '');
   assert.ok(result.ok, JSON.stringify(result));
   return result.report.map(({ line, text }) => `${line} ${text}`);
 }
 
 describe('the file of a balancer', () => {
-  const text = '# Zürich\nhost=127.0.0.1\n';
-  for (const [encoding, bytes] of [
-    ['UTF-8', Buffer.from(text)],
-    ['UTF-8 with a mark', Buffer.from(`\ufeff${text}`)],
-    ['ISO-8859-1', Buffer.from(text, 'latin1')],
-    ['UTF-16', Buffer.from(`\ufeff${text}`, 'utf16le')],
-  ] as const)
-    it(`may be ${encoding}`, () => {
-      assert.match(report(bytes).join('\n'), /^2 host: imported/u);
-    });
-
   it('may be XML', () => {
     const xml = `<?xml version="1.0" encoding="UTF-8"?>
 <load-balancer-properties>
@@ -96,7 +85,7 @@ describe('the file of a balancer', () => {
   <sipStack><property><key>javax.sip.STACK_NAME</key><value>x</value></property></sipStack>
   <heartbeat configclass="org.example.Rmi"/>
 </load-balancer-properties>`;
-    const result = translate(Buffer.from(xml), '');
+    const result = translate(xml, '');
     assert.ok(result.ok);
     const yaml = result.file.lines.map((line) => line.text).join('\n');
     assert.match(
@@ -104,7 +93,7 @@ describe('the file of a balancer', () => {
       /listeners: .*\n {4}- \{ transport: udp, address: 127\.0\.0\.1, port: 5061 \}\n {4}- \{ transport: tcp, address: 127\.0\.0\.1, port: 5066, type: internal \}\n {2}internal: .*port: 5065/u,
     );
     assert.match(yaml, /affinityKeys: \[room\]/u);
-    const told = report(Buffer.from(xml));
+    const told = report(xml);
     assert.equal(told.length, 12);
     assert.equal(told[1], '3 common.host: not needed: the same key in line 3 takes precedence');
     assert.match(told.join('\n'), /^5 sip\.external\.udpPort: imported/mu);
@@ -114,7 +103,7 @@ describe('the file of a balancer', () => {
   });
 
   it('is refused where it is broken XML', () => {
-    const result = translate(Buffer.from('<a>\n<host>1</hst>\n</a>'), '');
+    const result = translate('<a>\n<host>1</hst>\n</a>', '');
     assert.ok(!result.ok);
     assert.equal(result.faults[0]!.line, 2);
   });

@@ -10,7 +10,7 @@ interface Imported {
 }
 
 function imported(text: string): Imported {
-  const result = translate(Buffer.from(text), '');
+  const result = translate(text, '');
   assert.ok(result.ok, JSON.stringify(result));
   const yaml = result.file.lines.map((line) => `${line.text}\n`).join('');
   const parsed = parseConfig(yaml, 'peer.yaml', {

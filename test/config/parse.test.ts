@@ -709,12 +709,9 @@ describe('a file', () => {
   it('that is no text or too large is refused at the place', () => {
     const latin = smallest.replace('sip:', '# über\r\nsip:');
     for (const [content, place, message] of [
-      [Buffer.from([0xff, 0xfe, 0x00]), '1:1', 'starts as UTF-16 but is not valid UTF-16'],
-      [
-        Buffer.from(latin, 'latin1'),
-        '2:3',
-        'is not UTF-8 text: the byte 0xFC here belongs to another',
-      ],
+      [Buffer.from([0xff, 0xfe, 0x00]), '1:1', 'is not valid UTF-16LE'],
+      [Buffer.from(smallest, 'utf16le'), '2:1', 'contains null characters'],
+      [Buffer.from(latin, 'latin1'), '2:3', 'is not valid UTF-8: the character here is in another'],
       [Buffer.alloc(1_048_577, 0x23), '1:1', 'is larger than 1048576 bytes'],
     ] as const) {
       files.set('/etc/sailring/odd', content);
@@ -730,13 +727,10 @@ describe('a file', () => {
 
   it('is read whatever form of Unicode and line ends an editor gave it', () => {
     const written = `# für Zürich\nname: peer-1${smallest}`;
-    const bigEndian = Buffer.from(written, 'utf16le').swap16();
     for (const [what, content] of [
       ['UTF-8 with a mark', Buffer.from(`\ufeff${written}`)],
       ['UTF-16', Buffer.from(`\ufeff${written}`, 'utf16le')],
       ['UTF-16 in the other order', Buffer.from(`\ufeff${written}`, 'utf16le').swap16()],
-      ['UTF-16 without a mark', Buffer.from(written, 'utf16le')],
-      ['UTF-16 in the other order, without a mark', bigEndian],
       ['CRLF', Buffer.from(written.replaceAll('\n', '\r\n'))],
       ['CR', Buffer.from(written.replaceAll('\n', '\r'))],
     ] as const) {

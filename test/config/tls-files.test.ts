@@ -87,6 +87,7 @@ describe('a check of TLS files', { skip: withoutOpenssl }, () => {
       {},
       { certificate: both, key: both },
       { certificate: written('marked', '\uFEFF', certificate) },
+      { key: written('wide', Buffer.from(`\uFEFF${key.toString()}`, 'utf16le')) },
       { certificate: written('windows', certificate.toString().replaceAll('\n', '\r\n')) },
       { certificate: written('described', 'Certificate:\n    Data:\n', certificate) },
       { ca: written('two', made.ca('theirs'), ca) },

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { recordsOf } from '../../src/base/delimited.ts';
-import { decodedText } from '../../src/base/unicode.ts';
+import { lenientText } from '../../src/base/file-text.ts';
 import { formatRuleError, type PoolResult, type Rules } from '../../src/dcr/index.ts';
 import { dcrLimits } from '../../src/dcr/limits.ts';
 import { PrefixMap } from '../../src/dcr/prefix-map.ts';
@@ -25,7 +25,7 @@ describe('a prefix file', () => {
     'no header': '+44,a\n+4420,b',
     'a BOM and CRLF': Buffer.from('\ufeffprefix,pool\r\n+44,a\r\n+4420,b\r\n'),
     'UTF-16 and tabs': Buffer.from('\ufeffPrefix\tPool\r\n44\ta\r\n4420\tb\r\n', 'utf16le'),
-    'Windows-1252 and CR': Buffer.from('Vorwahl;Pool\r+44;a;Ä\r+44\u00a020;b', 'latin1'),
+    'no-break spaces and CR': 'Vorwahl;Pool\r+44;a;Ä\r+44\u00a020;b',
     'a sep= line': 'sep=;\n44;a;x,y,z\n4420;b;x,y,z',
     'commas in notes': '44;a;England, Wales\n4420;b;London, City',
     'quotes with line ends': '"44","a","one\n""two"""\n"4420" , "B"',
@@ -37,7 +37,7 @@ describe('a prefix file', () => {
   };
   for (const [name, file] of Object.entries(files))
     it(`may have ${name}`, () => {
-      assert.equal(shown(decodedText(Buffer.from(file))), '2 rows: 44=a 4420=b');
+      assert.equal(shown(lenientText(Buffer.from(file))), '2 rows: 44=a 4420=b');
     });
 
   for (const [text, error] of [

@@ -616,24 +616,17 @@ describe('the encoding of a rule file', () => {
 
   const latin = (text: string): Buffer => Buffer.from(text.replace('–', '-'), 'latin1');
 
-  for (const [what, bytes, prefix = 'é–', warning] of [
+  for (const [what, bytes, prefix = 'é–'] of [
     ['UTF-8', Buffer.from(declared('utf-8'))],
     ['UTF-8 with a mark', Buffer.from(`\ufeff${declared('UTF-8')}`)],
     ['ISO-8859-1', latin(declared('iso-8859-1')), 'é-'],
     ['Windows-1252', latin(declared('Windows-1252').replace('é', 'é\x96')), 'é–-'],
     ['UTF-16', Buffer.from(`\ufeff${declared('UTF-16')}`, 'utf16le')],
     ['UTF-16 in the other order', bigEndian(`\ufeff${declared('UTF-16')}`)],
-    ['UTF-16 without a mark', Buffer.from(declared('utf-16'), 'utf16le')],
-    ['UTF-16 in the other order without a mark', bigEndian(plain)],
+    ['ISO-8859-1 with a C1 character', latin(declared('ISO-8859-1').replace('é', '\x80')), '\x80-'],
     ['UTF-16 that declares UTF-8', Buffer.from(`\ufeff${declared('UTF-8')}`, 'utf16le')],
     ['UTF-8 that declares UTF-16', Buffer.from(declared('UTF-16'))],
-    ['UTF-8 that declares ISO-8859-1', Buffer.from(declared('ISO-8859-1')), 'é–', 'ISO-8859-1'],
-    [
-      'UTF-8 that declares Windows-1252',
-      Buffer.from(declared('windows-1252')),
-      'é–',
-      'windows-1252',
-    ],
+    ['UTF-8 with a mark that declares ISO-8859-1', Buffer.from(`\ufeff${declared('ISO-8859-1')}`)],
   ] as const) {
     it(`may be ${what}`, () => {
       const parsed = parseRules(bytes, 'f.xml');
@@ -641,11 +634,23 @@ describe('the encoding of a rule file', () => {
       const [rule] = parsed.document.http;
       assert.ok(rule?.kind === 'match');
       assert.equal(rule.pattern.value('a'), `${prefix}a`);
-      assert.equal(parsed.warnings.length, warning === undefined ? 0 : 1);
-      const text = `the file declares ${warning ?? ''}, but is UTF-8 and read as such; declare UTF-8`;
-      if (warning !== undefined) assert.equal(parsed.warnings[0]!.text, text);
+      assert.deepEqual(parsed.warnings, []);
     });
   }
+
+  it('is rejected if it is UTF-8 and declares a Western encoding, unless it is ASCII', () => {
+    for (const name of ['ISO-8859-1', 'windows-1252']) {
+      assert.deepEqual(errorsOf(declared(name)), [
+        `1:1: error: the file declares ${name}, but is UTF-8; declare encoding="UTF-8"`,
+      ]);
+      assert.ok(parseRules(Buffer.from(declared(name).replace('é–', 'e')), 'f.xml').ok);
+    }
+  });
+
+  it('is rejected if it is UTF-16 without a byte order mark', () => {
+    for (const bytes of [Buffer.from(declared('UTF-16'), 'utf16le'), bigEndian(plain)])
+      assert.match(errorsOf(bytes)[0]!, /UTF-16 without a byte order mark; save the file as UTF-8/);
+  });
 
   it('is read where the declaration comes too late, which is told', () => {
     const late = errorsOf(latin(`\n${declared('ISO-8859-1')}`));
@@ -658,9 +663,15 @@ describe('the encoding of a rule file', () => {
 
   it('is named where it is none that is known, or another than declared', () => {
     const wrong = errorsOf(latin(declared('UTF-8')));
-    assert.match(wrong[0]!, /^1:\d+: error: the file is not valid UTF-8; .*encoding="ISO-8859-1"/);
-    assert.match(errorsOf(latin(plain))[0]!, /^1:\d+: error: the file is not valid UTF-8; /);
-    assert.match(errorsOf(declared('EBCDIC-X'))[0]!, /unsupported encoding; save .* as UTF-8/);
+    assert.match(
+      wrong[0]!,
+      /^1:\d+: error: the file is not valid UTF-8: .*; save the file as UTF-8/,
+    );
+    assert.match(errorsOf(latin(plain))[0]!, /^1:\d+: error: the file is not valid UTF-8: /);
+    assert.match(
+      errorsOf(declared('EBCDIC-X'))[0]!,
+      /unsupported encoding EBCDIC-X; save .* as UTF-8/,
+    );
   });
 });
 

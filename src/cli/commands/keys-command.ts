@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { lenientText } from '../../base/file-text.ts';
 import type { ApiBody } from '../../admin/index.ts';
 import { FileTooLargeError, readBoundedFile } from '../../config/bounded-file.ts';
 import { configLimits } from '../../config/limits.ts';
@@ -50,7 +51,7 @@ Also put the new key in gossip.keys on every peer. Without a dataDir, a restarte
   withAdminOptions(installCommand).action(async (file: string, options: AdminOptions) => {
     let key: string;
     try {
-      key = String(
+      key = lenientText(
         file === '-'
           ? await out.readStdin()
           : await readBoundedFile(file, configLimits.secretFileBytesMax),

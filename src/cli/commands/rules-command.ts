@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { ApiBody } from '../../admin/index.ts';
 import { readBoundedFile } from '../../config/bounded-file.ts';
+import { formatProblem } from '../../config/index.ts';
 import { dcrLimits } from '../../dcr/limits.ts';
 import { formatRuleWarning, unresolvedNumbers } from '../../dcr/index.ts';
 import { readRulesText, rulesText } from '../../io/rules/index.ts';
@@ -91,11 +92,13 @@ function printWarnings(text: string, file: string, out: CliOutput): void {
 
 async function readText(file: string, out: CliOutput): Promise<string | undefined> {
   try {
-    return rulesText(await readBoundedFile(file, dcrLimits.fileBytesMax));
+    const read = rulesText(await readBoundedFile(file, dcrLimits.fileBytesMax));
+    if (read.ok) return read.text;
+    out.err(`${formatProblem({ file, ...read.problem })}\n`);
   } catch (error) {
     printError(out, `cannot read ${file}: ${(error as Error).message}`);
-    return undefined;
   }
+  return undefined;
 }
 
 function shown({ source, digest, clusters, odd, isOverdue, text, running }: RulesAnswer): string {

@@ -1,3 +1,4 @@
+import { lenientText } from '../../base/file-text.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { parseHostPort } from '../../config/address.ts';
 import { readRequestArgument } from './request-argument.ts';
@@ -6,7 +7,6 @@ import { findsOthers, type Config } from '../../config/index.ts';
 import {
   explain,
   locateText,
-  savedText,
   type Explanation,
   type KnownPeer,
   type LocatedKey,
@@ -48,7 +48,7 @@ export async function explainFile(
 ): Promise<number> {
   let text: string;
   try {
-    text = savedText(await readRequestArgument(file, out));
+    text = lenientText(await readRequestArgument(file, out));
   } catch (error) {
     printError(out, `${file} cannot be read: ${(error as Error).message}`);
     return 1;

@@ -1,6 +1,7 @@
+import { lenientText } from '../../base/file-text.ts';
 import type { HttpSubject, SipSubject } from '../../dcr/index.ts';
 import { parseRequestHead } from '../../http/index.ts';
-import { savedRequest, savedText } from '../../diagnostics/explain/index.ts';
+import { savedRequest } from '../../diagnostics/explain/index.ts';
 import { httpSubject, sipSubject } from '../../routing/rule-subjects.ts';
 import { parseSipMessage, tagOf } from '../../sip/index.ts';
 
@@ -29,7 +30,7 @@ export type ReadRequest =
  * @param clientHost the client's IP address, if it is known
  */
 export function readRequest(bytes: Buffer, clientHost?: string): ReadRequest {
-  const saved = savedRequest(savedText(bytes));
+  const saved = savedRequest(lenientText(bytes));
   if (typeof saved === 'string') return { ok: false, fault: saved };
   // If the text contains no request line, the parser's error describes it best.
   const message = saved?.bytes ?? repairHead(bytes);

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
-import { decodedText } from '../../base/unicode.ts';
 import { existsSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
 import { FileTooLargeError, readBoundedFileSync } from '../../config/bounded-file.ts';
 import { cliLimits } from '../limits.ts';
 import { configLimits } from '../../config/limits.ts';
+import { decodeXml } from '../../dcr/index.ts';
 import { dcrLimits } from '../../dcr/limits.ts';
-import { parseConfig } from '../../config/index.ts';
+import { formatProblem, parseConfig } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { readDispatcherFile } from './dispatcher/formats.ts';
 import { type DispatcherOptions, translateDispatcher } from './dispatcher/translation.ts';
@@ -85,7 +85,13 @@ function translated(
     printError(out, `${file} cannot be read: ${reason}; ${remedy}`);
     return undefined;
   }
-  const rows = readDispatcherFile(file, decodedText(bytes));
+  // A file without an XML declaration is decoded like any other file.
+  const decoded = decodeXml(bytes);
+  if (!decoded.ok) {
+    out.err(`${formatProblem({ file, ...decoded.problem })}\n`);
+    return undefined;
+  }
+  const rows = readDispatcherFile(file, decoded.text);
   if (rows === undefined && (options.address ?? options.algorithm) !== undefined) {
     printError(
       out,
@@ -94,7 +100,9 @@ function translated(
     return undefined;
   }
   const translation =
-    rows === undefined ? translate(bytes, folder) : translateDispatcher(rows, folder, options);
+    rows === undefined
+      ? translate(decoded.text, folder)
+      : translateDispatcher(rows, folder, options);
   const faults = translation.ok ? check(translation.file) : translation.faults;
   for (const { line, text } of faults.slice(0, configLimits.problemsMax))
     out.err(`${formatRemark(file, { line, text: `error: ${text}` })}\n`);

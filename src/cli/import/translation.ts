@@ -1,7 +1,6 @@
-import { decodedText } from '../../base/unicode.ts';
 import { cliLimits } from '../limits.ts';
 import type { Problem } from '../../config/index.ts';
-import { ErrorList, decodeXml, parseRules, readXml } from '../../dcr/index.ts';
+import { ErrorList, parseRules, readXml, withLineFeeds } from '../../dcr/index.ts';
 import { readBalancerXml } from './balancer-xml.ts';
 import { isKnown, describeSetting } from './keys.ts';
 import { originOf } from './lines.ts';
@@ -19,16 +18,15 @@ export type Translation =
  *
  * @param folder the path prefix for the files that the new configuration refers to
  */
-export function translate(bytes: Uint8Array, folder: string): Translation {
+export function translate(text: string, folder: string): Translation {
   const faults: Remark[] = [];
-  // Java properties are ISO-8859-1 by definition, but most editors write UTF-8.
-  const text = decodedText(bytes);
   const format = /^\s*</u.test(text) ? 'xml' : 'properties';
-  const settings = format === 'xml' ? readXmlSettings(bytes, faults) : readProperties(text, faults);
+  const settings =
+    format === 'xml' ? readXmlSettings(withLineFeeds(text), faults) : readProperties(text, faults);
   const excess = settings[cliLimits.importKeysMax];
   if (excess !== undefined) {
-    const text = `the file has more than ${cliLimits.importKeysMax} keys; name an lb.properties or lb-configuration.xml`;
-    return { ok: false, faults: [{ line: excess.line, text }] };
+    const fault = `the file has more than ${cliLimits.importKeysMax} keys; name an lb.properties or lb-configuration.xml`;
+    return { ok: false, faults: [{ line: excess.line, text: fault }] };
   }
   if (faults.length === 0 && !settings.some(isKnown))
     faults.push({
@@ -80,11 +78,9 @@ export function translateProblems(file: PeerFile, problems: readonly Problem[]):
   return [...remarks.values()];
 }
 
-function readXmlSettings(bytes: Uint8Array, faults: Remark[]): readonly Setting[] {
-  const xml = decodeXml(bytes);
-  const list = new ErrorList('', xml.text);
-  if (!xml.ok) list.add(xml.offset, '', xml.problem);
-  const root = xml.ok ? readXml(xml.text, list) : undefined;
+function readXmlSettings(text: string, faults: Remark[]): readonly Setting[] {
+  const list = new ErrorList('', text);
+  const root = readXml(text, list);
   faults.push(...list.errors());
   return root === undefined ? [] : readBalancerXml(root, (offset) => list.line(offset));
 }

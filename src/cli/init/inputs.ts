@@ -1,5 +1,6 @@
 import { X509Certificate, createPrivateKey } from 'node:crypto';
 import { extname, join } from 'node:path';
+import { decodeFile } from '../../base/file-text.ts';
 import { readBoundedFileSync } from '../../config/bounded-file.ts';
 import { configLimits } from '../../config/limits.ts';
 import { type NewFile, readText } from './files.ts';
@@ -62,8 +63,10 @@ export function inputCopies(output: string, inputs: Inputs): NewFile[] {
 function readOption(name: InputName, file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
   try {
-    const bytes = readBoundedFileSync(file, configLimits.fileBytesMax);
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+    const decoded = decodeFile(readBoundedFileSync(file, configLimits.fileBytesMax));
+    if (decoded.ok) return decoded.text;
+    const { line, message, remedy } = decoded.problem;
+    throw new Error(`line ${line}: ${message}; ${remedy}`);
   } catch (error) {
     throw new Error(
       `cannot read ${sources[name].option} ${file} as UTF-8 text: ${(error as Error).message}`,

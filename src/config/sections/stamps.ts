@@ -83,7 +83,7 @@ export function resolveStamps(stamps: StampSettings, resolver: Resolver): StampC
     return { ...stamps, keys: [{ id: 'random', secret: randomBytes(32) }], isRandom: true };
   const keys = stamps.keys.map(({ id, secret }, at) => {
     const path = ['stamps', 'keys', at, 'secret'];
-    const bytes = resolver.secret(path, secret);
+    const bytes = resolver.secret(path, secret, 'bytes');
     if (bytes !== undefined && bytes.length < configLimits.stampSecretBytesMin)
       resolver.reject(
         path,

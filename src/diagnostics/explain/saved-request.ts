@@ -4,7 +4,6 @@
  * line continues the previous header (RFC 3261 section 7.3.1). The reader undoes the changes that it recognises. Where
  * headers would still be lost, it returns the cause instead of a request.
  */
-import { unicodeForm } from '../../base/unicode.ts';
 import type { Source } from './explanation.ts';
 import { plainRequest } from './plain-request.ts';
 
@@ -92,11 +91,6 @@ const summariesMax = 20;
 const messageLinesMax = 20_000;
 /** Wireshark indents each level of the packet details by this many spaces. */
 const treeIndent = 4;
-
-/** Decodes a file or the output of a command. Windows shells write UTF-16. */
-export function savedText(saved: Buffer): string {
-  return new TextDecoder(unicodeForm(saved)).decode(saved);
-}
 
 /**
  * Finds the first request in a text, which may also be a plain URL or SIP URI.

@@ -1,6 +1,7 @@
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { z } from 'zod';
 import { readBoundedFile } from '../../config/bounded-file.ts';
+import { pemFile } from '../../config/certificate-pair.ts';
 import { configLimits } from '../../config/limits.ts';
 import { discoveryLimits } from './limits.ts';
 import type { EtcdDiscoveryConfig } from '../../config/index.ts';
@@ -134,7 +135,9 @@ export class EtcdClient {
     const { tls } = this.#access;
     if (!endpoint.startsWith('https:')) return { ok: true, value: undefined };
     const file = async (path: string | undefined): Promise<Buffer | undefined> =>
-      path === undefined ? undefined : readBoundedFile(path, configLimits.pemFileBytesMax);
+      path === undefined
+        ? undefined
+        : pemFile(path, await readBoundedFile(path, configLimits.pemFileBytesMax)).content;
     try {
       const [ca, cert, key] = await Promise.all([
         file(tls?.ca),

@@ -1,8 +1,8 @@
 import { subtle } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
-import { decodedText } from '../../base/unicode.ts';
+import { decodeFile } from '../../base/file-text.ts';
 import { readBoundedFile } from '../../config/bounded-file.ts';
-import { declaredPools, type Config } from '../../config/index.ts';
+import { declaredPools, formatProblem, type Config } from '../../config/index.ts';
 import {
   formatRuleError,
   nationalWarnings,
@@ -42,7 +42,10 @@ export async function loadPrefixes(
   const digest = Buffer.from(await subtle.digest('SHA-256', bytes as Buffer<ArrayBuffer>)).toString(
     'base64url',
   );
-  const reader = readPrefixes(decodedText(bytes), file, declaredPools(config));
+  const decoded = decodeFile(bytes);
+  const remedy = 'save the file as UTF-8, which Excel calls "CSV UTF-8"';
+  if (!decoded.ok) throw new Error(formatProblem({ file, ...decoded.problem, remedy }));
+  const reader = readPrefixes(decoded.text, file, declaredPools(config));
   for (let rows = 0; ; rows++) {
     if (rows % rowsPerTurn === 0) await setImmediate();
     const { done, value } = reader.next();

@@ -56,9 +56,11 @@ export class UpstreamCredentials {
   #use(contents: Contents): void {
     const isSame = contents.every((one, at) => one?.toString() === this.#contents[at]?.toString());
     if (isSame && this.#contents.length > 0) return;
-    const [ca, cert, key] = contents;
+    const [ca, cert, key] = contents.map(
+      (one, at) => one && pemFile(this.#paths[at]!, one).content,
+    );
     // Node accepts a CA file without certificates, and would then reject every server.
-    const authorities = ca && readCertificates(pemFile(this.#paths[0]!, ca));
+    const authorities = ca && readCertificates({ path: this.#paths[0]!, content: ca });
     if (authorities?.ok === false) throw new Error(authorities.message);
     this.client = createSecureContext({ ca, cert, key, minVersion: 'TLSv1.2' });
     this.#contents = contents;

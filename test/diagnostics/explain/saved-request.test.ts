@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { savedRequest, savedText } from '../../../src/diagnostics/explain/index.ts';
+import { lenientText } from '../../../src/base/file-text.ts';
+import { savedRequest } from '../../../src/diagnostics/explain/index.ts';
 import type { SavedRequest } from '../../../src/diagnostics/explain/saved-request.ts';
 import { validateRequest } from '../../../src/sip/index.ts';
 import { parsed } from '../../support/pipeline-parts.ts';
@@ -177,7 +178,7 @@ describe('a saved SIP request', () => {
   it('may be UTF-16 in either byte order', () => {
     const bytes = Buffer.from(`\uFEFF${invite.join('\r\n')}`, 'utf16le');
     for (const saved of [bytes, Buffer.from(bytes).swap16()])
-      assert.equal(parsed(found(savedText(saved)).bytes).header('room'), 'Größe 7');
+      assert.equal(parsed(found(lenientText(saved)).bytes).header('room'), 'Größe 7');
   });
 
   const folded = [

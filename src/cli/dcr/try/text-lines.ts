@@ -1,6 +1,6 @@
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { unicodeForm } from '../../../base/unicode.ts';
+import { fileDecoder } from '../../../base/file-text.ts';
 import { tryLimits } from './limits.ts';
 
 export type Chunks = AsyncIterable<Buffer>;
@@ -46,7 +46,7 @@ async function* decoded(bytes: Chunks): AsyncGenerator<string> {
     );
   if (archiveStart.test(start.toString('hex')))
     throw new Error('it is compressed in another format than gzip; unpack it first');
-  const decoder = new TextDecoder(unicodeForm(start));
+  const decoder = fileDecoder(start);
   for await (const chunk of all) yield decoder.decode(chunk, { stream: true });
   yield decoder.decode();
 }
