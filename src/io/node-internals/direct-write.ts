@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
+import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { latin1Text, writeLatin1 } from '../../base/latin1-text.ts';
-import { descriptorWriteFrom } from './descriptor-write.ts';
 import { bufferLimits } from './limits.ts';
 import { isTestedNode } from './tested-versions.ts';
 
@@ -12,7 +12,6 @@ interface Handled {
 
 /** The buffer in which the output is assembled. */
 const sendBuffer = Buffer.allocUnsafeSlow(bufferLimits.writeBytes);
-const send = descriptorWriteFrom(sendBuffer);
 
 /**
  * A faster `socket.write` for strings. If the socket has no queued data, the string is written directly to the file
@@ -41,7 +40,7 @@ export class DirectWriter {
     if (descriptor < 0) return socket.write(joined(output, tail), 'latin1');
     writeLatin1(sendBuffer, output, 0);
     if (tail !== undefined) sendBuffer.set(tail, output.length);
-    const writtenBytes = Math.max(0, send(descriptor, totalBytes));
+    const writtenBytes = send(descriptor, totalBytes);
     if (writtenBytes === totalBytes) return true;
     // The stream waits if the kernel's buffer is full, and reports the error if the connection is broken.
     return socket.write(sendBuffer.toString('latin1', writtenBytes, totalBytes), 'latin1');
@@ -54,6 +53,15 @@ export class DirectWriter {
     if (socket.destroyed || socket.writableEnded) return -1;
     if (socket.connecting || socket.writableLength > 0) return -1;
     return (this.#descriptor ??= descriptorOf(socket));
+  }
+}
+
+/** Writes the start of `sendBuffer` without blocking, and returns the number of bytes written, which is 0 on any error. */
+function send(descriptor: number, lengthBytes: number): number {
+  try {
+    return writeSync(descriptor, sendBuffer, 0, lengthBytes);
+  } catch {
+    return 0;
   }
 }
 

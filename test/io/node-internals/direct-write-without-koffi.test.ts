@@ -1,2 +1,0 @@
-import '../../support/without-koffi.ts';
-import './direct-write.test.ts';
