@@ -40,8 +40,6 @@ export function* readPrefixes(
   file: string,
   pools: ReadonlySet<string>,
 ): Generator<void, ReadPrefixes> {
-  if (/^(?:PK\x03\x04|ÐÏ\x11)/u.test(text))
-    return failure(file, 'the file is a workbook and not text; save it as CSV');
   const separator = separatorOf(text, pools);
   const layout = layoutOf(headOf(text, separator), pools, commentAbove(text, separator, pools));
   const builder = new TableBuilder(file, layout, pools);

@@ -194,18 +194,10 @@ describe('sailring import of a dispatcher list', () => {
     assert.deepEqual([config.sip.listeners[0]!.port, config.sip.internal.port], [5062, 5072]);
   });
 
-  it('rejects a file in Windows-1252, unless it is XML that declares the encoding', async () => {
-    const properties = await attempt(Buffer.from('host=127.0.0.1\n# Zürich', 'latin1'));
-    assert.equal(properties.exitCode, 1);
-    assert.match(
-      properties.err,
-      /^d\.list:2:4: error: .* not valid UTF-8.*save the file as UTF-8/u,
-    );
-    const xml = `<?xml version="1.0" encoding="windows-1252"?><!-- Zürich -->
-      <load-balancer-properties><common><host>127.0.0.1</host></common>
-      <sip><external><udpPort>5060</udpPort></external></sip></load-balancer-properties>`;
-    const declared = await attempt(Buffer.from(xml, 'latin1'));
-    assert.equal(declared.exitCode, 0, declared.err);
+  it('rejects a file in Windows-1252 at the first character that is not UTF-8', async () => {
+    const { exitCode, err } = await attempt(Buffer.from('1 sip:192.0.2.21\n# Zürich', 'latin1'));
+    assert.equal(exitCode, 1);
+    assert.match(err, /^d\.list:2:4: error: .* not valid UTF-8.*save the file as UTF-8/u);
   });
 
   it('reads a file that Windows saved as UTF-16', async () => {

@@ -50,7 +50,6 @@ describe('a prefix file', () => {
     ['44,a\n,a\n45', /2:1: error: the prefix is missing.*\n.*3:2: error: the pool is missing/],
     ['1234567890123456,a', /is not a prefix; write up to 15 digits/],
     ['prefix,pool\n', /the file has no prefixes/],
-    ['PK\x03\x04', /is a workbook/],
     ['x,a\n'.repeat(300), /:201:1: error: further errors [^\n]*$/],
   ] as const)
     it(`is rejected with ${error.source}`, () => assert.match(shown(text), error));

@@ -9,7 +9,7 @@ import { decodeXml } from '../../dcr/index.ts';
 import { dcrLimits } from '../../dcr/limits.ts';
 import { formatProblem, parseConfig } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
-import { readDispatcherFile } from './dispatcher/formats.ts';
+import { binaryFileError, readDispatcherFile } from './dispatcher/formats.ts';
 import { type DispatcherOptions, translateDispatcher } from './dispatcher/translation.ts';
 import { type PeerFile, stampKeyFile } from './peer-file.ts';
 import type { Remark } from './remark.ts';
@@ -83,6 +83,11 @@ function translated(
         ? 'if it is a database dump, export only the table dispatcher'
         : 'name an lb.properties, lb-configuration.xml or dispatcher.list';
     printError(out, `${file} cannot be read: ${reason}; ${remedy}`);
+    return undefined;
+  }
+  const binaryError = binaryFileError(bytes);
+  if (binaryError !== undefined) {
+    out.err(`${file}: error: ${binaryError}\n`);
     return undefined;
   }
   // A file without an XML declaration is decoded like any other file.

@@ -42,6 +42,8 @@ export async function loadPrefixes(
   const digest = Buffer.from(await subtle.digest('SHA-256', bytes as Buffer<ArrayBuffer>)).toString(
     'base64url',
   );
+  if (/^(?:504b0304|d0cf11e0)$/u.test(bytes.toString('hex', 0, 4)))
+    throw new Error(`${file}: error: the file is a workbook and not text; save it as "CSV UTF-8"`);
   const decoded = decodeFile(bytes);
   const remedy = 'save the file as UTF-8, which Excel calls "CSV UTF-8"';
   if (!decoded.ok) throw new Error(formatProblem({ file, ...decoded.problem, remedy }));

@@ -17,17 +17,21 @@ const remedy =
 const binaries = [
   [/^PGDMP/u, "an archive in pg_dump's custom format"],
   [/^SQLite format 3\0/u, 'an SQLite database'],
-  [/^(?:\x1f[\x8b‹]|PK\x03\x04)/u, 'a compressed file or a spreadsheet'],
+  [/^(?:\x1f\x8b|PK\x03\x04)/u, 'a compressed file or a spreadsheet'],
 ] as const;
 
 const sqlStart =
   /^[ \t]*(?:CREATE TABLE|(?:INSERT|REPLACE)[ A-Z_]* INTO|COPY \S+ \(|-- .* dump)/imu;
 
+/** Returns the error for a binary file that may contain the table, or undefined for any other file. */
+export function binaryFileError(bytes: Buffer): string | undefined {
+  const binary = binaries.find(([signature]) => signature.test(bytes.toString('latin1', 0, 16)));
+  return binary && `this is ${binary[1]}, which cannot be imported; ${remedy}`;
+}
+
 /** Reads the destinations from a file in any of Kamailio's formats. Returns undefined if the file is something else. */
 export function readDispatcherFile(name: string, content: string): Rows | undefined {
   const text = content.replaceAll(/\r\n?/gu, '\n');
-  const binary = binaries.find(([signature]) => signature.test(text));
-  if (binary !== undefined) return unreadable(`${binary[1]}, which cannot be imported`);
   if (/\bNRSETS"?:|^\s*"?DEST"?: *\{/mu.test(text)) return readRpc(text);
   const rows = readTable(text);
   if (rows !== undefined) return rows;
