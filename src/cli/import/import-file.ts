@@ -73,6 +73,26 @@ function translated(
   options: DispatcherOptions,
   out: CliOutput,
 ): Extract<Translation, { ok: true }> | undefined {
+  const content = readText(file, out);
+  if (content === undefined) return undefined;
+  const rows = readDispatcherFile(file, content);
+  if (rows === undefined && (options.address ?? options.algorithm) !== undefined) {
+    printError(
+      out,
+      `${file} contains no dispatcher destination such as "1 sip:192.0.2.21:5060"; --address and --algorithm apply only to those`,
+    );
+    return undefined;
+  }
+  const translation =
+    rows === undefined ? translate(content, folder) : translateDispatcher(rows, folder, options);
+  const faults = translation.ok ? check(translation.file) : translation.faults;
+  for (const { line, text } of faults.slice(0, configLimits.problemsMax))
+    out.err(`${formatRemark(file, { line, text: `error: ${text}` })}\n`);
+  return translation.ok && faults.length === 0 ? translation : undefined;
+}
+
+/** Reads and decodes the file. On failure it prints the error and returns undefined. */
+function readText(file: string, out: CliOutput): string | undefined {
   let bytes: Buffer;
   try {
     bytes = readBoundedFileSync(file, configLimits.fileBytesMax);
@@ -96,22 +116,7 @@ function translated(
     out.err(`${formatProblem({ file, ...decoded.problem })}\n`);
     return undefined;
   }
-  const rows = readDispatcherFile(file, decoded.text);
-  if (rows === undefined && (options.address ?? options.algorithm) !== undefined) {
-    printError(
-      out,
-      `${file} contains no dispatcher destination such as "1 sip:192.0.2.21:5060"; --address and --algorithm apply only to those`,
-    );
-    return undefined;
-  }
-  const translation =
-    rows === undefined
-      ? translate(decoded.text, folder)
-      : translateDispatcher(rows, folder, options);
-  const faults = translation.ok ? check(translation.file) : translation.faults;
-  for (const { line, text } of faults.slice(0, configLimits.problemsMax))
-    out.err(`${formatRemark(file, { line, text: `error: ${text}` })}\n`);
-  return translation.ok && faults.length === 0 ? translation : undefined;
+  return decoded.text;
 }
 
 function textOf({ lines }: PeerFile): string {
