@@ -194,6 +194,12 @@ describe('sailring import of a dispatcher list', () => {
     assert.deepEqual([config.sip.listeners[0]!.port, config.sip.internal.port], [5062, 5072]);
   });
 
+  it('rejects a file in Windows-1252 at the first character that is not UTF-8', async () => {
+    const { exitCode, err } = await attempt(Buffer.from('1 sip:192.0.2.21\n# Zürich', 'latin1'));
+    assert.equal(exitCode, 1);
+    assert.match(err, /^d\.list:2:4: error: .* not valid UTF-8.*save the file as UTF-8/u);
+  });
+
   it('reads a file that Windows saved as UTF-16', async () => {
     const { config } = await imported(
       Buffer.from(`\ufeff${list.replaceAll('\n', '\r\n')}`, 'utf16le'),

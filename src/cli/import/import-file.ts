@@ -1,15 +1,15 @@
 import { randomBytes } from 'node:crypto';
-import { decodedText } from '../../base/unicode.ts';
 import { existsSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
 import { FileTooLargeError, readBoundedFileSync } from '../../config/bounded-file.ts';
 import { cliLimits } from '../limits.ts';
 import { configLimits } from '../../config/limits.ts';
+import { decodeXml } from '../../dcr/index.ts';
 import { dcrLimits } from '../../dcr/limits.ts';
-import { parseConfig } from '../../config/index.ts';
+import { formatProblem, parseConfig } from '../../config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
-import { readDispatcherFile } from './dispatcher/formats.ts';
+import { binaryFileError, readDispatcherFile } from './dispatcher/formats.ts';
 import { type DispatcherOptions, translateDispatcher } from './dispatcher/translation.ts';
 import { type PeerFile, stampKeyFile } from './peer-file.ts';
 import type { Remark } from './remark.ts';
@@ -73,6 +73,26 @@ function translated(
   options: DispatcherOptions,
   out: CliOutput,
 ): Extract<Translation, { ok: true }> | undefined {
+  const content = readText(file, out);
+  if (content === undefined) return undefined;
+  const rows = readDispatcherFile(file, content);
+  if (rows === undefined && (options.address ?? options.algorithm) !== undefined) {
+    printError(
+      out,
+      `${file} contains no dispatcher destination such as "1 sip:192.0.2.21:5060"; --address and --algorithm apply only to those`,
+    );
+    return undefined;
+  }
+  const translation =
+    rows === undefined ? translate(content, folder) : translateDispatcher(rows, folder, options);
+  const faults = translation.ok ? check(translation.file) : translation.faults;
+  for (const { line, text } of faults.slice(0, configLimits.problemsMax))
+    out.err(`${formatRemark(file, { line, text: `error: ${text}` })}\n`);
+  return translation.ok && faults.length === 0 ? translation : undefined;
+}
+
+/** Reads and decodes the file. On failure it prints the error and returns undefined. */
+function readText(file: string, out: CliOutput): string | undefined {
   let bytes: Buffer;
   try {
     bytes = readBoundedFileSync(file, configLimits.fileBytesMax);
@@ -85,20 +105,18 @@ function translated(
     printError(out, `${file} cannot be read: ${reason}; ${remedy}`);
     return undefined;
   }
-  const rows = readDispatcherFile(file, decodedText(bytes));
-  if (rows === undefined && (options.address ?? options.algorithm) !== undefined) {
-    printError(
-      out,
-      `${file} contains no dispatcher destination such as "1 sip:192.0.2.21:5060"; --address and --algorithm apply only to those`,
-    );
+  const binaryError = binaryFileError(bytes);
+  if (binaryError !== undefined) {
+    out.err(`${file}: error: ${binaryError}\n`);
     return undefined;
   }
-  const translation =
-    rows === undefined ? translate(bytes, folder) : translateDispatcher(rows, folder, options);
-  const faults = translation.ok ? check(translation.file) : translation.faults;
-  for (const { line, text } of faults.slice(0, configLimits.problemsMax))
-    out.err(`${formatRemark(file, { line, text: `error: ${text}` })}\n`);
-  return translation.ok && faults.length === 0 ? translation : undefined;
+  // A file without an XML declaration is decoded like any other file.
+  const decoded = decodeXml(bytes);
+  if (!decoded.ok) {
+    out.err(`${formatProblem({ file, ...decoded.problem })}\n`);
+    return undefined;
+  }
+  return decoded.text;
 }
 
 function textOf({ lines }: PeerFile): string {
