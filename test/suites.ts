@@ -83,8 +83,6 @@ const beforeRelease = [
   'docs/registrar-example',
   // The scenarios have sidecar servers, and `e2e/sip-servers` and `e2e/sessions` still run real ones.
   'e2e/upstream',
-  // `sim/pools-older-peer` has the same cluster.
-  'e2e/pools-older-peer',
   // `chaos/chaos` plays histories with the same faults, and judges them by the same checks.
   'chaos/real-processes',
   // `scenarios/scenarios` plays the same scenarios, and `e2e/generated-site` runs the files of `sailring init`.
@@ -120,7 +118,7 @@ const underLoad = [
 const sharedProcesses = [
   '{sim,recovery,testing}',
   '{sip,sip-proxy,http,http-proxy,routing,ring,base,dcr,overload,media,availability}',
-  '{cluster,gossip,calls,affinity,legacy,core,diagnostics,status,module,replication,demo}',
+  '{cluster,gossip,calls,affinity,core,diagnostics,status,module,replication,demo}',
   '{config,cli,admin,peer,acme,bench,releases,docs}',
 ];
 

@@ -27,7 +27,6 @@ function override<Limits extends object>(
 override(dialogLimits, { earlyMs: 40_000, confirmedMs: 60_000 });
 override(leaseLimits, {
   sessionMs: 30_000,
-  unendedMs: 60_000,
   scanMs: 10_000,
   repeatMs: 20_000,
   lifeMs: 60_000,

@@ -5,7 +5,6 @@ import { shapes } from '../../src/admin/openapi/shapes.ts';
 import { callQueryLimits } from '../../src/calls/limits.ts';
 import { callsSourceOf } from '../../src/peer/admin.ts';
 import { rulesOf, section } from '../dcr/request.ts';
-import { announceLevel } from '../sim/announce-level.ts';
 import { CallSite, vanish } from '../sim/call-site.ts';
 
 const rules = rulesOf(
@@ -94,7 +93,5 @@ describe('/calls', () => {
     assert.match(`${await count('GET', { instance: 's9' })}`, /^404 unknown instance "s9"/u);
     assert.match(`${await count('GET', { trunk: 'acne' })}`, /^404 unknown trunk .*: acme$/u);
     assert.equal(site.counted, 5);
-    announceLevel(site.site.cluster, 'p3', 5);
-    assert.match(`${await count('GET')}`, /^409 a peer of 0\.4\.0 or older/u);
   });
 });

@@ -97,11 +97,11 @@ describe('Ladder', () => {
     const ladder = new Ladder();
     const peers = [
       { ...told('peer-1'), omitted: 7 },
-      { peer: 'peer-2', silent: 'it runs an earlier version' },
+      { peer: 'peer-2', silent: 'it did not answer' },
     ];
     assert.deepEqual(ladder.lines(peers), [
       'peer-1 has 7 earlier requests that are not shown',
-      'peer-2 returned no trace: it runs an earlier version',
+      'peer-2 returned no trace: it did not answer',
       'No matching requests. The trace covers all calls since 09:30:15.120Z.',
     ]);
     assert.deepEqual(ladder.lines(peers), []);

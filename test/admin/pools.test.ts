@@ -27,7 +27,7 @@ function pooledPages(): SharedPages {
 }
 
 describe('Pins in pools', () => {
-  it('pin one routing key in each pool, where older peers read only the default pool', async () => {
+  it('pin one routing key in each pool, and store only that of the default pool under pin/', async () => {
     const pages = pooledPages();
     for (const instance of ['a-1', 'b-1', 'plain'])
       await pages.ask('PUT', '/pins', { key: 'room', instance });
@@ -76,7 +76,7 @@ describe('The status of pools', () => {
 
   it('stays ready with one failed pool, and exports the remote servers of all pools', async () => {
     const status: PeerStatus = {
-      ...{ name: 'lb', state: 'ready', level: 4, calls: 0, health: 0, members: [] },
+      ...{ name: 'lb', state: 'ready', level: 9, calls: 0, health: 0, members: [] },
       ring: { version: '', members },
       pools: [
         { name: 'a', instances: ['a-1', 'a-2'], ready: 2, available: 2, fallbacks: [] },

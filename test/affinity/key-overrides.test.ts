@@ -13,10 +13,9 @@ const view = clusterView('a', { a: 'ready', b: 'ready', c: 'ready', d: 'draining
 const owner = view.ring.owner(digest)!;
 const other = ['a', 'b', 'c'].find((name) => name !== owner)!;
 
-const leaseOf = (instance: string, sinceMs = 1_700_000_000_000): Lease => ({
-  digest,
+const leaseOf = (instance: string): Omit<Lease, 'digest'> => ({
   instance,
-  sinceMs,
+  sinceMs: 1_700_000_000_000,
 });
 
 describe('a claim', () => {
@@ -30,70 +29,26 @@ describe('a claim', () => {
     it(`of ${instance} gives the key to ${home ?? 'the ring'}`, () => {
       const leases = new KeyOverrides();
       assert.equal(leases.homeOf(digest, view), undefined);
-      leases.take(leaseOf(instance), view, 0);
+      leases.setLease(digest, leaseOf(instance), 0);
       assert.equal(leases.homeOf(digest, view), home);
       assert.equal(leases.homeOf(digestOf('another'), view), undefined);
     });
   }
 
-  it('of a draining instance is followed while an older peer lives', () => {
-    const leases = new KeyOverrides();
-    leases.take(leaseOf('d'), view, 0);
-    assert.equal(leases.homeOf(digest, { ...view, level: 3 }), 'd');
-  });
-
-  it('is not followed while a peer of the first release lives', () => {
-    const leases = new KeyOverrides();
-    leases.take(leaseOf(other), view, 0);
-    assert.equal(leases.homeOf(digest, { ...view, level: 1 }), undefined);
-  });
-
-  it('that is older holds, in whatever order two are heard', () => {
-    const [older, younger] = [leaseOf('c', 1), leaseOf('b', 2)];
-    for (const heard of [
-      [older, younger],
-      [younger, older],
-    ]) {
-      const leases = new KeyOverrides();
-      for (const claim of heard) leases.take(claim, view, 0);
-      assert.equal(leases.homeOf(digest, view), 'c');
-    }
-    const same = [leaseOf('c', 1), leaseOf('b', 1)];
-    const leases = new KeyOverrides();
-    for (const claim of same) leases.take(claim, view, 0);
-    assert.equal(leases.homeOf(digest, view), 'b');
-  });
-
-  it('gives way when its instance is gone', () => {
-    const leases = new KeyOverrides();
-    leases.take(leaseOf('gone', 1), view, 0);
-    leases.take(leaseOf('b', 2), view, 0);
-    assert.equal(leases.homeOf(digest, view), 'b');
-  });
-
   it('that is not repeated is forgotten', () => {
     const leases = new KeyOverrides();
-    leases.take(leaseOf('b'), view, 0);
-    leases.take(leaseOf('b'), view, 1_000);
+    leases.setLease(digest, leaseOf('b'), 0);
+    leases.setLease(digest, leaseOf('b'), 1_000);
     assert.equal([...leases.all(() => leaseLimits.lifeMs)].length, 1);
     assert.deepEqual([...leases.all(() => leaseLimits.lifeMs + 1_000)], []);
     assert.equal(leases.size, 0);
-  });
-
-  it('beyond the limit is not taken', () => {
-    const leases = new KeyOverrides();
-    for (let room = 0; room < leaseLimits.leasesMax; room++) {
-      leases.take({ ...leaseOf('b'), digest: `room-${room}` }, view, 0);
-    }
-    assert.equal(leases.take(leaseOf('b'), view, 0), false);
-    assert.equal(leases.take({ ...leaseOf('b'), digest: 'room-0' }, view, 0), true);
   });
 });
 
 describe('a pin', () => {
   it('goes before a claim, but not to an instance that is not ready', () => {
     const leases = new KeyOverrides();
-    leases.take(leaseOf(owner), view, 0);
+    leases.setLease(digest, leaseOf(owner), 0);
     leases.pin(new Map([[digest, other]]));
     assert.equal(leases.homeOf(digest, view), other);
     for (const instance of ['d', 'e', 'gone']) {

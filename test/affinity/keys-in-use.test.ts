@@ -121,16 +121,6 @@ describe('a key', () => {
     assert.equal(keys.get(room, leaseLimits.sessionMs + 1_000), undefined);
   });
 
-  it('of a server without a peer is in use for long after its last request', () => {
-    const { keys } = given();
-    keys.sipRequest(bye(), envelope('rule'), 0);
-    assert.equal(keys.size, 0);
-    keys.sipRequest(invite(), envelope('rule'), 0);
-    keys.sipRequest(bye(), envelope('stamp'), 1_000);
-    assert.ok(keys.get(room, leaseLimits.unendedMs + 999));
-    assert.equal(keys.get(room, leaseLimits.unendedMs + 1_000), undefined);
-  });
-
   it('is not in use by a call that its application did not take', () => {
     const { keys, dialogs } = given();
     dialogs.observe(invite(), 'to', envelope('rule'));
@@ -147,12 +137,11 @@ describe('a key', () => {
     assert.equal(keys.size, 0);
   });
 
-  it('replaces the oldest key without calls once rejected INVITEs have filled the table', () => {
+  it('replaces the oldest key without calls once web requests have filled the table', () => {
     const { keys, full } = given();
-    const request = invite();
     keys.callBegan('running', 0);
     for (let key = 1; key < leaseLimits.keysMax; key++)
-      keys.sipRequest(request, envelope('rule', `key-${key}`), 0);
+      served(keys, envelope('rule', `key-${key}`), 0);
     keys.callBegan(room, 1);
     served(keys, envelope('rule', 'document'), 1);
     const inUse = ['running', 'key-1', 'key-2', 'key-3', room, 'document'].filter((key) =>

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
 import { OpenConnections } from '../../src/affinity/open-connections.ts';
 import { Counters } from '../../src/base/counters.ts';
@@ -100,7 +99,7 @@ describe('A connection that has failed over', () => {
   });
 
   it('returns to the hold of another peer only when that server is no longer down', () => {
-    const up = { ...clusterView('a', { a: 'ready', b: 'ready' }), level: featureLevels.holds };
+    const up = clusterView('a', { a: 'ready', b: 'ready' });
     const down = { ...up.instances.get('a')!, isHttpDown: true } as const;
     let view: ClusterView = { ...up, instances: new Map([...up.instances, ['a', down]]) };
     const [clock, keyOverrides, digest] = [new Clock(), new KeyOverrides(), digestOf('room')];

@@ -95,7 +95,7 @@ describe('The lease of a call', () => {
       assert.equal(intervalMs('x: 90', line), Infinity, line);
   });
 
-  it('does not depend on the order in which peers merge it, and is dropped among older peers', () => {
+  it('does not depend on the order in which peers merge it', () => {
     const answer = (cseq: string, tags: string[], direction: Direction, ...lines: string[]): Call =>
       callAfter([ok(cseq, tags, ...lines), direction]);
     const states = [
@@ -110,7 +110,6 @@ describe('The lease of a call', () => {
     for (let round = 0; round < 50; round++)
       assert.deepEqual(merge([...states, ...states].sort(() => random() - 0.5)), expected);
     for (const state of states) assert.equal(mergeCalls(expected, state), expected);
-    assert.equal(mergeCalls(states[0]!, states[1]!, false)[at.lease], undefined);
   });
 });
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ownLevel } from '../../src/cluster/features.ts';
 import type { Health } from '../../src/base/health.ts';
 import type { SipServers } from '../../src/core/world.ts';
 import type { SipServer } from '../../src/io/upstream-sip/server.ts';
@@ -17,7 +18,7 @@ type Status = NonNullable<AnnouncedMember['announced']>['status'];
 function peer(name: string, status: Status, state: State = 'alive'): AnnouncedMember {
   const tags = announcementTags({
     ...{
-      level: 2,
+      level: ownLevel,
       epoch: 1,
       status,
       weight: 1,
@@ -127,14 +128,9 @@ describe('the server of another peer', () => {
 });
 
 describe('the sent-by address for a server without a peer', () => {
-  function at(
-    name: string,
-    sipInternal: string,
-    state: State = 'alive',
-    level = 4,
-  ): AnnouncedMember {
+  function at(name: string, sipInternal: string, state: State = 'alive'): AnnouncedMember {
     const member = peer(name, 'ready', state);
-    return { ...member, announced: { ...member.announced!, sipInternal, level } };
+    return { ...member, announced: { ...member.announced!, sipInternal } };
   }
   const [a, b, c] = [at('a', '10.0.0.1:6000'), at('b', '10.0.0.2:6000'), at('c', '10.0.0.3:6001')];
 
@@ -162,10 +158,6 @@ describe('the sent-by address for a server without a peer', () => {
     assert.equal(sentByOf([a, b], 'tcp'), '127.0.0.2:6000');
     assert.equal(sentByOf([a, c], 'tcp'), '127.0.0.2:5070');
     assert.equal(sentByOf([a, { ...c, state: 'dead' }], 'tcp'), '127.0.0.2:5070');
-  });
-
-  it('is not shared while an older peer lives', () => {
-    assert.equal(sentByOf([a, at('b', '10.0.0.2:6000', 'alive', 3)], 'udp'), undefined);
   });
 
   it('stays that of the sidecar peer for an adopted upstream', () => {

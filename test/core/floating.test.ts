@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ownLevel } from '../../src/cluster/features.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { announcedMember, announcementTags } from '../../src/cluster/view/index.ts';
 import { Floating } from '../../src/core/floating.ts';
@@ -13,7 +14,7 @@ function peerWith(holders: Readonly<Record<string, number>>) {
   const sent: string[] = [];
   const warnings: string[] = [];
   const common = {
-    level: 4,
+    level: ownLevel,
     epoch: 1,
     weight: 1,
     link: 'l:1',

@@ -44,7 +44,7 @@ class Given {
         servers: () => state.servers(),
         server: (name) => state.server(name),
         instances: () => state.instances(),
-        isMisplaced: (server) => state.isMisplaced(server),
+
         setServer: (name, server) => {
           state.setServer(name, server);
           this.side.stateChanged();
@@ -204,7 +204,7 @@ describe('a server that has registered with TLS', () => {
   const liveKeys = ({ state }: Given): string[] =>
     state.entries().flatMap(({ key, value }) => (value === undefined ? [] : key));
 
-  it('is stored where 0.2.0 does not look and 0.3.0 does, and is in no pool', async (t) => {
+  it('is stored under pooled/, and is in no pool', async (t) => {
     const given = new Given(t);
     await given.side.register(secure);
     assert.deepEqual(liveKeys(given), ['pooled/tls-1']);
@@ -215,37 +215,13 @@ describe('a server that has registered with TLS', () => {
     assert.deepEqual(liveKeys(given), ['server/tls-1']);
   });
 
-  it('gets no new calls while a peer of 0.2.0 runs, and yields to a later registration there', async (t) => {
+  it('is also read from a stored entry under server/', (t) => {
     const given = new Given(t);
-    await given.side.register(secure);
-    const older = announcing('b', '127.0.0.1:5999');
-    given.members = [{ ...older, announced: { ...older.announced!, level: 3 } }];
-    given.side.membersChanged();
-    assert.equal(given.side.servers[1]?.status, 'draining');
-    const stored = new StateMap();
-    stored.merge(given.state.bytes);
-    stored.set('server/tls-1', { sip: { ...fs2.sip }, weight: 1, renewal: 1 }, 'b');
-    given.state.receive(stored.bytes);
-    given.side.stateChanged();
-    given.pass(1);
-    assert.deepEqual(given.side.servers[1], { ...secure, sip: fs2.sip });
-    assert.deepEqual(liveKeys(given), ['server/tls-1']);
-  });
-
-  it('is moved there from the entry of 0.3.0 when the last such peer has left', (t) => {
-    const given = new Given(t);
-    const older = announcing('b', '127.0.0.1:5999');
-    given.members = [{ ...older, announced: { ...older.announced!, level: 4 } }];
     const stored = new StateMap();
     stored.set('server/tls-1', { sip: { ...secure.sip }, weight: 1, renewal: 7 }, 'b');
     given.state.receive(stored.bytes);
     given.side.stateChanged();
-    given.pass(1_000);
-    assert.deepEqual(liveKeys(given), ['server/tls-1']);
-    given.members = [];
-    given.side.membersChanged();
-    given.pass(1);
-    assert.deepEqual(liveKeys(given), ['pooled/tls-1']);
+
     assert.deepEqual(given.state.servers(), [{ server: secure, renewal: 7 }]);
   });
 });

@@ -45,14 +45,6 @@ describe('a regular expression of Java', () => {
     });
   }
 
-  it('has its former meaning for earlier peers', () => {
-    const parsed = Pattern.parse('^[a-z&&[^aeiou]]+$', '');
-    assert.ok(parsed.ok);
-    assert.deepEqual([parsed.isNew, parsed.pattern.writtenValue('x]')], [false, 'x]']);
-    const newer = Pattern.parse('\\p{Alpha}', '');
-    assert.equal(newer.ok && newer.isNew, true);
-  });
-
   for (const expression of [
     'a++',
     '\\p{NoScript}',

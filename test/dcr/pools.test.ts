@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { compileRules, constantPools, createPluginRules, parseRules } from '../../src/dcr/index.ts';
+import { constantPools, createPluginRules, parseRules } from '../../src/dcr/index.ts';
 import { KeyDeriver } from '../../src/routing/routing-key.ts';
 import { http, httpKeyOf, rulesOf, section, sip, sipKeyOf, toolsOf } from './request.ts';
 
@@ -45,13 +45,6 @@ describe('pool rules', () => {
     const tools = { ...toolsOf(), numbers: { resolve: () => undefined } };
     const keys = new KeyDeriver(rulesOf(pools('sip', always('request.uri.resolve.host')), tools));
     assert.deepEqual(keys.sipPool(sip(invite('tel:+4930'))), { kind: 'pending', number: '+4930' });
-  });
-
-  it('select the same pool at every cluster protocol level', () => {
-    const parsed = parseRules(Buffer.from(pools('sip', always('request.uri.host'))), 'f.xml');
-    assert.ok(parsed.ok);
-    const rules = compileRules(parsed.document, toolsOf(), 'written');
-    assert.equal(rules.sipPool?.(sip(invite('sip:b@B.example.'))), 'b.example');
   });
 
   it('list the constants that can be a result, and warn about an impossible name', () => {

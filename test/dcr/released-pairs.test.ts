@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { dcrLimits } from '../../src/dcr/limits.ts';
 import type { KeyResult, KeyScheme } from '../../src/dcr/index.ts';
 import { KeyDeriver } from '../../src/routing/routing-key.ts';
-import { sourceOfRelease } from '../support/versions.ts';
+import { releases, sourceOfRelease } from '../support/versions.ts';
 import * as today from './request.ts';
 
 type Engine = Pick<typeof today, 'http' | 'rulesOf' | 'sip' | 'toolsOf'>;
@@ -90,7 +90,7 @@ const httpReaders: readonly Reader[] = [
 const joined = (...parts: string[]): fc.Arbitrary<string> =>
   fc.array(fc.constantFrom(...parts), { maxLength: 4 }).map((all) => all.join(''));
 
-/** Texts that 0.2.0 normalizes in some places and leaves unchanged in others. */
+/** Texts that rules normalize in some places and leave unchanged in others. */
 const texts = fc.oneof(
   fc
     .tuple(fc.constantFrom('+31', '%2B31', '0', '(0)'), joined('-', '.', '20', '(5)', '%2D'))
@@ -120,60 +120,19 @@ function forAllFiles(check: (xml: string, requests: readonly string[]) => void):
   fc.assert(property, { numRuns: 2_000 });
 }
 
-describe('the routing keys of releases', () => {
-  for (const [commit, scheme] of [
-    ['aae319b', 'merged'],
-    ['c4db91b', 'merged'],
-    ['c4db91b', 'distinct'],
-  ] as const) {
-    it(`that met in ${commit} meet in the scheme ${scheme}`, async (t) => {
-      const release = await engineOf(t, commit);
-      if (release === undefined) return;
-      let pairs = 0;
-      forAllFiles((xml, all) => {
-        const groups = Map.groupBy(all, keysOf(release, xml));
-        const now = keysOf(today, xml, scheme);
-        groups.delete(null);
-        for (const requests of groups.values()) {
-          const calls = requests.filter((request) => request.startsWith('INVITE'));
-          if (calls.length === 0 || calls.length === requests.length) continue;
-          pairs++;
-          const keys = requests.map(now);
-          const shown = JSON.stringify({ xml, requests, keys });
-          assert.ok(keys[0] !== null && new Set(keys).size === 1, shown);
-        }
-      });
-      assert.ok(pairs > 1_000, `only ${pairs} pairs were compared`);
-    });
-  }
-
-  it('are those of 0.3.0 in the scheme merged', async (t) => {
-    const release = await engineOf(t, '744800e8');
-    if (release === undefined) return;
-    forAllFiles((xml, requests) =>
-      assert.deepEqual(
-        requests.map(keysOf(today, xml, 'merged')),
-        requests.map(keysOf(release, xml)),
-      ),
-    );
-  });
-
-  it('are those of 0.2.0, except for global numbers, addresses and domain names', async (t) => {
-    const release = await engineOf(t, 'c4db91b');
-    if (release === undefined) return;
-    let changed = 0;
-    forAllFiles((xml, requests) => {
-      const [before, now] = [keysOf(release, xml), keysOf(today, xml)];
-      for (const request of requests.filter((each) => before(each) !== now(each))) {
-        changed++;
-        assert.match(
-          before(request) as string,
-          /^(?:Room-)?(?:\+|%2B|sip:|tel:|.*\.[a-z]{3}|.*\[)/i,
+describe('the routing keys of the previous release', () => {
+  for (const commit of releases)
+    for (const scheme of ['merged', 'distinct'] as const)
+      it(`are unchanged since ${commit} in the scheme ${scheme}`, async (t) => {
+        const release = await engineOf(t, commit);
+        if (release === undefined) return;
+        forAllFiles((xml, requests) =>
+          assert.deepEqual(
+            requests.map(keysOf(today, xml, scheme)),
+            requests.map(keysOf(release, xml, scheme)),
+          ),
         );
-      }
-    });
-    assert.ok(changed > 100, `only ${changed} routing keys have changed`);
-  });
+      });
 });
 
 describe('normalized routing keys', () => {

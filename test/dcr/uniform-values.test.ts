@@ -4,10 +4,9 @@ import { describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { compileRules, parseRules } from '../../src/dcr/index.ts';
 import type { KeyResult, KeyScheme } from '../../src/dcr/index.ts';
-import { releaseLevels, sourceOfRelease } from '../support/versions.ts';
+import { releases, sourceOfRelease } from '../support/versions.ts';
 import { http, section, sip, toolsOf } from './request.ts';
 import type { rulesOf } from './request.ts';
-import { keySchemeAt } from '../../src/affinity/key-selector.ts';
 
 const invite = (uri: string, ...headers: string[]): string =>
   [`INVITE ${uri} SIP/2.0`, 'To: <sip:to@to.example>', 'Call-ID: id-1', ...headers].join('\n');
@@ -110,8 +109,8 @@ interface RequestModule {
   readonly toolsOf: typeof toolsOf;
 }
 
-describe('values while a peer of an earlier release lives', () => {
-  for (const [commit, level] of Object.entries(releaseLevels)) {
+describe('values in the previous release', () => {
+  for (const commit of releases) {
     it(`give the keys of ${commit}`, async (t) => {
       const folder = await sourceOfRelease(t, commit);
       if (folder === undefined) return;
@@ -121,7 +120,7 @@ describe('values while a peer of an earlier release lives', () => {
       for (const [what, rules, , example = ''] of rows) {
         const protocol = isSip(example) ? 'sip' : 'http';
         const released = release.rulesOf(section(protocol, rules), release.toolsOf(answers));
-        const keyOf = asked(rules, example, keySchemeAt(level, false));
+        const keyOf = asked(rules, example);
         for (const request of requests) {
           if (isSip(request) !== isSip(example)) continue;
           const key = isSip(request)

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { ownLevel } from '../../src/cluster/features.ts';
 import { Counters } from '../../src/base/counters.ts';
 import type { Member } from '../../src/gossip/index.ts';
 import { GossipAgent } from '../../src/io/gossip/agent.ts';
@@ -33,7 +34,7 @@ async function startElder(
     seeds: [],
     profile: 'fast',
     tags: announcementTags({
-      level: 1,
+      level: ownLevel,
       epoch,
       status: 'ready',
       weight: 1,

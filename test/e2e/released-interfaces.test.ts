@@ -7,7 +7,6 @@ import { loadRules } from '../../src/io/rules/index.ts';
 import { http, sip, toolsOf } from '../dcr/request.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { sourceOfRelease, testedReleases } from '../support/versions.ts';
-import { keySchemeAt } from '../../src/affinity/key-selector.ts';
 
 /* `test/releases/surface.test.ts` compares the names, types and defaults of each release with today's. */
 
@@ -17,7 +16,7 @@ interface Message {
 }
 
 /** Rules of the release, each with its messages, that give another key now. */
-async function otherKeys(examples: string, level: number): Promise<string[]> {
+async function otherKeys(examples: string): Promise<string[]> {
   const found: string[] = [];
   for (const file of readdirSync(examples).filter((name) => !name.endsWith('.cases.yaml'))) {
     const cases = file.replace(/\.[a-z]+$/, '.cases.yaml');
@@ -29,8 +28,7 @@ async function otherKeys(examples: string, level: number): Promise<string[]> {
       found.push(`${file}: ${fault.text}`);
     });
     assert.ok(loaded.ok, file);
-    // These are the rules that run while a peer of the release is alive.
-    const rules = loaded.rules.inScheme?.(keySchemeAt(level, false)) ?? loaded.rules;
+    const { rules } = loaded;
     for (const example of given.cases) {
       const keys = (example.same ?? [example]).map((message) =>
         message.sip === undefined
@@ -49,13 +47,13 @@ async function otherKeys(examples: string, level: number): Promise<string[]> {
 }
 
 describe('what was written for a release', () => {
-  for (const { commit: release, level } of testedReleases) {
+  for (const { commit: release } of testedReleases) {
     it(`still works: ${release}`, async (t: TestContext) => {
       const folder = await sourceOfRelease(t, release);
       if (folder === undefined) return;
 
       await t.test('rules and plug-in modules', async () => {
-        assert.deepEqual(await otherKeys(join(folder, 'dcr-examples'), level), []);
+        assert.deepEqual(await otherKeys(join(folder, 'dcr-examples')), []);
       });
 
       await t.test('the demo as an embedded module', async (context) => {

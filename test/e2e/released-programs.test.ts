@@ -99,9 +99,7 @@ function typeErrors(folder: string, files: readonly string[], tree: string): Map
 }
 
 describe("The programs of a release, with today's package", () => {
-  for (const { version, commit, facts } of testedReleases) {
-    if (!facts.includes('package: exports ./testing')) continue;
-
+  for (const { version, commit } of testedReleases) {
     it(version, async (t) => {
       const folder = await sourceOfRelease(t, commit);
       if (folder === undefined) return;

@@ -28,9 +28,9 @@ describe('A call between phones that began when all peers were of this version',
       if (folder === undefined) return;
       const file = pathToFileURL(join(folder, 'test/support/pipeline-peer.ts'));
       const release = (await import(file.href)) as PeerModule;
-      const recorded = proxiedCall(2).sent.headers('record-route');
-      const ingress = peerNamed('peer-2', 1, release.PipelinePeer);
-      const owner = peerNamed('peer-1', 1, release.PipelinePeer);
+      const recorded = proxiedCall().sent.headers('record-route');
+      const ingress = peerNamed('peer-2', release.PipelinePeer);
+      const owner = peerNamed('peer-1', release.PipelinePeer);
       const bye = { method: 'BYE', toTag: 't', cseq: 2 };
       const back = { ...bye, uri: 'sip:bob@198.51.100.7:5070', fromTag: 't', toTag: 'from1' };
       for (const [request, route, from] of [

@@ -19,14 +19,13 @@ export const quickSet: readonly Sample[] = [
   ...simulations('crossed-queries', 'trunk-routes', 'trunk-account-faults', 'drain-after-pause'),
   { file: 'sim/slow-links', oneIn: 4 },
   { file: 'chaos/single-faults', oneIn: 32 },
-  { file: 'sim/cancels-through-peers', oneIn: 4, level: 5 },
 ];
 
 export const wholeSet: readonly Sample[] = [
   ...quickSet,
   ...simulations('moved-flows', 'registered-flows', 'paused-module'),
   ...simulations('restarted-module', 'ringing-keys', 'ended-calls'),
-  ...simulations('remote-server-dialogs', 'server-to-server', 'pools-older-peer'),
+  ...simulations('remote-server-dialogs', 'server-to-server'),
   ...simulations('overload/crossed-rejections', 'slow-links'),
   { file: 'sim/trunk-accounts', oneIn: 3 },
   { file: 'sim/trunk-registration', oneIn: 3 },
@@ -40,19 +39,7 @@ export const wholeSet: readonly Sample[] = [
   { file: 'sim/failover', oneIn: 2 },
   { file: 'recovery/absent-peers', oneIn: 2 },
   { file: 'recovery/no-harm', oneIn: 6 },
-  ...[1, 3, 4, 5, 6, 7].flatMap((level) =>
-    [
-      'silent-calls',
-      'stray-cancels',
-      'cancels-through-peers',
-      'absent-peers',
-      'flow-detours',
-      'cut-link',
-      'shutdown',
-    ].map((name) => ({ file: `sim/${name}`, oneIn: 4, level })),
-  ),
   { file: 'scenarios/scenarios' },
-  ...[4, 6].map((level) => ({ file: 'scenarios/scenarios', oneIn: 24, level })),
   { file: 'chaos/single-faults', oneIn: 3 },
   { file: 'chaos/chaos' },
 ];

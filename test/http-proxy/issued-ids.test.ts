@@ -71,8 +71,8 @@ describe('the answer of an instance', () => {
 
 describe('a request with the session id of a URL', () => {
   const view = viewWithRoutes({ p1: ['ready', ''], p2: ['ready', ''], p3: ['ready', ''] });
-  const rig = (level = view.level): ReturnType<typeof journeyOf> =>
-    journeyOf({ view: { ...view, level }, routing: { affinityKeys: ['room', 'sid'] } });
+  const rig = (): ReturnType<typeof journeyOf> =>
+    journeyOf({ view, routing: { affinityKeys: ['room', 'sid'] } });
   const firstOf = (decision: HttpDecision): string | undefined => {
     assert.ok(decision.kind === 'route', decision.kind);
     return decision.candidates[0];
@@ -106,9 +106,5 @@ describe('a request with the session id of a URL', () => {
   it('follows its stamps without a question', () => {
     const request = httpRequest('/?sid=abc', stampLine(digestOf('x'), 'p2'));
     assert.equal(firstOf(rig().pipeline.decide(request, httpClient)), 'p2');
-  });
-
-  it('asks nobody while a peer is there that would not understand', () => {
-    assert.equal(rig(1).pipeline.decide(httpRequest('/?sid=abc'), httpClient).kind, 'route');
   });
 });

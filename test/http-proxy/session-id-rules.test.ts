@@ -3,17 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import fc from 'fast-check';
-import { createMessenger } from '../../src/cluster/messages/index.ts';
 import { sessionIdErrors } from '../../src/config/sections/http-session-ids.ts';
 import { HeaderBlock, type HeaderList } from '../../src/http/index.ts';
 import { httpLimits } from '../../src/http/limits.ts';
 import { JsonScanner } from '../../src/http-proxy/issuers/body-scanner.ts';
 import { pathRedactor } from '../../src/http-proxy/issuers/id-rules.ts';
 import { IssuerTable } from '../../src/http-proxy/issuers/issuer-table.ts';
-import { IssuerReplicas } from '../../src/legacy/issuer-replicas.ts';
-import { createRing } from '../../src/ring/index.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
-import { Clock } from '../../src/testing/clock.ts';
 import {
   httpClient,
   httpRequest,
@@ -165,67 +161,5 @@ describe('the table of issuers', () => {
     table.store({ digest: 'idle', instance: 'p1', isUsed: true });
     for (let at = 0; at < 20; at++) table.store({ digest: `${at}`, instance: 'p2', isUsed: false });
     assert.deepEqual([table.issuerOf('idle'), table.issuerOf('0')], ['p1', undefined]);
-  });
-
-  const unused = (): never => assert.fail('the shared tables were used among older peers');
-  const shared = { issued: unused, adopt: unused, records: unused };
-
-  function replicating(level: number): {
-    clock: Clock;
-    sent: string[];
-    replicas: IssuerReplicas;
-    changeView: (change: Partial<typeof view>) => void;
-  } {
-    const [clock, table, sent] = [new Clock(), new IssuerTable(), [] as string[]];
-    let current = { ...view, level };
-    const links = { sendNote: (peer: string) => sent.push(peer), ask: () => assert.fail() };
-    const messenger = createMessenger(
-      () => links,
-      () => current.level,
-    );
-    const record = { digest: digestOf('a'), instance: 'p3', isUsed: false };
-    table.store(record);
-    const replicas = new IssuerReplicas({ table, shared, messenger, view: () => current, clock });
-    replicas.publish(record, false);
-    return { clock, sent, replicas, changeView: (change) => (current = { ...current, ...change }) };
-  }
-
-  it('is copied at once, and again only after a link has come up or the peers have changed', () => {
-    const { clock, sent, replicas, changeView } = replicating(4);
-    assert.deepEqual(sent.toSorted(), ['p2', 'p3']);
-    clock.run(5_000);
-    sent.length = 0;
-    changeView({ unavailable: new Map([['p2', { health: 'avoided', cause: 'reported' }]]) });
-    clock.run(3_600_000);
-    assert.equal(sent.length, 0);
-    replicas.peerUp();
-    clock.run(2_000);
-    assert.deepEqual(sent.splice(0).toSorted(), ['p2', 'p3']);
-    changeView({ peers: createRing(['p1', 'p3', 'p4'].map((name) => ({ name, weight: 1 }))) });
-    clock.run(2_000);
-    assert.deepEqual(sent.toSorted(), ['p3', 'p4']);
-  });
-
-  it('is copied to another peer, even if this peer has many worker processes', () => {
-    const names = ['p1', 'p1.2', 'p1.3', 'p1.4', 'p1.5', 'p1.6', 'p2'];
-    const peers = createRing(names.map((name) => ({ name, weight: 1 })));
-    const sent: string[] = [];
-    const replicas = new IssuerReplicas({
-      table: new IssuerTable(),
-      shared,
-      messenger: { notify: (peer) => void sent.push(peer) },
-      view: () => ({ ...view, level: 4, peers }),
-      clock: new Clock(),
-    });
-    for (let at = 0; at < 20; at++) {
-      replicas.publish({ digest: digestOf(`${at}`), instance: 'remote', isUsed: false }, false);
-    }
-    assert.equal(sent.filter((peer) => peer === 'p2').length, 20);
-  });
-
-  it('is not sent to released peers', () => {
-    const { clock, sent } = replicating(3);
-    clock.run(5_000);
-    assert.deepEqual(sent, []);
   });
 });

@@ -219,34 +219,6 @@ describe('stamps that the client holds', () => {
   });
 });
 
-describe('while a peer of the first release is in the cluster', () => {
-  const mixed = { ...three, level: 1 };
-
-  it('stamps are as it writes them', () => {
-    const rig = journeyOf({ view: mixed });
-    const decision = rig.pipeline.decide(httpRequest('/'), httpClient);
-    assert.ok(decision.kind === 'route');
-    const cookie = `s=${secret}; Domain=example; SameSite=None; Secure; Max-Age=60`;
-    const set = rig.pipeline
-      .responseCookies(decision, 'p1', httpResponse(cookie))
-      .all('set-cookie');
-    assert.match(
-      set.join('\n'),
-      /^BEKEY=[\w-]{22}\.a\.[\w-]{22}; Path=\/; HttpOnly; SameSite=Lax\nBEROUTE=p1\.a\.[\w-]{22}; Path=\/; HttpOnly; SameSite=Lax$/,
-    );
-  });
-
-  it('the stamp goes before the key of a request', () => {
-    const rig = journeyOf({ view: mixed, routing: { affinityKeys: ['room'] } });
-    const line = stampLine(digestOf('a'), 'p1');
-    for (const room of ['a', 'b', 'c', 'd', 'e']) {
-      const decision = rig.pipeline.decide(httpRequest(`/?room=${room}`, line), httpClient);
-      assert.ok(decision.kind === 'route');
-      assert.equal(decision.candidates[0], 'p1');
-    }
-  });
-});
-
 describe('a request with the key of something else than the session', () => {
   const converged = { contextRoots: [{ path: '/', kind: 'converged' }] } as const;
   const ownerOf = (key: string): string => three.ring.owner(digestOf(key))!;

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { admissionQueueLimits } from '../../src/overload/limits.ts';
 import { fullWindows } from '../support/full-windows.ts';
 import { arrivalOf, clusterView } from '../support/pipeline-parts.ts';
@@ -9,8 +8,8 @@ import { PipelinePeer } from '../support/pipeline-peer.ts';
 const connection = arrivalOf({ transport: 'TCP', flow: 't1-7' });
 
 /** Returns a peer whose only instance stays full, and a function that runs its timers at a later time. */
-function peerInBurst(level: number = featureLevels.admissionQueue) {
-  const view = { ...clusterView('a', { a: 'ready' }), level };
+function peerInBurst() {
+  const view = clusterView('a', { a: 'ready' });
   const timers = new Set<() => void>();
   const schedule = (_: number, fire: () => void) => {
     timers.add(fire);
@@ -67,11 +66,5 @@ describe('a call that waits for room', () => {
     assert.ok(!statuses().includes(487));
     peer.hear({ method: 'CANCEL' }, connection);
     assert.deepEqual(statuses().slice(-2), [200, 487]);
-  });
-
-  it('gets 503 at once while the cluster has older peers', () => {
-    const { peer, statuses } = peerInBurst(featureLevels.admissionQueue - 1);
-    peer.hear({});
-    assert.deepEqual(statuses(), [503]);
   });
 });

@@ -4,18 +4,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import type { Logger } from 'pino';
-import { keySchemeAt } from '../../src/affinity/key-selector.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { clusterLimits } from '../../src/cluster/state/limits.ts';
 import type { Config } from '../../src/config/index.ts';
 import { PrefixMap } from '../../src/dcr/prefix-map.ts';
 import { PeerRules } from '../../src/peer/rules.ts';
-import { digestOf, KeyDeriver } from '../../src/routing/routing-key.ts';
 import { section, sip } from '../dcr/request.ts';
 
 const rule = (header: string): string =>
   section('sip', `<header name="${header}" return="request.${header}"><exist/></header>`);
-const when = '<header name="Room" return="request.Room"><exist/></header>';
 const message = sip('INVITE sip:a@b SIP/2.0\nRoom: red\nTeam: blue\nCall-ID: 1');
 
 interface Given {
@@ -27,7 +24,7 @@ interface Given {
 }
 
 /** A peer whose configuration names a file of these rules. */
-function given(t: TestContext, text: string | undefined, level = { now: 2 }): Given {
+function given(t: TestContext, text: string | undefined): Given {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-rules-'));
   t.after(() => {
     rmSync(folder, { recursive: true });
@@ -45,7 +42,6 @@ function given(t: TestContext, text: string | undefined, level = { now: 2 }): Gi
     } as unknown as Config,
     log: { info: tell, warn: tell, error: tell } as unknown as Logger,
     counters,
-    level: () => level.now,
     onReplaced: () => {
       replaced.times++;
     },
@@ -195,63 +191,6 @@ describe('the rules that a peer runs', () => {
     assert.match(side.check('<x/>', 'my.xml').join(), /^my\.xml:1:\d+: error: /);
     assert.equal(replaced.times, 0);
   });
-
-  it('are read as all living peers do, where a file declares another encoding than it has', async (t) => {
-    const keyBy = async (declared: string, level: number): Promise<unknown> => {
-      const rules = section('sip', '<request-uri><match prefix="é-">a</match></request-uri>');
-      const text = `<?xml version="1.0" encoding="${declared}"?>${rules}`;
-      const { side } = given(t, text, { now: level });
-      await side.start();
-      const compiled = side.keys.rules!.inScheme!(keySchemeAt(level, false));
-      return new KeyDeriver(compiled).sip(message, 'c');
-    };
-    const right = await keyBy('UTF-8', 1);
-    assert.deepEqual(await keyBy('ISO-8859-1', 2), right);
-    const released = { kind: 'key', digest: digestOf('Ã©-a'), reason: 'rule' };
-    assert.deepEqual(await keyBy('ISO-8859-1', 1), released);
-  });
-
-  it('are given to no cluster with a peer that cannot read them', (t) => {
-    const level = { now: 1 };
-    const { side } = given(t, undefined, level);
-    const newer = section('sip', `\n<lower>${when}</lower>`);
-    const refused =
-      'my.xml:2:1: error: <lower> is not supported by every peer; upgrade the older peers first';
-    assert.deepEqual(side.check(newer, 'my.xml'), [refused]);
-    assert.deepEqual(side.check(rule('Room'), 'my.xml'), []);
-    level.now = 2;
-    assert.deepEqual(side.check(newer, 'my.xml'), []);
-  });
-});
-
-describe('rules that select pools', () => {
-  it('are rejected by "rules set" and by a reload until the older peers have left', async (t) => {
-    const pools = rule('Room').replaceAll('sip-rules', 'sip-pools');
-    const level = { now: 3 };
-    const { side, file } = given(t, rule('Room'), level);
-    await side.start();
-    writeFileSync(file, pools);
-    const error = /<sip-pools> is not supported by every peer; upgrade the older peers first/;
-    assert.match(side.check(pools, 'new.xml').join(), error);
-    await assert.rejects(side.load(file), error);
-    level.now = 4;
-    assert.deepEqual(side.check(pools, 'new.xml'), []);
-    (await side.load(file))();
-    assert.equal(side.keys.sipPool(message), 'red');
-  });
-});
-
-describe('rules that read the body', () => {
-  it('are rejected by "rules set" and by a reload until the older peers have left', async (t) => {
-    const text = section('sip', '<body><match>a</match></body>');
-    const level = { now: 4 };
-    const { side, file } = given(t, text, level);
-    const error = /<body> is not supported by every peer/;
-    assert.match(side.check(text, 'new.xml').join(), error);
-    await assert.rejects(side.load(file), error);
-    level.now = 5;
-    assert.equal((await side.load(file))(), true);
-  });
 });
 
 describe('the prefix table of a peer', () => {
@@ -262,12 +201,9 @@ describe('the prefix table of a peer', () => {
     return { rules, pools } as unknown as Config;
   };
 
-  it('is replaced by a valid table only, once no older peer is left', async (t) => {
-    const level = { now: 4 };
-    const peer = given(t, undefined, level);
+  it('is replaced by a valid table only', async (t) => {
+    const peer = given(t, undefined);
     const { side, replaced } = peer;
-    await assert.rejects(side.loadPrefixes(saved(peer, '44,a')), /upgrade the older peers/);
-    level.now = 5;
     assert.equal((await side.loadPrefixes(saved(peer, '44,a')))(), true);
     assert.equal((await side.loadPrefixes(saved(peer, '44,a')))(), false);
     await assert.rejects(side.loadPrefixes(saved(peer, '44,b\n49,c')), /csv:2:2: error: unknown/);
@@ -282,7 +218,7 @@ describe('the prefix table of a peer', () => {
   it('stays with cluster-wide rules, and makes the peer with another table the odd one', async (t) => {
     const sides = [];
     for (const pool of ['a', 'b', 'b']) {
-      const peer = given(t, undefined, { now: 5 });
+      const peer = given(t, undefined);
       (await peer.side.loadPrefixes(saved(peer, `44,${pool}`)))();
       peer.side.activate(rule('Room'));
       assert.equal(peer.side.keys.sipPool(call), pool);
@@ -296,7 +232,7 @@ describe('the prefix table of a peer', () => {
   });
 
   it('is read in steps between which the event loop runs', async (t) => {
-    const peer = given(t, undefined, { now: 5 });
+    const peer = given(t, undefined);
     const rows = Array.from({ length: 3_000 }, (_, at) => `+44${at},a`);
     let turns = 0;
     const set = t.mock.method(PrefixMap.prototype, 'add');

@@ -4,12 +4,10 @@ import { Ladder } from '../../src/admin/ladder.ts';
 import { composeOverview } from '../../src/status/compose.ts';
 import { Reports } from '../../src/status/reports.ts';
 import { Counters } from '../../src/base/counters.ts';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { callNamed } from '../../src/diagnostics/trace/index.ts';
 import { defineTimedTables } from '../../src/recovery/duration/timed-calls.ts';
 import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { publicAddress } from '../../src/testing/configs.ts';
-import { announceLevel } from '../sim/announce-level.ts';
 import { StatelessProxy } from '../sim/site/stateless-proxy.ts';
 import type { Call, Dialog } from '../sim/site/strict-agent.ts';
 import { platformLogin } from '../sim/site/trunk-login.ts';
@@ -273,13 +271,6 @@ describe('callDurationMs', () => {
       if (callDurationMs === undefined) rig.expectAt(2 * limitMs, dialogs, 'established');
       else rig.expectEnd(dialogs, Math.max(limitMs, callDurationMs));
     });
-
-  it('has no effect beside an older peer', () => {
-    const rig = new TimedSite();
-    announceLevel(rig.cluster, 'p3', featureLevels.callDuration - 1);
-    rig.expectAt(2 * limitMs, rig.callIn(), 'established');
-    assert.deepEqual(rig.entries(), []);
-  });
 
   it('shows in the trace and the overview, and not as a problem', () => {
     const rig = new TimedSite({ keys: { trace: true }, countsRequests: true });

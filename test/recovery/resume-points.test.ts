@@ -4,7 +4,6 @@ import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { readResumePoint } from '../../src/recovery/resume-points.ts';
 import { testimonyRequest } from '../../src/recovery/witness.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
-import { announceLevel } from '../sim/announce-level.ts';
 import { account, AccountCarrier } from '../sim/site/account-carrier.ts';
 import { publicAddressOf } from '../sim/site/peer-sockets.ts';
 import type { Dialog } from '../sim/site/strict-agent.ts';
@@ -311,15 +310,4 @@ it('An offer goes on while busy peers are slow to reply, because its end would h
   mock.restore();
   rig.untilAudio([call], 10_000);
   assert.equal(rig.offersOf(call).length, 1);
-});
-
-it('a point is not used if an older peer may have missed a later one', () => {
-  const rig = new RecoverySite();
-  announceLevel(rig.site.cluster, 'p1', 6);
-  const call = rig.conference(1)[0]!;
-  assert.equal(setPoint(rig, rig.legOf(call).dialog, 'room/room1/open'), 200);
-  announceLevel(rig.site.cluster, 'p1', 7);
-  rig.crash(rig.legOf(call).name);
-  rig.run(10_000);
-  assert.deepEqual([rig.offersOf(call), rig.dialogOf(call).endedBy], [[], 'remote-bye']);
 });

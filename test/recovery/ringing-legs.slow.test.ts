@@ -1,12 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
 import type { CreateApplication } from '../../src/module/interface.ts';
 import { recoveryLimits } from '../../src/recovery/limits.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
-import { announceLevel } from '../sim/announce-level.ts';
 import { account, AccountCarrier } from '../sim/site/account-carrier.ts';
 import { Site } from '../sim/site/site.ts';
 import type { Behaviour } from '../sim/site/strict-agent.ts';
@@ -18,7 +16,6 @@ interface Setup {
   /** A trunk's call rings at its second gateway. The peer answers the challenge of a trunk, and the module that of a `pbx`. */
   readonly callee?: 'phone' | 'trunk' | 'pbx';
   readonly behaviour?: Behaviour;
-  readonly level?: number;
   readonly peers?: number;
   readonly workers?: number;
   readonly callerName?: string;
@@ -29,7 +26,6 @@ async function ringing({
   transport = 'UDP',
   callee = 'phone',
   behaviour = {},
-  level,
   peers = 3,
   workers = 1,
   callerName = 'ann',
@@ -87,7 +83,6 @@ async function ringing({
         ? { rejection: 503 }
         : behaviour;
   }
-  if (level !== undefined) announceLevel(cluster, 'p1', level);
   await time.run(100);
   const call = caller.call('sip:100@example.com');
   await time.run(1_000);
@@ -241,13 +236,6 @@ describe('The ringing legs of a module', () => {
     deaths.crash(rig);
     await rig.time.run(20_000);
     assert.deepEqual([rig.call.status, rig.leg.endedBy], [500, 'remote-bye']);
-  });
-
-  it('are not saved while the cluster has an older peer', async () => {
-    const rig = await ringing({ level: featureLevels.ringingLegs - 1 });
-    deaths.crash(rig);
-    await rig.time.run(8_000);
-    assert.equal(rig.endings(), 0);
   });
 
   for (const [reason, limits] of [

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 
 export interface Release {
   readonly version: string;
-  /** Tests identify a release by its commit, because 0.2.0 reports its version as 0.1.0. */
   readonly commit: string;
   /** The highest cluster protocol level that the release supports. */
   readonly level: number;

@@ -1,22 +1,18 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { it } from 'node:test';
-import { contradictions, corrections } from './contradictions.ts';
+import { corrections } from './contradictions.ts';
 import { breaks } from './facts.ts';
 import { recordedReleases } from './recorded.ts';
 import { surfaceOf } from './surface/surface.ts';
-
-const newest = recordedReleases.at(-1)!;
 
 it('the public surface', async (t) => {
   const { facts: today } = await surfaceOf(t, join(import.meta.dirname, '../..'));
   const needed = new Set<RegExp>();
 
   for (const { version, facts } of recordedReleases) {
-    const contradicted = new Set(breaks(facts, newest.facts));
     const unexcused = breaks(facts, today).filter((line) => {
-      const excuses = contradicted.has(line) ? contradictions : corrections;
-      const [pattern] = excuses.find(([one]) => one.test(line)) ?? [];
+      const [pattern] = corrections.find(([one]) => one.test(line)) ?? [];
       if (pattern === undefined) return true;
       needed.add(pattern);
       return false;
@@ -28,9 +24,7 @@ it('the public surface', async (t) => {
   }
 
   await t.test('needs every entry of contradictions.ts', () => {
-    const unneeded = [...contradictions, ...corrections].filter(
-      ([pattern]) => !needed.has(pattern),
-    );
+    const unneeded = corrections.filter(([pattern]) => !needed.has(pattern));
     assert.deepEqual(unneeded, []);
   });
 });

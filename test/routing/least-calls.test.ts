@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { callCountLimits } from '../../src/calls/limits.ts';
 import { CallCounts } from '../../src/calls/call-counts.ts';
 import { digestOf } from '../../src/routing/routing-key.ts';
 import { locateBalanced } from '../../src/routing/locate.ts';
@@ -53,34 +52,6 @@ describe('least-calls', () => {
     assert.ok(spreadOf(given.sizes) <= 16, `sizes ${given.sizes.join()}`);
   });
 
-  it('heals when numbers were lost', () => {
-    const given = new CallCountPeers(names, (name) => clusterView(name, four));
-    given.tick();
-    given.deaf.add('b');
-    load(given, 3, 20);
-    for (let second = 0; second < 3; second++) given.tick();
-    given.deaf.clear();
-    assert.notEqual(given.countExchange.get('b')!.counts.callsOf('a'), given.sizes[0]);
-    for (let ms = 0; ms < callCountLimits.repeatMs; ms += callCountLimits.reportIntervalMs)
-      given.tick();
-    const heard = names.map((name) => given.countExchange.get('b')!.counts.callsOf(name));
-    assert.deepEqual(heard, given.sizes);
-  });
-
-  it('tells a number only when it has changed, until it is time to repeat it', () => {
-    const given = new CallCountPeers(names, (name) => clusterView(name, four));
-    given.tick();
-    assert.equal(given.notes, 12);
-    given.tick();
-    assert.equal(given.notes, 12);
-    given.peers.get('a')!.route({ callId: 'x' });
-    given.tick();
-    assert.equal(given.notes, 15);
-    given.countExchange.get('a')!.peerUp();
-    given.tick();
-    assert.equal(given.notes, 18);
-  });
-
   it('is for calls without a rule’s key only', () => {
     const given = new CallCountPeers(names, (name) => clusterView(name, four));
     const peer = given.peers.get('a')!;
@@ -103,15 +74,6 @@ describe('least-calls', () => {
       for (const peer of given.peers.values()) assert.equal(peer.route({ callId }), instance);
       assert.equal(given.peers.get('d')!.route({ callId, method: 'CANCEL' }), instance);
     }
-  });
-
-  it('lets instances take turns while a peer of the first release tells no numbers', () => {
-    const given = new CallCountPeers(names, (name) => clusterView(name, four, { level: 1 }));
-    const peer = given.peers.get('a')!;
-    const chosen = new Set(names.map((callId) => peer.route({ callId })));
-    assert.deepEqual([chosen.size, peer.last.envelope.reason], [4, 'round-robin']);
-    given.tick();
-    assert.equal(given.notes, 0);
   });
 });
 
@@ -159,7 +121,7 @@ describe('The instance with the fewest calls', () => {
   for (const [what, calls, view, expected] of cases)
     it(what, () => {
       const counts = new CallCounts();
-      for (const [name, number] of Object.entries(calls)) counts.record('t', name, number, 0);
+      for (const [name, number] of Object.entries(calls)) counts.replace(name, number, 0);
       const key = { kind: 'key', digest: digestOf('x'), reason: 'fallback' } as const;
       assert.equal(
         locateBalanced(new LeastCalls(counts), 'least-calls', key, clusterView('a', four, view))
@@ -171,7 +133,7 @@ describe('The instance with the fewest calls', () => {
   it('is the first on the ring, of equals', () => {
     const view = clusterView('a', four);
     const counts = new CallCounts();
-    for (const name of names) counts.record('t', name, name === 'a' ? 1 : 0, 0);
+    for (const name of names) counts.replace(name, name === 'a' ? 1 : 0, 0);
     for (let call = 0; call < 20; call++) {
       const digest = digestOf(`call-${call}`);
       const [first] = view.ring.successors(digest, 4).filter((name) => name !== 'a');

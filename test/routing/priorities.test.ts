@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ownLevel } from '../../src/cluster/features.ts';
 import { Candidates } from '../../src/routing/candidates.ts';
 import { locateFailover, locateNew, locateStamped } from '../../src/routing/locate.ts';
 import { announcedMember, announcementTags, ownLevel } from '../../src/cluster/view/index.ts';
@@ -10,10 +11,10 @@ import { roundRobinAt } from '../support/pipeline-parts.ts';
 type Traits = Partial<Pick<Announcement, 'health' | 'priority' | 'group' | 'heir' | 'weight'>>;
 
 /** A view as gossip brings it. Names that begin with `dead` are members that are gone. */
-function given(traits: Readonly<Record<string, Traits>>, level = ownLevel): ClusterView {
+function given(traits: Readonly<Record<string, Traits>>): ClusterView {
   const members = Object.entries(traits).map(([name, own]) => {
     const announcement: Announcement = {
-      ...{ level, epoch: 1, status: 'ready', weight: 1, link: '127.0.0.1:1' },
+      ...{ level: ownLevel, epoch: 1, status: 'ready', weight: 1, link: '127.0.0.1:1' },
       ...{ sipInternal: '127.0.0.1:2', sipTransport: 'UDP', applications: [] },
       ...own,
     };
@@ -66,10 +67,6 @@ describe('what is new', () => {
       assert.deepEqual(newcomersOf(given(traits)), expected);
     });
   }
-
-  it('knows no priorities while a peer of the first release is there', () => {
-    assert.deepEqual(newcomersOf(given({ a: {}, b: { priority: 2 } }, 1)), ['a', 'b']);
-  });
 });
 
 describe('the sessions of an instance', () => {

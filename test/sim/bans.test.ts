@@ -3,7 +3,6 @@ import { describe, test } from 'node:test';
 import { hashedShardOf } from '../../src/cluster/tables/index.ts';
 import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
-import { announceLevel } from './announce-level.ts';
 import { logIn, PasswordCheck, type Login } from './site/passwords.ts';
 import { clientTransports, publicAddressOf, type ClientTransport } from './site/peer-sockets.ts';
 import { Site, type SiteOptions } from './site/site.ts';
@@ -245,14 +244,6 @@ describe('a guesser', () => {
     }
   });
 
-  test('is banned beside a peer of 0.4.0', () => {
-    const rig = new GuardedSite({ publicSpread: 'floating' });
-    announceLevel(rig.site.cluster, 'p1', 5);
-    rig.run(5_000);
-    rig.repeat(rig.phone(stranger), 30, 200, spray);
-    rig.assertBans([`automatic ${stranger} *`]);
-  });
-
   test('is only reported without sip.protection.ban, and banned once a reload adds it', () => {
     let config: ConfigKeys = {};
     const rig = new GuardedSite({ config: () => config });
@@ -330,21 +321,6 @@ describe('an office', () => {
     rig.assertBans([`automatic ${office} u0`]);
     rig.assertWorking(pbx, { method: 'INVITE' });
   });
-
-  for (const transport of ['UDP', 'TLS'] as const) {
-    test(`keeps a spared phone on ${transport} when the last peer of 0.4.0 has been upgraded`, () => {
-      const rig = new GuardedSite({ publicSpread: 'floating' });
-      announceLevel(rig.site.cluster, 'p4', 5);
-      rig.run(5_000);
-      const phones = [rig.phone(office, transport)];
-      rig.assertWorking(phones);
-      rig.repeat(rig.phone(office), 30, 200, () => ({ user: 'u0', password: 'old' }));
-      rig.assertBans([`automatic ${office} u0`]);
-      announceLevel(rig.site.cluster, 'p4', 6);
-      rig.run(8_000);
-      rig.assertWorking(phones, { method: 'INVITE' });
-    });
-  }
 
   test('is not banned as a whole for an insider that tries many accounts', () => {
     const rig = new GuardedSite();
@@ -495,20 +471,17 @@ describe('datagrams whose sender reads no response', () => {
     retries: false,
   });
 
-  for (const level of [5, 6]) {
-    test(`ban nobody at level ${level}, even with the nonce that the server gives to everybody`, () => {
-      const rig = new GuardedSite();
-      announceLevel(rig.site.cluster, 'p1', level);
-      rig.run(5_000);
-      rig.status(rig.phone(stranger), { user: 'bruno', retries: false });
-      for (const [nonce, victim] of Object.entries({ n1: office, invented: '203.0.113.11' }))
-        for (const login of [guess, spray])
-          rig.repeat(rig.phone(victim), 30, 100, blind(nonce, login));
-      rig.run(5_000);
-      assert.equal(rig.count('sip_auth_failures', 'challenged'), 120);
-      rig.assertBans([]);
-    });
-  }
+  test('ban nobody, even with the nonce that the server gives to everybody', () => {
+    const rig = new GuardedSite();
+    rig.run(5_000);
+    rig.status(rig.phone(stranger), { user: 'bruno', retries: false });
+    for (const [nonce, victim] of Object.entries({ n1: office, invented: '203.0.113.11' }))
+      for (const login of [guess, spray])
+        rig.repeat(rig.phone(victim), 30, 100, blind(nonce, login));
+    rig.run(5_000);
+    assert.equal(rig.count('sip_auth_failures', 'challenged'), 120);
+    rig.assertBans([]);
+  });
 });
 
 describe('a carrier without a trunk', () => {

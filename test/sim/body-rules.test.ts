@@ -56,19 +56,6 @@ describe('routing by the body', () => {
     assert.deepEqual(site.reached(invite.callId), []);
   });
 
-  it('shows a plug-in no body while an older peer runs it too', () => {
-    const bodies: unknown[] = [];
-    const rules = plugin(({ body }) => (bodies.push(body), null));
-    const site = new Tenants('remote', { rules }, {}, recorders);
-    const { world, membership } = site.simulation.peer('p1').core;
-    const setTags = world.gossip!.setTags.bind(world.gossip);
-    world.gossip!.setTags = (tags) => setTags({ ...tags, ver: '4' });
-    membership.announce();
-    site.simulation.settle();
-    record(site, 'a');
-    assert.deepEqual([...new Set(bodies)], [undefined]);
-  });
-
   it('keeps the body out of the log when a plug-in fails', () => {
     const log: string[] = [];
     const rules = plugin(({ body = '' }) => JSON.parse(body) as string, log);

@@ -1,16 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { dialogLimits, probeLimits } from '../../src/calls/limits.ts';
-import { featureLevels, ownLevel } from '../../src/cluster/features.ts';
 import { probeUri } from '../../src/sip/index.ts';
 import { rulesOf, section } from '../dcr/request.ts';
-import { announceLevel } from './announce-level.ts';
 import { CallSite, vanish, type Ends } from './call-site.ts';
 import { StatelessProxy } from './site/stateless-proxy.ts';
 import type { StrictAgent } from './site/strict-agent.ts';
 import type { TextMessage } from './site/text-message.ts';
-
-const olderLevel = featureLevels.callLeases - 1;
 
 const byDefault = { config: { health: {} } };
 
@@ -155,16 +151,12 @@ describe('a call whose BYE was lost', () => {
     }
   });
 
-  it('stays counted by default, and among older peers', () => {
-    const off = new CallSite(byDefault);
-    const mixed = new CallSite();
-    announceLevel(mixed.site.cluster, 'p3', olderLevel);
-    for (const site of [off, mixed]) {
-      vanish(site.place(2));
-      site.drain('s1');
-      site.run(60_000);
-      assert.deepEqual([site.counted, site.probes.length], [2, 0]);
-    }
+  it('stays counted by default', () => {
+    const site = new CallSite(byDefault);
+    vanish(site.place(2));
+    site.drain('s1');
+    site.run(60_000);
+    assert.deepEqual([site.counted, site.probes.length], [2, 0]);
   });
 });
 
@@ -254,35 +246,6 @@ describe('the requests in a dialog', () => {
       assert.equal(site.counted, left);
     }
     assert.equal(site.counter('calls_corrected', 'session-expired'), 1);
-  });
-
-  it('are not recorded among older peers, so a timer starts again when those have left', () => {
-    const site = withTimers();
-    const { caller } = site.place(1)[0]!;
-    for (const level of [ownLevel, olderLevel, olderLevel, olderLevel, ownLevel]) {
-      announceLevel(site.site.cluster, 'p3', level);
-      site.run(40_000);
-      caller.send('UPDATE', [timer], () => undefined);
-      site.run(1_000);
-    }
-    assert.equal(site.counted, 1);
-  });
-
-  it('may have passed an older peer before it was upgraded, so its timers start again', () => {
-    const site = withTimers();
-    const { caller } = site.place(1)[0]!;
-    const owner = site.site.cluster.running.find(({ core }) => core.tables.owns('s1'))!.name;
-    for (const level of [ownLevel, olderLevel, olderLevel, olderLevel]) {
-      announceLevel(site.site.cluster, owner, level);
-      site.run(40_000);
-      caller.send('UPDATE', [timer], () => undefined);
-      site.run(1_000);
-    }
-    site.site.killPeer(owner, 'process');
-    site.run(3_000);
-    site.site.start(owner);
-    site.run(25_000);
-    assert.equal(site.counted, 1);
   });
 
   it('may have passed the other side of a partition, so no timer expires there', () => {

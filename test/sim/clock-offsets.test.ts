@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { peerLimits } from '../../src/core/limits.ts';
 import { originMs } from '../../src/testing/clock.ts';
-import { announceLevel } from './announce-level.ts';
 import { Simulation } from './simulation.ts';
 
 function start(): Simulation {
@@ -45,11 +43,5 @@ describe('the warning of a different clock', () => {
     assert.deepEqual(warnedOf(simulation, { p3: 5_000 }), ['p3']);
     simulation.leave('p3');
     assert.deepEqual(warnedOf(simulation, {}), []);
-  });
-
-  it('works beside an older peer, which gets no query', () => {
-    const simulation = start();
-    announceLevel(simulation, 'p3', featureLevels.sharedTables);
-    assert.deepEqual(warnedOf(simulation, { p2: 5_000, p3: 5_000 }), ['p2']);
   });
 });

@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { pipelineLimits } from '../../src/sip-proxy/limits.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
-import { announceLevel } from './announce-level.ts';
 import { account } from './site/account-carrier.ts';
 import { Site } from './site/site.ts';
 import type { StrictAgent } from './site/strict-agent.ts';
@@ -112,16 +110,6 @@ describe("a server's request for a closed connection", () => {
     site.wire.disconnect(gateways[0]!);
     assert.equal(rig.send(callee, 'BYE')?.status, 200);
     assert.equal(site.cluster.peer('p1').core.world.counters.get('sip_outgoing', 'redialled'), 1);
-  });
-
-  it('is not returned while the cluster has an older peer', () => {
-    const rig = new Rig('p2');
-    const { cluster } = rig.site;
-    announceLevel(cluster, 'p1', featureLevels.returnedFlows - 1);
-    rig.call();
-    rig.disconnect();
-    assert.deepEqual(rig.send('BYE'), [200]);
-    assert.equal(cluster.peer('p2').core.world.counters.get('sip_outgoing', 'redialled'), 1);
   });
 
   it('still takes a new connection if newer requests have displaced its original', (t) => {

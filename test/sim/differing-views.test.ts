@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
+import { ownLevel } from '../../src/cluster/features.ts';
 import { ringChangeLimits } from '../../src/ring/limits.ts';
 import type { Member } from '../../src/gossip/index.ts';
 import { announcementTags, type InstanceStatus } from '../../src/cluster/view/index.ts';
@@ -78,7 +79,7 @@ function believe(simulation: Simulation, told: Beliefs): void {
       const internal = simulation.peers.get(name)?.internal.own ?? '10.0.1.99:5070';
       const application = internal.replace(':5070', ':5080');
       const tags = announcementTags({
-        level: 1,
+        level: ownLevel,
         epoch: 1,
         status,
         weight,

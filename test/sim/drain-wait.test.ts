@@ -4,10 +4,8 @@ import { callsSource } from '../../src/status/checks/call-counts.ts';
 import { overviewSource } from '../../src/status/cluster-overview.ts';
 import { overview as shape, type Overview } from '../../src/status/shape.ts';
 import { waitForDrain } from '../../src/cli/status/drain-wait.ts';
-import { ownLevel } from '../../src/cluster/features.ts';
 import { overviewLimits } from '../../src/status/limits.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
-import { announceLevel } from './announce-level.ts';
 import { RegistrarSite } from './registrar-site.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 
@@ -157,14 +155,6 @@ describe('instance drain --wait', () => {
       /error: cannot wait.*stopped at the same time.*Check on the server.*\nexit 1$/u,
     );
     assert.doesNotMatch(text, /timed out/u);
-  });
-
-  it('fails at once if calls began uncounted among older peers', async () => {
-    const simulation = startRemote();
-    announceLevel(simulation, 'p5', 4);
-    placeCalls(simulation, 3);
-    announceLevel(simulation, 'p5', ownLevel);
-    assert.match(await drain(simulation, 's1'), /error: cannot wait.*older release.*\nexit 1$/u);
   });
 
   it('reports registrations without waiting for them', async () => {

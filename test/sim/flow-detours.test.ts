@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { announceLevel } from './announce-level.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Behaviour, Call } from './site/strict-agent.ts';
 import { TrunkSite } from './site/trunk-site.ts';
@@ -95,16 +94,6 @@ for (const options of [
 }
 
 describe('a call to a phone that is out of reach', () => {
-  it('gets 480 while an older peer rules the detour out', () => {
-    const { cluster, run, call, cut } = start();
-    announceLevel(cluster, 'p3', 6);
-    cut();
-    run(15_000);
-    const placed = call();
-    run(100);
-    assert.equal(placed.status, 480);
-  });
-
   it('gets 430 once gossip has declared the host with its connection dead', () => {
     const { site, run, call } = start({ remoteServers: 0 });
     site.killPeer('p2', 'host');

@@ -4,7 +4,6 @@ import { HeaderBlock } from '../../src/http/index.ts';
 import { linkWaitLimits } from '../../src/http-proxy/limits.ts';
 import { explainHttp } from '../../src/diagnostics/explain/explain-http.ts';
 import { linkSilenceMs } from '../../src/testing/links.ts';
-import { announceLevel } from './announce-level.ts';
 import { ModuleSite } from './module-site.ts';
 import { WebSite, type Fetch } from './web-site.ts';
 
@@ -147,18 +146,6 @@ describe('HTTP while the link between two live peers is down', () => {
     assert.equal(site.count('p2', 'http_resets', 'refused'), 1 + linkWaitLimits.resendsMax);
     full.mock.restore();
     assertKept(site.fetch('p2', '/page', cookies));
-  });
-
-  it('does not move a session whose refusal may come from an older third peer', () => {
-    const { site, cluster, cookies } = withSession();
-    announceLevel(cluster, 'p3', 7);
-    cluster.cut('p1', 'p2');
-    site.stop('p1');
-    const before = site.deliveries.length;
-    const page = site.fetch('p2', '/page', cookies);
-    site.run(100);
-    assert.deepEqual([page.status, page.cookies], [502, '']);
-    assert.equal(site.deliveries.length - before, 1 + linkWaitLimits.resendsMax);
   });
 });
 

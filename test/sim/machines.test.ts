@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
 import type { InstancesDnsConfig } from '../../src/config/index.ts';
 import { sharedDigests } from '../../src/config/shared-settings.ts';
 import { FoundServers, serversAt } from '../../src/io/discovery/found-servers.ts';
-import { announceLevel } from './announce-level.ts';
 import { WebSite } from './web-site.ts';
 
 const byMachine = { default: { hashBy: 'machine' }, ws: { hashBy: 'machine' } };
@@ -80,14 +78,10 @@ describe('pools with hashBy: machine', () => {
     assertTogether(site);
   });
 
-  it('change no other pool, and nothing while an older peer runs', () => {
+  it('change no other pool', () => {
     const list = lists['IPv4 address'];
     const byName = instancesOf(siteOf(list, {}));
     assert.deepEqual(instancesOf(siteOf(list, { ws: byMachine.ws })), byName);
-    const site = siteOf(list);
-    announceLevel(site.cluster, 'p3', featureLevels.machineRings - 1);
-    site.run(5_000);
-    assert.deepEqual(instancesOf(site), byName);
   });
 });
 
@@ -145,13 +139,6 @@ describe('servers with nameBy: target', () => {
     discover(site, 1);
     discover(site, 2, 'ws');
     assertTogether(site);
-  });
-
-  it('are named by address while an older peer runs', () => {
-    const site = siteOf([]);
-    announceLevel(site.cluster, 'p3', featureLevels.targetNames - 1);
-    discover(site, 1);
-    assert.equal(site.cluster.peer('p1').view.ring.members[0]!.name, '10.1.1.1_80');
   });
 
   it('get valid and distinct names from long and unusual targets', () => {

@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ownLevel } from '../../src/cluster/features.ts';
 import { mediaLimits } from '../../src/media/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
-import { announceLevel } from './announce-level.ts';
 import { MediaSite } from './site/media-site.ts';
 import { engineKeys, type SimulatedEngine } from './site/simulated-engine.ts';
 
@@ -250,10 +248,6 @@ describe('running calls keep their path, and new calls follow', () => {
         'direct',
         (media, isOn) => media.reload(isOn ? { media: undefined } : {}),
       ],
-      'the arrival of an older peer': [
-        'direct',
-        ({ site }, isOn) => announceLevel(site.cluster, 'p3', isOn ? 4 : ownLevel),
-      ],
     };
   for (const [name, [path, change]] of Object.entries(changes)) {
     it(`${name}, and its reversal`, () => {
@@ -262,10 +256,7 @@ describe('running calls keep their path, and new calls follow', () => {
       change(media, true);
       media.run(1_000);
       const during = media.calls();
-      assert.equal(
-        media.count('media_unrelayed', 'older-peer'),
-        name.includes('older') ? during.length : 0,
-      );
+
       media.reInvite(before);
       assert.deepEqual([media.pathsOf(before), media.pathsOf(during)], [both, path]);
       for (const call of before) media.dialogsOf(call)[0].hangUp();
@@ -278,20 +269,6 @@ describe('running calls keep their path, and new calls follow', () => {
       media.finish([...during, ...after]);
     });
   }
-
-  it('a move that an older peer has not shared', () => {
-    const media = new MediaSite();
-    announceLevel(media.site.cluster, 'p3', 5);
-    media.run(1_000);
-    const calls = media.calls();
-    media.engines[0].crash();
-    media.reInvite(calls, 3_000);
-    media.engines[0].start();
-    media.run(2_000);
-    media.reInvite(calls);
-    assert.equal(media.pathsOf(calls), 'rtp-2');
-    media.finish(calls);
-  });
 
   it('the addition of the section at one peer after the other', () => {
     const media = new MediaSite({ media: undefined });

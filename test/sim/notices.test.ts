@@ -2,8 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { GossipWatch } from '../../src/status/checks/gossip.ts';
 import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { composeOverview } from '../../src/status/compose.ts';
-import { Reports } from '../../src/status/reports.ts';
 import { overview as shape } from '../../src/status/shape.ts';
 import type { AnnouncedMember } from '../../src/cluster/view/index.ts';
 import { overviewLimits } from '../../src/status/limits.ts';
@@ -79,28 +77,6 @@ describe('the notices of peers', () => {
       );
     hosts.notices = {};
     assert.equal(await hosts.problemsAt('p1'), '');
-  });
-
-  it('are exchanged as sentences with older releases', () => {
-    const hosts = new Hosts();
-    hosts.notices = { p2: [fullDisk] };
-    const reports = new Reports();
-    for (const name of names) {
-      const report = {
-        ...hosts.cluster.peer(name).core.monitor.report({ hasHistory: false, hasEvents: false }),
-      };
-      delete report.findings;
-      delete report.gossipGaps;
-      reports.add(name, report);
-    }
-    const { problems } = composeOverview(
-      hosts.cluster.peer('p1').core.monitor.knowledge(),
-      reports,
-    );
-    assert.deepEqual(
-      problems.map(({ text }) => text),
-      ['at p2: this peer cannot write calls.log: no space left. Free some.'],
-    );
   });
 });
 

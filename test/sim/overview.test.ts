@@ -11,7 +11,6 @@ import type { Behaviour } from '../../src/testing/incoming-call.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';
-import { announceLevel } from './announce-level.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 import { registering, TrunkSite } from './site/trunk-site.ts';
 
@@ -319,24 +318,6 @@ describe('the cluster overview', () => {
     const { oldestCalls = [] } = instances[1]!;
     assert.equal(oldestCalls.length, overviewLimits.listedCallsMax);
     assert.ok(oldestCalls.every(({ callId }) => simulation.instanceOf(callId) === 'p2'));
-  });
-
-  it('counts the calls of remote servers among older peers only on request', async () => {
-    const list = [{ name: 's1', sip: '10.0.2.1:5080' }];
-    for (const countCalls of [false, true]) {
-      const config = (): Record<string, unknown> => ({
-        application: undefined,
-        instances: { list, countCalls },
-      });
-      const simulation = start({ config });
-      announceLevel(simulation, 'p3', 4);
-      traffic(simulation, 3, 600_000);
-      const { instances } = await look(simulation);
-      assert.deepEqual(
-        instances.map(({ name, calls }) => [name, calls]),
-        [['s1', countCalls ? 12 : null]],
-      );
-    }
   });
 
   it('warns at every peer while a conference is at two servers', async () => {

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { dialogLimits } from '../../src/calls/limits.ts';
-import { ownLevel } from '../../src/cluster/features.ts';
 import { SharedFlows } from '../../src/sip-proxy/flows/shared-flows.ts';
 import { loneTracker } from '../support/lone-tracker.ts';
-import { announceLevel } from './announce-level.ts';
 import { Site } from './site/site.ts';
 
 /** One browser and a cluster with one remote server, which sends its requests to p1. */
@@ -75,24 +73,6 @@ describe('a browser that has reconnected gets its BYE on the new connection', ()
     cluster.clock.run(10_000);
     assert.equal(byeFrom(), 'p4');
   });
-
-  for (const [from, to] of [
-    [4, ownLevel],
-    [ownLevel, 4],
-  ] as const) {
-    for (const when of ['before', 'after']) {
-      it(`${when} the cluster protocol level changed from ${from} to ${to}`, () => {
-        const { cluster, register, reconnect, call, byeFrom } = start(10);
-        announceLevel(cluster, 'p10', from);
-        register();
-        call();
-        if (when === 'before') reconnect();
-        announceLevel(cluster, 'p10', to);
-        if (when === 'after') reconnect();
-        assert.equal(byeFrom(), 'p3');
-      });
-    }
-  }
 });
 
 describe('the registered flows', () => {

@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { takersFrom } from '../../src/http-proxy/takers.ts';
 import { rulesOf, section } from '../dcr/request.ts';
-import { announceLevel } from './announce-level.ts';
 import { Site } from './site/site.ts';
 
 const periodMs = 20_000;
@@ -86,12 +84,5 @@ describe('The slow start of a remote server', () => {
       site.cluster.clock.run(1_000);
     }
     assertWeight(site, 0.4);
-  });
-
-  it('is off while an older peer runs', () => {
-    const site = runningSite();
-    announceLevel(site.cluster, 'p3', featureLevels.serverRampUp - 1);
-    restartServer(site);
-    assertWeight(site, 1);
   });
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ownLevel } from '../../src/cluster/features.ts';
+import { oldestLevel, ownLevel } from '../../src/cluster/features.ts';
 import { HeaderBlock } from '../../src/http/index.ts';
 import { httpLimits } from '../../src/http/limits.ts';
 import { IssuerTable } from '../../src/http-proxy/issuers/issuer-table.ts';
@@ -124,11 +124,11 @@ describe('an idle HTTP session', () => {
     site.assertFound(sessions, 'p3');
   });
 
-  it('survives rolling restarts among older peers and after the upgrade', () => {
+  it('survives rolling restarts beside a peer of the previous release and after its upgrade', () => {
     const site = new Site(5);
     const before = site.startSessions('before');
     site.restart(['p1']);
-    announceLevel(site.cluster, 'p5', 4);
+    announceLevel(site.cluster, 'p5', oldestLevel);
     const meanwhile = site.startSessions('meanwhile');
     site.restart(['p1', 'p2', 'p3', 'p4']);
     announceLevel(site.cluster, 'p5', ownLevel);
@@ -176,7 +176,6 @@ describe('a session ID', () => {
     const shared = new SharedIssuers({
       ...{ cache: new IssuerTable(), tables, counters },
       clock: { now: clock.now, unixMs: clock.now },
-      isEnabled: () => true,
     });
     const issue = (digest: string): void =>
       shared.issued({ digest, instance: 'a', isUsed: false }, false);

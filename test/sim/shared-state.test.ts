@@ -3,7 +3,6 @@ import { describe, it } from 'node:test';
 import { leaseLimits } from '../../src/affinity/limits.ts';
 import { healthLimits } from '../../src/availability/limits.ts';
 import { dialogLimits } from '../../src/calls/limits.ts';
-import { announceLevel } from './announce-level.ts';
 import { keyOptions } from './keys.ts';
 import { Simulation } from './simulation.ts';
 import { RoomClient, RoomServers } from './web-rooms.ts';
@@ -81,16 +80,6 @@ class Site {
   callsAt(name: string): number {
     return this.homes.filter((home) => home === name).length;
   }
-
-  announceLevel(peer: string, level: number): void {
-    const { world, membership } = this.simulation.peer(peer).core;
-    const setTags = (this.#setTags ??= world.gossip!.setTags.bind(world.gossip));
-    world.gossip!.setTags = (tags) => setTags({ ...tags, ver: String(level) });
-    membership.announce();
-    this.run(2 * leaseLimits.settleMs);
-  }
-
-  #setTags: ((tags: Record<string, string>) => void) | undefined;
 }
 
 for (const peers of [3, 10])
@@ -388,55 +377,5 @@ describe('a client with an old cookie', () => {
         [owner, owner, []],
       );
     }
-  });
-});
-
-describe('a change of the cluster protocol level', () => {
-  for (const mode of ['remote', 'sidecar'] as const)
-    it(`carries the conferences of ${mode} servers over in both directions`, () => {
-      const site = new Site(
-        mode,
-        4,
-        mode === 'remote' ? { instances: { list, countCalls: true } } : {},
-      );
-      const drained = site.homes[0]!;
-      site.announceLevel('p2', 4);
-      if (mode === 'remote') site.drain(drained);
-      else site.simulation.drain(drained);
-      site.run(3_000);
-      assert.deepEqual(site.visit(), site.homes);
-      site.announceLevel('p2', 5);
-      assert.ok(site.simulation.running.every(({ core }) => core.legacy.announcers === undefined));
-      assert.deepEqual(site.visit(), site.homes);
-      assert.deepEqual(
-        [site.countsOf(drained), site.isComplete(drained)],
-        [[site.callsAt(drained)], true],
-      );
-      for (const call of site.calls) call.bye();
-      site.run(5_000);
-      assert.deepEqual(site.countsOf(drained), [0]);
-      assert.ok(!site.visit().includes(drained));
-    });
-
-  it('counts a call once among worker processes, and ends it wherever its BYE passes', () => {
-    const simulation = new Simulation({ seed: 1, peers: 2, workers: 2, sprayer: 'per-packet' });
-    const total = (): number =>
-      simulation.running.reduce((sum, { core }) => sum + core.dialogs.size, 0);
-    const phone = simulation.phone();
-    const calls = rooms.map(() => phone.call({ uri: 'sip:answer@example.com' }));
-    for (const call of calls) call.start();
-    simulation.clock.run(3_000);
-    announceLevel(simulation, 'p2', 4);
-    const before = total();
-    for (const call of calls) call.bye();
-    simulation.clock.run(3_000);
-    assert.deepEqual([before, total()], [calls.length, 0]);
-  });
-
-  it('leaves the count of a remote server incomplete if older peers did not count', () => {
-    const site = new Site('remote', 4);
-    site.announceLevel('p2', 4);
-    site.announceLevel('p2', 5);
-    assert.equal(site.isComplete('s1'), false);
   });
 });

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { explainedText } from '../../src/cli/explain/explained-text.ts';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { explainSip } from '../../src/diagnostics/explain/explain-sip.ts';
 import type { Explanation } from '../../src/diagnostics/explain/index.ts';
 import type { SavedRequest } from '../../src/diagnostics/explain/saved-request.ts';
@@ -11,7 +10,6 @@ import { loginLimits } from '../../src/sip-proxy/trunks/accept/limits.ts';
 import { isValidNonce, newNonce } from '../../src/sip-proxy/trunks/accept/nonce.ts';
 import { messageOf, type SipMessage } from '../../src/sip/index.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
-import { announceLevel } from './announce-level.ts';
 import { logIn, PasswordCheck } from './site/passwords.ts';
 import type { Call, StrictAgent } from './site/strict-agent.ts';
 import type { Request } from './site/strict-transactions.ts';
@@ -274,9 +272,8 @@ describe('a trunk with accept', () => {
     }
   }
 
-  it('keeps its calls when the password changes, also beside an older peer', () => {
+  it('keeps its calls when the password changes', () => {
     const rig = new Rig({ keys: trunksOnly });
-    announceLevel(rig.site.cluster, 'p3', featureLevels.acceptedInvites - 1);
     const [caller] = rig.establish(rig.call());
     rig.configure({ ...trunk, accept: wrong });
     assert.equal(rig.call().status, 403);

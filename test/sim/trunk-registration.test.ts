@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
-import { announceLevel } from './announce-level.ts';
 import type { AccountCarrier } from './site/account-carrier.ts';
 import { registering, TrunkSite, type TrunkSiteOptions } from './site/trunk-site.ts';
 
@@ -240,14 +239,6 @@ describe('a Service-Route', () => {
     rig.run(3_000);
     rig.establish(rig.callOut());
     assertRoutes(rig, ['INVITE'], route);
-  });
-
-  it('is not used while a peer of 0.4.0 is in the cluster', () => {
-    const rig = registered({ registerHeaders });
-    announceLevel(rig.site.cluster, 'p1', 5);
-    rig.run(3_000);
-    rig.establish(rig.callOut());
-    assertRoutes(rig, ['INVITE'], []);
   });
 
   it('is ignored if it is too long', () => {

@@ -5,12 +5,10 @@ import { overviewSource } from '../../src/status/cluster-overview.ts';
 import { overview as shape, type Overview } from '../../src/status/shape.ts';
 import { explainedText } from '../../src/cli/explain/explained-text.ts';
 import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
-import { ownLevel } from '../../src/cluster/features.ts';
 import { explainSip } from '../../src/diagnostics/explain/explain-sip.ts';
 import type { Explanation } from '../../src/diagnostics/explain/index.ts';
 import type { SavedRequest } from '../../src/diagnostics/explain/saved-request.ts';
 import { callNamed } from '../../src/diagnostics/trace/index.ts';
-import { announceLevel } from './announce-level.ts';
 import { account } from './site/account-carrier.ts';
 import { serialize, uriOf } from './site/text-message.ts';
 import { registering, TrunkSite } from './site/trunk-site.ts';
@@ -76,28 +74,6 @@ describe('the status of a trunk with an account', () => {
     rig.run(2_000);
     assert.equal(await problemOf(rig), '');
   });
-
-  for (const [key, value] of Object.entries({
-    credentials: account,
-    register: { user: 'a' },
-    numbers,
-    advertise: 'tenant.example.com',
-  }))
-    it(`warns of ${key} while the cluster has a peer of 0.3.0`, async () => {
-      const rig = watchedSite({});
-      announceLevel(rig.site.cluster, 'p3', 4);
-      rig.run(2_000);
-      assert.match(await problemOf(rig), /^NOTE: .*DEPRECATED.*upgrade p3$/u);
-      rig.configure({ [key]: value });
-      rig.run(2_000);
-      assert.match(
-        problemLines(await look(rig)).join(' '),
-        new RegExp(`^WARNING: trunk acme .*do not support ${key}.*Upgrade the older peers`, 'u'),
-      );
-      announceLevel(rig.site.cluster, 'p3', ownLevel);
-      rig.run(2_000);
-      assert.doesNotMatch(await problemOf(rig), /do not support/u);
-    });
 
   it('warns of a source name only while it has no address', async () => {
     const rig = watchedSite({ sources: ['sip.acme.example'] });
@@ -182,15 +158,5 @@ describe('a trunk at the border of the site', () => {
       ],
     ]);
     assert.match(explainedText(bye), /stamp +valid.*s1/u);
-  });
-
-  it('causes a warning while an older peer keeps its keys inactive', async () => {
-    const rig = watchedSite(trunk);
-    announceLevel(rig.site.cluster, 'p3', 6);
-    rig.run(2_000);
-    assert.match(
-      problemLines(await look(rig)).join(' '),
-      /do not support hideTopology, accept, callDurationMs/u,
-    );
   });
 });

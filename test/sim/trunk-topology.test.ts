@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { leakIn } from '../scenarios/invariants/topology.ts';
-import { announceLevel } from './announce-level.ts';
 import { account } from './site/account-carrier.ts';
 import { publicAddressOf } from './site/peer-sockets.ts';
 import { mediaKeys } from './site/simulated-engine.ts';
@@ -198,14 +197,6 @@ describe('a trunk with hideTopology', () => {
     assert.equal(sizeOf(true, room), 1_300);
     assert.ok(sizeOf(true, room + 1) < 1_300);
     assert.ok(sizeOf(true, 1_300 - sizeOf(false, 0)) <= 1_300);
-  });
-
-  it('gets no seal while an older peer could not open it', () => {
-    const rig = siteWith(hidden);
-    announceLevel(rig.site.cluster, 'p1', 6);
-    rig.run(2_000);
-    for (const call of [rig.callOut(1), callIn(rig)]) rig.establish(call);
-    assert.doesNotMatch(rig.atCarrier.map(({ head }) => head).join(), /;th=/u);
   });
 });
 

@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
-import { announceLevel } from './announce-level.ts';
 import { RoomClient, RoomServers } from './web-rooms.ts';
 import { WebSite } from './web-site.ts';
 
@@ -121,16 +119,6 @@ describe('the web server of a sidecar peer', () => {
     );
   });
 
-  it('is not adopted after a crash beside a peer of 0.5.0', () => {
-    const site = new WebSite({ config: configOf(ownHost) });
-    announceLevel(site.cluster, 'p3', featureLevels.webHandover);
-    const cookie = site.sessionAt('p2');
-    site.cluster.kill('p2', 'process', 500);
-    site.run(1_000);
-    assert.notEqual(site.fetch('p1', '/page', cookie).instance, 'p2');
-    assert.ok(!hasDeliveredDirectly(site));
-  });
-
   it('leaves the ring if it fails while it is adopted', () => {
     const site = new WebSite({ config: configOf(ownHost) });
     site.cluster.peer('p2').core.life.handOver();
@@ -165,11 +153,9 @@ describe('the web server of a sidecar peer', () => {
     ['has a wildcard address', configOf(() => '0.0.0.0'), /cannot reach the HTTP server at 0/u],
     ["has the address of each host's own", configOf(() => 'p2'), /is at p2:80 too/u],
     ['needs session values', configOf(ownHost, false, true), /session values/u],
-    ['is in a cluster with 0.4.0', configOf(ownHost), /before 0\.5\.0/u],
   ] as const)
     it(`is neither handed over nor adopted if it ${why}`, () => {
       const site = new WebSite({ config });
-      if (why.endsWith('0.4.0')) announceLevel(site.cluster, 'p3', featureLevels.sharedTables);
       const cookie = site.sessionAt('p2');
       assert.match(site.cluster.peer('p2').core.life.handOver() ?? '', obstacle);
       site.cluster.kill('p2', 'process', 500);

@@ -75,46 +75,11 @@ describe('The answer to a challenge', () => {
       assert.equal(new Set(chosen).size, names.length, 'it takes no turn from others');
     });
 
-  const others: readonly (readonly [string, PipelineOverrides, number])[] = [
-    ['while a peer of the first release lives', {}, 1],
-    [
-      'where the From tag is configured to count',
-      { config: configWith({ fallbackKey: 'from-tag-and-call-id' }) },
-      2,
-    ],
-  ];
-  for (const [when, overrides, level] of others)
-    it(`is keyed by its From tag, too, ${when}`, () => {
-      const peers = cluster(overrides);
-      change(peers, { level });
-      const chosen = calls.map((fromTag) => peers[0]!.route({ callId: 'one', fromTag }));
-      assert.ok(new Set(chosen).size > 2);
-    });
-});
-
-describe('A transaction that began at another level of the cluster', () => {
-  for (const [before, after] of [
-    [1, 2],
-    [2, 1],
-  ] as const)
-    it(`is found as long as it may last: from level ${before} to ${after}`, () => {
-      const peers = cluster();
-      change(peers, { level: before });
-      const began = calls.map((callId) => [callId, peers[0]!.route({ callId })] as const);
-      const settled = peers[0]!.nowMs + transactionLimits.timeoutMs;
-      change(peers, { level: after, levelSettlesAtMs: settled, convergingUntilMs: settled });
-      for (const [callId, instance] of began) {
-        const chosen = new Set(peers.slice(1).map((peer) => peer.route({ callId })));
-        assert.deepEqual(chosen, new Set([instance]), 'a retransmission');
-      }
-      for (const peer of peers) peer.nowMs += transactionLimits.inviteTimeoutMs - 1;
-      for (const [callId, instance] of began)
-        for (const follower of [{ method: 'CANCEL' }, { method: 'ACK', toTag: 'to1' }])
-          assert.deepEqual(
-            new Set(peers.map((peer) => peer.route({ ...follower, callId }))),
-            new Set([instance]),
-          );
-    });
+  it('is keyed by its From tag, too, where the From tag is configured to count', () => {
+    const peers = cluster({ config: configWith({ fallbackKey: 'from-tag-and-call-id' }) });
+    const chosen = calls.map((fromTag) => peers[0]!.route({ callId: 'one', fromTag }));
+    assert.ok(new Set(chosen).size > 2);
+  });
 });
 
 describe('A request in a dialog without its route set', () => {
@@ -220,14 +185,6 @@ describe('A request in a dialog without its route set', () => {
       const instance = peers[0]!.route(inRoom(callId));
       assert.equal(peers[1]!.route({ ...bye, callId }), instance);
     }
-  });
-
-  it('meets its call after an older version has come back to the cluster', () => {
-    const peers = cluster();
-    const began = calls.map((callId) => [callId, peers[0]!.route({ callId })] as const);
-    change(peers, { level: 1 });
-    for (const [callId, instance] of began)
-      assert.deepEqual(served(peers, { ...bye, method: 'INFO', callId }), new Set([instance]));
   });
 
   it('goes without asking when too many wait', () => {

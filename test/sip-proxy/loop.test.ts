@@ -24,8 +24,8 @@ class Cluster {
   readonly told: string[] = [];
   readonly peer: PipelinePeer;
 
-  constructor(level = 1) {
-    this.peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }, { level }), {
+  constructor() {
+    this.peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }), {
       events: { loopDetectedAt: (name) => this.told.push(name) },
     });
     this.peer.targets = [{ transport: 'UDP', address: '192.0.2.1', port: 5060, serverName: '' }];
@@ -61,12 +61,12 @@ class Cluster {
 }
 
 describe('a request that its application sends to the cluster again and again', () => {
-  for (const [place, level, options] of [
-    ['Route', 1, { extra: ['Route: <sip:voice.example.org:5070;lr>'] }],
-    ['Request-URI', 2, { uri: 'sip:alice@voice.example.org:5070' }],
+  for (const [place, options] of [
+    ['Route', { extra: ['Route: <sip:voice.example.org:5070;lr>'] }],
+    ['Request-URI', { uri: 'sip:alice@voice.example.org:5070' }],
   ] as const) {
-    it(`by a name in its ${place} is answered 482, and the name is told (level ${level})`, () => {
-      const cluster = new Cluster(level);
+    it(`by a name in its ${place} is answered 482, and the name is told `, () => {
+      const cluster = new Cluster();
       const last = cluster.sendRound(options);
       const early = place === 'Route' ? returnsMax : 0;
       assert.deepEqual(cluster.told.splice(0), Array(early).fill('voice.example.org:5070'));

@@ -138,7 +138,6 @@ describe('a request of the application', () => {
       config: configWith({ useIpLoadBalancerAddressInViaHeaders: true }),
     });
     peer.sendIfOutgoing(fromApplication);
-    // Also one of the first release.
     assert.match(
       peer.sent.headers('via')[0]!,
       /^SIP\/2\.0\/UDP sip\.example\.net:5060;rport;branch=\w+;felb=a;connid=a0;bekey=[\w-]{22};beroute=\*!;besig=/,
@@ -474,21 +473,6 @@ describe('a response', () => {
       'SIP/2.0/UDP 198.51.100.7:5070;branch=z9hG4bKq;note="a;received=1";received=1.2.3.4';
     const message = peer.inbound({ via: [via] }, arrivalOf());
     assert.match(message.headers('via')[1]!, /;note="a;received=1";received=198\.51\.100\.7$/);
-  });
-
-  it('goes to a bracketed IPv6 address in `received` below level 4', () => {
-    const peer = new Peer('a', {}, clusterView('a', three, { level: 3 }));
-    peer.sendIfOutgoing({
-      ...fromApplication,
-      via: ['SIP/2.0/UDP [2001:db8::1]:5080;branch=z9hG4bK6'],
-    });
-    peer.respond(peer.sent.bytes);
-    assert.equal(peer.ports.answered[0]?.target.address, '10.0.0.1');
-    const text = peer.sent.bytes
-      .toString('latin1')
-      .replace('received=10.0.0.1', 'received=[2001:db8::9]');
-    peer.respond(Buffer.from(text, 'latin1'));
-    assert.equal(peer.ports.answered[1]?.target.address, '2001:db8::9');
   });
 });
 

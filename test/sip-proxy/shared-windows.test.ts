@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fullness, openGate } from '../../src/cluster/gate.ts';
 import { windowLimits } from '../../src/overload/limits.ts';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
 import { type WindowGate, type WindowReport } from '../../src/cluster/messages/index.ts';
 import { notificationTable } from '../../src/cluster/messages/notifications.ts';
@@ -26,9 +25,9 @@ class Peers {
   isCoordinatorCongested = false;
   #calls = 0;
 
-  constructor(level: number = featureLevels.sharedWindows) {
+  constructor() {
     for (const name of Object.keys(statuses)) {
-      const view = { ...clusterView(name, statuses), level };
+      const view = clusterView(name, statuses);
       const windows = new InstanceWindows({
         view: () => view,
         clock: this.clock,
@@ -129,12 +128,6 @@ describe('A shared overload window', () => {
     sendAll();
     peers.clock.run(500);
     assert.equal(sendAll().filter((isAbsorbed) => !isAbsorbed).length, 0);
-  });
-
-  it('is not shared with older peers', () => {
-    const peers = new Peers(featureLevels.sharedWindows - 1);
-    peers.stall();
-    assert.deepEqual([peers.limited(), peers.notifications], [[peers.followers[0]], 0]);
   });
 
   it('has notifications that fit in a frame and survive their encoding', () => {

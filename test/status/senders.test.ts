@@ -73,11 +73,4 @@ describe('The status of a server', () => {
       /sent by a peer itself \(the server did not respond\)/u,
     );
   });
-
-  it('does not blame the server for the errors in the report of an older peer', () => {
-    assert.match(
-      findingOf([['web', 'http', [10, 0, 0, 0, 504, 10]]]),
-      /sent by a server or an older peer\n/u,
-    );
-  });
 });

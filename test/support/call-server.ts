@@ -55,7 +55,6 @@ export class CallServer {
     const id = headers(request, 'Call-ID').join('');
     const call = this.#calls.get(id);
     if (method === 'INVITE') return this.#invited(request, id, source);
-    // A peer of 0.5.0 sends dialog probes by default.
     const isProbe = method === 'OPTIONS' || request.includes('sip:dialog-probe@');
     if (!isProbe && call === undefined) this.strays.push(request);
     if (method === 'ACK' && call !== undefined) call.isAcknowledged = true;

@@ -23,7 +23,6 @@ export function loneTracker(clock: Clock = new Clock(), keys = new KeysInUse('a'
     ...{ instance: 'a', coverage: 'all', tables, clock: time, counters },
     keysOf: () => keys,
     opaqueNames: new Stamper([{ id: 'k1', secret: Buffer.alloc(16) }]).opaqueNames,
-    hasLeases: () => true,
     hasRules: () => true,
     mayBatch: () => false,
     onRestart: ignore,

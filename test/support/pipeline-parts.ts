@@ -1,3 +1,4 @@
+import { ownLevel } from '../../src/cluster/features.ts';
 import type { PresenceFacts } from '../../src/cluster/presence/facts.ts';
 import { Presence } from '../../src/cluster/presence/index.ts';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
@@ -128,7 +129,6 @@ export function clusterView(
     ringSinceMs: 0,
     pastRings: [],
     convergingUntilMs: 0,
-    levelSettlesAtMs: 0,
     unavailable: new Map(),
     recovered: new Map(),
     ...overrides,

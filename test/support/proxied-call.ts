@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { oldestLevel } from '../../src/cluster/features.ts';
 import type { Arrival } from '../../src/sip-proxy/arrival.ts';
 import { createRing } from '../../src/ring/index.ts';
 import type { SipMessage } from '../../src/sip/index.ts';
@@ -9,14 +10,14 @@ import { PipelinePeer } from './pipeline-peer.ts';
 import { request, type RequestOptions } from './sip-text.ts';
 
 /** A cluster of two, with names as people give them; `peer-1` alone takes what is new. */
-export function viewOf(self: string, level: number): ClusterView {
+export function viewOf(self: string): ClusterView {
   const instances = [instanceOf('peer-1', 1), instanceOf('peer-2', 2)];
   const applications = instances.map(({ name, applications: [address] }) => [address!, name]);
   return clusterView(
     self,
     {},
     {
-      level,
+      level: oldestLevel,
       ring: createRing([{ name: 'peer-1', weight: 1 }]),
       instances: new Map(instances.map((instance) => [instance.name, instance])),
       applications: new Map(applications as [string, string][]),
@@ -25,13 +26,9 @@ export function viewOf(self: string, level: number): ClusterView {
 }
 
 /** @param release what {@link PipelinePeer} is in another version; default: today's */
-export function peerNamed(
-  name: string,
-  level: number,
-  release: typeof PipelinePeer = PipelinePeer,
-): PipelinePeer {
+export function peerNamed(name: string, release: typeof PipelinePeer = PipelinePeer): PipelinePeer {
   const own = new Set(['sip.example.net:5060', `10.0.0.${name.at(-1)!}:5090`]);
-  const peer = new release(name, viewOf(name, level), { names: parts.sipNamesOf(name, { own }) });
+  const peer = new release(name, viewOf(name), { names: parts.sipNamesOf(name, { own }) });
   peer.targets = [{ transport: 'UDP', address: called.address, port: 5070, serverName: '' }];
   return peer;
 }
@@ -59,13 +56,13 @@ export const invite: RequestOptions = {
 };
 
 /** An INVITE from phone to phone: in at `peer-2`, through the proxy beside `peer-1`, out at that peer. */
-export function proxiedCall(level: number): {
+export function proxiedCall(): {
   readonly ingress: PipelinePeer;
   readonly owner: PipelinePeer;
   /** As it is called by. */
   readonly sent: SipMessage;
 } {
-  const [ingress, owner] = [peerNamed('peer-2', level), peerNamed('peer-1', level)];
+  const [ingress, owner] = [peerNamed('peer-2'), peerNamed('peer-1')];
   ingress.route(invite, caller);
   const own = `\r\nVia: ${proxyVia}\r\nRecord-Route: ${proxyRoute}\r\n`;
   const passedOn = ingress.last.message.text.replace('\r\n', own);

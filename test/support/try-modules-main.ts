@@ -10,7 +10,7 @@ import type { Simulate } from '../../src/testing/interface.ts';
  * Usage: node try-modules-main.ts TESTING MODULE...
  *
  * Runs each module in the simulated cluster of the given `sailring/testing`, and prints as JSON how it responds to a call
- * and to a few requests. It uses only the API that 0.2.0 has.
+ * and to a few requests. It uses only the API that the previous release has.
  */
 
 /** Stands in for rtpengine, because a real socket does not follow virtual time. The echo of a command returns its SDP. */

@@ -5,17 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
+import { ownLevel } from '../../src/cluster/features.ts';
 import { recordedReleases, type Release } from '../releases/recorded.ts';
-import { bySuite } from './suite.ts';
 
 const run = promisify(execFile);
 const root = join(import.meta.dirname, '../..');
 
-/** The releases that tests run. The ones between the oldest and the newest run only before a release. */
-export const testedReleases: readonly Release[] = bySuite({
-  full: [recordedReleases[0]!, recordedReleases.at(-1)!],
-  release: recordedReleases,
-});
+/** The release with which this version shares a cluster. */
+export const testedReleases: readonly Release[] = recordedReleases.slice(-1);
 
 /** The cluster protocol level of each released commit. `npm run record-release` adds a release. */
 export const releaseLevels: Readonly<Record<string, number>> = Object.fromEntries(

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
-import { ownLevel } from '../../../src/cluster/features.ts';
+import { oldestLevel, ownLevel } from '../../../src/cluster/features.ts';
 import { linkLimits } from '../../../src/cluster/limits.ts';
 import {
   createMessenger,
@@ -130,20 +130,12 @@ describe('The messenger', () => {
     return [...sent];
   }
 
-  it('sends each released kind from its level on, and completes a query below it', () => {
-    const added = [1, 2, 3, 4].map((level) =>
-      sentAt(level)
-        .filter((kind) => !sentAt(level - 1).includes(kind))
-        .sort()
-        .join(' '),
+  it('withholds only the newer kinds from the previous release, and still completes their queries', () => {
+    const released = sentAt(oldestLevel);
+    assert.deepEqual(
+      sentAt(ownLevel).filter((kind) => !released.includes(kind)),
+      [],
     );
-    assert.deepEqual(added, [
-      'detour directory-entry find-call find-primary find-transaction gateway-health invite-conflict read-clock',
-      'call-count call-event find-issuer find-key lease',
-      'dialog-ended',
-      'call-moved cancel-forwarded claim-forwarded find-detour hold holds-reset invite-diverted issuer-entry ' +
-        'keyed-call registered-flow registration server-adopted window-gate window-report',
-    ]);
   });
 });
 

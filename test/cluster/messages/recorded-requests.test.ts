@@ -17,7 +17,7 @@ import { replayLogReports, replayReport, replaySessions } from './replay.ts';
 
 const contentOf = ({ content }: { readonly content: unknown }): unknown => content;
 
-describe('The JSON requests of 0.3.0', () => {
+describe('The JSON requests of released peers', () => {
   it('make replicas from which a module resumes its values and calls', async () => {
     const outcome = await replaySessions(requests['POST /sessions'].map(contentOf));
     assert.partialDeepStrictEqual(outcome, outcomes.sessions);

@@ -1,16 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
 import { callOf, dialogOf, inviteOf } from '../../../src/calls/call-names.ts';
-import { at, type Call } from '../../../src/calls/call-state.ts';
-import { featureLevels } from '../../../src/cluster/features.ts';
-import type { WireEntry } from '../../../src/cluster/tables/table-sync.ts';
+import { at } from '../../../src/calls/call-state.ts';
+import { oldestLevel } from '../../../src/cluster/features.ts';
 import { stages } from '../../../src/calls/legs.ts';
 import { globalShard, SharedTables } from '../../../src/cluster/tables/index.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { Placement } from '../../../src/cluster/tables/placement.ts';
 import { InviteRounds } from '../../../src/sip-proxy/trunks/translation/invite-rounds.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
-import { recordedReleases } from '../../releases/recorded.ts';
 import { loneTracker } from '../../support/lone-tracker.ts';
 import { parsed } from '../../support/pipeline-parts.ts';
 import { sip } from '../../support/sip-text.ts';
@@ -50,7 +48,7 @@ function peerWith(name: string, { shard, key, version, value }: RecordedEntry) {
   const { tables: receiver } = site.peer('p1');
   // The shared tables define this one themselves.
   if (name !== 'absent-peers')
-    receiver.define({ name, level: 5, entriesMax: 1, onEvicted: ignore, lifeMs: () => Infinity });
+    receiver.define({ name, entriesMax: 1, onEvicted: ignore, lifeMs: () => Infinity });
   site.clock.run(tableLimits.catchUpMs + tableLimits.sweepMs / 2);
   site.delaysOf = () => [];
   const exchange = (frame: object): unknown[] => {
@@ -66,8 +64,8 @@ function peerWith(name: string, { shard, key, version, value }: RecordedEntry) {
 
 describe('The shared tables', () => {
   const defined = definedTables();
-  const levelsOf = (all: Iterable<[string, { level: number }]>) =>
-    Object.fromEntries(Array.from(all, ([name, { level }]) => [name, level]));
+  const levelsOf = (all: Iterable<[string, { level?: number }]>) =>
+    Object.fromEntries(Array.from(all, ([name, { level = oldestLevel }]) => [name, level]));
 
   // A peer that lacks a table of its cluster protocol level would be repaired for ever.
   it('all exist at every peer, with their recorded names and levels', () => {
@@ -75,10 +73,10 @@ describe('The shared tables', () => {
   });
 
   it('gain no table at a released level', () => {
-    const counts = recordedReleases
-      .map(({ level }) => [level, [...defined.values()].filter((it) => it.level <= level).length])
-      .filter(([, count]) => count !== 0);
-    assert.deepEqual(Object.fromEntries(counts), { 5: 29, 6: 37, 7: 44, 8: 50 });
+    const released = [...defined.values()].filter(
+      ({ level = oldestLevel }) => level <= oldestLevel,
+    );
+    assert.equal(released.length, 49);
   });
 
   it('keep each recorded value for its recorded time', () => {
@@ -88,16 +86,15 @@ describe('The shared tables', () => {
     }
   });
 
-  for (const level of new Set(Object.values(tables).map(({ level }) => level)))
+  for (const level of new Set(Object.values(tables).map(({ level = oldestLevel }) => level)))
     it(`of level ${level} are still written as they were recorded`, () => {
-      const entries = writtenEntries(1, level);
-      const written = new Set(entries.map(formOf));
-      const hasLease = ([table, , , , , value]: WireEntry): boolean =>
-        table === 'calls' && (value as Call)[at.lease] !== undefined;
-      assert.equal(entries.some(hasLease), level >= featureLevels.callLeases);
+      const written = new Set(writtenEntries(1, level).map(formOf));
       const recorded = Object.entries(tables).flatMap(([name, table]) =>
         table.entries
-          .filter((entry) => (entry.level ?? table.level) === level && entry.isRetired !== true)
+          .filter(
+            (entry) =>
+              (entry.level ?? table.level ?? oldestLevel) === level && entry.isRetired !== true,
+          )
           .map(({ shard, key, version, value }) => formOf([name, shard, key, version, 0, value])),
       );
       assert.deepEqual(

@@ -9,8 +9,8 @@ import type { replicationRequest } from '../../../src/replication/index.ts';
 import recorded from './requests.json' with { type: 'json' };
 
 /*
- * `requests.json` holds JSON requests and replies that simulated peers of 0.3.0 have sent, and `outcomes.json` holds
- * what 0.3.0 made of them in `../messages/replay.ts`. Released peers depend on them, so never change either file to
+ * `requests.json` holds JSON requests and replies that simulated peers of a release have sent, and `outcomes.json` holds
+ * what that release made of them in `../messages/replay.ts`. Released peers depend on them, so never change either file to
  * match the current code. Add exchanges for whatever is new.
  */
 
@@ -19,7 +19,7 @@ type Exchanges<Request> =
     ? readonly { readonly content: Content; readonly reply: Reply }[]
     : never;
 
-/** The members that reports have gained since 0.3.0. */
+/** The members of a report that `requests.json` lacks. */
 const laterReport: Partial<PeerReport> = {
   probes: [{ instance: 'p2', protocol: 'sip', status: 403, ageMs: 800, acceptedAgeMs: 9_000 }],
   registers: [
@@ -58,7 +58,7 @@ const pathResult = { hasWorked: true, failure: { cause: 'no response', forMs: 8_
 
 const outcomes = ['recovered', 'hung-up', 'declined', 'unreachable', 'moved', 'not-moved'] as const;
 
-/** The members that reports have gained since 0.4.0. */
+/** The members of a report about paths, gossip and findings. */
 const latestReport: Partial<PeerReport> = {
   paths: [{ ...port, results: [{ ...pathResult, from: 'p1' }] }],
   gossipGaps: [{ process: 'p3', address: '10.0.0.3:7946' }],
@@ -97,7 +97,7 @@ const latestReport: Partial<PeerReport> = {
   ],
 };
 
-/** The members that reports have gained since 0.6.0. */
+/** The members of a report about the module and failed handshakes. */
 const moduleReport: Partial<PeerReport> = {
   module: { pool: 'default', running: '3f2a9c01', installed: '7be04d55' },
   failedHandshakes: { 'tls-cipher': 20 },

@@ -7,7 +7,7 @@ import type {
 } from '../../../src/cluster/state/index.ts';
 
 /*
- * Changes to the cluster state, each with the state that 0.3.0 sends and stores after peer "a" has made only that change.
+ * Changes to the cluster state, each with the state that a released peer sends and stores after peer "a" has made only that change.
  * Released peers depend on them, so never change a row to match the current code. Add rows for whatever is new.
  */
 
@@ -84,7 +84,6 @@ export const changes: readonly (readonly [Change, state: string, writtenToday?: 
       },
     },
     '{"format":1,"entries":[["server/s1",1,"a",{"renewal":7,"sip":{"host":"192.0.2.9","port":5061,"transport":"tls"},"weight":1}]]}',
-    // 0.2.0 would read the entry of 0.3.0 as a UDP server. It ignores this one, and 0.3.0 reads both.
     '{"format":1,"entries":[["pooled/s1",1,"a",{"pool":"default","renewal":7,"sip":{"host":"192.0.2.9","port":5061,"transport":"tls"},"weight":1}]]}',
   ],
   [
@@ -103,7 +102,7 @@ export const changes: readonly (readonly [Change, state: string, writtenToday?: 
   ],
 ];
 
-/** A state with several entries and with tombstones, and the digest that 0.3.0 announces for it. */
+/** A state with several entries and with tombstones, and the digest that a released peer announces for it. */
 export const mixedState = {
   text: '{"format":1,"entries":[["instance/b",5,"a",{"quiesceMs":60000,"status":"disabled"}],["pin/M3pYopf1O_8UAeov_gei0A",6,"a",{"instance":"b","key":"room-7"}],["policy",2,"a",{"algorithm":"least-calls","httpAlgorithm":"least-connections"}],["pooled/s1",11,"a",{"pool":"acme","renewal":7,"sip":{"host":"192.0.2.9","port":5080,"transport":"udp"},"weight":1}],["poolpin/pool__giszrYfeov_gei0A",7,"a",{"instance":"b","key":"room-7","pool":"acme"}],["rules",13,"a"],["server/s1",12,"a"]]}',
   digest: 'krxO5-Oq',

@@ -1,4 +1,3 @@
-import { featureLevels } from '../../../src/cluster/features.ts';
 import type { WireEntry } from '../../../src/cluster/tables/table-sync.ts';
 import { HeaderBlock } from '../../../src/http/index.ts';
 import { buildRequest } from '../../../src/sip/index.ts';
@@ -254,12 +253,6 @@ function web(seed: number, watch: Watch): void {
     .at(-1)!
     .response.head({ status: 200, reason: '', headers, framing: { kind: 'chunked' } });
   site.run(15_000);
-  // Routing keys change their spelling with the level.
-  const { level } = site.cluster.peer('p1').view;
-  announceLevel(site.cluster, 'p3', featureLevels.mergedKeys);
-  site.send('p1', '/open?room=Lobby-1');
-  announceLevel(site.cluster, 'p3', level);
-  site.run(5_000);
 }
 
 function rampUp(seed: number, watch: Watch): void {

@@ -2,7 +2,7 @@ import recorded from './tables.json' with { type: 'json' };
 
 /*
  * `tables.json` holds entries that simulated peers have sent in the scripts of `table-writers.ts`, and what they have
- * computed from them. Level 5 was recorded from 0.4.0, level 6 from 0.5.0, level 7 from 0.6.0 and level 8 from 0.7.0.
+ * computed from them.
  * Released peers depend on them, so never change an entry to match the current code. Add entries for whatever is new.
  */
 
@@ -22,7 +22,7 @@ export interface RecordedEntry {
 }
 
 export const tables: Readonly<
-  Record<string, { readonly level: number; readonly entries: readonly RecordedEntry[] }>
+  Record<string, { readonly level?: number; readonly entries: readonly RecordedEntry[] }>
 > = recorded;
 
 const atMs = 1_700_000_000_000;
@@ -124,7 +124,7 @@ export const frames = [
   '{"entries":[],"from":"p6","totals":[["s2",-1876839728]]}',
 ];
 
-/** From level 6: frames with which the peers `p1` and `p2` begin and end their copies. */
+/** The frames with which the peers `p1` and `p2` begin and end their copies. */
 export const copyFrames = [
   '{"entries":[],"from":"p2","totals":[],"marks":[["2jjh7459ej16o",0,true]]}',
   '{"entries":[],"from":"p1","marks":[["2jjh7459ej16o",1,true]]}',

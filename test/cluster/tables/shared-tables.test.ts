@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { oldestLevel, ownLevel } from '../../../src/cluster/features.ts';
 import { linkLimits } from '../../../src/cluster/limits.ts';
 import { globalShard } from '../../../src/cluster/tables/index.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
@@ -169,7 +170,7 @@ describe('the shared tables', () => {
   it('do not return an expired entry to a keeper whose sweep has reached it first', (t) => {
     lowerLimits(t, tableLimits, { sweepEntries: 2_000 });
     const site = new TablePeers();
-    const limit = { level: 5, entriesMax: Infinity, onEvicted: () => undefined };
+    const limit = { entriesMax: Infinity, onEvicted: () => undefined };
     const start = (name: string) =>
       site.start(name).tables.define<number>({ name: 'm', ...limit, lifeMs: (it) => it });
     const tables = [start('p1')];
@@ -236,7 +237,7 @@ describe('the shared tables', () => {
 describe('a table that an older peer lacks', () => {
   const defineLater = (site: TablePeers, name: string) => {
     const limits = { entriesMax: Infinity, onEvicted: () => undefined, lifeMs: () => Infinity };
-    return site.peer(name).tables.define<string>({ name: 'later', level: 6, ...limits });
+    return site.peer(name).tables.define<string>({ name: 'later', level: ownLevel, ...limits });
   };
   const setLevel = (site: TablePeers, level: number): void => {
     for (const { tables } of site.peers.values()) tables.setLevel(level);
@@ -254,7 +255,7 @@ describe('a table that an older peer lacks', () => {
       const site = peersNamed(count);
       const [older, ...newer] = site.peers.keys();
       const later = new Map(newer.map((name) => [name, defineLater(site, name)]));
-      setLevel(site, 5);
+      setLevel(site, oldestLevel);
       for (const shard of shards) {
         for (const [name, table] of later) table.set(shard, name, 'v');
         site.peer('p2').table.set(shard, 'k', 'v');
@@ -266,7 +267,7 @@ describe('a table that an older peer lacks', () => {
         assert.deepEqual(tables.unacknowledgedInstances(), []);
 
       later.set(older!, defineLater(site, older!));
-      setLevel(site, 6);
+      setLevel(site, ownLevel);
       site.clock.run(10_000);
       for (const shard of shards) {
         for (const { name } of site.keepersOf(shard))
@@ -300,9 +301,9 @@ describe('a table that an older peer lacks', () => {
     const cluster = new SimulatedCluster(options, host);
     const limits = { entriesMax: 1, onEvicted: () => undefined, lifeMs: () => Infinity };
     const [writer, reader] = ['p1', 'p2'].map((name) =>
-      cluster.peer(name).core.tables.define<string>({ name: 'later', level: 6, ...limits }),
+      cluster.peer(name).core.tables.define<string>({ name: 'later', level: ownLevel, ...limits }),
     );
-    announceLevel(cluster, 'p3', 5);
+    announceLevel(cluster, 'p3', oldestLevel);
     writer!.set(globalShard, 'k', 'v');
     cluster.clock.run(10_000);
     assert.equal(reader!.get(globalShard, 'k'), undefined);

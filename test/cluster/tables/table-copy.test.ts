@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../../src/cluster/features.ts';
 import { globalShard } from '../../../src/cluster/tables/index.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { peersNamed, tablePeer, type TablePeers } from './table-peers.ts';
@@ -72,14 +71,13 @@ describe('the copy of a new peer', () => {
     for (const { name } of all) assert.ok(copy(site, name, watch) < 200);
   });
 
-  for (const cause of ['has no link', 'is older', 'never responds'] as const)
+  for (const cause of ['has no link', 'never responds'] as const)
     it(`ends in time if a neighbour ${cause}`, () => {
       const site = peersNamed(2);
       if (cause === 'has no link') site.cutOff.add('p2');
       site.clock.run(10_000);
       if (cause !== 'has no link') site.delaysOf = (text) => (text.includes('"new"') ? [] : [1]);
-      const { tables } = site.start('new');
-      if (cause === 'is older') tables.setLevel(featureLevels.sharedTables);
+      site.start('new');
       const waitMs = cause === 'never responds' ? copyMsMax : catchUpMs;
       assert.ok(Math.abs(copy(site, 'new') - waitMs) <= sweepMs);
       const timeouts = site.counters.get('shared_tables', 'copy-timeout');

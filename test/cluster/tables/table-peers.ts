@@ -1,5 +1,4 @@
 import { Counters } from '../../../src/base/counters.ts';
-import { featureLevels } from '../../../src/cluster/features.ts';
 import { SharedTables } from '../../../src/cluster/tables/index.ts';
 import { Clock } from '../../../src/testing/clock.ts';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
@@ -64,7 +63,6 @@ export class TablePeers {
     const reported = new Map<string, string>();
     const table = tables.define<string>({
       name: 't',
-      level: featureLevels.sharedTables,
       entriesMax: this.entriesMax,
       onEvicted: () => this.evictions++,
       lifeMs: () => this.lifeMs,

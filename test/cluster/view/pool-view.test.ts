@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { describe, it } from 'node:test';
+import { ownLevel } from '../../../src/cluster/features.ts';
 import { serverOf } from '../../../src/availability/heartbeat.ts';
 import type { Server } from '../../../src/base/server.ts';
 import { ClusterState } from '../../../src/cluster/state/cluster-state.ts';
@@ -17,7 +18,7 @@ import { serversAt } from '../../../src/io/discovery/found-servers.ts';
 import { digestInPool, tagOfDigest, tagOfPool } from '../../../src/ring/pool-digest.ts';
 
 const ready: Announcement = {
-  level: 4,
+  level: ownLevel,
   epoch: 1,
   status: 'ready',
   weight: 1,
@@ -92,19 +93,10 @@ describe('pools in the cluster view', () => {
     const [before] = ringsFor(keeper.view, inB);
     assert.equal(ringsFor(keeperOf([a2, ...others, ...many], keeper).view, inB)[0], before);
   });
-
-  it('take no new sessions while an older peer is alive', () => {
-    const older = member('old', { level: 3 });
-    const keeper = keeperOf([a1, older, ...others]);
-    assert.deepEqual(ringsFor(keeper.view, inA), []);
-    assert.equal(keeper.view.instances.get('a1')?.status, 'draining');
-    keeperOf([a1, { ...older, state: 'left' }, ...others], keeper);
-    assert.equal(keeper.view.ring.owner(inA), 'a1');
-  });
 });
 
 describe('the gossip tags of a pooled instance', () => {
-  it('hide the instance and its server from older peers', () => {
+  it('announce the instance as disabled, and its server in tags of their own', () => {
     const pooled = { ...ready, pool: 'a', applications: ['10.0.0.1:5080'], jvmRoute: 'n1' };
     const tags = announcementTags(pooled);
     assert.deepEqual([tags['state'], tags['app'], tags['jvm']], ['disabled', undefined, undefined]);
@@ -127,7 +119,7 @@ describe('a remote server in a pool', () => {
   const address = { host: '10.0.0.2', port: 80 };
   const server: Server = { name: 's', http: address, weight: 1 };
 
-  it('is stored where older peers do not read it', () => {
+  it('is stored under pooled/', () => {
     const state = new ClusterState('self');
     state.setServer('s', { server, renewal: 1 });
     state.setServer('s', { server: { ...server, pool: 'a' }, renewal: 2 });

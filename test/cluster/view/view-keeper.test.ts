@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { oldestLevel } from '../../../src/cluster/features.ts';
 import { ringChangeLimits } from '../../../src/ring/limits.ts';
 import { pipelineLimits } from '../../../src/sip-proxy/limits.ts';
 import { transactionLimits } from '../../../src/sip/limits.ts';
@@ -20,7 +21,7 @@ function member(
   state: Member['state'] = 'alive',
 ): AnnouncedMember {
   const tags = announcementTags({
-    level: 1,
+    level: oldestLevel,
     epoch: 1,
     status: 'ready',
     weight: 1,
@@ -166,33 +167,39 @@ describe('ViewKeeper', () => {
 
   it('has the level that all living peers have, and is unsettled when that changes', () => {
     const { timeoutMs } = transactionLimits;
-    const own = member('a', { level: 3 });
+    const own = member('a', { level: oldestLevel + 2 });
     const observer = announcedMember({ ...member('o'), tags: { role: 'observer' } });
     const keeper = new ViewKeeper('a', 0);
-    keeper.membersChanged([own, member('b', { level: 1 }), member('c', { level: 2 })], 0);
-    assert.equal(keeper.view.level, 1);
+    keeper.membersChanged(
+      [own, member('b', { level: oldestLevel }), member('c', { level: oldestLevel + 1 })],
+      0,
+    );
+    assert.equal(keeper.view.level, oldestLevel);
 
     // The oldest is replaced: it leaves, and comes back as a later version.
-    const after = [own, member('c', { level: 2 }), observer];
-    keeper.membersChanged([...after, member('b', { level: 1 }, 'left')], 100_000);
-    assert.equal(keeper.view.level, 2);
+    const after = [own, member('c', { level: oldestLevel + 1 }), observer];
+    keeper.membersChanged([...after, member('b', { level: oldestLevel }, 'left')], 100_000);
+    assert.equal(keeper.view.level, oldestLevel + 1);
     assert.equal(keeper.view.convergingUntilMs, 100_000 + timeoutMs);
-    assert.equal(keeper.view.levelSettlesAtMs, 100_000 + timeoutMs);
 
     // The ring changes without the level.
-    after.push(member('d', { level: 2 }));
+    after.push(member('d', { level: oldestLevel + 1 }));
     keeper.membersChanged(after, 150_000);
     keeper.catchUp(150_000);
     assert.equal(keeper.view.convergingUntilMs, 150_000 + timeoutMs);
-    assert.equal(keeper.view.levelSettlesAtMs, 100_000 + timeoutMs);
 
-    // Somebody goes back to the first version, without any change of the ring.
-    keeper.membersChanged([...after, member('b', { level: 3, status: 'joining' })], 200_000);
+    // Somebody goes back to the previous release, without any change of the ring.
+    keeper.membersChanged(
+      [...after, member('b', { level: oldestLevel + 2, status: 'joining' })],
+      200_000,
+    );
     assert.equal(keeper.view.convergingUntilMs, 150_000 + timeoutMs);
-    keeper.membersChanged([...after, member('b', { level: 1, status: 'joining' })], 300_000);
-    assert.equal(keeper.view.level, 1);
+    keeper.membersChanged(
+      [...after, member('b', { level: oldestLevel, status: 'joining' })],
+      300_000,
+    );
+    assert.equal(keeper.view.level, oldestLevel);
     assert.equal(keeper.view.convergingUntilMs, 300_000 + timeoutMs);
-    assert.equal(keeper.view.levelSettlesAtMs, 300_000 + timeoutMs);
   });
 
   it('treats an instance that has returned a request as gone while no failure is announced', () => {

@@ -12,7 +12,7 @@ import {
   type Announcement,
   type ClusterView,
 } from '../../../src/cluster/view/index.ts';
-import { featureLevels } from '../../../src/cluster/features.ts';
+import { ownLevel } from '../../../src/cluster/features.ts';
 
 interface Said extends Partial<Announcement> {
   readonly state?: Member['state'];
@@ -22,7 +22,7 @@ interface Said extends Partial<Announcement> {
 function member(name: string, { state = 'alive', ...said }: Said = {}): AnnouncedMember {
   const isFurther = /\.\d+$/.test(name);
   const tags = announcementTags({
-    level: featureLevels.workers,
+    level: ownLevel,
     epoch: 1,
     status: 'ready',
     weight: 1,
@@ -126,34 +126,19 @@ describe('several processes beside one server', () => {
       ['b'],
     );
   });
-
-  it('leave it to the first one while an older peer lives', () => {
-    const mixed = [...all, member('old', { level: featureLevels.workers - 1 })];
-    assert.equal(seenBy('a.2', mixed).instance, 'a.2');
-    const view = seenBy('b', mixed);
-    assert.deepEqual(peersTo(view, 'a'), ['a']);
-    assert.deepEqual(
-      view.ring.members.map(({ name }) => name),
-      ['a', 'b', 'old'],
-    );
-  });
 });
 
 describe('the worker process for a relayed request', () => {
-  const viewOfWorkers = (count: number, levelOfOther: number): ClusterView => {
+  const viewOfWorkers = (count: number): ClusterView => {
     const names = Array.from({ length: count }, (_, at) => (at === 0 ? 'a' : `a.${at + 1}`));
-    const workers = names.map((name) => member(name, { level: 4 }));
-    return seenBy('b', [
-      ...workers,
-      member('b', { level: 4 }),
-      member('c', { level: levelOfOther }),
-    ]);
+    const workers = names.map((name) => member(name));
+    return seenBy('b', [...workers, member('b'), member('c')]);
   };
   const digests = Array.from({ length: 20_000 }, (_, at) => digestOf(`room-${at}`));
 
   for (const count of [2, 3, 16, 17, 24, 32, 64]) {
     it(`is spread evenly over ${count} workers by routing key`, () => {
-      const view = viewOfWorkers(count, 4);
+      const view = viewOfWorkers(count);
       const shares = Map.groupBy(digests, (digest) => peersTo(view, 'a', digest)[0]);
       assert.equal(shares.size, count);
       for (const [worker, { length }] of shares) {
@@ -162,14 +147,6 @@ describe('the worker process for a relayed request', () => {
       }
     });
   }
-
-  it('is the one that 0.2.0 chooses while a peer of level 3 is alive', () => {
-    const view = viewOfWorkers(5, 3);
-    const workers = peersTo(view, 'a');
-    for (const digest of digests.slice(0, 100)) {
-      assert.equal(peersTo(view, 'a', digest)[0], workers[digest.charCodeAt(20) % 5]);
-    }
-  });
 
   it('rotates for HTTP requests without a routing key, separately for each instance', () => {
     const { instances } = seenBy('b', [...all, member('c'), member('c.2'), member('c.3')]);
@@ -187,7 +164,7 @@ describe('the worker process for a relayed request', () => {
   });
 
   it('follows the routing key of an HTTP request', () => {
-    const instance = viewOfWorkers(3, 4).instances.get('a')!;
+    const instance = viewOfWorkers(3).instances.get('a')!;
     const chooser = new HttpWorkerChooser();
     for (const keyDigest of digests.slice(0, 20)) {
       assert.deepEqual(chooser.workersFor(instance, { keyDigest }), workersOf(instance, keyDigest));
@@ -195,7 +172,7 @@ describe('the worker process for a relayed request', () => {
   });
 
   it('stays the same for a client connection that has logged in', () => {
-    const instance = viewOfWorkers(3, 4).instances.get('a')!;
+    const instance = viewOfWorkers(3).instances.get('a')!;
     const chooser = new HttpWorkerChooser();
     const workers = ['', '', ...digests.slice(0, 20)].map(
       (keyDigest) => chooser.workersFor(instance, { keyDigest, client: 'client-1' })[0]?.peer,

@@ -262,11 +262,7 @@ describe('the explanation of a SIP request', () => {
   it('knows pins and keys in use', async () => {
     const peer = new Peer();
     const [owner, second, third] = peer.order('7') as [string, string, string];
-    peer.leases.take(
-      { digest: digestOf('7'), instance: second, sinceMs: 1 },
-      peer.options.view(),
-      0,
-    );
+    peer.leases.setLease(digestOf('7'), { instance: second, sinceMs: 1 }, 0);
     const used = await peer.explain(request(room));
     assert.deepEqual([used.key?.owner, used.key?.home, used.key?.homeBy], [owner, second, 'use']);
     assert.match(used.summary, new RegExp(`goes to ${second}, where the key "7" is in use`));

@@ -39,8 +39,8 @@ function sidesWith(...requests: readonly RequestOptions[]): TracedSides {
   return { sip: { traceBuffer }, http: { traceBuffer: new HttpTraceBuffer(now, [], 1) } };
 }
 
-function member(name: string, level = 2): AnnouncedMember {
-  return { name, state: 'alive', announced: { level, status: 'ready' } } as AnnouncedMember;
+function member(name: string): AnnouncedMember {
+  return { name, state: 'alive', announced: { status: 'ready' } } as AnnouncedMember;
 }
 
 /** How a peer answers on its link; undefined: there is none. */
@@ -49,7 +49,6 @@ type Answering = ((target: string, response: ResponseReceiver) => void) | undefi
 function sideOf(
   own: TracedSides,
   others: Readonly<Record<string, Answering>>,
-  levels: Readonly<Record<string, number>> = {},
   former: readonly AnnouncedMember[] = [],
 ): { side: ClusterTrace; counters: Counters } {
   const counters = new Counters();
@@ -58,10 +57,7 @@ function sideOf(
     clock,
     view: () => ({}),
     local: traceResultOf(own.sip.traceBuffer, own.http.traceBuffer, now),
-    members: () => [
-      ...['a', ...Object.keys(others)].map((name) => member(name, levels[name])),
-      ...former,
-    ],
+    members: () => [...['a', ...Object.keys(others)].map((name) => member(name)), ...former],
   };
   const links: ConstructorParameters<typeof ClusterTrace>[0]['links'] = {
     openHttp(peer, head, { instance }, response) {
@@ -104,34 +100,28 @@ describe('TraceSide', () => {
   });
 
   it('says why a peer tells nothing, and shows what the others do', async () => {
-    const { side } = sideOf(
-      sidesWith({}),
-      {
-        gone: undefined,
-        discreet: answeringAs({
-          sip: { traceBuffer: undefined },
-          http: { traceBuffer: undefined },
-        }),
-        broken: (_, response) => response.reset('broken'),
-        talkative: (_, response) => {
-          response.data(Buffer.alloc(traceLimits.answerBytesMax + 1));
-        },
-        old: () => assert.fail('it would give the question to its application'),
+    const { side } = sideOf(sidesWith({}), {
+      gone: undefined,
+      discreet: answeringAs({
+        sip: { traceBuffer: undefined },
+        http: { traceBuffer: undefined },
+      }),
+      broken: (_, response) => response.reset('broken'),
+      talkative: (_, response) => {
+        response.data(Buffer.alloc(traceLimits.answerBytesMax + 1));
       },
-      { old: 1 },
-    );
+    });
     assert.deepEqual(brief(await side.trace({}, undefined, undefined)), {
       a: 'INVITE',
       gone: 'there is no link to it',
       discreet: 'its configuration says `trace: false`',
       broken: 'it did not answer',
       talkative: 'it did not answer',
-      old: 'it runs an earlier version',
     });
   });
 
   it('names a failed peer, but neither one that has left nor a member that is no peer', async () => {
-    const { side } = sideOf(sidesWith(bye), {}, {}, [
+    const { side } = sideOf(sidesWith(bye), {}, [
       { ...member('killed'), state: 'dead' },
       { ...member('retired'), state: 'left' },
       { ...member('observer'), state: 'dead', announced: undefined },

@@ -556,7 +556,7 @@ describe('the codec of a link', () => {
     assert.deepEqual([sink.frames, sink.unknowns], [[], 1]);
   });
 
-  it('tells peers of the first release no reason that they do not know', () => {
+  it('tells released peers no reason that they do not know', () => {
     for (const number of Object.values(reasonNumbers)) assert.ok(number >= 1 && number <= 9);
   });
 

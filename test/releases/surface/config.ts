@@ -32,10 +32,8 @@ const minimalFiles: readonly (readonly [title: string, section: string, keys: ob
 export async function configFacts(tree: string): Promise<string[]> {
   const module = await importFrom<typeof ConfigModule>(tree, 'src/config/index.ts');
   const schema = module.configJsonSchema() as Schema & { $defs?: Record<string, Schema> };
-  // `GET /config` shows this form. 0.1.0 does not have that route.
-  const { shownConfig = (config: object): object => config } = module as Partial<
-    typeof ConfigModule
-  >;
+  // `GET /config` shows this form.
+  const { shownConfig } = module;
   const effective = minimalFiles.flatMap(([title, section, keys]) => {
     if (section !== '' && schema.properties?.[section] === undefined) return [];
     const result = module.parseConfig(JSON.stringify({ ...base, ...keys }), '/peer.yaml');

@@ -12,21 +12,16 @@ const trunks = [{ name: '', requestsIn: 0, requestsOut: 0, gateways }];
 export async function metricFacts(tree: string): Promise<string[]> {
   const files = ['src/admin/metrics/metrics.ts', 'src/admin/metrics.ts'];
   const { createMetrics } = await importFrom<typeof MetricsModule>(tree, ...files);
-  const { Counters } = await importFrom<typeof CountersModule>(
-    tree,
-    'src/base/counters.ts',
-    'src/pipeline/counters.ts',
-  );
+  const { Counters } = await importFrom<typeof CountersModule>(tree, 'src/base/counters.ts');
   const counters = new Counters();
-  // A counter that is not declared appears with its first event. 0.1.0 declares none.
+  // A counter that is not declared appears with its first event.
   for (const file of globSync(join(tree, 'src/**/*.ts'))) {
     const calls = readFileSync(file, 'utf8').matchAll(
       /\.count\(\s*'(\w+)',\s*(?:'([\w-]+)'[,)])?/gu,
     );
     for (const [, name, reason = ''] of calls) counters.count(name!, reason);
   }
-  const { windows } = counters as Partial<CountersModule.Counters>;
-  windows?.set('sip', () => [{ instance: '', size: 0, waiting: 0 }]);
+  counters.windows.set('sip', () => [{ instance: '', size: 0, waiting: 0 }]);
   const status = () => ({ ...fullSource.status(), trunks });
   const page = await createMetrics({ ...fullSource, status, counters }).page();
   const metrics = page.matchAll(/^# TYPE (sailring_\w+) (\w+)\n((?:sailring_.*\n)*)/gmu);

@@ -8,7 +8,7 @@ const key = (fill: number): string => Buffer.alloc(32, fill).toString('base64');
 const rules =
   '<user-centric-rules><sip-rules><header name="Room" return="request.Room"><exist/></header></sip-rules></user-centric-rules>';
 
-/** The routes of 0.1.0, which has no OpenAPI document. The changes come first, so that the lists are not empty. */
+/** The routes whose actual responses are recorded. The changes come first, so that the lists are not empty. */
 const requests: readonly (readonly [method: string, path: string, body?: string | object])[] = [
   ['PUT', '/rules', rules],
   ['PUT', '/instances/peer-1', { status: 'enabled', weight: 2, quiesceMs: 1_000 }],
@@ -56,9 +56,9 @@ export async function observePeer(
     if (type === 'application/json')
       facts.push(...membersOf(`response ${method} ${path} `, JSON.parse(text)));
   }
-  const status = (await (await get('/status')).json()) as { level?: number };
+  const status = (await (await get('/status')).json()) as { level: number };
   const openApi = (await (await get('/openapi.json')).json()) as OpenApi;
-  return { facts, openApi, level: status.level ?? 1 };
+  return { facts, openApi, level: status.level };
 }
 
 function membersOf(subject: string, value: unknown, path = ''): string[] {

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import ts from 'typescript';
@@ -11,10 +10,9 @@ export const typeEntries = {
   'sailring/testing': 'src/testing/interface.ts',
 };
 
-/** Imports the first of the given files that the tree has. */
-export function importFrom<Module>(tree: string, ...files: string[]): Promise<Module> {
-  const paths = files.map((file) => join(tree, file));
-  return import(pathToFileURL(paths.find(existsSync) ?? paths[0]!).href) as Promise<Module>;
+/** Imports a file of the tree. */
+export function importFrom<Module>(tree: string, file: string): Promise<Module> {
+  return import(pathToFileURL(join(tree, file)).href) as Promise<Module>;
 }
 
 /** Parses the source. TypeScript computes a type only when it is asked for, so this takes seconds and not minutes. */

@@ -125,22 +125,16 @@ describe('a phone behind an address translator', () => {
 describe('a phone behind NAT that calls a wildcard listener', () => {
   const atAddress = (id: string): Arrival => arrivalOf({ flow: `u0-${id}` });
 
-  for (const [level, flow] of [
-    [4, 'u0-c0000202'],
-    [3, 'u0'],
-  ] as const) {
-    it(`gets the BYE on flow ${flow} at cluster protocol level ${level}`, () => {
-      const holder = peerNamed('b');
-      holder.view = { ...holder.view, level };
-      holder.route({ via, extra: [contact] }, atAddress('c0000202'));
-      const peer = peerNamed('a');
-      peer.hear(back(holder.last.message), inner);
-      assert.deepEqual(
-        peer.onFlows.map((sent) => [sent.flow, sent.target]),
-        [[flow, { ...outside, serverName: '' }]],
-      );
-    });
-  }
+  it('gets the BYE on the flow of the address that it has called', () => {
+    const holder = peerNamed('b');
+    holder.route({ via, extra: [contact] }, atAddress('c0000202'));
+    const peer = peerNamed('a');
+    peer.hear(back(holder.last.message), inner);
+    assert.deepEqual(
+      peer.onFlows.map((sent) => [sent.flow, sent.target]),
+      [['u0-c0000202', { ...outside, serverName: '' }]],
+    );
+  });
 
   it('does not get its own request back when that arrives at the address of another peer', () => {
     const peer = peerNamed('a');
@@ -205,7 +199,7 @@ describe('a response when the peer that the phone called by is gone', () => {
     assert.equal(peer.answered[0]?.target.address, '198.51.100.7');
   });
 
-  it('goes where its own Via says when that peer was one of the first release', () => {
+  it('goes where its own Via says when the return path has the long form without an address', () => {
     const holder = peerNamed('b');
     holder.route({ via }, phone);
     const way = { ingressPeer: 'b', flow: 'u0' };

@@ -214,15 +214,11 @@ describe("a server's own REGISTER", () => {
     assert.equal(b.route({ uri: uri.replace(':5080', ':22'), callId: 'altered' }), 'b');
   });
 
-  it('is unchanged if the server forwards it for a client, or while an older peer is in the cluster', () => {
-    const [proxying, mixed] = [new Peer(), new Peer()];
+  it('is unchanged if the server forwards it for a client', () => {
+    const proxying = new Peer();
     const via = ['10.0.0.1:5080', '10.0.0.7'].map((at) => `SIP/2.0/UDP ${at};branch=z9hG4bKr`);
     proxying.serverSends({ ...register, via });
-    mixed.view = { ...mixed.view, level: 3 };
-    mixed.serverSends(register);
-    for (const { sent } of [proxying, mixed]) {
-      assert.equal(parsed(sent[0]!.message).header('contact'), contact);
-    }
+    assert.equal(parsed(proxying.sent[0]!.message).header('contact'), contact);
   });
 });
 

@@ -30,7 +30,7 @@ function newFlows(parts = loneTracker()): MovedFlows {
   return new MovedFlows({ ...parts, clock: { unixMs: () => ++unixMs } });
 }
 
-/** Peer `a` alone has an application, so that each call is served there. Without `shared`, the cluster has level 6. */
+/** Peer `a` alone has an application, so that each call is served there. Without `shared`, no peer learns the flows of another. */
 function cluster(shared?: MovedFlows): Readonly<Record<string, PipelinePeer>> {
   const own = new Set(['sip.example.net:5060', '10.0.0.1:5090']);
   const listeners = (['UDP', 'TCP', 'TLS', 'WSS'] as const).map((transport) =>
@@ -39,7 +39,7 @@ function cluster(shared?: MovedFlows): Readonly<Record<string, PipelinePeer>> {
   return connected(
     ['a', 'b', 'c'].map((name) => {
       const view = clusterView(name, { a: 'ready', b: 'draining', c: 'draining' });
-      return new PipelinePeer(name, shared ? view : { ...view, level: 6 }, {
+      return new PipelinePeer(name, view, {
         movedFlows: shared ?? newFlows(),
         names: sipNamesOf(name, { own, listeners }),
       });

@@ -306,7 +306,7 @@ describe('requests through a trunk', () => {
 
   it('are tried last for a bounded number of gateways', () => {
     const { tables, counters } = loneTracker();
-    const pauses = new GatewayPauses({ tables, counters, isShared: () => true });
+    const pauses = new GatewayPauses({ tables, counters });
     const busy = buildResponse(parsed(request({})), {
       status: 503,
       headers: [['Retry-After', '9']],

@@ -13,7 +13,7 @@ import { asked } from '../../support/waiting.ts';
 useIdleClock({ isFast: true });
 
 /** Returns a peer that sees the engines e0, e1 and so on with these differences from a healthy one. */
-function peer(name: string, changes?: object[], hasOlderPeers = false): JudgedPeer {
+function peer(name: string, changes?: object[]): JudgedPeer {
   const engines = changes?.map((it, at) => ({
     name: `e${at}`,
     address: 'host:1',
@@ -23,7 +23,7 @@ function peer(name: string, changes?: object[], hasOlderPeers = false): JudgedPe
   const row = { name, processes: 1, isReporting: engines !== undefined };
   return {
     row,
-    reports: engines ? [{ media: { engines, hasOlderPeers } }] : [],
+    reports: engines ? [{ media: { engines } }] : [],
   } as unknown as JudgedPeer;
 }
 
@@ -62,7 +62,6 @@ describe('the problems of media engines', () => {
       [peer('a', [{ freePorts: 99 }, { freePorts: 100 }])],
       /^warning .*only 99 ports are free$/u,
     ],
-    'an older peer': [[peer('a', [drained], true)], /^warning .*older than 0\.4\.0$/u],
   };
   for (const [name, [peers, expected]] of Object.entries(cases))
     it(name, () => {
