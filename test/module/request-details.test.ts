@@ -64,7 +64,7 @@ describe('the source of a request', () => {
     return readSource(parsed.message);
   };
 
-  it('has no port or trunk if a released peer received the request', () => {
+  it('has no port or trunk if the return path has the long form', () => {
     const expected = { address: '198.51.100.7', port: 0, transport: 'WSS', trunk: undefined };
     assert.deepEqual(sourceWith(';felb=a;connid=x0-1'), expected);
   });

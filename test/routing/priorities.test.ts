@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ownLevel } from '../../src/cluster/features.ts';
 import { Candidates } from '../../src/routing/candidates.ts';
 import { locateFailover, locateNew, locateStamped } from '../../src/routing/locate.ts';
 import { announcedMember, announcementTags, ownLevel } from '../../src/cluster/view/index.ts';

@@ -80,12 +80,9 @@ describe('the calls of an instance', () => {
     simulation.clock.run(5_000);
     assert.equal(simulation.running.filter(({ core }) => core.tables.owns('s1')).length, 2);
     assert.equal(exportedCalls(simulation), 7);
-    for (const { name, core } of simulation.running) {
+    for (const { name } of simulation.running) {
       const overview = await look(simulation, name);
-      const listed = callsSource(
-        () => core.monitor.knowledge(),
-        () => Promise.resolve(overview),
-      );
+      const listed = callsSource(() => Promise.resolve(overview));
       assert.deepEqual([overview.totals.calls, (await listed())('s1')], [7, 7], name);
     }
   });

@@ -42,10 +42,6 @@ function served(peers: readonly PipelinePeer[], options: RequestOptions): Readon
   return new Set(peers.map((peer, at) => peer.route({ ...options, cseq: 100 + at })));
 }
 
-function change(peers: readonly PipelinePeer[], view: Partial<PipelinePeer['view']>): void {
-  for (const peer of peers) peer.view = { ...peer.view, ...view };
-}
-
 describe('The answer to a challenge', () => {
   for (const method of ['INVITE', 'REGISTER'])
     it(`meets the instance that gave it, though its From tag is new: ${method}`, () => {

@@ -1,4 +1,3 @@
-import { ownLevel } from '../../src/cluster/features.ts';
 import type { PresenceFacts } from '../../src/cluster/presence/facts.ts';
 import { Presence } from '../../src/cluster/presence/index.ts';
 import { KeyOverrides } from '../../src/affinity/key-overrides.ts';

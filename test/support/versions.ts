@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { ownLevel } from '../../src/cluster/features.ts';
 import { recordedReleases, type Release } from '../releases/recorded.ts';
 
 const run = promisify(execFile);

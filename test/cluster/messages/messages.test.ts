@@ -21,6 +21,7 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
+import { MessageTable } from '../../../src/cluster/messages/table.ts';
 import { BatchEncoder } from '../../../src/io/link/batch-encoder.ts';
 import { replicationRequest } from '../../../src/replication/index.ts';
 import { digestOf } from '../../../src/routing/routing-key.ts';
@@ -66,22 +67,30 @@ describe('The codec of peer messages', () => {
     });
   }
 
+  it('withholds a message below the level of its row', () => {
+    const table = new MessageTable<{ kind: 'later' }, Assignment>({
+      later: {
+        prefix: '',
+        level: ownLevel,
+        encode: () => ({ transaction: 'x', assignment }),
+        decode: () => ({ kind: 'later' }),
+      },
+    });
+    assert.equal(table.encode({ kind: 'later' }, oldestLevel), undefined);
+    assert.deepEqual(table.encode({ kind: 'later' }, ownLevel), { transaction: 'x', assignment });
+  });
+
   it('assigns a malformed notification to the counter of its feature', () => {
     const malformed = {
       claims: [
-        'k',
-        'kx',
-        `k${digest}`,
-        `k${digest}-`,
-        `k${digest}0123456789`,
-        `k${digest}A`,
         'o',
+        'om',
+        `om${digest}`,
+        `om${digest}-`,
+        `om${digest}0123456789`,
+        `oz${digest}0`,
         'oa1',
-        'or1',
-        'oj',
-        'og',
       ],
-      census: ['l', 'lx', 'sx0123456789abc', `l${'0'.repeat(13)}`],
     };
     for (const [counter, names] of Object.entries(malformed)) {
       for (const name of names) {
@@ -130,12 +139,15 @@ describe('The messenger', () => {
     return [...sent];
   }
 
-  it('withholds only the newer kinds from the previous release, and still completes their queries', () => {
-    const released = sentAt(oldestLevel);
-    assert.deepEqual(
-      sentAt(ownLevel).filter((kind) => !released.includes(kind)),
-      [],
-    );
+  it('sends each released kind to the previous release', () => {
+    const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
+    assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds)]);
+  });
+
+  it('sends nothing that the tables withhold, and still completes each query', (t) => {
+    t.mock.method(notificationTable, 'encode', () => undefined);
+    t.mock.method(queryTable, 'encode', () => undefined);
+    assert.deepEqual(sentAt(oldestLevel), []);
   });
 });
 

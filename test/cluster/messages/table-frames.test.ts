@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
 import { callOf, dialogOf, inviteOf } from '../../../src/calls/call-names.ts';
-import { at } from '../../../src/calls/call-state.ts';
 import { oldestLevel } from '../../../src/cluster/features.ts';
 import { stages } from '../../../src/calls/legs.ts';
 import { globalShard, SharedTables } from '../../../src/cluster/tables/index.ts';

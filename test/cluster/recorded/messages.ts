@@ -12,7 +12,6 @@ import { hash64 } from '../../../src/sip/index.ts';
 const digest = digestOf('room-7');
 const call = callName('call-1@client');
 const transaction = `i${hash64('t')}`;
-const invite = hash64('i');
 const reporter = hash64('a');
 const branch = '0123456789abcdefghijkl';
 const instance = 'b';

@@ -10,8 +10,10 @@ const trunks = [{ name: '', requestsIn: 0, requestsOut: 0, gateways }];
 
 /** Returns the metrics with their types, their labels and the fixed values of those. */
 export async function metricFacts(tree: string): Promise<string[]> {
-  const files = ['src/admin/metrics/metrics.ts', 'src/admin/metrics.ts'];
-  const { createMetrics } = await importFrom<typeof MetricsModule>(tree, ...files);
+  const { createMetrics } = await importFrom<typeof MetricsModule>(
+    tree,
+    'src/admin/metrics/metrics.ts',
+  );
   const { Counters } = await importFrom<typeof CountersModule>(tree, 'src/base/counters.ts');
   const counters = new Counters();
   // A counter that is not declared appears with its first event.
