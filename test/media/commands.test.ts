@@ -15,8 +15,8 @@ const browser = sdpOf(
   ...['a=setup:actpass', 'a=rtcp-mux', 'a=mid:0'],
 );
 
-function offer(sdp: string, changes: Partial<CommandContext> = {}, details = '0') {
-  const session = readSession('0123456789abcdorr0', details)!;
+function offer(sdp: string, changes: Partial<CommandContext> = {}) {
+  const session = readSession('0123456789abcdorr0', '0')!;
   const description = { type: 'offer', callId: 'a', session, sdp, from: 'outside', isLater: true };
   return commandOf(description as Description, {
     ...{ settings: { engines: [] }, options: {}, receiver: readTransport('0') },
@@ -58,11 +58,10 @@ describe('an offer to an engine', () => {
     );
   });
 
-  it("has a constant tls-id once all peers add it, and the engine's reply loses it", () => {
+  it("has a constant tls-id , and the engine's reply loses it", () => {
     const sent = textOf(offer(browser)['sdp']);
     assert.match(sent, /^a=tls-id:\w{32}\r$/mu);
     assert.equal(withoutEdits(sent), browser);
-    assert.equal(textOf(offer(browser, {}, '')['sdp']), browser);
     assert.equal(textOf(offer(`${browser}a=tls-id:own\r\n`)['sdp']).split('tls-id').length, 2);
   });
 

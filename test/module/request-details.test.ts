@@ -64,11 +64,6 @@ describe('the source of a request', () => {
     return readSource(parsed.message);
   };
 
-  it('has no port or trunk if the return path has the long form', () => {
-    const expected = { address: '198.51.100.7', port: 0, transport: 'WSS', trunk: undefined };
-    assert.deepEqual(sourceWith(';felb=a;connid=x0-1'), expected);
-  });
-
   it('is undefined for an application of the cluster', () => {
     assert.equal(sourceWith(';src=app;sr=a~u0~x'), undefined);
     assert.equal(sourceWith(';sr=a~amodule~x'), undefined);

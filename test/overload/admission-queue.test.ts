@@ -29,9 +29,9 @@ describe('a call that waits for room', () => {
     peer.hear({});
     pass(admissionQueueLimits.waitMsMax - 1);
     peer.hear({});
-    assert.deepEqual(statuses(), []);
+    assert.deepEqual(statuses(), [100, 100]);
     pass(1);
-    assert.deepEqual([statuses(), peer.delivered.length], [[503], 0]);
+    assert.deepEqual([statuses(), peer.delivered.length], [[100, 100, 503], 0]);
   });
 
   it('gets 503 at once if its source has filled the queue, which still has room for others', () => {

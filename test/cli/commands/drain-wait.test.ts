@@ -46,6 +46,6 @@ describe('sailring instance drain --wait', () => {
   it('does not mistake uncounted calls for none', async () => {
     const [exitCode, text] = await follow([null], 10_000);
     assert.equal(exitCode, 1);
-    assert.match(text, /set instances\.countCalls/u);
+    assert.match(text, /fs-1 has an unknown number of calls/u);
   });
 });

@@ -19,6 +19,7 @@ import {
   placements,
   stageLetters,
   tables,
+  writtenValue,
   type RecordedEntry,
 } from '../recorded/tables.ts';
 import { peersNamed, tablePeer } from '../tables/table-peers.ts';
@@ -94,7 +95,9 @@ describe('The shared tables', () => {
             (entry) =>
               (entry.level ?? table.level ?? oldestLevel) === level && entry.isRetired !== true,
           )
-          .map(({ shard, key, version, value }) => formOf([name, shard, key, version, 0, value])),
+          .map(({ shard, key, version, value }) =>
+            formOf([name, shard, key, version, 0, writtenValue(name, value)]),
+          ),
       );
       assert.deepEqual(
         recorded.filter((form) => !written.has(form)),

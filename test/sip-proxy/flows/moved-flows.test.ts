@@ -30,8 +30,8 @@ function newFlows(parts = loneTracker()): MovedFlows {
   return new MovedFlows({ ...parts, clock: { unixMs: () => ++unixMs } });
 }
 
-/** Peer `a` alone has an application, so that each call is served there. Without `shared`, no peer learns the flows of another. */
-function cluster(shared?: MovedFlows): Readonly<Record<string, PipelinePeer>> {
+/** Peer `a` alone has an application, so that each call is served there.  */
+function cluster(movedFlows = newFlows()): Readonly<Record<string, PipelinePeer>> {
   const own = new Set(['sip.example.net:5060', '10.0.0.1:5090']);
   const listeners = (['UDP', 'TCP', 'TLS', 'WSS'] as const).map((transport) =>
     listenerNames({ transport }),
@@ -40,7 +40,7 @@ function cluster(shared?: MovedFlows): Readonly<Record<string, PipelinePeer>> {
     ['a', 'b', 'c'].map((name) => {
       const view = clusterView(name, { a: 'ready', b: 'draining', c: 'draining' });
       return new PipelinePeer(name, view, {
-        movedFlows: shared ?? newFlows(),
+        movedFlows,
         names: sipNamesOf(name, { own, listeners }),
       });
     }),
@@ -133,7 +133,7 @@ describe('a phone that began its call without a flow token', () => {
     hasRoute = true,
     address = '203.0.113.9',
   }): boolean {
-    const { a, b } = cluster(newFlows());
+    const { a, b } = cluster();
     const first = arrivalOf({ address: '203.0.113.8', port: 5060 });
     b!.route({ via: ['SIP/2.0/UDP 203.0.113.8;branch=z9hG4bKfirst'] }, first);
     const routes = b!.last.message.headers('record-route').map((value) => `Route: ${value}`);
