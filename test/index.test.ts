@@ -68,25 +68,11 @@ describe('the types of the package', () => {
 
 describe('the types of the package under `strict`', () => {
   const imports = `
-    import type { Address, Dialog, DialogEnd, EmbeddedApplication, EmbeddedHttpRequest, EmbeddedSipRequest, Session } from './index.ts';
-    import type { Call, Cluster, Phone, PhoneRequest } from './testing/interface.ts';
-    declare const session: Session, application: EmbeddedApplication, body: Uint8Array, unused: () => never;`;
+    import type { Address, Dialog, DialogEnd, EmbeddedApplication, EmbeddedHttpRequest, EmbeddedSipRequest } from './index.ts';
+    import type { Call, Cluster, Phone } from './testing/interface.ts';
+    declare const application: EmbeddedApplication;`;
   const programs: Record<string, string> = {
-    'accept stubs that omit the optional members': `
-      const dialog: Dialog = { id: '', session, method: 'INVITE', isCaller: true, remoteUri: '', send: unused, connect: unused, end: unused };
-      application.sip?.({ method: '', requestUri: '', header: unused, headers: unused, user: '', callId: '', fromTag: '', toTag: '', body,
-        session, dialog, accept: () => dialog, connect: unused, respond() {}, onCancel() {} });
-      class Page implements EmbeddedHttpRequest {
-        method = ''; target = ''; header = unused; cookie = unused; session = session; body = unused(); signal = unused();
-      }
-      application.http?.(new Page());
-      const received: PhoneRequest = { method: '', header: unused, body };
-      const call: Call = { callId: '', state: 'ended', answer() {}, hangUp: unused };
-      const phone: Phone = { uri: '', whenCalled: 486, calls: [call], requests: [received], call: () => call,
-        send: async () => ({ status: 200, header: unused, body }) };
-      const cluster: Cluster = { instances: [], run: unused, phone: () => phone, browser: unused, holderOf: unused, kill() {}, leave() {},
-        standStill() {}, start: unused, fetch: unused };`,
-    'let a module read those members without a check': `
+    'let a module read the members of a request without a check': `
       interface Logged extends EmbeddedSipRequest { readonly log: string }
       async function read(sip: Logged, { isWebSocket }: EmbeddedHttpRequest, dialog: Dialog) {
         const values: [boolean, Address, string, string[], string | undefined] = [isWebSocket, sip.from, dialog.callId,
@@ -102,16 +88,14 @@ describe('the types of the package under `strict`', () => {
         phone.whenRequested = ({ requestUri }) => ({ status: requestUri.length });
         const values: [string, number] = [(await call.send({ method: '' })).reason, call.responses.length];
       }`,
-    'accept a Hono application, and stubs of the session and the context without the later members': `
+    'accept a Hono application': `
       import { Hono } from 'hono';
       import type { CreateApplication, FetchBindings } from './index.ts';
       const create: CreateApplication = (context) => ({
         fetch: new Hono<{ Bindings: FetchBindings }>().get('/', (c) => context.fetch('', c.req.raw, { session: c.env.session })).fetch,
         alarm: (session, name) => session.setAlarm(name, session.webSockets.length),
       });
-      const whole: EmbeddedApplication = new Hono();
-      const stub: Session = { key: '', dialogs: [], get: unused, set() {} };
-      create({ instance: '', log() {}, call: unused, send: unused });`,
+      const whole: EmbeddedApplication = new Hono();`,
     'let a wrapper call `ended` with one argument, and a handler rely on two': `
       const wrapper: EmbeddedApplication = { ended: (dialog) => application.ended?.(dialog) };
       const inferred: EmbeddedApplication = { ended: (dialog, end) => application.ended?.(dialog, { ...end, cause: end.cause }) };

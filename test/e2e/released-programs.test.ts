@@ -130,7 +130,10 @@ describe("The programs of a release, with today's package", () => {
       });
 
       await t.test('has typed programs that compile', () => {
-        const typed = matching(/(?:from |import\()'sailring[/']/u);
+        // No user can import the module host, and it expects the release's own types.
+        const typed = matching(/(?:from |import\()'sailring[/']/u).filter(
+          (file) => !read(file).includes('/src/testing/module-host.ts'),
+        );
         // The examples and tests have untyped parts, which fail the strict check with the release's own types too.
         const known = typeErrors(folder, typed, folder);
         const added = [...typeErrors(folder, typed, root)].filter(

@@ -1,5 +1,44 @@
+/** The members of each interface that a stub could omit in the previous release. */
+const stubMembers = {
+  ApplicationContext: 'fetch',
+  Browser: 'webSocket',
+  Call: 'invite|reason|requests|respond|response|responses|send|status',
+  Cluster: 'drain|now|webSocket',
+  Dialog: 'callId|partner',
+  EmbeddedHttpRequest: 'isInternal|isWebSocket',
+  EmbeddedSipRequest: 'addresses|authenticate|from|source|target|to',
+  Phone: 'credentials|unplug|whenRequested',
+  PhoneRequest: 'headers|requestUri',
+  ReceivedMessage: 'headers',
+  ReceivedResponse: 'headers|reason',
+  Session: 'getAlarm|setAlarm|webSockets',
+};
+
 /**
  * The facts of the previous release that today's code corrects on purpose. Each pattern matches lines that
  * `surface.test.ts` would report. `CHANGELOG.md` must state each of them.
  */
-export const corrections: readonly (readonly [breaks: RegExp, reason: string])[] = [];
+export const corrections: readonly (readonly [breaks: RegExp, reason: string])[] = [
+  [
+    /^lost (metric sailring_differences|schema Status\.differences\[\]\.kind): .*"pools-refused"$/u,
+    'Every peer of a cluster supports pools.',
+  ],
+  [
+    /^lost schema Status\.(media\.hasOlderPeers|trunks\[\]\.unsupportedKeys(\[\])?): /u,
+    'Every peer of a cluster anchors media and supports all keys of a trunk.',
+  ],
+  [
+    /^lost type (OptionalInStubs: .*|\S+: may be OptionalInStubs)$/u,
+    'The interfaces declare their members without OptionalInStubs.',
+  ],
+  ...Object.entries(stubMembers).map(
+    ([type, members]) =>
+      [
+        new RegExp(
+          `^(lost type ${type}\\.(${members}): may be object|new type ${type}: may be object; requires member (${members}))$`,
+          'u',
+        ),
+        'A stub must have all members of its interface.',
+      ] as const,
+  ),
+];
