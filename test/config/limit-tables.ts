@@ -1,11 +1,6 @@
 /** The tables of docs/reference/limits.md. Every value is read from the source, so that the page cannot go stale. */
 import { adminLimits, trialLimits } from '../../src/admin/limits.ts';
-import {
-  connectionLimits,
-  formerKeyLimits,
-  leaseLimits,
-  registrationLimits,
-} from '../../src/affinity/limits.ts';
+import { connectionLimits, leaseLimits, registrationLimits } from '../../src/affinity/limits.ts';
 import { admissionQueueLimits, windowLimits } from '../../src/overload/limits.ts';
 import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
@@ -63,6 +58,7 @@ import {
 } from '../../src/sip/limits.ts';
 import { configDefaults } from './defaults.ts';
 import { acmeLimits } from '../../src/acme/limits.ts';
+import { candidateLimits } from '../../src/routing/limits.ts';
 
 type Row = readonly [limit: string, value: string, effect: string, metricOrKey?: string];
 
@@ -145,7 +141,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Diverted INVITEs kept to cancel a duplicate', `${bytes(slowLinkLimits.divertedBytesMax)}, for ${time(slowLinkLimits.divertedMs)}`, `A duplicate of the oldest INVITE is not cancelled. A source that occupies ${bytes(slowLinkLimits.divertedSourceBytes)} loses its own INVITEs first.`, 'sip_slow_links{diverted-forgotten}'],
     ['Queries to other peers for an unknown call', `${count(transactionLimits.searchQueriesPerSecond)} per second, shared`, 'The request is routed by its routing key.', 'sip_directory{too-many-searches}'],
     ['Retries of rejected calls that do not help, if the budget is on', `${retryLimits.spareTokens}, then one for ${1 / retryLimits.tokensPerCall} accepted calls and one every ${time(retryLimits.tokenMs)}`, 'The caller gets the rejection.', 'sip.failover.budget sip_retries_withheld{budget}'],
-    ['Instances on the ring tried for one SIP request', count(pipelineLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
+    ['Instances on the ring tried for one SIP request', count(candidateLimits.candidatesMax), 'The request gets 500 No instance available.', 'sip_refusals{no-instance}'],
     ['Challenges that a peer answers for one request', count(accountLimits.challengesMax), 'The server gets the next challenge.', 'trunk_logins{rejected}'],
     ['Challenged re-INVITEs and REFERs, and dialogs with a large CSeq, that are remembered', count(accountLimits.reinvitesMax), 'A later request that names the oldest one has the wrong CSeq.', 'trunk_logins{reinvites-full}'],
     ['Registrations at trunks', count(accountLimits.bindingsMax), 'Calls no longer follow the oldest one.', 'trunk_logins{bindings-full}'],
@@ -182,7 +178,6 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['From, To, Call-ID and route set of a call with a `callDurationMs`', `${bytes(trunkCallLimits.dialogBytesMax)} in the INVITE, ${bytes(recoveryLimits.headerBytesMax)} in the 2xx`, 'The INVITE gets 513. After a larger 2xx, the call is not limited.', 'sip_refusals{trunk-limit} sip_call_duration{too-large}'],
     ['Calls that one peer hangs up, recovers or moves', `${count(recoveryLimits.callsPerSecond)} per second`, 'The others wait.'],
     ['Routing keys in use at an instance', count(leaseLimits.keysMax), 'The oldest key without calls loses its affinity lease, so its sessions may be split when the ring changes.', 'claims{keys-full}'],
-    ['Routing keys that keep their spelling after an upgrade', count(formerKeyLimits.keysMax), 'Further keys change their spelling at once, and may start a new session.', 'claims{former-keys-full}'],
     ['Affinity lease of an unused routing key', `${time(leaseLimits.emptyMs)} after a call, ${time(leaseLimits.sessionMs)} after HTTP`, 'The routing key follows the ring again.'],
     ['Routing keys with a registration, at one peer', count(registrationLimits.keysMax), 'The oldest keys follow the ring, so their phones may be unreachable after a ring change until they register again.', 'claims{registrations-full}'],
     ['Rooms with connections, or routing keys away from their owner on the ring', count(leaseLimits.leasesMax), 'The oldest routing key follows the ring again.', 'claims{full}'],

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { peerLimits } from '../../src/core/limits.ts';
 import { originMs } from '../../src/testing/clock.ts';
 import { Simulation } from './simulation.ts';
+import { differenceLimits } from '../../src/cluster/state/limits.ts';
 
 function start(): Simulation {
   const simulation = new Simulation({ seed: 1, sprayer: 'per-packet', peers: 3 });
@@ -16,7 +16,7 @@ function warnedOf(simulation: Simulation, aheadMs: Readonly<Record<string, numbe
     const unixMs = (): number => originMs + simulation.clock.nowMs + (aheadMs[name] ?? 0);
     Object.assign(core.world.clock, { unixMs });
   }
-  simulation.clock.run(peerLimits.clockCompareMs + 2 * peerLimits.differencesMs);
+  simulation.clock.run(differenceLimits.clockCompareMs + 2 * differenceLimits.differencesMs);
   const { list } = simulation.peer('p1').core.membership.differences;
   return list.flatMap(({ kind, peer }) => (kind === 'clock' ? peer : [])).sort();
 }

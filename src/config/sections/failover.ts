@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { targetFailover } from '../../base/failover-policy.ts';
-import { pipelineLimits } from '../../sip-proxy/limits.ts';
 import { failoverConfigLimits } from '../limits.ts';
 import { milliseconds } from '../values.ts';
+import { candidateLimits } from '../../routing/limits.ts';
 
 /*
  * The `failover` groups of `sip`, of a pool and of a trunk, which have the same keys. A pool inherits from `sip`. A
@@ -26,7 +26,7 @@ export const sipFailover = z
     responseMs: responseMs
       .exactOptional()
       .describe(
-        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. A call with a routing key from a rule also needs `failFast`. 0 turns this off. Defaults to 2.5 s, or to `silenceMs` if that is set.',
+        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. A call with a routing key from a rule also needs `failFast`. 0 turns this off. Defaults to 2.5 s.',
       )
       .meta(reloadable),
     progressMs: progressMs
@@ -36,7 +36,7 @@ export const sipFailover = z
       )
       .meta(reloadable),
     attemptsMax: attemptsMax
-      .default(pipelineLimits.candidatesMax)
+      .default(candidateLimits.candidatesMax)
       .describe('Number of instances that get one call, including the first.')
       .meta(reloadable),
     budget: z
@@ -52,10 +52,6 @@ export const sipFailover = z
       .describe(
         'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs and the calls of idle phones. If no server responds, a call gets no 100 Trying, or 500 after 7.5 s. If the server was only paused, a call that would have outlasted the pause can fail. Use the same value on all peers.',
       )
-      .meta(reloadable),
-    silenceMs: responseMs
-      .default(2_500)
-      .describe('Older name of `responseMs`, which takes precedence.')
       .meta(reloadable),
   })
   .prefault({})

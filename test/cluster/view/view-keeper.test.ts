@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { oldestLevel } from '../../../src/cluster/features.ts';
 import { ringChangeLimits } from '../../../src/ring/limits.ts';
-import { pipelineLimits } from '../../../src/sip-proxy/limits.ts';
 import { transactionLimits } from '../../../src/sip/limits.ts';
 import type { Member } from '../../../src/gossip/index.ts';
 import {
@@ -12,6 +11,7 @@ import {
   type Announcement,
 } from '../../../src/cluster/view/index.ts';
 import { ViewKeeper } from '../../../src/cluster/view/view-keeper.ts';
+import { candidateLimits } from '../../../src/routing/limits.ts';
 
 const { quietMs, waitMsMax } = ringChangeLimits;
 
@@ -207,7 +207,7 @@ describe('ViewKeeper', () => {
     keeper.requestReturned('b', 1_000);
     keeper.membersChanged([member('a'), member('b')], 1_100);
     assert.equal(keeper.view.instances.get('b')?.health, 'gone');
-    assert.equal(keeper.dueMs, 1_000 + pipelineLimits.returnedGoneMs);
+    assert.equal(keeper.dueMs, 1_000 + candidateLimits.returnedGoneMs);
     keeper.catchUp(keeper.dueMs);
     assert.equal(keeper.view.unavailable.size, 0);
   });
