@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { leaseLimits } from '../../src/affinity/limits.ts';
 import { KeyOverrides, locateLeased, type Lease } from '../../src/affinity/key-overrides.ts';
 import { digestOf, type Key } from '../../src/routing/routing-key.ts';
 import { suspected, clusterView } from '../support/pipeline-parts.ts';
@@ -34,15 +33,6 @@ describe('a claim', () => {
       assert.equal(leases.homeOf(digestOf('another'), view), undefined);
     });
   }
-
-  it('that is not repeated is forgotten', () => {
-    const leases = new KeyOverrides();
-    leases.setLease(digest, leaseOf('b'), 0);
-    leases.setLease(digest, leaseOf('b'), 1_000);
-    assert.equal([...leases.all(() => leaseLimits.lifeMs)].length, 1);
-    assert.deepEqual([...leases.all(() => leaseLimits.lifeMs + 1_000)], []);
-    assert.equal(leases.size, 0);
-  });
 });
 
 describe('a pin', () => {

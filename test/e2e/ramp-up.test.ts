@@ -10,6 +10,9 @@ import {
   livingPeers,
   readAnnouncement,
 } from '../../src/cluster/view/index.ts';
+import { SharedTables } from '../../src/cluster/tables/index.ts';
+import { peerClock } from '../../src/peer/clock.ts';
+import { tablePeer } from '../cluster/tables/table-peers.ts';
 import { TestPeer } from '../io/link/test-peer.ts';
 import { startPeerProcess } from '../support/peers.ts';
 
@@ -23,7 +26,19 @@ async function startElder(
 ): Promise<GossipAgent> {
   const silent = (): void => undefined;
   // Whom nobody can link, no newcomer would join.
-  const { links } = new TestPeer('elder', { cluster: 'sailring', epoch });
+  const linked = new TestPeer('elder', { cluster: 'sailring', epoch });
+  const { links } = linked;
+  // A newcomer waits until its neighbour has confirmed its copy of the shared tables.
+  const tables = new SharedTables({
+    self: tablePeer('elder'),
+    clock: peerClock,
+    counters: new Counters(),
+    links: () => links,
+    isActive: () => true,
+    awayPeers: () => [],
+  });
+  linked.onTables = tables.receive;
+  t.after(() => tables.stop());
   t.after(() => links.stop(0));
   await links.start();
   const elder = new GossipAgent({
@@ -45,15 +60,16 @@ async function startElder(
     }),
     counters: new Counters(),
     onChange: (members) => {
-      const peers = livingPeers(members.map(announcedMember));
+      const peers = livingPeers(members.map(announcedMember)).filter(
+        ({ name }) => name !== 'elder',
+      );
+      tables.setPeers(peers.map(({ name }) => tablePeer(name)));
       links.setPeers(
-        peers
-          .filter(({ name }) => name !== 'elder')
-          .map(({ name, announced }) => ({
-            name,
-            epoch: announced.epoch,
-            address: announced.link,
-          })),
+        peers.map(({ name, announced }) => ({
+          name,
+          epoch: announced.epoch,
+          address: announced.link,
+        })),
       );
       onChange(members);
     },

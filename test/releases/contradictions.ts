@@ -31,6 +31,14 @@ export const corrections: readonly (readonly [breaks: RegExp, reason: string])[]
     /^lost type (OptionalInStubs: .*|\S+: may be OptionalInStubs)$/u,
     'The interfaces declare their members without OptionalInStubs.',
   ],
+  [
+    /^lost config \.(instances\.countCalls|sip\.failover\.silenceMs): /u,
+    'These keys existed only for old files.',
+  ],
+  [
+    /^lost metric sailring_claims_total: has label reason="former-keys-full"$/u,
+    'The table of former spellings no longer exists.',
+  ],
   ...Object.entries(stubMembers).map(
     ([type, members]) =>
       [

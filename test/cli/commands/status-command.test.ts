@@ -10,7 +10,6 @@ import { describe, it } from 'node:test';
 import type { TestContext } from 'node:test';
 import { formatHostPort } from '../../../src/base/network.ts';
 import { runProgram } from '../../../src/cli/program.ts';
-import { overviewWith } from '../../support/overview.ts';
 
 function told(name: string, port: number, more: object): object {
   return {
@@ -90,16 +89,6 @@ describe('sailring status', () => {
     const { out } = await run('status', '--admin', url, '--token-file', secretFile(t));
     const [, line] = out.split('\n');
     assert.equal(line, 'cluster protocol level 1 is in effect; upgrade p2, p10 to reach level 3');
-  });
-
-  it('asks only once for the upgrade of a deprecated peer, and passes --check', async (t) => {
-    const text = 'releases older than 0.4.0 are DEPRECATED in a cluster: upgrade p2';
-    const members = [told('p1', 1, { level: 7 }), told('p2', 2, { level: 4 })];
-    const overview = overviewWith({ notes: [{ text, advice: '' }] });
-    const { url } = await peer(t, undefined, { ...status, ...overview, members, reasons: [] });
-    const args = ['status', '--admin', url, '--token-file', secretFile(t)];
-    assert.deepEqual((await run(...args)).out.match(/.*upgrade p2.*/gu), [`NOTE: ${text}`]);
-    assert.equal((await run(...args, '--check')).exitCode, 0);
   });
 
   it('tells why the peer gets nothing new, and what else is wrong, above the members', async (t) => {

@@ -76,7 +76,7 @@ describe('The shared tables', () => {
     const released = [...defined.values()].filter(
       ({ level = oldestLevel }) => level <= oldestLevel,
     );
-    assert.equal(released.length, 49);
+    assert.equal(released.length, 48);
   });
 
   it('keep each recorded value for its recorded time', () => {
@@ -91,10 +91,7 @@ describe('The shared tables', () => {
       const written = new Set(writtenEntries(1, level).map(formOf));
       const recorded = Object.entries(tables).flatMap(([name, table]) =>
         table.entries
-          .filter(
-            (entry) =>
-              (entry.level ?? table.level ?? oldestLevel) === level && entry.isRetired !== true,
-          )
+          .filter((entry) => (entry.level ?? table.level ?? oldestLevel) === level)
           .map(({ shard, key, version, value }) =>
             formOf([name, shard, key, version, 0, writtenValue(name, value)]),
           ),

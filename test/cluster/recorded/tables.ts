@@ -9,8 +9,6 @@ import recorded from './tables.json' with { type: 'json' };
 export interface RecordedEntry {
   /** The cluster protocol level from which the value is written, if that is above the level of its table. */
   readonly level?: number;
-  /** Whether only released peers write this form. Today's peers still store and repair it. */
-  readonly isRetired?: boolean;
   readonly shard: string;
   readonly key: string;
   readonly version: number;

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ownLevel } from '../../../src/cluster/features.ts';
 import {
   announcedMember,
   announcementTags,
@@ -9,7 +10,7 @@ import {
 } from '../../../src/cluster/view/index.ts';
 
 const announced: Announcement = {
-  level: 1,
+  level: ownLevel,
   epoch: 4_102_444_800,
   status: 'draining',
   weight: 2,
@@ -49,7 +50,7 @@ describe('what an operator sees of a member', () => {
       address: '192.0.2.2:7946',
       status: 'draining',
       weight: 2,
-      level: 1,
+      level: ownLevel,
       stateDigest: 'A-_9zzzz',
     });
   });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ownLevel } from '../../../src/cluster/features.ts';
 import { transactionLimits } from '../../../src/sip/limits.ts';
 import type { Member } from '../../../src/gossip/index.ts';
 import {
@@ -18,7 +19,7 @@ const { timeoutMs, pastRingsMax } = transactionLimits;
 
 function announcement(overrides: Partial<Announcement> = {}): Announcement {
   return {
-    level: 1,
+    level: ownLevel,
     epoch: 1,
     status: 'ready',
     weight: 1,
@@ -261,8 +262,8 @@ describe('Announcements', () => {
 
   it('are of the first level where they tell none', () => {
     for (const ver of ['', '0', '-2', '1.5', 'two']) {
-      const tags = { ...announcementTags(announcement({ level: 3 })), ver };
-      assert.deepEqual(readAnnouncement(tags), announcement(), JSON.stringify(ver));
+      const tags = { ...announcementTags(announcement()), ver };
+      assert.deepEqual(readAnnouncement(tags), announcement({ level: 1 }), JSON.stringify(ver));
     }
   });
 

@@ -72,6 +72,7 @@ export class TestPeer {
     throw new Error('no HTTP expected');
   };
   onSipRequest: (message: Buffer) => void = () => undefined;
+  onTables: (frame: Buffer) => void = () => undefined;
   /** What the directory here knows. */
   onAsk: (transaction: string, claim: Assignment | undefined) => Assignment | undefined = () =>
     undefined;
@@ -124,6 +125,7 @@ export class TestPeer {
           this.toFlow.push({ text: message.toString(), flow, target });
           happened();
         },
+        tables: (frame) => this.onTables(frame),
         note: (transaction, assignment) => {
           this.notes.push({ transaction, assignment });
           happened();
