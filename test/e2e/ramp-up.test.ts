@@ -38,7 +38,9 @@ async function startElder(
     awayPeers: () => [],
   });
   linked.onTables = tables.receive;
-  t.after(() => tables.stop());
+  t.after(() => {
+    tables.stop();
+  });
   t.after(() => links.stop(0));
   await links.start();
   const elder = new GossipAgent({
