@@ -1,37 +1,52 @@
-/**
- * The facts of older releases that the newest release contradicts, so that today's code cannot keep both. Each pattern
- * matches lines that `surface.test.ts` would report. An entry never applies to a fact that the newest release has.
- */
-export const contradictions: readonly (readonly [breaks: RegExp, reason: string])[] = [
-  [
-    /^lost config \.http\.cookies\.(sameSite|sessionCookies): (defaults to|with a minimal file is) /u,
-    'The defaults of 0.1.0 lost sessions. Since 0.2.0 a stamp cookie follows the session cookie of the application.',
-  ],
-  [
-    /^lost config \.http\.connections\.perSourceMax: (defaults to|with a minimal file is) 1024$/u,
-    'Event streams exhausted the limit of 0.1.0 and 0.2.0.',
-  ],
-  [
-    /^lost config \.application\.http\.connectionsMax: (defaults to|with a sidecar is) 256$/u,
-    'Event streams exhausted the limit of 0.1.0 and 0.2.0.',
-  ],
-  [
-    /^lost command .* --admin: defaults to http:\/\/127\.0\.0\.1:7948$/u,
-    'Since 0.3.0 the configuration file is read first. Without one, the commands still use this address.',
-  ],
-  [
-    /^lost type Phone\.send\(\)<1>: may be SipAnswer$/u,
-    'Since 0.3.0 the result is a ReceivedResponse, which has all members of SipAnswer.',
-  ],
-  [
-    /^lost config \.health\.probeCalls: (defaults to|with a minimal file is) true$/u,
-    'The probes that 0.5.0 sent by default crashed some servers, and broke calls behind proxies.',
-  ],
-  [
-    /^lost config \.sip\.failover\.budget: (defaults to|with a minimal file is) true$/u,
-    '0.5.0 ignored the key, so the default of false keeps its behaviour.',
-  ],
-];
+/** The members of each interface that a stub could omit in the previous release. */
+const stubMembers = {
+  ApplicationContext: 'fetch',
+  Browser: 'webSocket',
+  Call: 'invite|reason|requests|respond|response|responses|send|status',
+  Cluster: 'drain|now|webSocket',
+  Dialog: 'callId|partner',
+  EmbeddedHttpRequest: 'isInternal|isWebSocket',
+  EmbeddedSipRequest: 'addresses|authenticate|from|source|target|to',
+  Phone: 'credentials|unplug|whenRequested',
+  PhoneRequest: 'headers|requestUri',
+  ReceivedMessage: 'headers',
+  ReceivedResponse: 'headers|reason',
+  Session: 'getAlarm|setAlarm|webSockets',
+};
 
-/** The facts of the newest release that today's code corrects on purpose. `CHANGELOG.md` must state each of them. */
-export const corrections: typeof contradictions = [];
+/**
+ * The facts of the previous release that today's code corrects on purpose. Each pattern matches lines that
+ * `surface.test.ts` would report. `CHANGELOG.md` must state each of them.
+ */
+export const corrections: readonly (readonly [breaks: RegExp, reason: string])[] = [
+  [
+    /^lost (metric sailring_differences|schema Status\.differences\[\]\.kind): .*"pools-refused"$/u,
+    'Every peer of a cluster supports pools.',
+  ],
+  [
+    /^lost schema Status\.(media\.hasOlderPeers|trunks\[\]\.unsupportedKeys(\[\])?): /u,
+    'Every peer of a cluster anchors media and supports all keys of a trunk.',
+  ],
+  [
+    /^lost type (OptionalInStubs: .*|\S+: may be OptionalInStubs)$/u,
+    'The interfaces declare their members without OptionalInStubs.',
+  ],
+  [
+    /^lost config \.(instances\.countCalls|sip\.failover\.silenceMs): /u,
+    'These keys existed only for old files.',
+  ],
+  [
+    /^lost metric sailring_claims_total: has label reason="former-keys-full"$/u,
+    'The table of former spellings no longer exists.',
+  ],
+  ...Object.entries(stubMembers).map(
+    ([type, members]) =>
+      [
+        new RegExp(
+          `^(lost type ${type}\\.(${members}): may be object|new type ${type}: may be object; requires member (${members}))$`,
+          'u',
+        ),
+        'A stub must have all members of its interface.',
+      ] as const,
+  ),
+];

@@ -4,10 +4,8 @@ import { callsSource } from '../../src/status/checks/call-counts.ts';
 import { overviewSource } from '../../src/status/cluster-overview.ts';
 import { overview as shape, type Overview } from '../../src/status/shape.ts';
 import { waitForDrain } from '../../src/cli/status/drain-wait.ts';
-import { ownLevel } from '../../src/cluster/features.ts';
 import { overviewLimits } from '../../src/status/limits.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
-import { announceLevel } from './announce-level.ts';
 import { RegistrarSite } from './registrar-site.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 
@@ -82,12 +80,9 @@ describe('the calls of an instance', () => {
     simulation.clock.run(5_000);
     assert.equal(simulation.running.filter(({ core }) => core.tables.owns('s1')).length, 2);
     assert.equal(exportedCalls(simulation), 7);
-    for (const { name, core } of simulation.running) {
+    for (const { name } of simulation.running) {
       const overview = await look(simulation, name);
-      const listed = callsSource(
-        () => core.monitor.knowledge(),
-        () => Promise.resolve(overview),
-      );
+      const listed = callsSource(() => Promise.resolve(overview));
       assert.deepEqual([overview.totals.calls, (await listed())('s1')], [7, 7], name);
     }
   });
@@ -157,14 +152,6 @@ describe('instance drain --wait', () => {
       /error: cannot wait.*stopped at the same time.*Check on the server.*\nexit 1$/u,
     );
     assert.doesNotMatch(text, /timed out/u);
-  });
-
-  it('fails at once if calls began uncounted among older peers', async () => {
-    const simulation = startRemote();
-    announceLevel(simulation, 'p5', 4);
-    placeCalls(simulation, 3);
-    announceLevel(simulation, 'p5', ownLevel);
-    assert.match(await drain(simulation, 's1'), /error: cannot wait.*older release.*\nexit 1$/u);
   });
 
   it('reports registrations without waiting for them', async () => {

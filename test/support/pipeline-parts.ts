@@ -128,7 +128,6 @@ export function clusterView(
     ringSinceMs: 0,
     pastRings: [],
     convergingUntilMs: 0,
-    levelSettlesAtMs: 0,
     unavailable: new Map(),
     recovered: new Map(),
     ...overrides,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
-import { ownLevel } from '../../../src/cluster/features.ts';
+import { oldestLevel, ownLevel } from '../../../src/cluster/features.ts';
 import { linkLimits } from '../../../src/cluster/limits.ts';
 import {
   createMessenger,
@@ -21,6 +21,7 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../../../src/http/index.ts';
+import { MessageTable } from '../../../src/cluster/messages/table.ts';
 import { BatchEncoder } from '../../../src/io/link/batch-encoder.ts';
 import { replicationRequest } from '../../../src/replication/index.ts';
 import { digestOf } from '../../../src/routing/routing-key.ts';
@@ -66,22 +67,30 @@ describe('The codec of peer messages', () => {
     });
   }
 
+  it('withholds a message below the level of its row', () => {
+    const table = new MessageTable<{ kind: 'later' }, Assignment>({
+      later: {
+        prefix: '',
+        level: ownLevel,
+        encode: () => ({ transaction: 'x', assignment }),
+        decode: () => ({ kind: 'later' }),
+      },
+    });
+    assert.equal(table.encode({ kind: 'later' }, oldestLevel), undefined);
+    assert.deepEqual(table.encode({ kind: 'later' }, ownLevel), { transaction: 'x', assignment });
+  });
+
   it('assigns a malformed notification to the counter of its feature', () => {
     const malformed = {
       claims: [
-        'k',
-        'kx',
-        `k${digest}`,
-        `k${digest}-`,
-        `k${digest}0123456789`,
-        `k${digest}A`,
         'o',
+        'om',
+        `om${digest}`,
+        `om${digest}-`,
+        `om${digest}0123456789`,
+        `oz${digest}0`,
         'oa1',
-        'or1',
-        'oj',
-        'og',
       ],
-      census: ['l', 'lx', 'sx0123456789abc', `l${'0'.repeat(13)}`],
     };
     for (const [counter, names] of Object.entries(malformed)) {
       for (const name of names) {
@@ -130,20 +139,15 @@ describe('The messenger', () => {
     return [...sent];
   }
 
-  it('sends each released kind from its level on, and completes a query below it', () => {
-    const added = [1, 2, 3, 4].map((level) =>
-      sentAt(level)
-        .filter((kind) => !sentAt(level - 1).includes(kind))
-        .sort()
-        .join(' '),
-    );
-    assert.deepEqual(added, [
-      'detour directory-entry find-call find-primary find-transaction gateway-health invite-conflict read-clock',
-      'call-count call-event find-issuer find-key lease',
-      'dialog-ended',
-      'call-moved cancel-forwarded claim-forwarded find-detour hold holds-reset invite-diverted issuer-entry ' +
-        'keyed-call registered-flow registration server-adopted window-gate window-report',
-    ]);
+  it('sends each released kind to the previous release', () => {
+    const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
+    assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds)]);
+  });
+
+  it('sends nothing that the tables withhold, and still completes each query', (t) => {
+    t.mock.method(notificationTable, 'encode', () => undefined);
+    t.mock.method(queryTable, 'encode', () => undefined);
+    assert.deepEqual(sentAt(oldestLevel), []);
   });
 });
 

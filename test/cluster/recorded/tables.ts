@@ -2,15 +2,13 @@ import recorded from './tables.json' with { type: 'json' };
 
 /*
  * `tables.json` holds entries that simulated peers have sent in the scripts of `table-writers.ts`, and what they have
- * computed from them. Level 5 was recorded from 0.4.0, level 6 from 0.5.0, level 7 from 0.6.0 and level 8 from 0.7.0.
+ * computed from them.
  * Released peers depend on them, so never change an entry to match the current code. Add entries for whatever is new.
  */
 
 export interface RecordedEntry {
   /** The cluster protocol level from which the value is written, if that is above the level of its table. */
   readonly level?: number;
-  /** Whether only released peers write this form. Today's peers still store and repair it. */
-  readonly isRetired?: boolean;
   readonly shard: string;
   readonly key: string;
   readonly version: number;
@@ -22,11 +20,20 @@ export interface RecordedEntry {
 }
 
 export const tables: Readonly<
-  Record<string, { readonly level: number; readonly entries: readonly RecordedEntry[] }>
+  Record<string, { readonly level?: number; readonly entries: readonly RecordedEntry[] }>
 > = recorded;
 
+/** The members that the previous release writes but does not read. Today's peers omit them. */
+const unreadMembers: Readonly<Record<string, string>> = { 'auth-failures': 'kind', bans: 'isOwn' };
+
+/** Returns a recorded value as today's peers write it. */
+export function writtenValue(table: string, value: unknown): unknown {
+  const unread = unreadMembers[table];
+  if (unread === undefined) return value;
+  return Object.fromEntries(Object.entries(value as object).filter(([name]) => name !== unread));
+}
+
 const atMs = 1_700_000_000_000;
-const failure = recorded['auth-failures'].entries[0]!.value;
 const ban = recorded.bans.entries[0]!.value;
 const binding = recorded['trunk-bindings'].entries[0]!.value;
 const attempt = recorded['trunk-registrants'].entries[0]!.value;
@@ -41,7 +48,7 @@ const numbering = { own: 200_000, after: 7, offset: 199_993, formerOffset: 100_0
 export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
   'active-keys': [['yielding', atMs, false]],
   rooms: [['p1', 1, 'yielding', atMs]],
-  'auth-failures': ['forbidden', 'register-forbidden'].map((kind) => ({ ...failure, kind })),
+  'auth-failures': [{ account: 'bruno', phone: 'dcf62k899fgqi', isRegister: true, isAnswer: true }],
   bans: [{ ...ban, account: undefined, spared: ['2a9n7cln8s8lg'] }],
   'media-sessions': [{ outside: '0sim', fork: { party: '0a1b2c', isFinal: true } }],
   'recovered-calls': [{ ...translation, flow: 'fl~p1', server: numbering, party: numbering }],
@@ -124,7 +131,7 @@ export const frames = [
   '{"entries":[],"from":"p6","totals":[["s2",-1876839728]]}',
 ];
 
-/** From level 6: frames with which the peers `p1` and `p2` begin and end their copies. */
+/** The frames with which the peers `p1` and `p2` begin and end their copies. */
 export const copyFrames = [
   '{"entries":[],"from":"p2","totals":[],"marks":[["2jjh7459ej16o",0,true]]}',
   '{"entries":[],"from":"p1","marks":[["2jjh7459ej16o",1,true]]}',
