@@ -118,7 +118,7 @@ export class Admission {
   #rejection(need: Need, use: SessionUse | undefined, own: SessionRecord): string | undefined {
     const reserve = use === undefined ? 0 : reserveOf(use);
     if (use === 'call' || use === 'dialog')
-      this.#dropOldest(this.#inReserve, () => this.#exceeded(need, reserve) === undefined, own);
+      this.#dropOldest(this.#inReserve, () => this.#exceeded(need, reserve) === undefined, own.key);
     const limit = this.#exceeded(need, reserve);
     if (limit === undefined) return undefined;
     const text = `this instance has reached its limit of ${this.capacity[limit].max} ${limit === 'sessions' ? 'sessions' : 'characters in its sessions'}`;
@@ -131,14 +131,14 @@ export class Admission {
   }
 
   #dropUnclaimed(need: Need, own: SessionRecord): boolean {
-    return this.#dropOldest(this.#unclaimed, () => this.#exceeded(need, 0) === undefined, own);
+    return this.#dropOldest(this.#unclaimed, () => this.#exceeded(need, 0) === undefined, own.key);
   }
 
   /** Drops unused sessions until there is room or a batch has been checked. Returns whether it has dropped any. */
-  #dropOldest(records: Droppable, hasRoom: () => boolean, own?: SessionRecord): boolean {
+  #dropOldest(records: Droppable, hasRoom: () => boolean, ownKey?: KeyDigest): boolean {
     if (records.size === 0 || hasRoom()) return false;
     const { ports, busyKeys, isInUse, claim } = this.#parts;
-    const busy = new Set(busyKeys());
+    const busy = new Set([...busyKeys(), ownKey]);
     // The list of busy sessions is costly, so one round makes room for further writes too.
     const wanted = records.size * sessionLimits.droppedShare;
     let left = Math.min(records.size, sessionLimits.batchSessions);
@@ -148,7 +148,7 @@ export class Admission {
       records.delete(record);
       const isUsed = isInUse(record);
       if (isUsed && record.isUnclaimed) claim(record);
-      else if (isUsed || record === own || busy.has(record.key)) records.set(record, fromMs);
+      else if (isUsed || busy.has(record.key)) records.set(record, fromMs);
       else {
         this.#drop(record);
         dropped++;

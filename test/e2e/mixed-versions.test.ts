@@ -76,7 +76,9 @@ async function startServer(t: TestContext, name: string, isStrict: boolean) {
     else if (cookie === '') response.setHeader('Set-Cookie', `CONFSESSION=${name}; Path=/`);
     response.end(name);
   }).listen(0, '127.0.0.1');
-  t.after(() => web.close().closeAllConnections());
+  t.after(() => {
+    web.close().closeAllConnections();
+  });
   await once(web, 'listening');
   const sip = { host: '127.0.0.1', port: await calls.start(t) };
   return { name, calls, sip, http: { ...sip, port: (web.address() as AddressInfo).port } };

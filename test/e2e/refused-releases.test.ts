@@ -48,7 +48,10 @@ describe('A peer of this version', () => {
         await problemsAt(first.admin),
       ),
     );
-    type Status = { state: string; counters: Record<string, Record<string, number>> };
+    interface Status {
+      state: string;
+      counters: object;
+    }
     await asked(async () =>
       JSON.stringify((await jsonOf<Status>(first.admin, '/status')).counters).includes(
         'not_a_member',

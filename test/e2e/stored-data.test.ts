@@ -2,12 +2,13 @@ import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { get } from 'node:http';
+import { get, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import { connect } from 'node:tls';
+import type { ApiBody } from '../../src/admin/index.ts';
 import { loadConfig } from '../../src/config/index.ts';
 import { run } from '../cli/recorded-output.ts';
 import { freeSipPorts } from '../support/free-port.ts';
@@ -18,7 +19,9 @@ const gossipKey = Buffer.from('the first gossip key of a test..').toString('base
 
 function copyOf(t: TestContext, fixture: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-stored-'));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true, force: true });
+  });
   cpSync(join(import.meta.dirname, '../fixtures/stored', fixture), folder, { recursive: true });
   return folder;
 }
@@ -38,8 +41,8 @@ async function peerOn(t: TestContext, fixture: string, more: object = {}) {
 describe('What an earlier release has stored', () => {
   it('opens as cluster state and gossip keys', async (t) => {
     const { page } = await peerOn(t, 'data-0.1.0');
-    const { rules, ring, clusterState } = JSON.parse(await page('/status'));
-    assert.deepEqual([rules.source, ring.members[0].weight], ['cluster', 2]);
+    const { rules, ring, clusterState } = JSON.parse(await page('/status')) as ApiBody<'Status'>;
+    assert.deepEqual([rules.source, ring.members[0]?.weight], ['cluster', 2]);
     assert.equal(clusterState.digest, 'MOsl5EBc');
     assert.match(await page('/rules'), /Räume/u);
     assert.match(await page('/policy'), /round-robin/u);
@@ -73,7 +76,10 @@ describe('What an earlier release has stored', () => {
     await once(socket, 'secureConnect');
     assert.match(socket.getPeerX509Certificate()!.validTo, /2126/u);
     const url = `http://${http}/.well-known/acme-challenge/${'t'.repeat(22)}`;
-    const [challenge] = await once(get(url, { headers: { host: 'example.com' } }), 'response');
+    const [challenge] = (await once(
+      get(url, { headers: { host: 'example.com' } }),
+      'response',
+    )) as [IncomingMessage];
     assert.match(await text(challenge), /\.4cra6tauFrlsWwEEgv2JdWcTNzXgr7ekywXVN8KDUr0$/u);
   });
 
@@ -83,7 +89,7 @@ describe('What an earlier release has stored', () => {
     const read = (name: string): string => readFileSync(join(site, name), 'utf8');
     await run(['init', '-o', site, 'peer-2=192.0.2.12']);
     for (const host of ['peer-1', 'peer-2'])
-      assert.ok((await loadConfig(join(site, host, 'peer.yaml'))).ok, host);
+      assert.ok(loadConfig(join(site, host, 'peer.yaml')).ok, host);
     assert.match(read('peer-2/peer.yaml'), /port: 5080[^]*port: 8081/u);
     for (const key of ['gossip.key', 'stamp.key'])
       assert.equal(read(`peer-2/${key}`), read(`peer-1/${key}`));

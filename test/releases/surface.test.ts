@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { it } from 'node:test';
-import { corrections } from './contradictions.ts';
+import { corrections } from './corrections.ts';
 import { breaks } from './facts.ts';
 import { recordedReleases } from './recorded.ts';
 import { surfaceOf } from './surface/surface.ts';
@@ -23,7 +23,7 @@ it('the public surface', async (t) => {
     });
   }
 
-  await t.test('needs every entry of contradictions.ts', () => {
+  await t.test('needs every entry of corrections.ts', () => {
     const unneeded = corrections.filter(([pattern]) => !needed.has(pattern));
     assert.deepEqual(unneeded, []);
   });

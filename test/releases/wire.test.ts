@@ -57,7 +57,7 @@ it('the messages on the wire', async (t) => {
 
   await t.test(`differ from those of ${version} only for a stated reason`, () => {
     const unexplained = lines.filter((line) => !differences.some(([one]) => one.test(line)));
-    const advice = `an unchanged file sends other messages than in ${version}; make the change optional, or state its reason in test/releases/wire/differences.ts:`;
+    const advice = `an unchanged file sends other messages than in ${version}; undo the change, or state its reason in test/releases/wire/differences.ts:`;
     assert.ok(unexplained.length === 0, [advice, ...unexplained].join('\n'));
   });
 

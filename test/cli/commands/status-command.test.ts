@@ -10,6 +10,7 @@ import { describe, it } from 'node:test';
 import type { TestContext } from 'node:test';
 import { formatHostPort } from '../../../src/base/network.ts';
 import { runProgram } from '../../../src/cli/program.ts';
+import { overviewWith } from '../../support/overview.ts';
 
 function told(name: string, port: number, more: object): object {
   return {

@@ -39,6 +39,10 @@ export const corrections: readonly (readonly [breaks: RegExp, reason: string])[]
     /^lost metric sailring_claims_total: has label reason="former-keys-full"$/u,
     'The table of former spellings no longer exists.',
   ],
+  [
+    /^lost (metric sailring_(census|media_unrelayed|sip_bans)_total: has label reason="(malformed|older-peer|source-rate|spared-full|grace-full)"|schema Overview\.problems\[\]\.kind: .*"guessing")$/u,
+    'Only peers of 0.6.0 or older caused these values.',
+  ],
   ...Object.entries(stubMembers).map(
     ([type, members]) =>
       [
