@@ -83,9 +83,9 @@ module.exports = {
     ...Object.entries(adapters).map(([name, adapted]) =>
       only(`io-${name}-uses-its-own-protocols`, folders(`io/${name}`), [
         folders(`io/${name}`, 'io/node-internals', adapted, 'base', 'cluster', 'config', features),
-        '^src/core/application\\.ts$',
+        '^src/host/core/application\\.ts$',
         // The files directly in `io/` serve all of its folders.
-        '^src/io/[^/]+\\.ts$',
+        '^src/host/io/[^/]+\\.ts$',
         '/limits\\.ts$',
       ]),
     ),
@@ -117,19 +117,19 @@ module.exports = {
         path: folders('io', 'gossip'),
         // An offline `explain` needs the listener names of a peer that does not run.
         pathNot: [
-          '^src/io/((sprayer|dns|rules)/|sip/listener-names\\.ts$)',
+          '^src/host/io/((sprayer|dns|rules)/|sip/listener-names\\.ts$)',
           // `doctor` matches the names of a certificate as a peer does, and recognises a peer's placeholder.
-          '^src/io/(sip-server-identity|self-signed)\\.ts$',
-          '^src/io/node-internals/(non-blocking|tick-shape)\\.ts$',
+          '^src/host/io/(sip-server-identity|self-signed)\\.ts$',
+          '^src/host/io/node-internals/(non-blocking|tick-shape)\\.ts$',
           // The log files and `dataDir` report a full disk in the same way.
-          '^src/io/write-failure\\.ts$',
+          '^src/host/io/write-failure\\.ts$',
           '/limits\\.ts$',
         ],
       },
     ),
     only('demo-uses-the-public-interface', folders('demo'), [
       folders('demo'),
-      '^src/module/interface\\.ts$',
+      '^src/sessions/module/interface\\.ts$',
     ]),
     forbid(
       'only-cli-and-testing-import-peer',

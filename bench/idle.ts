@@ -13,7 +13,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { PeerAddresses } from '../src/peer/peer.ts';
+import type { PeerAddresses } from '../src/host/peer/peer.ts';
 import { cpuSeconds } from './cpu.ts';
 import { startProgram, type Started } from './processes.ts';
 import { median } from './rounds.ts';

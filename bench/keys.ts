@@ -1,5 +1,5 @@
-import { digestOf } from '../src/routing/routing-key.ts';
-import { createRing } from '../src/ring/index.ts';
+import { digestOf } from '../src/cluster/routing/routing-key.ts';
+import { createRing } from '../src/protocol/ring/index.ts';
 
 /** Peers of the largest ring that is measured. What belongs to `owner` there does so in all smaller ones, too. */
 export const ringNames: readonly string[] = [

@@ -10,8 +10,8 @@ import { once } from 'node:events';
 import { argv } from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { Counters } from '../src/base/counters.ts';
-import { GrpcLinks } from '../src/io/link/index.ts';
-import type { Envelope } from '../src/routing/envelope.ts';
+import { GrpcLinks } from '../src/host/io/link/index.ts';
+import type { Envelope } from '../src/cluster/routing/envelope.ts';
 
 const messageBytes = 600;
 const messages: Buffer[] = Array.from({ length: 256 }, (_, index) =>

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { stringify } from 'yaml';
-import { transactionLimits } from '../src/sip/limits.ts';
+import { transactionLimits } from '../src/protocol/sip/limits.ts';
 import { loadCore, startProgram, subjectCore } from './processes.ts';
 import type { Started } from './processes.ts';
 import { answersOk, ports, until } from './ports.ts';

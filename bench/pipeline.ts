@@ -2,14 +2,14 @@
  * Measures the journey of a SIP message without sockets: whole dialogs through one pipeline whose
  * ports only keep the last message. Usage: node bench/pipeline.ts [DIALOGS]
  */
-import { Pipeline } from '../src/sip-proxy/pipeline.ts';
+import { Pipeline } from '../src/proxy/sip-proxy/pipeline.ts';
 import {
   arrivalOf,
   clusterView,
   pipelineOptions,
   RecordedPorts,
 } from '../test/support/pipeline-parts.ts';
-import type { ResponseTarget } from '../src/sip-proxy/sip-target.ts';
+import type { ResponseTarget } from '../src/proxy/sip-proxy/sip-target.ts';
 
 const dialogs = Number(process.argv[2] ?? 100_000);
 const view = clusterView('a', { a: 'ready' });

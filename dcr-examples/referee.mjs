@@ -2,8 +2,8 @@
  * A plug-in, for a rule that XML cannot express. Two parties give the same routing key in either
  * direction, so a return call reaches the instance of the first call. `null` selects the fallback key.
  *
- * @param {import('../src/dcr/index.ts').SipSubject} request
- * @param {import('../src/dcr/index.ts').RuleTools} tools
+ * @param {import('../src/protocol/dcr/index.ts').SipSubject} request
+ * @param {import('../src/protocol/dcr/index.ts').RuleTools} tools
  */
 export function sipKey(request, tools) {
   const parties = ['From', 'To'].map((name) => {
@@ -16,7 +16,7 @@ export function sipKey(request, tools) {
   return parties.every(Boolean) ? parties.sort().join('|') : null;
 }
 
-/** @param {import('../src/dcr/index.ts').HttpSubject} request */
+/** @param {import('../src/protocol/dcr/index.ts').HttpSubject} request */
 export function httpKey(request) {
   const parties = [request.parameter('me'), request.parameter('other')];
   return parties.every(Boolean) ? parties.sort().join('|') : null;

@@ -45,81 +45,113 @@ async function cruise(tree: string): Promise<readonly Violation[]> {
 
 /** One forbidden import: the rule that must find it, the file that imports, the file imported. */
 const planted: readonly (readonly [rule: string, from: string, to: string])[] = [
-  ['no-circular', 'src/sip/day.ts', 'src/sip/night.ts'],
-  ['no-unresolved', 'src/sip/lost.ts', './nowhere.ts'],
-  ['base-stands-alone', 'src/base/planted.ts', 'src/sip/target.ts'],
-  ['base-stands-alone', 'src/base/reads-limits.ts', 'src/sip/limits.ts'],
-  ['sip-stands-alone', 'src/sip/planted.ts', 'src/http/target.ts'],
-  ['http-stands-alone', 'src/http/planted.ts', 'src/config/target.ts'],
-  ['dcr-stands-alone', 'src/dcr/planted.ts', 'src/sip/target.ts'],
-  ['ring-stands-alone', 'src/ring/planted.ts', 'src/cluster/target.ts'],
-  ['gossip-stands-alone', 'src/gossip/planted.ts', 'src/ring/target.ts'],
-  ['cluster-uses-only-cores', 'src/cluster/view/planted.ts', 'src/routing/target.ts'],
-  ['features-use-only-pure-code', 'src/sip-proxy/planted.ts', 'src/io/sip/target.ts'],
-  ['features-use-only-pure-code', 'src/module/planted.ts', 'src/io/udp/limits.ts'],
-  ['presence-has-one-entry', 'src/core/reads-detector.ts', 'src/cluster/presence/target.ts'],
+  ['no-circular', 'src/protocol/sip/day.ts', 'src/protocol/sip/night.ts'],
+  ['no-unresolved', 'src/protocol/sip/lost.ts', './nowhere.ts'],
+  ['base-stands-alone', 'src/base/planted.ts', 'src/protocol/sip/target.ts'],
+  ['base-stands-alone', 'src/base/reads-limits.ts', 'src/protocol/sip/limits.ts'],
+  ['sip-stands-alone', 'src/protocol/sip/planted.ts', 'src/protocol/http/target.ts'],
+  ['http-stands-alone', 'src/protocol/http/planted.ts', 'src/host/config/target.ts'],
+  ['dcr-stands-alone', 'src/protocol/dcr/planted.ts', 'src/protocol/sip/target.ts'],
+  ['ring-stands-alone', 'src/protocol/ring/planted.ts', 'src/cluster/target.ts'],
+  ['gossip-stands-alone', 'src/protocol/gossip/planted.ts', 'src/protocol/ring/target.ts'],
+  ['cluster-uses-only-cores', 'src/cluster/view/planted.ts', 'src/cluster/routing/target.ts'],
+  ['features-use-only-pure-code', 'src/proxy/sip-proxy/planted.ts', 'src/host/io/sip/target.ts'],
+  ['features-use-only-pure-code', 'src/sessions/module/planted.ts', 'src/host/io/udp/limits.ts'],
+  ['presence-has-one-entry', 'src/host/core/reads-detector.ts', 'src/cluster/presence/target.ts'],
   [
     'presence-sends-no-messages',
     'src/cluster/presence/planted.ts',
     'src/cluster/messages/target.ts',
   ],
-  ['transactions-have-one-entry', 'src/core/reaches-in.ts', 'src/sip-proxy/transactions/target.ts'],
-  ['pure-code-does-no-io', 'src/sip/reads-files.ts', 'node:fs'],
+  [
+    'transactions-have-one-entry',
+    'src/host/core/reaches-in.ts',
+    'src/proxy/sip-proxy/transactions/target.ts',
+  ],
+  ['pure-code-does-no-io', 'src/protocol/sip/reads-files.ts', 'node:fs'],
   ['pure-code-does-no-io', 'src/cluster/view/reads-files.ts', 'node:fs'],
-  ['pure-code-does-no-io', 'src/calls/opens-sockets.ts', 'node:dgram'],
-  ['io-accept-uses-its-own-protocols', 'src/io/accept/planted.ts', 'src/sip/target.ts'],
-  ['io-application-uses-its-own-protocols', 'src/io/application/planted.ts', 'src/dcr/target.ts'],
-  ['io-discovery-uses-its-own-protocols', 'src/io/discovery/planted.ts', 'src/io/sip/target.ts'],
-  ['io-upstream-tls-uses-its-own-protocols', 'src/io/upstream-tls/planted.ts', 'src/sip/target.ts'],
-  ['io-dns-uses-its-own-protocols', 'src/io/dns/planted.ts', 'src/sip/target.ts'],
-  ['io-gossip-uses-its-own-protocols', 'src/io/gossip/planted.ts', 'src/sip/target.ts'],
-  ['io-hep-uses-its-own-protocols', 'src/io/hep/planted.ts', 'src/sip/target.ts'],
-  ['io-http-uses-its-own-protocols', 'src/io/http/planted.ts', 'src/io/sip/target.ts'],
-  ['io-link-uses-its-own-protocols', 'src/io/link/planted.ts', 'src/io/http/target.ts'],
+  ['pure-code-does-no-io', 'src/cluster/calls/opens-sockets.ts', 'node:dgram'],
+  [
+    'io-accept-uses-its-own-protocols',
+    'src/host/io/accept/planted.ts',
+    'src/protocol/sip/target.ts',
+  ],
+  [
+    'io-application-uses-its-own-protocols',
+    'src/host/io/application/planted.ts',
+    'src/protocol/dcr/target.ts',
+  ],
+  [
+    'io-discovery-uses-its-own-protocols',
+    'src/host/io/discovery/planted.ts',
+    'src/host/io/sip/target.ts',
+  ],
+  [
+    'io-upstream-tls-uses-its-own-protocols',
+    'src/host/io/upstream-tls/planted.ts',
+    'src/protocol/sip/target.ts',
+  ],
+  ['io-dns-uses-its-own-protocols', 'src/host/io/dns/planted.ts', 'src/protocol/sip/target.ts'],
+  [
+    'io-gossip-uses-its-own-protocols',
+    'src/host/io/gossip/planted.ts',
+    'src/protocol/sip/target.ts',
+  ],
+  ['io-hep-uses-its-own-protocols', 'src/host/io/hep/planted.ts', 'src/protocol/sip/target.ts'],
+  ['io-http-uses-its-own-protocols', 'src/host/io/http/planted.ts', 'src/host/io/sip/target.ts'],
+  ['io-link-uses-its-own-protocols', 'src/host/io/link/planted.ts', 'src/host/io/http/target.ts'],
   [
     'io-node-internals-uses-its-own-protocols',
-    'src/io/node-internals/planted.ts',
-    'src/io/link/target.ts',
+    'src/host/io/node-internals/planted.ts',
+    'src/host/io/link/target.ts',
   ],
-  ['io-rules-uses-its-own-protocols', 'src/io/rules/planted.ts', 'src/sip/target.ts'],
-  ['io-sip-uses-its-own-protocols', 'src/io/sip/planted.ts', 'src/ring/target.ts'],
-  ['io-sprayer-uses-its-own-protocols', 'src/io/sprayer/planted.ts', 'src/sip/target.ts'],
-  ['io-state-uses-its-own-protocols', 'src/io/state/planted.ts', 'src/gossip/target.ts'],
-  ['io-udp-uses-its-own-protocols', 'src/io/udp/planted.ts', 'src/sip/target.ts'],
+  ['io-rules-uses-its-own-protocols', 'src/host/io/rules/planted.ts', 'src/protocol/sip/target.ts'],
+  ['io-sip-uses-its-own-protocols', 'src/host/io/sip/planted.ts', 'src/protocol/ring/target.ts'],
+  [
+    'io-sprayer-uses-its-own-protocols',
+    'src/host/io/sprayer/planted.ts',
+    'src/protocol/sip/target.ts',
+  ],
+  [
+    'io-state-uses-its-own-protocols',
+    'src/host/io/state/planted.ts',
+    'src/protocol/gossip/target.ts',
+  ],
+  ['io-udp-uses-its-own-protocols', 'src/host/io/udp/planted.ts', 'src/protocol/sip/target.ts'],
   [
     'io-upstream-http-uses-its-own-protocols',
-    'src/io/upstream-http/planted.ts',
-    'src/sip/target.ts',
+    'src/host/io/upstream-http/planted.ts',
+    'src/protocol/sip/target.ts',
   ],
   [
     'io-upstream-sip-uses-its-own-protocols',
-    'src/io/upstream-sip/planted.ts',
-    'src/http/target.ts',
+    'src/host/io/upstream-sip/planted.ts',
+    'src/protocol/http/target.ts',
   ],
-  ['core-does-no-io', 'src/core/planted.ts', 'src/io/link/target.ts'],
-  ['config-stands-alone', 'src/config/planted.ts', 'src/sip/target.ts'],
-  ['admin-uses-interfaces-from-peer', 'src/admin/planted.ts', 'src/io/link/target.ts'],
-  ['cli-opens-no-peer-sockets', 'src/cli/planted.ts', 'src/io/gossip/target.ts'],
-  ['demo-uses-the-public-interface', 'src/demo/planted.ts', 'src/sip/target.ts'],
-  ['only-cli-and-testing-import-peer', 'src/admin/starts.ts', 'src/peer/peer.ts'],
+  ['core-does-no-io', 'src/host/core/planted.ts', 'src/host/io/link/target.ts'],
+  ['config-stands-alone', 'src/host/config/planted.ts', 'src/protocol/sip/target.ts'],
+  ['admin-uses-interfaces-from-peer', 'src/host/admin/planted.ts', 'src/host/io/link/target.ts'],
+  ['cli-opens-no-peer-sockets', 'src/cli/planted.ts', 'src/host/io/gossip/target.ts'],
+  ['demo-uses-the-public-interface', 'src/sessions/demo/planted.ts', 'src/protocol/sip/target.ts'],
+  ['only-cli-and-testing-import-peer', 'src/host/admin/starts.ts', 'src/host/peer/peer.ts'],
   ['testing-is-for-tests', 'src/cli/simulates.ts', 'src/testing/target.ts'],
-  ['no-development-dependency-at-run-time', 'src/sip/generates.ts', 'fast-check'],
+  ['no-development-dependency-at-run-time', 'src/protocol/sip/generates.ts', 'fast-check'],
 ];
 
 /** Imports that the rules must allow. */
 const allowed: readonly (readonly [from: string, to: string])[] = [
-  ['src/peer/peer.ts', 'src/io/sip/target.ts'],
-  ['src/sip-proxy/parses.ts', 'src/sip/target.ts'],
-  ['src/sip-proxy/routes.ts', 'src/routing/target.ts'],
-  ['src/config/checks.ts', 'src/sip/limits.ts'],
-  ['src/dcr/hashes.ts', 'node:crypto'],
-  ['src/io/sip/adapts.ts', 'src/sip/target.ts'],
-  ['src/io/sip/accepts.ts', 'src/io/accept/target.ts'],
-  ['src/io/link/relays.ts', 'src/routing/target.ts'],
-  ['src/io/gossip/writes-addresses.ts', 'src/io/address.ts'],
-  ['src/cli/sprays.ts', 'src/io/sprayer/target.ts'],
-  ['src/cli/starts.ts', 'src/peer/peer.ts'],
-  ['src/testing/assembles.ts', 'src/peer/peer.ts'],
+  ['src/host/peer/peer.ts', 'src/host/io/sip/target.ts'],
+  ['src/proxy/sip-proxy/parses.ts', 'src/protocol/sip/target.ts'],
+  ['src/proxy/sip-proxy/routes.ts', 'src/cluster/routing/target.ts'],
+  ['src/host/config/checks.ts', 'src/protocol/sip/limits.ts'],
+  ['src/protocol/dcr/hashes.ts', 'node:crypto'],
+  ['src/host/io/sip/adapts.ts', 'src/protocol/sip/target.ts'],
+  ['src/host/io/sip/accepts.ts', 'src/host/io/accept/target.ts'],
+  ['src/host/io/link/relays.ts', 'src/cluster/routing/target.ts'],
+  ['src/host/io/gossip/writes-addresses.ts', 'src/host/io/address.ts'],
+  ['src/cli/sprays.ts', 'src/host/io/sprayer/target.ts'],
+  ['src/cli/starts.ts', 'src/host/peer/peer.ts'],
+  ['src/testing/assembles.ts', 'src/host/peer/peer.ts'],
 ];
 
 /** A tree in a temporary directory with the project's own rules and one file for each import. */
@@ -170,11 +202,14 @@ describe('The import rules', () => {
   it('every planted violation is found, by its rule', async () => {
     const tree = plant([
       ...planted.map(([, from, to]) => [from, to] as const),
-      ['src/sip/night.ts', 'src/sip/day.ts'],
-      ['src/sip/day.ts', 'src/sip/night.ts'],
+      ['src/protocol/sip/night.ts', 'src/protocol/sip/day.ts'],
+      ['src/protocol/sip/day.ts', 'src/protocol/sip/night.ts'],
     ]);
     // The second half of the cycle imports only a type, which must be found as well.
-    writeFileSync(join(tree, 'src/sip/night.ts'), "export type { used } from './day.ts';\n");
+    writeFileSync(
+      join(tree, 'src/protocol/sip/night.ts'),
+      "export type { used } from './day.ts';\n",
+    );
     const violations = await cruise(tree);
     for (const [rule, from, to] of planted) {
       const found = violations.some(
@@ -270,17 +305,20 @@ describe('The lint rules', () => {
 
   it('apply to the right files, and know the types in the tests too', () => {
     const cases: readonly (readonly [path: string, code: string, ...rules: string[]])[] = [
-      ['src/io/sip/timer.ts', returning('setTimeout(step, Math.random())')],
-      ['src/sip/given.ts', 'export const step = (random: () => number) => Math.floor(random());\n'],
-      ['src/routing/routing-key.ts', digest],
-      ['src/sip/digest.ts', digest, 'eslint-js(no-restricted-syntax)'],
+      ['src/host/io/sip/timer.ts', returning('setTimeout(step, Math.random())')],
       [
-        'src/io/http/server.ts',
+        'src/protocol/sip/given.ts',
+        'export const step = (random: () => number) => Math.floor(random());\n',
+      ],
+      ['src/cluster/routing/routing-key.ts', digest],
+      ['src/protocol/sip/digest.ts', digest, 'eslint-js(no-restricted-syntax)'],
+      [
+        'src/host/io/http/server.ts',
         "export { get } from 'node:http';\n",
         'eslint(no-restricted-imports)',
       ],
-      ['src/sip/loose.ts', 'export type Loose = any;\n', 'typescript(no-explicit-any)'],
-      ['src/sip/floating.ts', floating, 'typescript(no-floating-promises)'],
+      ['src/protocol/sip/loose.ts', 'export type Loose = any;\n', 'typescript(no-explicit-any)'],
+      ['src/protocol/sip/floating.ts', floating, 'typescript(no-floating-promises)'],
       ['test/docs/floating.test.ts', floating, 'typescript(no-floating-promises)'],
     ];
     assert.deepEqual(
@@ -327,12 +365,12 @@ describe('the tree is tidy', () => {
   });
 
   const bad: readonly (readonly [fault: string, path: string, text: string])[] = [
-    ['name', 'src/sip/viaHeader.ts', ''],
-    ['name', 'src/sip/Via.ts', ''],
-    ['vague', 'src/sip/utils.ts', ''],
-    ['vague', 'src/sip/via-helper.ts', ''],
-    ['vague', 'src/io/link/link-manager.ts', ''],
-    ['default export', 'src/sip/via.ts', 'export default 1;\n'],
+    ['name', 'src/protocol/sip/viaHeader.ts', ''],
+    ['name', 'src/protocol/sip/Via.ts', ''],
+    ['vague', 'src/protocol/sip/utils.ts', ''],
+    ['vague', 'src/protocol/sip/via-helper.ts', ''],
+    ['vague', 'src/host/io/link/link-manager.ts', ''],
+    ['default export', 'src/protocol/sip/via.ts', 'export default 1;\n'],
   ];
   for (const [fault, path, text] of bad) {
     it(`finds ${fault} in ${basename(path)}`, () => {
@@ -342,7 +380,7 @@ describe('the tree is tidy', () => {
 
   for (const word of unfinishedWords) {
     it(`finds the word ${word}`, () => {
-      assert.deepEqual(untidy('src/sip/via.ts', `// ${word}: later\n`), ['unfinished']);
+      assert.deepEqual(untidy('src/protocol/sip/via.ts', `// ${word}: later\n`), ['unfinished']);
     });
   }
 });

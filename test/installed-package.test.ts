@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { stringify } from 'yaml';
 import type { ClusterAddresses } from '../src/cli/local-cluster/cluster-text.ts';
-import { packageVersion } from '../src/cli/package.ts';
+import { packageVersion } from '../src/host/package.ts';
 import { freeBasePort } from './cli/free-base-port.ts';
 import {
   copyTree,

@@ -7,8 +7,8 @@ import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { Script } from 'node:vm';
 import { parse, parseAllDocuments } from 'yaml';
-import { configDefaults } from './config/defaults.ts';
-import { formatProblem, parseConfig } from '../src/config/index.ts';
+import { configDefaults } from './host/config/defaults.ts';
+import { formatProblem, parseConfig } from '../src/host/config/index.ts';
 import { planOf, type Plan } from './suites.ts';
 import { requireNamespaces } from './support/namespaces.ts';
 import { findTool, nginxStreamModule, requireTool } from './support/tools.ts';
@@ -225,6 +225,6 @@ describe('the one command of continuous integration', () => {
     const all = globSync('test/**/*.test.ts', { cwd: root });
     assert.deepEqual([...quick, ...full].sort(), all.sort());
     assert.ok(!quick.includes('test/e2e/mixed-versions.test.ts'));
-    assert.ok(!full.includes('test/sip/parse.test.ts'));
+    assert.ok(!full.includes('test/protocol/sip/parse.test.ts'));
   });
 });

@@ -1,6 +1,6 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { shareIoProcesses } from './io/shared-processes.ts';
+import { shareIoProcesses } from './host/io/shared-processes.ts';
 import type { Suite } from './support/suite.ts';
 
 /*
@@ -12,17 +12,17 @@ import type { Suite } from './support/suite.ts';
 const longComputations = [
   'architecture',
   'index',
-  'acme/year-of-faults',
+  'cluster/acme/year-of-faults',
   'bench/growth',
   'chaos/{chaos,installed,scorecard,single-faults}',
   'cluster/recorded/complete',
-  'dcr/released-pairs',
-  'gossip/swim',
-  'recovery/{engines,hang-up,live-calls,recover}',
+  'protocol/dcr/released-pairs',
+  'protocol/gossip/swim',
+  'sessions/recovery/{engines,hang-up,live-calls,recover}',
   'releases/wire',
-  'replication/replicated-store',
+  'sessions/replication/replicated-store',
   'scenarios/{scenarios,suite}',
-  'sip/{scanner-build,torture-mutations}',
+  'protocol/sip/{scanner-build,torture-mutations}',
   'sim/{gossip,overload}/*',
   'sim/{crashing-sessions,full-instances}',
   'sim/{bans,broken,call-probes,call-records,differing-views,failover,held-keys,http-overload,http-pools,instances}',
@@ -36,7 +36,7 @@ const slowInRealTime = [
   '**/*{.slow,-without-koffi}',
   'cli/{local-cluster/cluster,reload,start/process-output}',
   'docs/{conference,queue}-example',
-  'peer/tunnel-memory',
+  'host/peer/tunnel-memory',
   'releases/surface',
 ];
 
@@ -73,11 +73,11 @@ const beforeRelease = [
   'e2e/kill',
   // `chaos/single-faults` and `sim/restart` end calls while a peer is away or has just started.
   'e2e/{newcomer,returning-peer}',
-  // `cluster/state/` and `core/shared-state` spread the state and the rules, and `io/state/` tests the file.
+  // `cluster/state/` and `host/core/shared-state` spread the state and the rules, and `host/io/state/` tests the file.
   'e2e/cluster-state',
-  // `core/membership` loses the majority, and `replication/stored-values` the server of a session.
+  // `host/core/membership` loses the majority, and `sessions/replication/stored-values` the server of a session.
   'e2e/{kept-values,minority}',
-  // `sip-proxy/calls` routes the requests that name another call.
+  // `proxy/sip-proxy/calls` routes the requests that name another call.
   'e2e/belonging',
   // `testing/registrar-example` takes the same module through a crash and a drain.
   'docs/registrar-example',
@@ -88,8 +88,8 @@ const beforeRelease = [
   // `scenarios/scenarios` plays the same scenarios, and `e2e/generated-site` runs the files of `sailring init`.
   'scenarios/real-processes',
   // The quick suite runs the same tests at a smaller size.
-  'io/http/{aborted-exchanges,hostile-clients,smuggling-mutations}.slow',
-  'io/{link,state,upstream-http}/*.slow',
+  'host/io/http/{aborted-exchanges,hostile-clients,smuggling-mutations}.slow',
+  'host/io/{link,state,upstream-http}/*.slow',
   // `e2e/http-memory` sends long bodies over the same path, and `e2e/sessions` follows cookies through real peers.
   'e2e/{cookies,streaming}',
   // This file downloads packages, so a fault of the registry would reject a good commit.
@@ -116,10 +116,10 @@ const underLoad = [
 
 /** The quick suite runs the files of each entry in one process, which saves loading and optimising the source for each of them. */
 const sharedProcesses = [
-  '{sim,recovery,testing}',
-  '{sip,sip-proxy,http,http-proxy,routing,ring,base,dcr,overload,media,availability}',
-  '{cluster,gossip,calls,affinity,core,diagnostics,status,module,replication,demo}',
-  '{config,cli,admin,peer,acme,bench,releases,docs}',
+  '{sim,sessions/recovery,testing}',
+  '{base,proxy,protocol/{sip,http,ring,dcr},cluster/{routing,availability}}',
+  '{cluster,protocol/gossip,host/core,observability,sessions}',
+  '{host/{config,admin,peer},cli,bench,releases,docs}',
 ];
 
 /**
@@ -132,7 +132,7 @@ const sharedSimulations = [
   'sim/[a-h]*',
   'sim/[i-z]*',
   'sim/overload/*',
-  'recovery/*',
+  'sessions/recovery/*',
 ];
 
 /** A file that measures its process, replaces its clock or has a hook around every test needs a process of its own. */
@@ -170,10 +170,13 @@ function isSlowInRealTime(file: string): boolean {
 
 export const mayUseBundle = (file: string): boolean => !isIn(needsSource, relative(root, file));
 
-/** Returns for each pattern the files that share a process, and the remaining files. */
+/** Returns for each pattern the files that match no earlier one and share a process, and the remaining files. */
 function share(files: readonly string[], patterns: readonly string[]): [string[][], string[]] {
   const shared = patterns.map((pattern) =>
-    files.filter((file) => isIn([pattern], file) && !needsOwnProcess.test(textOf(file))),
+    files.filter(
+      (file) =>
+        patterns.find((it) => isIn([it], file)) === pattern && !needsOwnProcess.test(textOf(file)),
+    ),
   );
   const rest = files.filter((file) => !shared.flat().includes(file));
   return [shared.filter((list) => list.length > 0), rest];

@@ -1,4 +1,4 @@
-import { overviewSource } from '../../src/status/cluster-overview.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import type { UserAgent, UserAgentOptions } from '../../src/testing/user-agent.ts';
 import { keyOptions } from '../../test/sim/keys.ts';

@@ -2,19 +2,23 @@
  * Preloaded into each peer of the soak test. With the real limits, bounded tables fill for hours, which looks like a
  * leak. These limits let them reach their steady size in the first third of a run.
  */
-import { leaseLimits, registrationLimits } from '../../src/affinity/limits.ts';
+import { leaseLimits, registrationLimits } from '../../src/cluster/affinity/limits.ts';
 import { keyLimits } from '../../src/base/limits.ts';
-import { dialogLimits } from '../../src/calls/limits.ts';
-import { overviewLimits } from '../../src/status/limits.ts';
-import { traceLimits } from '../../src/diagnostics/trace/limits.ts';
-import { httpLimits } from '../../src/http/limits.ts';
-import { applicationLimits } from '../../src/module/limits.ts';
-import { windowLimits } from '../../src/overload/limits.ts';
-import { sessionLimits } from '../../src/replication/limits.ts';
-import { stampLimits } from '../../src/routing/limits.ts';
-import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
-import { forwardingLimits, pipelineLimits, slowLinkLimits } from '../../src/sip-proxy/limits.ts';
-import { transactionLimits } from '../../src/sip/limits.ts';
+import { dialogLimits } from '../../src/cluster/calls/limits.ts';
+import { overviewLimits } from '../../src/observability/status/limits.ts';
+import { traceLimits } from '../../src/observability/diagnostics/trace/limits.ts';
+import { httpLimits } from '../../src/protocol/http/limits.ts';
+import { applicationLimits } from '../../src/sessions/module/limits.ts';
+import { windowLimits } from '../../src/proxy/overload/limits.ts';
+import { sessionLimits } from '../../src/sessions/replication/limits.ts';
+import { stampLimits } from '../../src/cluster/routing/limits.ts';
+import { banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
+import {
+  forwardingLimits,
+  pipelineLimits,
+  slowLinkLimits,
+} from '../../src/proxy/sip-proxy/limits.ts';
+import { transactionLimits } from '../../src/protocol/sip/limits.ts';
 
 function override<Limits extends object>(
   limits: Limits,

@@ -15,10 +15,10 @@ import {
   responseFraming,
   serializeRequestHead,
   serializeResponseHead,
-} from '../../src/http/index.ts';
-import { DirectWriter } from '../../src/io/node-internals/direct-write.ts';
-import { lendBytes } from '../../src/io/node-internals/lent-bytes.ts';
-import { atTurnEnd } from '../../src/io/turn.ts';
+} from '../../src/protocol/http/index.ts';
+import { DirectWriter } from '../../src/host/io/node-internals/direct-write.ts';
+import { lendBytes } from '../../src/host/io/node-internals/lent-bytes.ts';
+import { atTurnEnd } from '../../src/host/io/turn.ts';
 
 const [listenPort, originPort] = process.argv.slice(2).map(Number);
 

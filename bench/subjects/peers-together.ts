@@ -1,7 +1,7 @@
 /** Runs several peers in one process. Usage: peers-together.ts FILE..., a configuration file for each. */
 import { pino } from 'pino';
-import { loadConfig } from '../../src/config/index.ts';
-import { startPeer } from '../../src/peer/peer.ts';
+import { loadConfig } from '../../src/host/config/index.ts';
+import { startPeer } from '../../src/host/peer/peer.ts';
 
 const log = pino({ level: 'warn' });
 for (const file of process.argv.slice(2)) {

@@ -6,9 +6,9 @@
  * Usage: tcp-forwarder.ts PORT ORIGIN_PORT...
  */
 import { connect, createServer } from 'node:net';
-import { DirectWriter } from '../../src/io/node-internals/direct-write.ts';
-import { lendBytes } from '../../src/io/node-internals/lent-bytes.ts';
-import { atTurnEnd } from '../../src/io/turn.ts';
+import { DirectWriter } from '../../src/host/io/node-internals/direct-write.ts';
+import { lendBytes } from '../../src/host/io/node-internals/lent-bytes.ts';
+import { atTurnEnd } from '../../src/host/io/turn.ts';
 
 const [listenPort, originPort] = process.argv.slice(2).map(Number);
 const idle: DirectWriter[] = [];

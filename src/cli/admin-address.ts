@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { isHost, parseHostPort } from '../config/address.ts';
+import { isHost, parseHostPort } from '../host/config/address.ts';
 
 /**
  * Returns the URL of an admin server, given a URL or the `host:port` that a peer prints when it is ready.

@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
-import type { ApiBody } from '../admin/index.ts';
+import type { ApiBody } from '../host/admin/index.ts';
 import { cliLimits } from './limits.ts';
-import { defaultPorts } from '../config/ports.ts';
+import { defaultPorts } from '../host/config/ports.ts';
 import { adminUrl } from './admin-address.ts';
 import {
   adminVariable,

@@ -1,9 +1,9 @@
 import { statSync } from 'node:fs';
 import { lenientText } from '../base/file-text.ts';
-import { readBoundedFileSync } from '../config/bounded-file.ts';
-import { configLimits } from '../config/limits.ts';
-import { defaultPorts } from '../config/ports.ts';
-import { formatProblem } from '../config/problem.ts';
+import { readBoundedFileSync } from '../host/config/bounded-file.ts';
+import { configLimits } from '../host/config/limits.ts';
+import { defaultPorts } from '../host/config/ports.ts';
+import { formatProblem } from '../host/config/problem.ts';
 
 /*
  * Finds the admin server and its token for a command. Options take precedence over environment variables, and these
@@ -76,7 +76,7 @@ async function withDefaultFile(
 /** Returns the admin server that a configuration file describes, or an error message. */
 async function targetIn(file: string, plain: AdminTarget): Promise<AdminTarget | string> {
   // Loading the schema takes time, so it happens only if there is a file to read.
-  const { loadAdminAccess } = await import('../config/admin-access.ts');
+  const { loadAdminAccess } = await import('../host/config/admin-access.ts');
   const access = loadAdminAccess(file);
   if (!access.ok)
     return `cannot take the admin address from the configuration (you may need sudo): ${formatProblem(access.problem)}`;

@@ -4,8 +4,8 @@ import {
   hasNonBlockingMode,
   setNonBlocking,
   type StandardStream,
-} from '../io/node-internals/non-blocking.ts';
-import { WriteFailure } from '../io/write-failure.ts';
+} from '../host/io/node-internals/non-blocking.ts';
+import { WriteFailure } from '../host/io/write-failure.ts';
 import { outputLimits } from './limits.ts';
 import { append, type LogFile } from './log-file.ts';
 

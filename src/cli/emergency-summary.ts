@@ -1,12 +1,12 @@
 import { emergencyNumbersOf } from '../base/emergency-numbers.ts';
-import type { Config } from '../config/index.ts';
-import { trunkCallLimits } from '../sip-proxy/limits.ts';
+import type { Config } from '../host/config/index.ts';
+import { trunkCallLimits } from '../proxy/sip-proxy/limits.ts';
 import {
   exemptIncomingNumbers,
   isCarrier,
   localEmergencyNumbers,
-} from '../sip-proxy/trunks/emergency-routes.ts';
-import { limitsOf } from '../sip-proxy/trunks/limits/settings.ts';
+} from '../proxy/sip-proxy/trunks/emergency-routes.ts';
+import { limitsOf } from '../proxy/sip-proxy/trunks/limits/settings.ts';
 
 /**
  * Returns the lines in which `sailring check` shows the emergency numbers of a site, because the built-in list may lack

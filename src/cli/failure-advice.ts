@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../base/is-record.ts';
-import { isLoopback } from '../config/address.ts';
-import { hasSipServers, type Config } from '../config/index.ts';
-import { findsOthers } from '../config/sections/discovery.ts';
-import { dnsNamesOf, noInstances } from '../config/sections/instances.ts';
+import { isLoopback } from '../host/config/address.ts';
+import { hasSipServers, type Config } from '../host/config/index.ts';
+import { findsOthers } from '../host/config/sections/discovery.ts';
+import { dnsNamesOf, noInstances } from '../host/config/sections/instances.ts';
 
 /* Says what a valid configuration loses when a host or a server dies, and which key prevents that. */
 

@@ -4,14 +4,19 @@
  * largest announcement that the configuration can lead to.
  */
 import { formatHostPort } from '../base/network.ts';
-import { gossipLimits } from '../gossip/limits.ts';
+import { gossipLimits } from '../protocol/gossip/limits.ts';
 import { serverLimits } from '../cluster/state/limits.ts';
-import type { Config, ConfigError, KeyPath } from '../config/index.ts';
-import { applicationAddresses, formatPath, sessionKeeperOf, valueError } from '../config/index.ts';
-import { listenerNames } from '../io/sip/listener-names.ts';
+import type { Config, ConfigError, KeyPath } from '../host/config/index.ts';
+import {
+  applicationAddresses,
+  formatPath,
+  sessionKeeperOf,
+  valueError,
+} from '../host/config/index.ts';
+import { listenerNames } from '../host/io/sip/listener-names.ts';
 import { announcementTags, fitTags, traitsOf } from '../cluster/view/announcement.ts';
 import { ownLevel } from '../cluster/features.ts';
-import { webServerOf } from '../core/handover.ts';
+import { webServerOf } from '../host/core/handover.ts';
 
 /** Assume five digits for every port, because port 0 and worker processes bind other ports than the configured ones. */
 const longestPort = 65_535;

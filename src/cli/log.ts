@@ -1,5 +1,5 @@
 import { type Logger, type redactOptions, pino, stdTimeFunctions } from 'pino';
-import type { Config } from '../config/index.ts';
+import type { Config } from '../host/config/index.ts';
 import type { BufferedOutput } from './buffered-output.ts';
 import { inert, textLine } from './log-text.ts';
 

@@ -90,7 +90,7 @@ function addSchema(program: Command, out: CliOutput): void {
     .option('--table', 'print all keys as a Markdown table instead')
     .addHelpText('after', '\nExample:\n  sailring schema > sailring.schema.json')
     .action(async (options: { table?: boolean }) => {
-      const { configJsonSchema, configReference } = await import('../config/index.ts');
+      const { configJsonSchema, configReference } = await import('../host/config/index.ts');
       const schema = JSON.stringify(configJsonSchema(), undefined, 2);
       out.out(`${options.table === true ? configReference() : schema}\n`);
     });

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander';
 import { printable, type CliOutput, type Done } from './output.ts';
-import { packageVersion } from './package.ts';
+import { packageVersion } from '../host/package.ts';
 import { processOutput } from './start/process-output.ts';
 import { addStart } from './start/start-command.ts';
 

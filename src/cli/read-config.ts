@@ -1,6 +1,6 @@
-import type { Config, ConfigResult } from '../config/index.ts';
-import { checkTlsFiles, formatProblem, formatWarning, loadConfig } from '../config/index.ts';
-import { loadPrefixes } from '../io/rules/index.ts';
+import type { Config, ConfigResult } from '../host/config/index.ts';
+import { checkTlsFiles, formatProblem, formatWarning, loadConfig } from '../host/config/index.ts';
+import { loadPrefixes } from '../host/io/rules/index.ts';
 import { dcrCheck } from './dcr/dcr-check.ts';
 import { checkGossipTags } from './gossip-tags.ts';
 import type { CliOutput } from './output.ts';

@@ -2,7 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Counters } from '../base/counters.ts';
 import type { Log } from '../base/log.ts';
 import { Timer } from '../base/timer.ts';
-import type { Assignment } from '../sip/index.ts';
+import type { Assignment } from '../protocol/sip/index.ts';
 import type { PeerAsk } from './messages/index.ts';
 
 /** The part of a lane that a query needs. A reply must arrive on the same lane object that carried the query. */

@@ -1,7 +1,7 @@
 import {
   receivedRequestOf,
   type MemoryConnection,
-} from '../http-proxy/exchange/memory-listener.ts';
+} from '../proxy/http-proxy/exchange/memory-listener.ts';
 import type { Browser, BrowserSocket } from './interface.ts';
 import type { HostedModule } from './module-host.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';

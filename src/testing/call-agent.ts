@@ -5,7 +5,7 @@ import type {
   ResponseParts,
   ServerTransaction,
   SipMessage,
-} from '../sip/index.ts';
+} from '../protocol/sip/index.ts';
 import type { Clock } from './clock.ts';
 import type { Field } from './header-line.ts';
 

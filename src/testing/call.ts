@@ -5,7 +5,7 @@ import {
   type DialogState,
   type RequestParts,
   type SipMessage,
-} from '../sip/index.ts';
+} from '../protocol/sip/index.ts';
 import { splitHeader, withDefaults, type Field } from './header-line.ts';
 import type { CallAgent, Dialog } from './call-agent.ts';
 

@@ -1,5 +1,5 @@
-import { answerChallenges, type Credentials } from '../sip/digest.ts';
-import type { ClientTransaction, RequestParts, SipMessage } from '../sip/index.ts';
+import { answerChallenges, type Credentials } from '../protocol/sip/digest.ts';
+import type { ClientTransaction, RequestParts, SipMessage } from '../protocol/sip/index.ts';
 import type { Exchange } from './call-agent.ts';
 import { withDefaults } from './header-line.ts';
 

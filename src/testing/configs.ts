@@ -1,5 +1,5 @@
-import { formatProblem, parseConfig, processConfig, type Config } from '../config/index.ts';
-import { machine } from '../config/parse.ts';
+import { formatProblem, parseConfig, processConfig, type Config } from '../host/config/index.ts';
+import { machine } from '../host/config/parse.ts';
 
 export const stampSecret = 'the stamp key of all simulated peers';
 

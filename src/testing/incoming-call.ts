@@ -1,10 +1,10 @@
-import { sipTimers } from '../sip/limits.ts';
+import { sipTimers } from '../protocol/sip/limits.ts';
 import {
   dialogOfRequest,
   type ResponseParts,
   type ServerTransaction,
   type SipMessage,
-} from '../sip/index.ts';
+} from '../protocol/sip/index.ts';
 import type { CallState } from './call.ts';
 import type { Appointment } from './clock.ts';
 import type { CallAgent, Dialog } from './call-agent.ts';

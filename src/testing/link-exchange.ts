@@ -1,4 +1,4 @@
-import type { RequestReceiver, ResponseReceiver } from '../http/index.ts';
+import type { RequestReceiver, ResponseReceiver } from '../protocol/http/index.ts';
 
 /** One end of an HTTP exchange on a simulated link. */
 export interface ExchangeEnd {

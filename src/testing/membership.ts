@@ -1,4 +1,4 @@
-import type { Member } from '../gossip/index.ts';
+import type { Member } from '../protocol/gossip/index.ts';
 import type { Clock } from './clock.ts';
 
 /** A peer, as simulated gossip sees it. */

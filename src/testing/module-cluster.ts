@@ -1,10 +1,10 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
-import { formatRuleError, type Rules } from '../dcr/index.ts';
-import type { ApplicationContext, CreateApplication } from '../module/interface.ts';
-import { readRulesText } from '../io/rules/index.ts';
-import { sessionParameter } from '../sip-proxy/module-flow.ts';
-import { uriReader } from '../routing/rule-subjects.ts';
-import { parseUri, viaParameter } from '../sip/index.ts';
+import { formatRuleError, type Rules } from '../protocol/dcr/index.ts';
+import type { ApplicationContext, CreateApplication } from '../sessions/module/interface.ts';
+import { readRulesText } from '../host/io/rules/index.ts';
+import { sessionParameter } from '../proxy/sip-proxy/module-flow.ts';
+import { uriReader } from '../cluster/routing/rule-subjects.ts';
+import { parseUri, viaParameter } from '../protocol/sip/index.ts';
 import { SimulatedBrowser } from './browser.ts';
 import { originMs } from './clock.ts';
 import type { Browser, BrowserSocket, Call, Cluster, ClusterOptions, Phone } from './interface.ts';

@@ -1,6 +1,6 @@
-import { EmbeddedApplicationHost } from '../io/application/embedded.ts';
-import type { ApplicationContext, CreateApplication } from '../module/interface.ts';
-import type { ReplicatedStore } from '../replication/index.ts';
+import { EmbeddedApplicationHost } from '../host/io/application/embedded.ts';
+import type { ApplicationContext, CreateApplication } from '../sessions/module/interface.ts';
+import type { ReplicatedStore } from '../sessions/replication/index.ts';
 import type { ConfigKeys } from './configs.ts';
 import { replaceTimers } from './module-timers.ts';
 import type { Hosted, SimulatedPeer } from './peer.ts';

@@ -1,6 +1,6 @@
 /** Implements the public `Call` of `sailring/testing` for both ends of a call. */
-import type { Content } from '../module/interface.ts';
-import type { SipMessage } from '../sip/index.ts';
+import type { Content } from '../sessions/module/interface.ts';
+import type { SipMessage } from '../protocol/sip/index.ts';
 import type { Dialog } from './call-agent.ts';
 import type { OutgoingCall } from './call.ts';
 import type { IncomingCall } from './incoming-call.ts';

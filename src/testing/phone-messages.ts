@@ -1,6 +1,6 @@
 /** Converts between the messages of `sailring/testing` and those of the simulated user agent. */
-import type { Content } from '../module/interface.ts';
-import type { ResponseParts, SipMessage } from '../sip/index.ts';
+import type { Content } from '../sessions/module/interface.ts';
+import type { ResponseParts, SipMessage } from '../protocol/sip/index.ts';
 import { withDefaults, type Field } from './header-line.ts';
 import type { PhoneResponse, ReceivedResponse } from './interface.ts';
 import type { VirtualTime } from './virtual-time.ts';

@@ -1,5 +1,5 @@
-import type { Content } from '../module/interface.ts';
-import type { ResponseParts, SipMessage } from '../sip/index.ts';
+import type { Content } from '../sessions/module/interface.ts';
+import type { ResponseParts, SipMessage } from '../protocol/sip/index.ts';
 import type { Behaviour } from './incoming-call.ts';
 import type { Call, Phone, ReceivedResponse } from './interface.ts';
 import { PlacedCall, ReceivedCall, type Line } from './phone-call.ts';

@@ -1,10 +1,10 @@
-import type { SipMonitor, SipServerTransport } from '../availability/sip-monitor.ts';
-import type { Core } from '../core/core.ts';
-import type { SipServerSockets } from '../core/sip-servers.ts';
-import type { ServerNode, SipServer } from '../io/upstream-sip/server.ts';
-import { hasStatusLine } from '../sip/index.ts';
-import type { Arrival, ListenerNames } from '../sip-proxy/arrival.ts';
-import type { ResponseTarget } from '../sip-proxy/sip-target.ts';
+import type { SipMonitor, SipServerTransport } from '../cluster/availability/sip-monitor.ts';
+import type { Core } from '../host/core/core.ts';
+import type { SipServerSockets } from '../host/core/sip-servers.ts';
+import type { ServerNode, SipServer } from '../host/io/upstream-sip/server.ts';
+import { hasStatusLine } from '../protocol/sip/index.ts';
+import type { Arrival, ListenerNames } from '../proxy/sip-proxy/arrival.ts';
+import type { ResponseTarget } from '../proxy/sip-proxy/sip-target.ts';
 
 /** Carries the messages of one simulated peer to its SIP servers. */
 export interface ServerNetwork {

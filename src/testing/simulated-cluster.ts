@@ -1,10 +1,10 @@
-import { ringChangeLimits } from '../ring/limits.ts';
-import { transactionLimits } from '../sip/limits.ts';
+import { ringChangeLimits } from '../protocol/ring/limits.ts';
+import { transactionLimits } from '../protocol/sip/limits.ts';
 import type { Algorithm } from '../base/algorithm.ts';
-import type { Config } from '../config/index.ts';
-import { peerLimits } from '../core/limits.ts';
-import type { Rules } from '../dcr/index.ts';
-import { TransactionMemory } from '../sip/index.ts';
+import type { Config } from '../host/config/index.ts';
+import { peerLimits } from '../host/core/limits.ts';
+import type { Rules } from '../protocol/dcr/index.ts';
+import { TransactionMemory } from '../protocol/sip/index.ts';
 import { seededRandom } from './seeded-random.ts';
 import { Clock } from './clock.ts';
 import { configsOf, publicAddress, type ConfigKeys } from './configs.ts';

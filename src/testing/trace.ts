@@ -1,5 +1,5 @@
-import type { Envelope } from '../routing/envelope.ts';
-import { assignmentKey, parseSipMessage, type SipMessage } from '../sip/index.ts';
+import type { Envelope } from '../cluster/routing/envelope.ts';
+import { assignmentKey, parseSipMessage, type SipMessage } from '../protocol/sip/index.ts';
 
 /** The path of a message: between a user agent and a peer, between two peers, or between a peer and an application. */
 export type Leg = 'outside' | 'link' | 'application';

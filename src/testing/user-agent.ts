@@ -22,8 +22,8 @@ import {
   type SipMessage,
   type TransactionEffect,
   type TransactionInput,
-} from '../sip/index.ts';
-import type { Credentials } from '../sip/digest.ts';
+} from '../protocol/sip/index.ts';
+import type { Credentials } from '../protocol/sip/digest.ts';
 import { ClientAttempts } from './client-attempts.ts';
 import { splitHeader, valueIn, withDefaults, type Field } from './header-line.ts';
 import type { Host } from './network.ts';

@@ -1,8 +1,8 @@
-import type { Core } from '../core/core.ts';
-import { MemoryListener, type Visit } from '../http-proxy/exchange/memory-listener.ts';
-import type { ExchangeContext } from '../http-proxy/exchange/ports.ts';
+import type { Core } from '../host/core/core.ts';
+import { MemoryListener, type Visit } from '../proxy/http-proxy/exchange/memory-listener.ts';
+import type { ExchangeContext } from '../proxy/http-proxy/exchange/ports.ts';
 
-export type { Page, Visit } from '../http-proxy/exchange/memory-listener.ts';
+export type { Page, Visit } from '../proxy/http-proxy/exchange/memory-listener.ts';
 
 /** Returns the context of a listener without a socket. */
 export function contextOf({ http }: Core): ExchangeContext {

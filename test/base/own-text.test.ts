@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { own } from '../../src/base/own-text.ts';
-import { minorCollection } from '../../src/io/node-internals/buffer-collector.ts';
+import { minorCollection } from '../../src/host/io/node-internals/buffer-collector.ts';
 
 describe('a text in memory of its own', () => {
   it('reads the same', () => {

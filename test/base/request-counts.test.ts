@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { Histogram, secondsBounds } from '../../src/base/histogram.ts';
 import { RequestCounts } from '../../src/base/request-counts.ts';
 import { openRequestLimits } from '../../src/base/limits.ts';
-import { transactionLimits } from '../../src/sip/limits.ts';
+import { transactionLimits } from '../../src/protocol/sip/limits.ts';
 
 interface Transaction {
   readonly topVia: { readonly sentBy: string; readonly branch: string | undefined };

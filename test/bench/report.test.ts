@@ -5,8 +5,8 @@ import { report } from '../../bench/report.ts';
 import type { ReportShape } from '../../bench/report.ts';
 import { median, ofPairs, runRounds } from '../../bench/rounds.ts';
 import type { Figures, Subject } from '../../bench/rounds.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
-import { createRing } from '../../src/ring/index.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
+import { createRing } from '../../src/protocol/ring/index.ts';
 
 function figures(rate: number, cpuUs = 1): Figures {
   return { rate, cpuUs, failed: 0, foreignCores: 0 };

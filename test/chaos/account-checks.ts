@@ -1,5 +1,5 @@
-import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
-import { transactionLimits } from '../../src/sip/limits.ts';
+import { accountLimits } from '../../src/proxy/sip-proxy/trunks/account/limits.ts';
+import { transactionLimits } from '../../src/protocol/sip/limits.ts';
 import {
   oneRegistration,
   ownNumbers,

@@ -1,5 +1,5 @@
-import type { Overview } from '../../src/status/shape.ts';
-import { dialogLimits } from '../../src/calls/limits.ts';
+import type { Overview } from '../../src/observability/status/shape.ts';
+import { dialogLimits } from '../../src/cluster/calls/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
 import { accountTraffic, registeredCalls } from './account-checks.ts';
 import { longCalls, shortCalls } from './duration-checks.ts';

@@ -1,6 +1,6 @@
 import type { KeyDigest } from '../../src/base/key-digest.ts';
-import { callName } from '../../src/calls/call-names.ts';
-import type { SipMessage } from '../../src/sip/index.ts';
+import { callName } from '../../src/cluster/calls/call-names.ts';
+import type { SipMessage } from '../../src/protocol/sip/index.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
 import type { Hop } from '../../src/testing/trace.ts';
 import type { SimulatedDeployment } from '../scenarios/rig/simulated-deployment.ts';

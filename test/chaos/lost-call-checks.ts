@@ -1,5 +1,5 @@
-import { recoveryLimits } from '../../src/recovery/limits.ts';
-import { transactionLimits } from '../../src/sip/limits.ts';
+import { recoveryLimits } from '../../src/sessions/recovery/limits.ts';
+import { transactionLimits } from '../../src/protocol/sip/limits.ts';
 import { isAtLimit } from '../scenarios/call-duration.ts';
 import type { Party } from '../scenarios/rig/deployment.ts';
 import type { Exchange } from '../scenarios/rig/journal.ts';

@@ -1,4 +1,4 @@
-import { recoveryLimits } from '../../src/recovery/limits.ts';
+import { recoveryLimits } from '../../src/sessions/recovery/limits.ts';
 import { isAtLimit } from '../scenarios/call-duration.ts';
 import {
   leakedPoints,

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
-import { digestInPool } from '../../src/ring/pool-digest.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { digestInPool } from '../../src/protocol/ring/pool-digest.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import { run } from './recorded-output.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-dcr-pools-'));

@@ -11,7 +11,7 @@ import { dcrCheck } from '../../src/cli/dcr/dcr-check.ts';
 import { dcrExplain } from '../../src/cli/dcr/dcr-explain.ts';
 import type { ExplainOptions } from '../../src/cli/dcr/dcr-explain.ts';
 import type { CliOutput } from '../../src/cli/output.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import { useIdleClock } from '../support/idle-clock.ts';
 
 useIdleClock();

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { dispatcherAlgorithms } from '../../src/cli/import/dispatcher/algorithms.ts';
-import { type Config, loadConfig } from '../../src/config/index.ts';
-import { rulesOf, sip } from '../dcr/request.ts';
+import { type Config, loadConfig } from '../../src/host/config/index.ts';
+import { rulesOf, sip } from '../protocol/dcr/request.ts';
 import { run } from './recorded-output.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'sailring-dispatcher-'));

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { translate } from '../../src/cli/import/translation.ts';
-import { parseConfig, type Config } from '../../src/config/index.ts';
+import { parseConfig, type Config } from '../../src/host/config/index.ts';
 
 interface Imported {
   readonly config: Config;

@@ -6,8 +6,8 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { pino } from 'pino';
-import { loadConfig } from '../../src/config/index.ts';
-import { startPeer } from '../../src/peer/peer.ts';
+import { loadConfig } from '../../src/host/config/index.ts';
+import { startPeer } from '../../src/host/peer/peer.ts';
 import type { Outcome } from './recorded-output.ts';
 import { run } from './recorded-output.ts';
 

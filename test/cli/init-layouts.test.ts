@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
-import { type Config, loadConfig } from '../../src/config/index.ts';
+import { type Config, loadConfig } from '../../src/host/config/index.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { run } from './recorded-output.ts';
 

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
-import { type Config, loadConfig } from '../../src/config/index.ts';
+import { type Config, loadConfig } from '../../src/host/config/index.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { shippedFile } from '../support/namespace-site.ts';
 import { run } from './recorded-output.ts';

@@ -18,7 +18,7 @@ import { after, before, describe, it } from 'node:test';
 import type { TLSSocket } from 'node:tls';
 import { connect, createServer } from 'node:tls';
 import { init } from '../../src/cli/init/init.ts';
-import { linkCertificateError } from '../../src/config/certificate-pair.ts';
+import { linkCertificateError } from '../../src/host/config/certificate-pair.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { requireTool } from '../support/tools.ts';
 import { run } from './recorded-output.ts';

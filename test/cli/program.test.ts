@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
-import { packageVersion } from '../../src/cli/package.ts';
+import { packageVersion } from '../../src/host/package.ts';
 import { run } from './recorded-output.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-test-'));

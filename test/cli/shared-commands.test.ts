@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { AdminServer, type PeerStatus } from '../../src/admin/index.ts';
+import { AdminServer, type PeerStatus } from '../../src/host/admin/index.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { runProgram } from '../../src/cli/program.ts';
 import { SharedPages } from '../support/shared-pages.ts';

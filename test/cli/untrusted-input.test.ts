@@ -7,10 +7,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it, type TestContext } from 'node:test';
-import { adminLimits } from '../../src/admin/limits.ts';
+import { adminLimits } from '../../src/host/admin/limits.ts';
 import { cliLimits } from '../../src/cli/limits.ts';
-import { configLimits } from '../../src/config/limits.ts';
-import { dcrLimits } from '../../src/dcr/limits.ts';
+import { configLimits } from '../../src/host/config/limits.ts';
+import { dcrLimits } from '../../src/protocol/dcr/limits.ts';
 import { run } from './recorded-output.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-input-'));

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { lockActions, pointsOf } from '../../examples/asterisk/resume/points.ts';
-import { readResumePoint } from '../../src/recovery/resume-points.ts';
+import { readResumePoint } from '../../src/sessions/recovery/resume-points.ts';
 
 describe('examples/asterisk/', () => {
   it('has rules that pass their cases', () => {

@@ -5,7 +5,7 @@ import { on, once } from 'node:events';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
-import { buildResponse, messageOf } from '../../src/sip/index.ts';
+import { buildResponse, messageOf } from '../../src/protocol/sip/index.ts';
 import { startCluster } from '../support/cluster.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { requireTool } from '../support/tools.ts';

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { parse, stringify } from 'yaml';
-import { formatProblem, parseConfig } from '../../src/config/index.ts';
+import { formatProblem, parseConfig } from '../../src/host/config/index.ts';
 
 const root = join(import.meta.dirname, '../..');
 const secret = `${'A'.repeat(43)}=`;
@@ -34,7 +34,7 @@ const surroundings = {
 };
 
 describe('The configuration examples of the manual', () => {
-  // test/config/documents.test.ts checks the reference page with real certificates.
+  // test/host/config/documents.test.ts checks the reference page with real certificates.
   const pages = globSync(['README.md', '{docs,examples,internals}/**/*.md'], { cwd: root }).filter(
     (it) => !it.endsWith('configuration.md'),
   );

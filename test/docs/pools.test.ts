@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import type { Explanation, LocatedKey } from '../../src/diagnostics/explain/index.ts';
+import type { Explanation, LocatedKey } from '../../src/observability/diagnostics/explain/index.ts';
 import { run } from '../cli/recorded-output.ts';
 import { ManualPage } from '../support/manual-page.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { describe, it, type TestContext } from 'node:test';
-import { buildResponse, type SipMessage } from '../../src/sip/index.ts';
+import { buildResponse, type SipMessage } from '../../src/protocol/sip/index.ts';
 import { endPeerProcess, ringOf, startPeers } from '../support/peers.ts';
 import { parsed } from '../support/pipeline-parts.ts';
 import { request } from '../support/sip-text.ts';

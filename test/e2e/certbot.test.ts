@@ -5,7 +5,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { it } from 'node:test';
 import { promisify } from 'node:util';
-import { readPairFiles } from '../../src/io/certificate-files.ts';
+import { readPairFiles } from '../../src/host/io/certificate-files.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { startPebble } from '../support/pebble.ts';
 import { requireTool } from '../support/tools.ts';

@@ -5,7 +5,7 @@ import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { describe, it, type TestContext } from 'node:test';
 import type { KeyDigest } from '../../src/base/key-digest.ts';
-import { digestOfCall } from '../../src/ring/digest-kind.ts';
+import { digestOfCall } from '../../src/protocol/ring/digest-kind.ts';
 import { clusterPorts, wantedPorts } from '../../src/cli/local-cluster/cluster-ports.ts';
 import { findOccupied } from '../../src/cli/local-cluster/free-ports.ts';
 import { Child } from '../cli/child.ts';

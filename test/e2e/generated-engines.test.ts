@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'node:test';
-import { textOf } from '../../src/media/ng-codec.ts';
+import { textOf } from '../../src/proxy/media/ng-codec.ts';
 import { run } from '../cli/recorded-output.ts';
 import { NamespaceSite } from '../support/namespace-site.ts';
 import { requireNamespaces } from '../support/namespaces.ts';

@@ -10,8 +10,8 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import type { TLSSocket } from 'node:tls';
 import { pino } from 'pino';
-import { parseConfig, type Config } from '../../src/config/index.ts';
-import { startPeer } from '../../src/peer/peer.ts';
+import { parseConfig, type Config } from '../../src/host/config/index.ts';
+import { startPeer } from '../../src/host/peer/peer.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import { asked } from '../support/waiting.ts';
 

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { buildResponse, parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
+import { buildResponse, parseSipMessage, type SipMessage } from '../../src/protocol/sip/index.ts';
 import { endPeerProcess, ringOf, startPeers, type PeerProcess } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 

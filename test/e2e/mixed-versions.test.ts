@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ownLevel } from '../../src/cluster/features.ts';
-import { lockName } from '../../src/io/state/folder-lock.ts';
+import { lockName } from '../../src/host/io/state/folder-lock.ts';
 import { CallServer } from '../support/call-server.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { browse } from '../support/http-browse.ts';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { applicationLimits } from '../../src/module/limits.ts';
+import { applicationLimits } from '../../src/sessions/module/limits.ts';
 import { firstLine, stopAfter } from '../support/cluster.ts';
 import type { PeerProcess } from '../support/peers.ts';
 import { asked } from '../support/waiting.ts';

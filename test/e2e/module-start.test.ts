@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { it } from 'node:test';
-import { buildResponse, parseSipMessage } from '../../src/sip/index.ts';
+import { buildResponse, parseSipMessage } from '../../src/protocol/sip/index.ts';
 import { endPeerProcess, startPeerProcess } from '../support/peers.ts';
 
 it('a module registers and fails over between gateways inside createApplication', async (t) => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import manifest from '../../package.json' with { type: 'json' };
-import { testedMajors } from '../../src/io/node-internals/tested-versions.ts';
+import { testedMajors } from '../../src/host/io/node-internals/tested-versions.ts';
 import { nodePackageFor, otherNode } from '../support/other-node.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
@@ -50,7 +50,7 @@ for (const major of suite === 'release' ? testedMajors : []) {
     t.diagnostic(`tested with Node ${version.trim()}`);
 
     await t.test('the tests of the private APIs and of UDP pass', async () => {
-      const files = ['test/io/node-internals/*.test.ts', 'test/io/udp/*.test.ts'];
+      const files = ['test/host/io/node-internals/*.test.ts', 'test/host/io/udp/*.test.ts'];
       // With NODE_TEST_CONTEXT, the runner would take itself for a test file and run nothing.
       const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
       const args = ['--test', '--test-reporter=./test/support/reporter.ts', ...files];

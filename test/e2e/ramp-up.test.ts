@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { ownLevel } from '../../src/cluster/features.ts';
 import { Counters } from '../../src/base/counters.ts';
-import type { Member } from '../../src/gossip/index.ts';
-import { GossipAgent } from '../../src/io/gossip/agent.ts';
+import type { Member } from '../../src/protocol/gossip/index.ts';
+import { GossipAgent } from '../../src/host/io/gossip/agent.ts';
 import {
   announcedMember,
   announcementTags,
@@ -11,9 +11,9 @@ import {
   readAnnouncement,
 } from '../../src/cluster/view/index.ts';
 import { SharedTables } from '../../src/cluster/tables/index.ts';
-import { peerClock } from '../../src/peer/clock.ts';
+import { peerClock } from '../../src/host/peer/clock.ts';
 import { tablePeer } from '../cluster/tables/table-peers.ts';
-import { TestPeer } from '../io/link/test-peer.ts';
+import { TestPeer } from '../host/io/link/test-peer.ts';
 import { startPeerProcess } from '../support/peers.ts';
 
 const anyPort = { address: '127.0.0.1', port: 0 };

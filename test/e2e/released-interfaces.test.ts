@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { parse } from 'yaml';
-import { loadRules } from '../../src/io/rules/index.ts';
-import { http, sip, toolsOf } from '../dcr/request.ts';
+import { loadRules } from '../../src/host/io/rules/index.ts';
+import { http, sip, toolsOf } from '../protocol/dcr/request.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { sourceOfRelease, testedReleases } from '../support/versions.ts';
 
@@ -57,7 +57,7 @@ describe('what was written for a release', () => {
       });
 
       await t.test('the demo as an embedded module', async (context) => {
-        const module = join(folder, 'src/demo/conference.ts');
+        const module = join(folder, 'src/sessions/demo/conference.ts');
         const config = { application: { kind: 'embedded', module } };
         const { http: address } = await startPeerProcess(context, 'one', config);
         const page = await fetch(`http://${address}/conference?ConferenceName=42`);

@@ -11,7 +11,7 @@ import {
   requestIn,
   type DialogState,
   type SipMessage,
-} from '../../src/sip/index.ts';
+} from '../../src/protocol/sip/index.ts';
 import { NamespaceSite } from '../support/namespace-site.ts';
 import { requireNamespaces } from '../support/namespaces.ts';
 import { SiteSockets } from '../support/site-sockets.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
 import { run } from '../cli/recorded-output.ts';
-import { Certificates, withoutOpenssl } from '../io/accept/certificates.ts';
+import { Certificates, withoutOpenssl } from '../host/io/accept/certificates.ts';
 import { freeUdpPort } from '../support/free-port.ts';
 import { startPeerHere } from '../support/peer-here.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';

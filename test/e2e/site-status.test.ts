@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { Child } from '../cli/child.ts';
 import { run } from '../cli/recorded-output.ts';
-import { section } from '../dcr/request.ts';
+import { section } from '../protocol/dcr/request.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { endPeerProcess, ringOf, startPeerProcess } from '../support/peers.ts';
 import { asked } from '../support/waiting.ts';

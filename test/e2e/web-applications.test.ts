@@ -6,7 +6,7 @@ import { connect } from 'node:http2';
 import type { Socket } from 'node:net';
 import { buffer, json } from 'node:stream/consumers';
 import { it } from 'node:test';
-import { exchange, RawClient, startOrigin } from '../io/http/http-rig.ts';
+import { exchange, RawClient, startOrigin } from '../host/io/http/http-rig.ts';
 import { startHttpPeers } from '../support/http-cluster.ts';
 import { reloadPeerProcess } from '../support/peers.ts';
 

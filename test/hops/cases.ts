@@ -2,6 +2,7 @@
  * Collects the cases of a test file as plain functions. Node's runner can neither sample cases nor repeat them, so this
  * file replaces `node:test`. It supports no hooks, and leaves out the few cases that need a test context.
  */
+import { globSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { fromCheckout } from './checkout.ts';
 
@@ -36,7 +37,8 @@ export async function casesOf(file: string): Promise<Case[]> {
   const known = casesByFile.get(file);
   if (known !== undefined) return known;
   cases = [];
-  await fromCheckout(`test/${file}.test.ts`);
+  // The name of a case omits its layer, so that it stays the same if a folder moves.
+  await fromCheckout(globSync(`test/{,*/}${file}.test.ts`)[0]!);
   casesByFile.set(file, cases);
   return cases;
 }

@@ -1,4 +1,4 @@
-import type { Overview } from '../../src/status/shape.ts';
+import type { Overview } from '../../src/observability/status/shape.ts';
 import { sipInvariants } from './invariants/sip.ts';
 import { siteInvariants } from './invariants/site.ts';
 import { nameOf, planOf, setFailFast, twinsOf, valuesOf, type Row } from './options.ts';

@@ -1,6 +1,6 @@
-import { callCountLimits, probeLimits } from '../../src/calls/limits.ts';
-import { banDefaults, banLimits } from '../../src/sip-proxy/bans/limits.ts';
-import { transactionLimits } from '../../src/sip/limits.ts';
+import { callCountLimits, probeLimits } from '../../src/cluster/calls/limits.ts';
+import { banDefaults, banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
+import { transactionLimits } from '../../src/protocol/sip/limits.ts';
 import { hasAudio } from '../sim/site/simulated-engine.ts';
 import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';

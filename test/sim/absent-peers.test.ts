@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { healthLimits } from '../../src/availability/limits.ts';
+import { healthLimits } from '../../src/cluster/availability/limits.ts';
 import { presenceLimits } from '../../src/cluster/limits.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
-import { rulesOf } from '../dcr/request.ts';
+import { rulesOf } from '../protocol/dcr/request.ts';
 import { RegistrarSite } from './registrar-site.ts';
 import { Site } from './site/site.ts';
 import { registering, TrunkSite } from './site/trunk-site.ts';

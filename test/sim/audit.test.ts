@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
+import { parseSipMessage, type SipMessage } from '../../src/protocol/sip/index.ts';
 import { audit } from './audit.ts';
 import { Simulation } from './simulation.ts';
 import type { Hop } from '../../src/testing/trace.ts';

@@ -1,4 +1,9 @@
-import { HeaderId, readRouteUri, routeValues, type SipMessage } from '../../src/sip/index.ts';
+import {
+  HeaderId,
+  readRouteUri,
+  routeValues,
+  type SipMessage,
+} from '../../src/protocol/sip/index.ts';
 import { describeHop, type Hop } from '../../src/testing/trace.ts';
 
 /** What an audit needs to know beside the trace. */

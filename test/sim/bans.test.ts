@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { hashedShardOf } from '../../src/cluster/tables/index.ts';
-import { banLimits } from '../../src/sip-proxy/bans/limits.ts';
+import { banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { logIn, PasswordCheck, type Login } from './site/passwords.ts';
 import { clientTransports, publicAddressOf, type ClientTransport } from './site/peer-sockets.ts';

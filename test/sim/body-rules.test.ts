@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { createPluginRules, type Rules, type SipSubject } from '../../src/dcr/index.ts';
+import { createPluginRules, type Rules, type SipSubject } from '../../src/protocol/dcr/index.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
-import { toolsOf } from '../dcr/request.ts';
+import { toolsOf } from '../protocol/dcr/request.ts';
 import { rulesOf, Tenants } from './tenants.ts';
 
 const example = readFileSync(new URL('../../dcr-examples/siprec.xml', import.meta.url), 'utf8');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { CreateApplication } from '../../src/module/interface.ts';
+import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { TransactionMemory, type Assignment } from '../../src/sip/index.ts';
+import { TransactionMemory, type Assignment } from '../../src/protocol/sip/index.ts';
 import { runCell, type Cell, type Kind } from './matrix.ts';
 import { runRandom } from './random.ts';
 import type { SimulationOptions } from './simulation.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { dialogLimits } from '../../src/calls/limits.ts';
+import { dialogLimits } from '../../src/cluster/calls/limits.ts';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
-import { rulesOf } from '../dcr/request.ts';
+import { rulesOf } from '../protocol/dcr/request.ts';
 import { Site } from './site/site.ts';
 
 const rule = '<header name="X-Room" return="request.X-Room"><exist/></header>';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { dialogLimits, probeLimits } from '../../src/calls/limits.ts';
-import { probeUri } from '../../src/sip/index.ts';
-import { rulesOf, section } from '../dcr/request.ts';
+import { dialogLimits, probeLimits } from '../../src/cluster/calls/limits.ts';
+import { probeUri } from '../../src/protocol/sip/index.ts';
+import { rulesOf, section } from '../protocol/dcr/request.ts';
 import { CallSite, vanish, type Ends } from './call-site.ts';
 import { StatelessProxy } from './site/stateless-proxy.ts';
 import type { StrictAgent } from './site/strict-agent.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overview as shape, type Overview } from '../../src/status/shape.ts';
-import { overviewLimits } from '../../src/status/limits.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overview as shape, type Overview } from '../../src/observability/status/shape.ts';
+import { overviewLimits } from '../../src/observability/status/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, Dialog, StrictAgent } from './site/strict-agent.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { forwardingLimits } from '../../src/sip-proxy/limits.ts';
+import { forwardingLimits } from '../../src/proxy/sip-proxy/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { MediaSite } from './site/media-site.ts';
 import { clientTransports, type ClientTransport } from './site/peer-sockets.ts';

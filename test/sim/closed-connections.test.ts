@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { pipelineLimits } from '../../src/sip-proxy/limits.ts';
+import { pipelineLimits } from '../../src/proxy/sip-proxy/limits.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { account } from './site/account-carrier.ts';
 import { Site } from './site/site.ts';

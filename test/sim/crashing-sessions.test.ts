@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Session } from '../../src/module/interface.ts';
+import type { Session } from '../../src/sessions/module/interface.ts';
 import { RoomSite, range, type RoomHandlers } from './room-site.ts';
 
 const rooms = range(12, 'room');

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { callsSource } from '../../src/status/checks/call-counts.ts';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overview as shape, type Overview } from '../../src/status/shape.ts';
+import { callsSource } from '../../src/observability/status/checks/call-counts.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overview as shape, type Overview } from '../../src/observability/status/shape.ts';
 import { waitForDrain } from '../../src/cli/status/drain-wait.ts';
-import { overviewLimits } from '../../src/status/limits.ts';
+import { overviewLimits } from '../../src/observability/status/limits.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { RegistrarSite } from './registrar-site.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { HeaderBlock } from '../../src/http/index.ts';
+import { HeaderBlock } from '../../src/protocol/http/index.ts';
 import { WebSite, type Fetch } from './web-site.ts';
 
 const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n';

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { ApplicationContext, CreateApplication, Dialog } from '../../src/module/interface.ts';
+import type {
+  ApplicationContext,
+  CreateApplication,
+  Dialog,
+} from '../../src/sessions/module/interface.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
 import { publicAddress } from '../../src/testing/configs.ts';
 import { phoneMedia } from '../../src/testing/phone.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { healthLimits } from '../../src/availability/limits.ts';
+import { healthLimits } from '../../src/cluster/availability/limits.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 
 function start(options: Partial<SimulationOptions>): Simulation {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { waitForDrain } from '../../src/cli/status/drain-wait.ts';
-import { sessionLimits } from '../../src/replication/limits.ts';
+import { sessionLimits } from '../../src/sessions/replication/limits.ts';
 import { SimulatedBrowser } from '../../src/testing/browser.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { RoomSite, range } from './room-site.ts';

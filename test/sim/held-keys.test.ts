@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { connectionLimits, leaseLimits } from '../../src/affinity/limits.ts';
-import { OpenConnections } from '../../src/affinity/open-connections.ts';
+import { connectionLimits, leaseLimits } from '../../src/cluster/affinity/limits.ts';
+import { OpenConnections } from '../../src/cluster/affinity/open-connections.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
 import { seedsBySuite } from '../support/suite.ts';
 import { keyOptions } from './keys.ts';
 import { Simulation } from './simulation.ts';
 import { RoomClient, RoomServers, streamKinds } from './web-rooms.ts';
 
-/* Checks the invariant that `src/affinity/affinity.ts` states. */
+/* Checks the invariant that `src/cluster/affinity/affinity.ts` states. */
 
 const rooms = 12;
 const busyMs = 40_000;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { HeaderBlock } from '../../src/http/index.ts';
-import { linkWaitLimits } from '../../src/http-proxy/limits.ts';
-import { explainHttp } from '../../src/diagnostics/explain/explain-http.ts';
+import { HeaderBlock } from '../../src/protocol/http/index.ts';
+import { linkWaitLimits } from '../../src/proxy/http-proxy/limits.ts';
+import { explainHttp } from '../../src/observability/diagnostics/explain/explain-http.ts';
 import { linkSilenceMs } from '../../src/testing/links.ts';
 import { ModuleSite } from './module-site.ts';
 import { WebSite, type Fetch } from './web-site.ts';

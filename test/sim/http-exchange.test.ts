@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { HeaderBlock, type ResponseReceiver } from '../../src/http/index.ts';
+import { HeaderBlock, type ResponseReceiver } from '../../src/protocol/http/index.ts';
 import type { Hosted } from '../../src/testing/peer.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { WebEntry, type Page } from '../../src/testing/web-entry.ts';

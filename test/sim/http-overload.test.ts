@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { kindOf } from '../../src/overload/queue-growth.ts';
+import { kindOf } from '../../src/proxy/overload/queue-growth.ts';
 import {
   type Clients,
   type Random,

@@ -1,5 +1,5 @@
-import { OverloadQueue } from '../../src/io/upstream-http/overload-queue.ts';
-import type { QueueEntry } from '../../src/io/upstream-http/queue.ts';
+import { OverloadQueue } from '../../src/host/io/upstream-http/overload-queue.ts';
+import type { QueueEntry } from '../../src/host/io/upstream-http/queue.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Core } from '../../src/core/core.ts';
-import { HeaderBlock, type HeaderList } from '../../src/http/index.ts';
-import { httpTimeouts } from '../../src/http/limits.ts';
-import { RetryBudget } from '../../src/http-proxy/retry.ts';
-import { HttpWindows } from '../../src/overload/http-windows.ts';
-import type { ServeHttp } from '../../src/http-proxy/exchange/ports.ts';
+import type { Core } from '../../src/host/core/core.ts';
+import { HeaderBlock, type HeaderList } from '../../src/protocol/http/index.ts';
+import { httpTimeouts } from '../../src/protocol/http/limits.ts';
+import { RetryBudget } from '../../src/proxy/http-proxy/retry.ts';
+import { HttpWindows } from '../../src/proxy/overload/http-windows.ts';
+import type { ServeHttp } from '../../src/proxy/http-proxy/exchange/ports.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { WebEntry } from '../../src/testing/web-entry.ts';

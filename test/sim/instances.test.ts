@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { healthLimits } from '../../src/availability/limits.ts';
-import { callCountLimits } from '../../src/calls/limits.ts';
+import { healthLimits } from '../../src/cluster/availability/limits.ts';
+import { callCountLimits } from '../../src/cluster/calls/limits.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';

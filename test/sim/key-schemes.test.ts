@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import type { CreateApplication } from '../../src/module/interface.ts';
+import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
-import { rulesOf, section, toolsOf } from '../dcr/request.ts';
+import { rulesOf, section, toolsOf } from '../protocol/dcr/request.ts';
 
 const rules = rulesOf(
   section(

@@ -1,4 +1,4 @@
-import type { Rules } from '../../src/dcr/index.ts';
+import type { Rules } from '../../src/protocol/dcr/index.ts';
 import type { SimulationOptions } from './simulation.ts';
 
 /** How a request without a stamp finds its instance. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { rulesOf, section } from '../dcr/request.ts';
+import { rulesOf, section } from '../protocol/dcr/request.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, StrictAgent } from './site/strict-agent.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { explainHttp } from '../../src/diagnostics/explain/explain-http.ts';
-import { HeaderBlock, type ResponseReceiver } from '../../src/http/index.ts';
-import { slowStartLimits } from '../../src/http-proxy/limits.ts';
+import { explainHttp } from '../../src/observability/diagnostics/explain/explain-http.ts';
+import { HeaderBlock, type ResponseReceiver } from '../../src/protocol/http/index.ts';
+import { slowStartLimits } from '../../src/proxy/http-proxy/limits.ts';
 import type { Hosted } from '../../src/testing/peer.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { WebEntry } from '../../src/testing/web-entry.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { InstancesDnsConfig } from '../../src/config/index.ts';
-import { sharedDigests } from '../../src/config/shared-settings.ts';
-import { FoundServers, serversAt } from '../../src/io/discovery/found-servers.ts';
+import type { InstancesDnsConfig } from '../../src/host/config/index.ts';
+import { sharedDigests } from '../../src/host/config/shared-settings.ts';
+import { FoundServers, serversAt } from '../../src/host/io/discovery/found-servers.ts';
 import { WebSite } from './web-site.ts';
 
 const byMachine = { default: { hashBy: 'machine' }, ws: { hashBy: 'machine' } };

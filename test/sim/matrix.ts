@@ -1,5 +1,5 @@
-import { transactionLimits } from '../../src/sip/limits.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { transactionLimits } from '../../src/protocol/sip/limits.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
 import { byCaller, keyOptions, type KeyMode } from './keys.ts';
 import { Simulation, type Delivery, type SimulationOptions } from './simulation.ts';

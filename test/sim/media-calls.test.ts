@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { textOf } from '../../src/media/ng-codec.ts';
+import { textOf } from '../../src/proxy/media/ng-codec.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { MediaSite } from './site/media-site.ts';
 import { endpointOf, protocolOf } from './site/sdp.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { mediaLimits } from '../../src/media/limits.ts';
+import { mediaLimits } from '../../src/proxy/media/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { MediaSite } from './site/media-site.ts';
 import { engineKeys, type SimulatedEngine } from './site/simulated-engine.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { TransactionMemory } from '../../src/sip/index.ts';
+import { TransactionMemory } from '../../src/protocol/sip/index.ts';
 import { keyOptions } from './keys.ts';
 import { Simulation } from './simulation.ts';
 

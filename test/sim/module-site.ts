@@ -1,5 +1,5 @@
-import { HeaderBlock } from '../../src/http/index.ts';
-import type { CreateApplication } from '../../src/module/interface.ts';
+import { HeaderBlock } from '../../src/protocol/http/index.ts';
+import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { GossipWatch } from '../../src/status/checks/gossip.ts';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overview as shape } from '../../src/status/shape.ts';
+import { GossipWatch } from '../../src/observability/status/checks/gossip.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overview as shape } from '../../src/observability/status/shape.ts';
 import type { AnnouncedMember } from '../../src/cluster/view/index.ts';
-import { overviewLimits } from '../../src/status/limits.ts';
-import type { Notice } from '../../src/status/notice.ts';
-import type { ProbedPort } from '../../src/diagnostics/paths/ports.ts';
+import { overviewLimits } from '../../src/observability/status/limits.ts';
+import type { Notice } from '../../src/observability/status/notice.ts';
+import type { ProbedPort } from '../../src/observability/diagnostics/paths/ports.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
 import { Site } from './site/site.ts';

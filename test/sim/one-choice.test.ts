@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Server } from '../../src/base/server.ts';
-import { DirectUpstreams } from '../../src/core/direct-upstreams.ts';
-import { Candidates } from '../../src/routing/candidates.ts';
-import { locateFailover, locateNew } from '../../src/routing/locate.ts';
+import { DirectUpstreams } from '../../src/host/core/direct-upstreams.ts';
+import { Candidates } from '../../src/cluster/routing/candidates.ts';
+import { locateFailover, locateNew } from '../../src/cluster/routing/locate.ts';
 import { announcedMember, announcementTags, ownLevel } from '../../src/cluster/view/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../src/cluster/view/index.ts';
 import { viewOf } from '../../src/cluster/view/build-view.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { featureLevels } from '../../src/cluster/features.ts';
-import { serversAt } from '../../src/io/discovery/found-servers.ts';
+import { serversAt } from '../../src/host/io/discovery/found-servers.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { announceLevel } from './announce-level.ts';
 import { Site } from './site/site.ts';

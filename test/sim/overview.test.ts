@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { splitMetrics } from '../../src/admin/metrics/status-metrics.ts';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overview as shape, type Overview } from '../../src/status/shape.ts';
+import { splitMetrics } from '../../src/host/admin/metrics/status-metrics.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overview as shape, type Overview } from '../../src/observability/status/shape.ts';
 import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
-import { servedPools } from '../../src/diagnostics/missing-pools.ts';
-import { overviewLimits } from '../../src/status/limits.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { servedPools } from '../../src/observability/diagnostics/missing-pools.ts';
+import { overviewLimits } from '../../src/observability/status/limits.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import type { Behaviour } from '../../src/testing/incoming-call.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';

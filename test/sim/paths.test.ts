@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { seedLimits } from '../../src/status/checks/seeds.ts';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overview as shape, type Overview } from '../../src/status/shape.ts';
-import { floatingLimits } from '../../src/core/limits.ts';
-import { pathLimits } from '../../src/diagnostics/paths/limits.ts';
-import type { ProbedPort } from '../../src/diagnostics/paths/ports.ts';
+import { seedLimits } from '../../src/observability/status/checks/seeds.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overview as shape, type Overview } from '../../src/observability/status/shape.ts';
+import { floatingLimits } from '../../src/host/core/limits.ts';
+import { pathLimits } from '../../src/observability/diagnostics/paths/limits.ts';
+import type { ProbedPort } from '../../src/observability/diagnostics/paths/ports.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
 import { Site } from './site/site.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { pollLimits } from '../../src/http-proxy/limits.ts';
+import { pollLimits } from '../../src/proxy/http-proxy/limits.ts';
 import { pollMs, WebSite, type Fetch } from './web-site.ts';
 
 const idKinds = {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { digestInPool } from '../../src/ring/index.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { digestInPool } from '../../src/protocol/ring/index.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
 import { publicAddress } from '../../src/testing/configs.ts';
 import { rulesOf, Tenants } from './tenants.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { withPrefixes } from '../dcr/prefixes.ts';
+import { withPrefixes } from '../protocol/dcr/prefixes.ts';
 import { Tenants } from './tenants.ts';
 
 const [before, after] = [withPrefixes('+44,a'), withPrefixes('+44,b')];

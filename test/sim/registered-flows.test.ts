@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { dialogLimits } from '../../src/calls/limits.ts';
-import { SharedFlows } from '../../src/sip-proxy/flows/shared-flows.ts';
+import { dialogLimits } from '../../src/cluster/calls/limits.ts';
+import { SharedFlows } from '../../src/proxy/sip-proxy/flows/shared-flows.ts';
 import { loneTracker } from '../support/lone-tracker.ts';
 import { Site } from './site/site.ts';
 

@@ -1,5 +1,5 @@
-import type { Rules } from '../../src/dcr/index.ts';
-import { parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
+import type { Rules } from '../../src/protocol/dcr/index.ts';
+import { parseSipMessage, type SipMessage } from '../../src/protocol/sip/index.ts';
 import { publicAddress, type ConfigKeys } from '../../src/testing/configs.ts';
 import type { SimulatedPeer } from '../../src/testing/peer.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';

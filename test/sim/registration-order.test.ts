@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import { CallSite } from './call-site.ts';
 
 describe("the later of a user's two registrations", () => {

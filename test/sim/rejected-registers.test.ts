@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overviewLimits } from '../../src/status/limits.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overviewLimits } from '../../src/observability/status/limits.ts';
 import { logIn, PasswordCheck } from './site/passwords.ts';
 import { Site } from './site/site.ts';
 import { rulesOf } from './tenants.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { at } from '../../src/calls/call-state.ts';
+import { at } from '../../src/cluster/calls/call-state.ts';
 import { internalAddress, Site } from './site/site.ts';
 
 /** Builds a site whose calls enter at p1, while the servers' responses for p1 reach p2. Those to its probes are lost. */

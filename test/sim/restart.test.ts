@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { registrationLimits } from '../../src/affinity/limits.ts';
-import { Registrations } from '../../src/affinity/registrations.ts';
+import { registrationLimits } from '../../src/cluster/affinity/limits.ts';
+import { Registrations } from '../../src/cluster/affinity/registrations.ts';
 import { RegistrarSite, type Mode } from './registrar-site.ts';
 
 const users = Array.from({ length: 9 }, (_, at) => `user${at}`);

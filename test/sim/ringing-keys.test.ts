@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { RecoverySite } from '../recovery/recovery-site.ts';
+import { RecoverySite } from '../sessions/recovery/recovery-site.ts';
 
 describe('a routing key that is registered at one server', () => {
   for (const isAnswered of [false, true])

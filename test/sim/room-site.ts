@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
-import { uriReader } from '../../src/routing/rule-subjects.ts';
-import { readRulesText } from '../../src/io/rules/index.ts';
+import { uriReader } from '../../src/cluster/routing/rule-subjects.ts';
+import { readRulesText } from '../../src/host/io/rules/index.ts';
 import type {
   CreateApplication,
   EmbeddedApplication,
   Session,
-} from '../../src/module/interface.ts';
-import type { ReplicatedStore } from '../../src/replication/index.ts';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overviewLimits } from '../../src/status/limits.ts';
-import { overview as shape, type Overview } from '../../src/status/shape.ts';
+} from '../../src/sessions/module/interface.ts';
+import type { ReplicatedStore } from '../../src/sessions/replication/index.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overviewLimits } from '../../src/observability/status/limits.ts';
+import { overview as shape, type Overview } from '../../src/observability/status/shape.ts';
 import { SimulatedBrowser } from '../../src/testing/browser.ts';
 import type { Call } from '../../src/testing/interface.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';

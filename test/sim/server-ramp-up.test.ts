@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { takersFrom } from '../../src/http-proxy/takers.ts';
-import { rulesOf, section } from '../dcr/request.ts';
+import { takersFrom } from '../../src/proxy/http-proxy/takers.ts';
+import { rulesOf, section } from '../protocol/dcr/request.ts';
 import { Site } from './site/site.ts';
 
 const periodMs = 20_000;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import type { CreateApplication } from '../../src/module/interface.ts';
-import { sessionLimits } from '../../src/replication/limits.ts';
+import type { CreateApplication } from '../../src/sessions/module/interface.ts';
+import { sessionLimits } from '../../src/sessions/replication/limits.ts';
 import { simulate } from '../../src/testing/index.ts';
 import { hostModule, moduleConfig } from '../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';

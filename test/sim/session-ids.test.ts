@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { oldestLevel, ownLevel } from '../../src/cluster/features.ts';
-import { HeaderBlock } from '../../src/http/index.ts';
-import { httpLimits } from '../../src/http/limits.ts';
-import { IssuerTable } from '../../src/http-proxy/issuers/issuer-table.ts';
-import { SharedIssuers } from '../../src/http-proxy/issuers/shared-issuers.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { HeaderBlock } from '../../src/protocol/http/index.ts';
+import { httpLimits } from '../../src/protocol/http/limits.ts';
+import { IssuerTable } from '../../src/proxy/http-proxy/issuers/issuer-table.ts';
+import { SharedIssuers } from '../../src/proxy/http-proxy/issuers/shared-issuers.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import type { SimulatedLinks } from '../../src/testing/links.ts';
 import type { Hosted } from '../../src/testing/peer.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';

@@ -1,5 +1,5 @@
-import type { CreateApplication, Session } from '../../src/module/interface.ts';
-import { dialogName, type DialogState } from '../../src/sip/index.ts';
+import type { CreateApplication, Session } from '../../src/sessions/module/interface.ts';
+import { dialogName, type DialogState } from '../../src/protocol/sip/index.ts';
 import type { OutgoingCall } from '../../src/testing/call.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
 import { phoneMedia } from '../../src/testing/phone.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { settingsLimits } from '../../src/status/checks/settings.ts';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overview as shape } from '../../src/status/shape.ts';
+import { settingsLimits } from '../../src/observability/status/checks/settings.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overview as shape } from '../../src/observability/status/shape.ts';
 import { Site } from './site/site.ts';
 
 /** Returns three peers, of which p3 has another `sip.sourceHeader`. */

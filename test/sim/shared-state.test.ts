@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { leaseLimits } from '../../src/affinity/limits.ts';
-import { healthLimits } from '../../src/availability/limits.ts';
-import { dialogLimits } from '../../src/calls/limits.ts';
+import { leaseLimits } from '../../src/cluster/affinity/limits.ts';
+import { healthLimits } from '../../src/cluster/availability/limits.ts';
+import { dialogLimits } from '../../src/cluster/calls/limits.ts';
 import { keyOptions } from './keys.ts';
 import { Simulation } from './simulation.ts';
 import { RoomClient, RoomServers } from './web-rooms.ts';

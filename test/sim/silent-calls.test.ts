@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { forwardingLimits } from '../../src/sip-proxy/limits.ts';
+import { forwardingLimits } from '../../src/proxy/sip-proxy/limits.ts';
 import type { ClientTransport } from './site/peer-sockets.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Behaviour } from './site/strict-agent.ts';

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
-import { digestOf } from '../../src/routing/routing-key.ts';
-import type { SipMessage } from '../../src/sip/index.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
+import type { SipMessage } from '../../src/protocol/sip/index.ts';
 import {
   SimulatedCluster,
   type Death,

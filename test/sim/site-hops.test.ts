@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { hopLimits } from '../../src/status/checks/hops.ts';
-import { overviewSource } from '../../src/status/cluster-overview.ts';
-import { overview as shape } from '../../src/status/shape.ts';
+import { hopLimits } from '../../src/observability/status/checks/hops.ts';
+import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
+import { overview as shape } from '../../src/observability/status/shape.ts';
 import { problemLines } from '../../src/cli/status/overview-text.ts';
-import { overviewLimits } from '../../src/status/limits.ts';
+import { overviewLimits } from '../../src/observability/status/limits.ts';
 import { logIn, PasswordCheck, rightPassword, type Login } from './site/passwords.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import { rulesOf } from './tenants.ts';

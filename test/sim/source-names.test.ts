@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { sourceNameLimits as limits } from '../../src/sip-proxy/limits.ts';
+import { sourceNameLimits as limits } from '../../src/proxy/sip-proxy/limits.ts';
 import {
   SourceNames,
   type FoundAddresses,
   type LookUpSource,
-} from '../../src/sip-proxy/trunks/source-names.ts';
-import { Trunks, type Trunk } from '../../src/sip-proxy/trunks/trunks.ts';
+} from '../../src/proxy/sip-proxy/trunks/source-names.ts';
+import { Trunks, type Trunk } from '../../src/proxy/sip-proxy/trunks/trunks.ts';
 import { loneTracker } from '../support/lone-tracker.ts';
 import { trunkWith } from '../support/trunks.ts';
 import { Site } from './site/site.ts';

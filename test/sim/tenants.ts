@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import type { Rules } from '../../src/dcr/index.ts';
-import { readRulesText } from '../../src/io/rules/index.ts';
-import { uriReader } from '../../src/routing/rule-subjects.ts';
+import type { Rules } from '../../src/protocol/dcr/index.ts';
+import { readRulesText } from '../../src/host/io/rules/index.ts';
+import { uriReader } from '../../src/cluster/routing/rule-subjects.ts';
 import type { CallOptions, OutgoingCall } from '../../src/testing/call.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
+import { accountLimits } from '../../src/proxy/sip-proxy/trunks/account/limits.ts';
 import { publicAddressOf } from './site/peer-sockets.ts';
 import { uriOf } from './site/text-message.ts';
 import { registering, TrunkSite } from './site/trunk-site.ts';

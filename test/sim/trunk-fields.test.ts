@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { partyFields } from '../../src/sip-proxy/trunks/translation/fields.ts';
+import { partyFields } from '../../src/proxy/sip-proxy/trunks/translation/fields.ts';
 import { account } from './site/account-carrier.ts';
 import type { Dialog } from './site/strict-agent.ts';
 import { uriOf, type TextMessage } from './site/text-message.ts';

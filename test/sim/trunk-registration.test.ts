@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { accountLimits } from '../../src/sip-proxy/trunks/account/limits.ts';
+import { accountLimits } from '../../src/proxy/sip-proxy/trunks/account/limits.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
 import type { AccountCarrier } from './site/account-carrier.ts';
 import { registering, TrunkSite, type TrunkSiteOptions } from './site/trunk-site.ts';

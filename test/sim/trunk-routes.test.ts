@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
-import { rulesOf } from '../dcr/request.ts';
+import { rulesOf } from '../protocol/dcr/request.ts';
 import { account } from './site/account-carrier.ts';
 import { internalAddress } from './site/site.ts';
 import type { Call, StrictAgent } from './site/strict-agent.ts';

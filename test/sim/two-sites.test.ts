@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { trunkLimits } from '../../src/sip-proxy/limits.ts';
+import { trunkLimits } from '../../src/proxy/sip-proxy/limits.ts';
 import { publicAddress } from '../../src/testing/configs.ts';
 import { Simulation } from './simulation.ts';
 

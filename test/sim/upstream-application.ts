@@ -1,4 +1,4 @@
-import { parseSipMessage } from '../../src/sip/index.ts';
+import { parseSipMessage } from '../../src/protocol/sip/index.ts';
 import type { Hosted, SimulatedPeer } from '../../src/testing/peer.ts';
 import { byUser, UserAgent } from '../../src/testing/user-agent.ts';
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import type { Application } from '../../src/core/application.ts';
+import type { Application } from '../../src/host/core/application.ts';
 import {
   HeaderBlock,
   parseRequestHead,
   type HeaderList,
   type ResponseHead,
-} from '../../src/http/index.ts';
-import { ClientExchange } from '../../src/http-proxy/exchange/client-exchange.ts';
+} from '../../src/protocol/http/index.ts';
+import { ClientExchange } from '../../src/proxy/http-proxy/exchange/client-exchange.ts';
 import type { Hosted, SimulatedPeer } from '../../src/testing/peer.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import type { UserAgent } from '../../src/testing/user-agent.ts';

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
-import { HeaderBlock, type RequestHead, type ResponseReceiver } from '../../src/http/index.ts';
-import type { Envelope } from '../../src/routing/envelope.ts';
+import {
+  HeaderBlock,
+  type RequestHead,
+  type ResponseReceiver,
+} from '../../src/protocol/http/index.ts';
+import type { Envelope } from '../../src/cluster/routing/envelope.ts';
 import type { Hosted, SimulatedPeer } from '../../src/testing/peer.ts';
 import { SimulatedCluster, type SimulationOptions } from '../../src/testing/simulated-cluster.ts';
 import { WebEntry, type Page } from '../../src/testing/web-entry.ts';

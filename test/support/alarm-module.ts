@@ -1,6 +1,6 @@
 import { appendFileSync } from 'node:fs';
 import { Hono } from 'hono';
-import type { CreateApplication, FetchBindings } from '../../src/module/interface.ts';
+import type { CreateApplication, FetchBindings } from '../../src/sessions/module/interface.ts';
 
 /** The start of an alarm's handler. It is a line of the file `ALARM_JOURNAL`, which outlives the peer. */
 export interface Run {

@@ -20,7 +20,7 @@ export async function buildBundle(): Promise<string> {
     splitting: true,
     format: 'esm',
     platform: 'node',
-    // `src/cli/package.ts` expects the entry point one folder above itself, and the package's files two folders above.
+    // `src/host/package.ts` expects the entry point one folder above itself, and the package's files two folders above.
     outdir: join(folder, 'dist'),
     chunkNames: 'chunks/[name]-[hash]',
     // A bundled CommonJS package has no named exports in `import()`, with which the commands load this one.

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:dgram';
 import { setTimeout as pause } from 'node:timers/promises';
-import { parseSipMessage } from '../../src/sip/index.ts';
+import { parseSipMessage } from '../../src/protocol/sip/index.ts';
 import { udpLine } from './phone-lines.ts';
 import { Phone } from './phone.ts';
 

@@ -1,5 +1,5 @@
-import { CallCounts } from '../../src/calls/call-counts.ts';
-import { callCountLimits } from '../../src/calls/limits.ts';
+import { CallCounts } from '../../src/cluster/calls/call-counts.ts';
+import { callCountLimits } from '../../src/cluster/calls/limits.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
 import { parsed, type PipelineOverrides } from './pipeline-parts.ts';
 import { PipelinePeer, connected } from './pipeline-peer.ts';

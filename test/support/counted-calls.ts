@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { ApiBody } from '../../src/admin/index.ts';
+import type { ApiBody } from '../../src/host/admin/index.ts';
 import type { NamespaceSite } from './namespace-site.ts';
 
 /**

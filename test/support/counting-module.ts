@@ -1,4 +1,4 @@
-import type { CreateApplication, Session } from '../../src/module/interface.ts';
+import type { CreateApplication, Session } from '../../src/sessions/module/interface.ts';
 
 function count(session: Session): [string, string][] {
   const requests = Number(session.get('requests') ?? 0) + 1;

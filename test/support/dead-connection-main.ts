@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { it } from 'node:test';
-import { listener, listening, readText, tcpServer, unexpected } from '../io/sip/sip-rig.ts';
+import { listener, listening, readText, tcpServer, unexpected } from '../host/io/sip/sip-rig.ts';
 import { request } from './sip-text.ts';
 
 execFileSync('ip', ['link', 'set', 'lo', 'up']);

@@ -1,6 +1,6 @@
 import { fullness, openGate } from '../../src/cluster/gate.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
-import { InstanceWindows } from '../../src/overload/sip-windows.ts';
+import { InstanceWindows } from '../../src/proxy/overload/sip-windows.ts';
 
 /** Returns windows to which a coordinator has just announced that the given instances are full. Time stands still. */
 export function fullWindows(

@@ -1,5 +1,10 @@
-import type { GossipProfile } from '../../src/gossip/limits.ts';
-import { endpointText, type Endpoint, type Swim, type SwimEffect } from '../../src/gossip/index.ts';
+import type { GossipProfile } from '../../src/protocol/gossip/limits.ts';
+import {
+  endpointText,
+  type Endpoint,
+  type Swim,
+  type SwimEffect,
+} from '../../src/protocol/gossip/index.ts';
 import {
   GossipNetwork as Simulation,
   type PeerOptions as SimulatedPeerOptions,

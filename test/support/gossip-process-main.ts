@@ -1,7 +1,7 @@
 // One gossip agent in a process of its own, told what to do and telling what it sees over IPC.
 import { createHash } from 'node:crypto';
 import { Counters } from '../../src/base/counters.ts';
-import { GossipAgent } from '../../src/io/gossip/index.ts';
+import { GossipAgent } from '../../src/host/io/gossip/index.ts';
 import type { GossipOrder, GossipReport, GossipProcessConfig } from './gossip-process.ts';
 
 const config = JSON.parse(process.argv[2]!) as GossipProcessConfig;

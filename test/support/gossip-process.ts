@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import type { KeyAnswer, Member } from '../../src/gossip/index.ts';
+import type { KeyAnswer, Member } from '../../src/protocol/gossip/index.ts';
 import { freeSipPorts } from './free-port.ts';
 import { Waiting } from './waiting.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import type { TestContext } from 'node:test';
-import { Inbox } from '../io/sip/sip-rig.ts';
+import { Inbox } from '../host/io/sip/sip-rig.ts';
 
 /** Lengths that Homer insists on, by chunk; others are texts. */
 const numberBytes: Readonly<Record<number, number>> = {

@@ -1,26 +1,26 @@
 import { withoutExtras } from './http-pipeline-parts.ts';
 import assert from 'node:assert/strict';
 import { Counters } from '../../src/base/counters.ts';
-import type { Rules } from '../../src/dcr/index.ts';
+import type { Rules } from '../../src/protocol/dcr/index.ts';
 import {
   HeaderBlock,
   noBody,
   parseRequestHead,
   type ReceivedRequest,
   type ResponseHead,
-} from '../../src/http/index.ts';
-import type { HttpRemote } from '../../src/http-proxy/forward.ts';
-import { HttpPipeline, type HttpPipelineParts } from '../../src/http-proxy/pipeline.ts';
-import { defaultHttpRouting, type HttpRouting } from '../../src/http-proxy/routing.ts';
-import { KeyDeriver } from '../../src/routing/routing-key.ts';
-import { Stamper, type StampKey } from '../../src/routing/stamp.ts';
+} from '../../src/protocol/http/index.ts';
+import type { HttpRemote } from '../../src/proxy/http-proxy/forward.ts';
+import { HttpPipeline, type HttpPipelineParts } from '../../src/proxy/http-proxy/pipeline.ts';
+import { defaultHttpRouting, type HttpRouting } from '../../src/proxy/http-proxy/routing.ts';
+import { KeyDeriver } from '../../src/cluster/routing/routing-key.ts';
+import { Stamper, type StampKey } from '../../src/cluster/routing/stamp.ts';
 import {
   jvmRoutesOf,
   type ClusterView,
   type InstanceStatus,
 } from '../../src/cluster/view/index.ts';
 import { instanceOf, clusterView } from './pipeline-parts.ts';
-import type { HttpRoute } from '../../src/http-proxy/route.ts';
+import type { HttpRoute } from '../../src/proxy/http-proxy/route.ts';
 
 /** A client of no special trust, in clear text. */
 export const httpClient: HttpRemote = {

@@ -1,7 +1,7 @@
-import { HttpWindows } from '../../src/overload/http-windows.ts';
+import { HttpWindows } from '../../src/proxy/overload/http-windows.ts';
 import { clusterView } from './pipeline-parts.ts';
-import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
-import type { HttpPipelineParts } from '../../src/http-proxy/pipeline.ts';
+import { KeyOverrides } from '../../src/cluster/affinity/key-overrides.ts';
+import type { HttpPipelineParts } from '../../src/proxy/http-proxy/pipeline.ts';
 
 /** Returns the inputs of an HTTP pipeline that has no leases and neither traces nor generates trace IDs. */
 export function withoutExtras(): Pick<

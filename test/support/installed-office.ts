@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import type { Overview } from '../../src/status/shape.ts';
+import type { Overview } from '../../src/observability/status/shape.ts';
 import { OfficePhone } from './busy-office.ts';
 import { fingerprintOf, makeCertificate } from './certificate.ts';
 import { ManualPage } from './manual-page.ts';

@@ -3,7 +3,7 @@ import type {
   SessionActivity,
   SessionOwner,
   SessionStore,
-} from '../../src/replication/store.ts';
+} from '../../src/sessions/replication/store.ts';
 
 /** Sessions of one instance that has no other beside it. */
 export class LocalSessions implements SessionStore {

@@ -1,8 +1,8 @@
-import { KeysInUse } from '../../src/affinity/keys-in-use.ts';
+import { KeysInUse } from '../../src/cluster/affinity/keys-in-use.ts';
 import { Counters } from '../../src/base/counters.ts';
-import { CallTracker } from '../../src/calls/call-tracker.ts';
+import { CallTracker } from '../../src/cluster/calls/call-tracker.ts';
 import { SharedTables } from '../../src/cluster/tables/index.ts';
-import { Stamper } from '../../src/routing/stamp.ts';
+import { Stamper } from '../../src/cluster/routing/stamp.ts';
 import { Clock } from '../../src/testing/clock.ts';
 
 const ignore = (): undefined => undefined;

@@ -9,9 +9,9 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { pino } from 'pino';
 import { Counters } from '../../src/base/counters.ts';
-import { parseConfig } from '../../src/config/index.ts';
-import { DescriptorBudget } from '../../src/io/descriptor-budget.ts';
-import { type RunningPeer, startPeer } from '../../src/peer/peer.ts';
+import { parseConfig } from '../../src/host/config/index.ts';
+import { DescriptorBudget } from '../../src/host/io/descriptor-budget.ts';
+import { type RunningPeer, startPeer } from '../../src/host/peer/peer.ts';
 import { asked } from './waiting.ts';
 
 setFlagsFromString('--expose-gc');

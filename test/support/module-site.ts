@@ -18,7 +18,7 @@ import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { TestContext } from 'node:test';
 import { Counters } from '../../src/base/counters.ts';
-import { Sprayer } from '../../src/io/sprayer/sprayer.ts';
+import { Sprayer } from '../../src/host/io/sprayer/sprayer.ts';
 import { Baresip } from './baresip.ts';
 import { freeSipPorts } from './free-port.ts';
 import { Linphone } from './linphone.ts';

@@ -1,4 +1,8 @@
-import type { InstanceOverview, Overview, PeerOverview } from '../../src/status/shape.ts';
+import type {
+  InstanceOverview,
+  Overview,
+  PeerOverview,
+} from '../../src/observability/status/shape.ts';
 
 const atUnixMs = Date.UTC(2026, 0, 1, 12);
 const traffic = { calls: 7, connections: 2, requestsPerSecond: 12, errorRatio: 0, responseMs: 8 };

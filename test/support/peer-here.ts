@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { pino } from 'pino';
-import { parseConfig } from '../../src/config/index.ts';
-import { startPeer } from '../../src/peer/peer.ts';
+import { parseConfig } from '../../src/host/config/index.ts';
+import { startPeer } from '../../src/host/peer/peer.ts';
 import { freeTcpPort } from './free-port.ts';
 import { asked } from './waiting.ts';
 

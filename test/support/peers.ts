@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
 import { stringify } from 'yaml';
 import { Counters } from '../../src/base/counters.ts';
-import { Sprayer, type SprayerAddresses } from '../../src/io/sprayer/sprayer.ts';
+import { Sprayer, type SprayerAddresses } from '../../src/host/io/sprayer/sprayer.ts';
 import { firstLine, stopAfter } from './cluster.ts';
 import { freeSipPorts } from './free-port.ts';
 import { main } from './program.ts';

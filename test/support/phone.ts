@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { buildResponse, parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
+import { buildResponse, parseSipMessage, type SipMessage } from '../../src/protocol/sip/index.ts';
 import type { Line } from './phone-lines.ts';
 
 export interface PhoneOptions {

@@ -1,34 +1,38 @@
 import type { PresenceFacts } from '../../src/cluster/presence/facts.ts';
 import { Presence } from '../../src/cluster/presence/index.ts';
-import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
+import { KeyOverrides } from '../../src/cluster/affinity/key-overrides.ts';
 import { BoundedCache } from '../../src/base/bounded-cache.ts';
-import { CallCounts } from '../../src/calls/call-counts.ts';
-import { dialogLimits } from '../../src/calls/limits.ts';
-import { sipLimits } from '../../src/sip/limits.ts';
-import type { PipelineConfig } from '../../src/sip-proxy/settings.ts';
+import { CallCounts } from '../../src/cluster/calls/call-counts.ts';
+import { dialogLimits } from '../../src/cluster/calls/limits.ts';
+import { sipLimits } from '../../src/protocol/sip/limits.ts';
+import type { PipelineConfig } from '../../src/proxy/sip-proxy/settings.ts';
 import assert from 'node:assert/strict';
 import { Counters } from '../../src/base/counters.ts';
 import { linkLimits } from '../../src/cluster/limits.ts';
-import type { Arrival, ListenerNames, SipNames } from '../../src/sip-proxy/arrival.ts';
-import type { Envelope } from '../../src/routing/envelope.ts';
-import { KeyDeriver } from '../../src/routing/routing-key.ts';
-import { combineEvents, requestMetrics, type SipEvents } from '../../src/sip-proxy/events.ts';
+import type { Arrival, ListenerNames, SipNames } from '../../src/proxy/sip-proxy/arrival.ts';
+import type { Envelope } from '../../src/cluster/routing/envelope.ts';
+import { KeyDeriver } from '../../src/cluster/routing/routing-key.ts';
+import { combineEvents, requestMetrics, type SipEvents } from '../../src/proxy/sip-proxy/events.ts';
 import type {
   PeerState,
   PipelineOptions,
   PipelinePorts,
   StageServices,
   TrackedCalls,
-} from '../../src/sip-proxy/ports.ts';
-import type { ResponseTarget, SipDestination, SipTarget } from '../../src/sip-proxy/sip-target.ts';
-import { Stamper } from '../../src/routing/stamp.ts';
-import { createRing } from '../../src/ring/index.ts';
+} from '../../src/proxy/sip-proxy/ports.ts';
+import type {
+  ResponseTarget,
+  SipDestination,
+  SipTarget,
+} from '../../src/proxy/sip-proxy/sip-target.ts';
+import { Stamper } from '../../src/cluster/routing/stamp.ts';
+import { createRing } from '../../src/protocol/ring/index.ts';
 import {
   parseSipMessage,
   TransactionMemory,
   type Assignment,
   type SipMessage,
-} from '../../src/sip/index.ts';
+} from '../../src/protocol/sip/index.ts';
 import {
   jvmRoutesOf,
   ownLevel,
@@ -36,7 +40,7 @@ import {
   type InstanceStatus,
   type InstanceView,
 } from '../../src/cluster/view/index.ts';
-import { RoundRobin, selectInstances } from '../../src/routing/selection.ts';
+import { RoundRobin, selectInstances } from '../../src/cluster/routing/selection.ts';
 import { createMessenger, type Messenger, type PeerAsk } from '../../src/cluster/messages/index.ts';
 
 /** The message that these bytes are; fails the test when they are none. */

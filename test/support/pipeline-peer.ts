@@ -1,13 +1,17 @@
 import assert from 'node:assert/strict';
 import { Counters } from '../../src/base/counters.ts';
-import type { KeyResult, Rules } from '../../src/dcr/index.ts';
-import type { Arrival } from '../../src/sip-proxy/arrival.ts';
-import type { Dialogs } from '../../src/calls/dialogs.ts';
+import type { KeyResult, Rules } from '../../src/protocol/dcr/index.ts';
+import type { Arrival } from '../../src/proxy/sip-proxy/arrival.ts';
+import type { Dialogs } from '../../src/cluster/calls/dialogs.ts';
 import { loneTracker } from './lone-tracker.ts';
-import { returnedEnvelope, type Envelope } from '../../src/routing/envelope.ts';
-import { digestOf, KeyDeriver } from '../../src/routing/routing-key.ts';
-import { Pipeline } from '../../src/sip-proxy/pipeline.ts';
-import { TransactionMemory, type Assignment, type SipMessage } from '../../src/sip/index.ts';
+import { returnedEnvelope, type Envelope } from '../../src/cluster/routing/envelope.ts';
+import { digestOf, KeyDeriver } from '../../src/cluster/routing/routing-key.ts';
+import { Pipeline } from '../../src/proxy/sip-proxy/pipeline.ts';
+import {
+  TransactionMemory,
+  type Assignment,
+  type SipMessage,
+} from '../../src/protocol/sip/index.ts';
 import type { ClusterView, InstanceStatus } from '../../src/cluster/view/index.ts';
 import {
   arrivalOf,
@@ -19,7 +23,7 @@ import {
 } from './pipeline-parts.ts';
 import { request, type RequestOptions } from './sip-text.ts';
 import { MessageDispatcher } from '../../src/cluster/messages/index.ts';
-import { subscribePipeline } from '../../src/core/sip-messages.ts';
+import { subscribePipeline } from '../../src/host/core/sip-messages.ts';
 
 /** One peer's pipeline on recorded ports; time stands still unless the test moves it. */
 export class PipelinePeer extends RecordedPorts {

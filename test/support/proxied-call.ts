@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { oldestLevel } from '../../src/cluster/features.ts';
-import type { Arrival } from '../../src/sip-proxy/arrival.ts';
-import { createRing } from '../../src/ring/index.ts';
-import type { SipMessage } from '../../src/sip/index.ts';
+import type { Arrival } from '../../src/proxy/sip-proxy/arrival.ts';
+import { createRing } from '../../src/protocol/ring/index.ts';
+import type { SipMessage } from '../../src/protocol/sip/index.ts';
 import type { ClusterView } from '../../src/cluster/view/index.ts';
 import * as parts from './pipeline-parts.ts';
 import { arrivalOf, clusterView, instanceOf, listenerNames, parsed } from './pipeline-parts.ts';

@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import type { TestContext } from 'node:test';
-import { buildResponse, parseSipMessage, type SipMessage } from '../../src/sip/index.ts';
+import { buildResponse, parseSipMessage, type SipMessage } from '../../src/protocol/sip/index.ts';
 
 const host = '127.0.0.1';
 /** T1 of RFC 3261 section 17.1.1.1: what has no answer is sent again. */

@@ -1,16 +1,16 @@
 /** An instance with sessions and links in a process of its own, which can be killed. Its parent tells it what to do. */
 import { Counters } from '../../src/base/counters.ts';
-import { GrpcLinks } from '../../src/io/link/index.ts';
-import { SessionRouter } from '../../src/replication/session-router.ts';
-import { peerClock } from '../../src/peer/clock.ts';
-import { KeyOverrides } from '../../src/affinity/key-overrides.ts';
+import { GrpcLinks } from '../../src/host/io/link/index.ts';
+import { SessionRouter } from '../../src/sessions/replication/session-router.ts';
+import { peerClock } from '../../src/host/peer/clock.ts';
+import { KeyOverrides } from '../../src/cluster/affinity/key-overrides.ts';
 import type { AnnouncedMember, ClusterView } from '../../src/cluster/view/index.ts';
 import { viewOf } from '../../src/cluster/view/build-view.ts';
 import { moduleMember, noDetours } from './module-members.ts';
 import type { SessionOrder, SessionReport } from './session-process.ts';
 import { silentLog } from './silent-log.ts';
 import { createMessenger } from '../../src/cluster/messages/index.ts';
-import { replicationRequest } from '../../src/replication/index.ts';
+import { replicationRequest } from '../../src/sessions/replication/index.ts';
 
 const [name = ''] = process.argv.slice(2);
 const counters = new Counters();

@@ -2,8 +2,8 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import type { LinkPeer } from '../../src/io/link/index.ts';
-import type { ReplicatedStore } from '../../src/replication/index.ts';
+import type { LinkPeer } from '../../src/host/io/link/index.ts';
+import type { ReplicatedStore } from '../../src/sessions/replication/index.ts';
 
 /** What a {@link SessionProcess} is told. */
 export type SessionOrder =

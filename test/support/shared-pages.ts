@@ -11,11 +11,11 @@ import {
   type Route,
   type RulesStatus,
   type ServersSource,
-} from '../../src/admin/index.ts';
-import type { PinView } from '../../src/admin/pins-pages.ts';
+} from '../../src/host/admin/index.ts';
+import type { PinView } from '../../src/host/admin/pins-pages.ts';
 import { ClusterState, pinIn, type ChangeFault } from '../../src/cluster/state/index.ts';
-import { digestInPool } from '../../src/ring/index.ts';
-import { digestOf } from '../../src/routing/routing-key.ts';
+import { digestInPool } from '../../src/protocol/ring/index.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 
 const member: MemberStatus = {
   name: 'peer-1',

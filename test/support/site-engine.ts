@@ -8,7 +8,7 @@ import {
   listOf,
   textOf,
   type Dictionary,
-} from '../../src/media/ng-codec.ts';
+} from '../../src/proxy/media/ng-codec.ts';
 import type { NamespaceSite, SiteProcess } from './namespace-site.ts';
 import { findTool } from './tools.ts';
 

@@ -1,4 +1,4 @@
-import type { ApiBody } from '../../src/admin/index.ts';
+import type { ApiBody } from '../../src/host/admin/index.ts';
 import type { NamespaceSite, SiteProcess } from './namespace-site.ts';
 
 /*

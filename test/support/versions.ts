@@ -64,12 +64,12 @@ async function unpackRelease(t: TestContext, commit: string): Promise<string | u
 const novelties: readonly (readonly [file: string, now: string, later: string])[] = [
   ['cluster/features.ts', 'export const ownLevel = 9;', 'export const ownLevel = 11;'],
   ['cluster/view/announcement.ts', 'ver: String(', "novelty: 'yes', ver: String("],
-  ['io/link/lane.ts', 'protocol: protocolVersion,', 'protocol: 7,'],
-  ['io/link/frame.ts', 'fallback: 8,', 'fallback: 99,'],
-  ['io/link/frame.ts', 'stamp: 2,', 'stamp: 98,'],
+  ['host/io/link/lane.ts', 'protocol: protocolVersion,', 'protocol: 7,'],
+  ['host/io/link/frame.ts', 'fallback: 8,', 'fallback: 99,'],
+  ['host/io/link/frame.ts', 'stamp: 2,', 'stamp: 98,'],
   // Another frame before each response.
   [
-    'io/link/batch-encoder.ts',
+    'host/io/link/batch-encoder.ts',
     'sipResponse(message: Uint8Array): void {',
     'sipResponse(message: Uint8Array): void { this.#begin(0x78, 0); this.#end();',
   ],

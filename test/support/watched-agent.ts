@@ -1,6 +1,6 @@
 import { Counters } from '../../src/base/counters.ts';
-import type { Member } from '../../src/gossip/index.ts';
-import { GossipAgent, type GossipAgentOptions } from '../../src/io/gossip/index.ts';
+import type { Member } from '../../src/protocol/gossip/index.ts';
+import { GossipAgent, type GossipAgentOptions } from '../../src/host/io/gossip/index.ts';
 
 /** An agent whose changes and counts can be waited for. */
 export class Watched {

@@ -9,9 +9,9 @@ import { execFileSync } from 'node:child_process';
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
-import { isUdpBatched } from '../../src/io/udp/index.ts';
-import type { Arrival } from '../../src/sip-proxy/arrival.ts';
-import { listener, ListenerRig, unexpected, type RigOptions } from '../io/sip/sip-rig.ts';
+import { isUdpBatched } from '../../src/host/io/udp/index.ts';
+import type { Arrival } from '../../src/proxy/sip-proxy/arrival.ts';
+import { listener, ListenerRig, unexpected, type RigOptions } from '../host/io/sip/sip-rig.ts';
 import { findTool } from './tools.ts';
 import { asked } from './waiting.ts';
 

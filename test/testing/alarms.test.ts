@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { EmbeddedApplication, Session } from '../../src/module/interface.ts';
-import { applicationLimits } from '../../src/module/limits.ts';
+import type { EmbeddedApplication, Session } from '../../src/sessions/module/interface.ts';
+import { applicationLimits } from '../../src/sessions/module/limits.ts';
 import { simulate } from '../../src/testing/index.ts';
 import type { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';
 import { lowerLimits } from '../support/lower-limits.ts';

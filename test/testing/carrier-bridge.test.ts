@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { CreateApplication } from '../../src/module/interface.ts';
+import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
 
 process.env['CARRIERS'] = '198.51.100.1:5060,198.51.100.2:5060';

@@ -6,7 +6,7 @@ import type {
   CreateApplication,
   EmbeddedApplication,
   Session,
-} from '../../src/module/interface.ts';
+} from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
 
 const bob = 'sip:bob@phones.example.com';

@@ -6,7 +6,7 @@ import { bodyLimit } from 'hono/body-limit';
 import { getCookie, setCookie } from 'hono/cookie';
 import { cors } from 'hono/cors';
 import { streamSSE } from 'hono/streaming';
-import type { FetchBindings } from '../../src/module/interface.ts';
+import type { FetchBindings } from '../../src/sessions/module/interface.ts';
 import { httpClient, httpRequest } from '../support/http-journeys.ts';
 import { keyedSite } from './keyed-site.ts';
 

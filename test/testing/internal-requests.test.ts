@@ -4,8 +4,8 @@ import type {
   ApplicationContext,
   EmbeddedApplication,
   Session,
-} from '../../src/module/interface.ts';
-import { applicationLimits } from '../../src/module/limits.ts';
+} from '../../src/sessions/module/interface.ts';
+import { applicationLimits } from '../../src/sessions/module/limits.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { keyedSite } from './keyed-site.ts';
 

@@ -1,4 +1,4 @@
-import type { CreateApplication } from '../../src/module/interface.ts';
+import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { SimulatedBrowser } from '../../src/testing/browser.ts';
 import { hostModule, moduleConfig, type HostedModule } from '../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.ts';

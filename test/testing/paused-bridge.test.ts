@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import type { CreateApplication } from '../../src/module/interface.ts';
+import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
 
 const callee = 'sip:bob@127.0.0.1:5091';

@@ -7,7 +7,7 @@ import type {
   CreateApplication,
   EmbeddedApplication,
   EmbeddedSipRequest,
-} from '../../src/module/interface.ts';
+} from '../../src/sessions/module/interface.ts';
 import { Clock } from '../../src/testing/clock.ts';
 import { simulate } from '../../src/testing/index.ts';
 import type { Call } from '../../src/testing/interface.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { it } from 'node:test';
-import type { CreateApplication } from '../../src/module/interface.ts';
+import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
 import type { Cluster, Phone, ReceivedResponse } from '../../src/testing/interface.ts';
 

@@ -1,7 +1,7 @@
 import { Argument, type Command } from 'commander';
-import type { ApiBody } from '../../admin/index.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
 import { durationText } from '../../base/time-text.ts';
-import { probeLimits } from '../../calls/limits.ts';
+import { probeLimits } from '../../cluster/calls/limits.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import { cliLimits } from '../limits.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';

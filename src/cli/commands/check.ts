@@ -1,8 +1,13 @@
 import { resolve } from 'node:path';
-import { checkTlsFiles, formatProblem, processConfig, type Config } from '../../config/index.ts';
-import { machine, readConfigText } from '../../config/parse.ts';
-import { formatRuleWarning } from '../../dcr/index.ts';
-import { loadPrefixes } from '../../io/rules/index.ts';
+import {
+  checkTlsFiles,
+  formatProblem,
+  processConfig,
+  type Config,
+} from '../../host/config/index.ts';
+import { machine, readConfigText } from '../../host/config/parse.ts';
+import { formatRuleWarning } from '../../protocol/dcr/index.ts';
+import { loadPrefixes } from '../../host/io/rules/index.ts';
 import { emergencySummary } from '../emergency-summary.ts';
 import {
   failureWarnings,

@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander';
-import type { ConfigAnswer } from '../../admin/index.ts';
+import type { ConfigAnswer } from '../../host/admin/index.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import type { CliOutput, Done } from '../output.ts';
 
@@ -32,7 +32,7 @@ export function addConfig(program: Command, out: CliOutput, done: Done): void {
       const { readConfig } = await import('../read-config.ts');
       const config = await readConfig(file, out);
       if (config !== undefined) {
-        const { shownConfig } = await import('../../config/index.ts');
+        const { shownConfig } = await import('../../host/config/index.ts');
         const answer = { config: shownConfig(config), needsRestart: [], overruled: [] };
         client.print({ status: 200, body: answer }, text);
       }

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import type { ApiBody } from '../../admin/index.ts';
-import { namesText } from '../../status/words.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
+import { namesText } from '../../observability/status/words.ts';
 import { durationText } from '../../base/time-text.ts';
-import { mediaLimits } from '../../media/limits.ts';
+import { mediaLimits } from '../../proxy/media/limits.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import { cliLimits } from '../limits.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, type Command } from 'commander';
-import type { ApiBody } from '../../admin/index.ts';
-import type { Overview } from '../../status/shape.ts';
-import { healthWords } from '../../admin/status.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
+import type { Overview } from '../../observability/status/shape.ts';
+import { healthWords } from '../../host/admin/status.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import { cliLimits } from '../limits.ts';

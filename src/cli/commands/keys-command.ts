@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { lenientText } from '../../base/file-text.ts';
-import type { ApiBody } from '../../admin/index.ts';
-import { FileTooLargeError, readBoundedFile } from '../../config/bounded-file.ts';
-import { configLimits } from '../../config/limits.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
+import { FileTooLargeError, readBoundedFile } from '../../host/config/bounded-file.ts';
+import { configLimits } from '../../host/config/limits.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
 

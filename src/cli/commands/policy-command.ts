@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander';
-import type { ApiBody } from '../../admin/index.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
 import {
   algorithms,
   httpAlgorithms,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ApiBody } from '../../admin/index.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import type { CliOutput, Done } from '../output.ts';
 

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import type { ApiBody } from '../../admin/index.ts';
-import { readBoundedFile } from '../../config/bounded-file.ts';
-import { formatProblem } from '../../config/index.ts';
-import { dcrLimits } from '../../dcr/limits.ts';
-import { formatRuleWarning, unresolvedNumbers } from '../../dcr/index.ts';
-import { readRulesText, rulesText } from '../../io/rules/index.ts';
-import { uriReader } from '../../routing/rule-subjects.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
+import { readBoundedFile } from '../../host/config/bounded-file.ts';
+import { formatProblem } from '../../host/config/index.ts';
+import { dcrLimits } from '../../protocol/dcr/limits.ts';
+import { formatRuleWarning, unresolvedNumbers } from '../../protocol/dcr/index.ts';
+import { readRulesText, rulesText } from '../../host/io/rules/index.ts';
+import { uriReader } from '../../cluster/routing/rule-subjects.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
 

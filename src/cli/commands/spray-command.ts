@@ -3,7 +3,7 @@ import { networkInterfaces } from 'node:os';
 import { InvalidArgumentError, type Command } from 'commander';
 import { Counters } from '../../base/counters.ts';
 import { formatHostPort } from '../../base/network.ts';
-import { isLoopback, isWildcard } from '../../config/address.ts';
+import { isLoopback, isWildcard } from '../../host/config/address.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
 
 interface SprayOptions {
@@ -44,7 +44,7 @@ async function spray(
     printError(out, conflict);
     return 1;
   }
-  const { Sprayer } = await import('../../io/sprayer/sprayer.ts');
+  const { Sprayer } = await import('../../host/io/sprayer/sprayer.ts');
   const sprayer = new Sprayer({
     // A retransmission must reach the peer that has the transaction, or that peer waits for it when it stops.
     mode: 'flow',

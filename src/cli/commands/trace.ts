@@ -1,7 +1,7 @@
 import { setTimeout as passed } from 'node:timers/promises';
-import { Ladder } from '../../admin/index.ts';
-import { traceLimits } from '../../diagnostics/trace/limits.ts';
-import type { TracedPeer } from '../../diagnostics/trace/index.ts';
+import { Ladder } from '../../host/admin/index.ts';
+import { traceLimits } from '../../observability/diagnostics/trace/limits.ts';
+import type { TracedPeer } from '../../observability/diagnostics/trace/index.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';
 import type { CliOutput } from '../output.ts';
 

@@ -1,7 +1,7 @@
 import { defaultPool } from '../../base/pool.ts';
 import { suggest } from '../../base/suggest.ts';
-import { decodeYaml, formatPath, valueError, YamlSource } from '../../config/index.ts';
-import type { ConfigError, KeyPath, Problem } from '../../config/index.ts';
+import { decodeYaml, formatPath, valueError, YamlSource } from '../../host/config/index.ts';
+import type { ConfigError, KeyPath, Problem } from '../../host/config/index.ts';
 import { readRequest, titleOf, type ExplainedRequest } from '../explain/request-file.ts';
 
 /** One request in a test cases file. */

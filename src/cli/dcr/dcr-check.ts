@@ -1,17 +1,17 @@
-import { configuredPools, type Config } from '../../config/index.ts';
-import { missingPoolWarnings } from '../../diagnostics/missing-pools.ts';
+import { configuredPools, type Config } from '../../host/config/index.ts';
+import { missingPoolWarnings } from '../../observability/diagnostics/missing-pools.ts';
 import {
   constantPools,
   formatRuleError,
   formatRuleWarning,
   unresolvedNumbers,
-} from '../../dcr/index.ts';
-import type { RuleDocument } from '../../dcr/index.ts';
-import { loadRules } from '../../io/rules/index.ts';
-import { uriReader } from '../../routing/rule-subjects.ts';
+} from '../../protocol/dcr/index.ts';
+import type { RuleDocument } from '../../protocol/dcr/index.ts';
+import { loadRules } from '../../host/io/rules/index.ts';
+import { uriReader } from '../../cluster/routing/rule-subjects.ts';
 import type { CliOutput } from '../output.ts';
 import { visible } from './explanation.ts';
-import { removedHeaderWarnings } from '../../diagnostics/removed-headers.ts';
+import { removedHeaderWarnings } from '../../observability/diagnostics/removed-headers.ts';
 
 /**
  * Runs `sailring dcr check FILE`, which prints a summary of the rules, or each error as `file:line:column: error:

@@ -1,12 +1,12 @@
 import { defaultPool } from '../../base/pool.ts';
 import { poolOf, routingKeyOf, rulesFor } from './evaluate.ts';
-import { readBoundedFile } from '../../config/bounded-file.ts';
+import { readBoundedFile } from '../../host/config/bounded-file.ts';
 import { cliLimits } from '../limits.ts';
-import { formatProblem } from '../../config/index.ts';
-import { Coverage, formatRuleError, formatRuleWarning } from '../../dcr/index.ts';
-import type { Branch, KeyResult, Rules, Trace, TraceStep } from '../../dcr/index.ts';
-import { loadRules } from '../../io/rules/index.ts';
-import { uriReader } from '../../routing/rule-subjects.ts';
+import { formatProblem } from '../../host/config/index.ts';
+import { Coverage, formatRuleError, formatRuleWarning } from '../../protocol/dcr/index.ts';
+import type { Branch, KeyResult, Rules, Trace, TraceStep } from '../../protocol/dcr/index.ts';
+import { loadRules } from '../../host/io/rules/index.ts';
+import { uriReader } from '../../cluster/routing/rule-subjects.ts';
 import { readCases, type Case, type CaseMessage, type Cases } from './cases-file.ts';
 import type { CliOutput } from '../output.ts';
 import { formatReport, type TestReport, type WrongKey } from './test-report.ts';

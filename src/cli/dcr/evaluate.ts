@@ -1,4 +1,4 @@
-import type { KeyResult, PoolResult, Rules, Trace } from '../../dcr/index.ts';
+import type { KeyResult, PoolResult, Rules, Trace } from '../../protocol/dcr/index.ts';
 import type { ExplainedRequest } from '../explain/request-file.ts';
 
 /** Evaluates the rules for routing keys on a request of either protocol. */

@@ -1,6 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { hexEscape } from '../../base/unicode.ts';
-import type { TraceStep } from '../../dcr/index.ts';
+import type { TraceStep } from '../../protocol/dcr/index.ts';
 
 /** The result of `dcr explain`. `--json` prints this object. */
 export interface Explanation {

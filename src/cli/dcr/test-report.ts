@@ -1,4 +1,4 @@
-import type { Branch } from '../../dcr/index.ts';
+import type { Branch } from '../../protocol/dcr/index.ts';
 import { visible } from './explanation.ts';
 
 /** A request that did not get the expected routing key or pool. */

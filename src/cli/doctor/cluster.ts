@@ -1,5 +1,5 @@
-import type { ApiBody } from '../../admin/index.ts';
-import type { Overview } from '../../status/shape.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
+import type { Overview } from '../../observability/status/shape.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';

@@ -1,15 +1,15 @@
 import type { X509Certificate } from 'node:crypto';
-import type { Overview } from '../../status/shape.ts';
+import type { Overview } from '../../observability/status/shape.ts';
 import { NetworkSet, parseAddress } from '../../base/network.ts';
-import { canonicalHost } from '../../config/address.ts';
-import { expiresSoon } from '../../config/certificate-pair.ts';
+import { canonicalHost } from '../../host/config/address.ts';
+import { expiresSoon } from '../../host/config/certificate-pair.ts';
 import { objectIdentifier } from '../../base/der.ts';
-import { acceptLimits } from '../../io/accept/limits.ts';
-import { checkSipServer } from '../../io/sip-server-identity.ts';
+import { acceptLimits } from '../../host/io/accept/limits.ts';
+import { checkSipServer } from '../../host/io/sip-server-identity.ts';
 import { finding, type Finding } from './finding.ts';
 import type { Outcome, Served } from './probe.ts';
 import { serverRestriction, socketText, type Target } from './targets.ts';
-import { isPlaceholder } from '../../io/self-signed.ts';
+import { isPlaceholder } from '../../host/io/self-signed.ts';
 
 const errorTexts: Readonly<Record<string, string>> = {
   timeout: 'no response',

@@ -1,6 +1,6 @@
-import type { Overview, PathOverview } from '../../status/shape.ts';
+import type { Overview, PathOverview } from '../../observability/status/shape.ts';
 import { formatHostPort } from '../../base/network.ts';
-import { canonicalHost, parseHostPort } from '../../config/address.ts';
+import { canonicalHost, parseHostPort } from '../../host/config/address.ts';
 import type { OwnPeer } from './cluster.ts';
 import { finding, type Finding } from './finding.ts';
 import { exposedListeners, serverRestriction, type Settings, type Target } from './targets.ts';

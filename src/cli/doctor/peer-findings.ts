@@ -1,8 +1,8 @@
-import type { ApiBody } from '../../admin/index.ts';
-import { moduleNotes } from '../../status/checks/modules.ts';
-import type { Overview, Severity } from '../../status/shape.ts';
-import { sharedDigests } from '../../config/shared-settings.ts';
-import { packageVersion } from '../package.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
+import { moduleNotes } from '../../observability/status/checks/modules.ts';
+import type { Overview, Severity } from '../../observability/status/shape.ts';
+import { sharedDigests } from '../../host/config/shared-settings.ts';
+import { packageVersion } from '../../host/package.ts';
 import type { OwnPeer } from './cluster.ts';
 import { finding, statusCheck, type Finding } from './finding.ts';
 import type { Settings } from './targets.ts';

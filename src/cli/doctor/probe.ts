@@ -5,9 +5,9 @@ import type { IncomingMessage } from 'node:http';
 import { connect, isIP, isIPv6, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { WebSocket } from 'ws';
-import { SipProbe, type SipProbeOptions } from '../../availability/sip-probe.ts';
+import { SipProbe, type SipProbeOptions } from '../../cluster/availability/sip-probe.ts';
 import { formatHostPort } from '../../base/network.ts';
-import { viaTransports } from '../../io/sip/listener-names.ts';
+import { viaTransports } from '../../host/io/sip/listener-names.ts';
 import { cliLimits } from '../limits.ts';
 import { certificateRestriction, type Target } from './targets.ts';
 

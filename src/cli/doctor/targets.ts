@@ -6,9 +6,9 @@ import {
   isWildcard,
   parseAdvertised,
   parseHostPort,
-} from '../../config/address.ts';
-import type { Config, SipListenerConfig } from '../../config/config.ts';
-import { listenerNames } from '../../io/sip/listener-names.ts';
+} from '../../host/config/address.ts';
+import type { Config, SipListenerConfig } from '../../host/config/config.ts';
+import { listenerNames } from '../../host/io/sip/listener-names.ts';
 
 /** A configuration as `GET /config` shows it, where `advertise` still has its transport prefix. */
 export type Settings = Pick<Config, 'name' | 'sip' | 'http' | 'rules'> &

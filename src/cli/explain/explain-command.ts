@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { formatHostPort } from '../../base/network.ts';
 import { isPoolName } from '../../base/pool.ts';
-import { parseHostPort } from '../../config/address.ts';
+import { parseHostPort } from '../../host/config/address.ts';
 import { adminUrl } from '../admin-address.ts';
 import { withAdminOptions } from '../admin-client.ts';
 import type { OfflineMember } from './offline-peer.ts';

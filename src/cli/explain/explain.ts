@@ -1,16 +1,16 @@
 import { lenientText } from '../../base/file-text.ts';
 import { defaultPool } from '../../base/pool.ts';
-import { parseHostPort } from '../../config/address.ts';
+import { parseHostPort } from '../../host/config/address.ts';
 import { readRequestArgument } from './request-argument.ts';
-import { adminLimits } from '../../admin/limits.ts';
-import { findsOthers, type Config } from '../../config/index.ts';
+import { adminLimits } from '../../host/admin/limits.ts';
+import { findsOthers, type Config } from '../../host/config/index.ts';
 import {
   explain,
   locateText,
   type Explanation,
   type KnownPeer,
   type LocatedKey,
-} from '../../diagnostics/explain/index.ts';
+} from '../../observability/diagnostics/explain/index.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';
 import { createOfflinePeer, type OfflineMember } from './offline-peer.ts';
 import { readConfig } from '../read-config.ts';

@@ -10,9 +10,9 @@ import {
   type SeenFlow,
   type SeenPool,
   type SeenStamp,
-} from '../../diagnostics/explain/index.ts';
-import { usageText } from '../../status/trunk-usage-text.ts';
-import { registrationText } from '../../sip-proxy/trunks/account/account-status.ts';
+} from '../../observability/diagnostics/explain/index.ts';
+import { usageText } from '../../observability/status/trunk-usage-text.ts';
+import { registrationText } from '../../proxy/sip-proxy/trunks/account/account-status.ts';
 import { formatStep, visible } from '../dcr/explanation.ts';
 
 /** One line of output: a label and its value. */

@@ -2,22 +2,22 @@ import { Counters } from '../../base/counters.ts';
 import { formatHostPort } from '../../base/network.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { announcementTags, ownLevel } from '../../cluster/view/index.ts';
-import type { Config } from '../../config/index.ts';
-import { Core } from '../../core/core.ts';
-import { stubs, type Gossip, type World } from '../../core/world.ts';
+import type { Config } from '../../host/config/index.ts';
+import { Core } from '../../host/core/core.ts';
+import { stubs, type Gossip, type World } from '../../host/core/world.ts';
 import {
   formatRuleError,
   withPrefixTable,
   type NumberResolver,
   type Rules,
-} from '../../dcr/index.ts';
-import type { KnownPeer } from '../../diagnostics/explain/index.ts';
-import { createEnumResolver, createOutgoingResolver } from '../../io/dns/index.ts';
-import { loadPrefixes, loadRules } from '../../io/rules/index.ts';
-import { listenerNames, viaTransports } from '../../io/sip/listener-names.ts';
-import { KeyDeriver } from '../../routing/routing-key.ts';
-import { uriReader } from '../../routing/rule-subjects.ts';
-import { flowLetters } from '../../sip-proxy/flows/flow-id.ts';
+} from '../../protocol/dcr/index.ts';
+import type { KnownPeer } from '../../observability/diagnostics/explain/index.ts';
+import { createEnumResolver, createOutgoingResolver } from '../../host/io/dns/index.ts';
+import { loadPrefixes, loadRules } from '../../host/io/rules/index.ts';
+import { listenerNames, viaTransports } from '../../host/io/sip/listener-names.ts';
+import { KeyDeriver } from '../../cluster/routing/routing-key.ts';
+import { uriReader } from '../../cluster/routing/rule-subjects.ts';
+import { flowLetters } from '../../proxy/sip-proxy/flows/flow-id.ts';
 
 /** An instance that the user names on the command line. */
 export interface OfflineMember {

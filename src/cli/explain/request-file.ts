@@ -1,9 +1,9 @@
 import { lenientText } from '../../base/file-text.ts';
-import type { HttpSubject, SipSubject } from '../../dcr/index.ts';
-import { parseRequestHead } from '../../http/index.ts';
-import { savedRequest } from '../../diagnostics/explain/index.ts';
-import { httpSubject, sipSubject } from '../../routing/rule-subjects.ts';
-import { parseSipMessage, tagOf } from '../../sip/index.ts';
+import type { HttpSubject, SipSubject } from '../../protocol/dcr/index.ts';
+import { parseRequestHead } from '../../protocol/http/index.ts';
+import { savedRequest } from '../../observability/diagnostics/explain/index.ts';
+import { httpSubject, sipSubject } from '../../cluster/routing/rule-subjects.ts';
+import { parseSipMessage, tagOf } from '../../protocol/sip/index.ts';
 
 /** A request that was read from a file, in the form that rules evaluate. */
 export type ExplainedRequest =

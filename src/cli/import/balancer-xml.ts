@@ -1,4 +1,4 @@
-import type { XmlElement } from '../../dcr/index.ts';
+import type { XmlElement } from '../../protocol/dcr/index.ts';
 import type { Setting } from './setting.ts';
 
 /** The grouping elements of the XML format, which are not part of a key's name in the properties format. */

@@ -1,4 +1,4 @@
-import { isLoopback } from '../../config/address.ts';
+import { isLoopback } from '../../host/config/address.ts';
 import { type RuleFile, oldAlgorithm, ruleFile } from './algorithm.ts';
 import { heartbeatListener } from './heartbeats.ts';
 import { type Line, type Value, comment, joined, line, numberOf } from './lines.ts';

@@ -1,5 +1,5 @@
-import { isLoopback, isWildcard } from '../../config/address.ts';
-import { defaultPorts } from '../../config/ports.ts';
+import { isLoopback, isWildcard } from '../../host/config/address.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
 import { heartbeatListener, type HeartbeatListener } from './heartbeats.ts';
 import { type Line, type Value, comment, line, numberOf } from './lines.ts';
 import { type OldBalancer, listed } from './setting.ts';

@@ -1,6 +1,6 @@
 import { cliLimits } from '../limits.ts';
-import type { Problem } from '../../config/index.ts';
-import { ErrorList, parseRules, readXml, withLineFeeds } from '../../dcr/index.ts';
+import type { Problem } from '../../host/config/index.ts';
+import { ErrorList, parseRules, readXml, withLineFeeds } from '../../protocol/dcr/index.ts';
 import { readBalancerXml } from './balancer-xml.ts';
 import { isKnown, describeSetting } from './keys.ts';
 import { originOf } from './lines.ts';

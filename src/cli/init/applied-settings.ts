@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parseDocument } from 'yaml';
 import { isRecord } from '../../base/is-record.ts';
-import { isLoopback } from '../../config/address.ts';
-import { YamlSource } from '../../config/index.ts';
+import { isLoopback } from '../../host/config/address.ts';
+import { YamlSource } from '../../host/config/index.ts';
 import { type Host, type SetUp, isRemote } from './set-up.ts';
 import { listenerKeys, mergedListeners, namesHost } from './settings-listeners.ts';
 

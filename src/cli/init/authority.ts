@@ -5,7 +5,7 @@ import {
   createPublicKey,
   generateKeyPairSync,
 } from 'node:crypto';
-import { possibleProcessNames } from '../../config/processes.ts';
+import { possibleProcessNames } from '../../host/config/processes.ts';
 import { certificateDays } from '../limits.ts';
 import { signCertificate } from './certificate.ts';
 import type { Host } from './set-up.ts';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { parseHostPort } from '../../config/address.ts';
-import { packageFile } from '../package.ts';
+import { parseHostPort } from '../../host/config/address.ts';
+import { packageFile } from '../../host/package.ts';
 import { engineConf, engineInstallation } from './engine-files.ts';
 import { frontEndFiles } from './front-end-files.ts';
 import { logInstallation } from './linked-logs.ts';

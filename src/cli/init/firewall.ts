@@ -1,7 +1,7 @@
-import { canonicalHost, isLoopback, parseHostPort } from '../../config/address.ts';
-import { dnsNamesOf, processConfig, type Config } from '../../config/index.ts';
-import { processLimits } from '../../config/limits.ts';
-import { listenAddresses, type ListeningSocket } from '../../config/sockets.ts';
+import { canonicalHost, isLoopback, parseHostPort } from '../../host/config/address.ts';
+import { dnsNamesOf, processConfig, type Config } from '../../host/config/index.ts';
+import { processLimits } from '../../host/config/limits.ts';
+import { listenAddresses, type ListeningSocket } from '../../host/config/sockets.ts';
 import { enginePorts } from './engine-files.ts';
 import { type SetUp, floatingAddresses } from './set-up.ts';
 import type { ResolvedHost } from './site.ts';

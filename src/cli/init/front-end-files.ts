@@ -1,8 +1,8 @@
 import { isIPv4 } from 'node:net';
 import { formatHostPort } from '../../base/network.ts';
-import { isLoopback, parseHostPort } from '../../config/address.ts';
-import type { Config } from '../../config/index.ts';
-import { defaultPorts } from '../../config/ports.ts';
+import { isLoopback, parseHostPort } from '../../host/config/address.ts';
+import type { Config } from '../../host/config/index.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
 import { type Edit, type Files, shipped } from './shipped.ts';
 import type { ResolvedHost, Site } from './site.ts';
 

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { namesPeer } from '../../config/certificate-pair.ts';
-import { possibleProcessNames } from '../../config/index.ts';
+import { namesPeer } from '../../host/config/certificate-pair.ts';
+import { possibleProcessNames } from '../../host/config/index.ts';
 import { createKey } from './authority.ts';
 import type { AuthorityFolder } from './authority-folder.ts';
 import { hostDeployFiles } from './deploy-files.ts';

@@ -1,5 +1,5 @@
 import { dirname, join, relative } from 'node:path';
-import { formatWarning } from '../../config/index.ts';
+import { formatWarning } from '../../host/config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { appliedKeys, rejectDepartingAddresses } from './applied-settings.ts';
 import { openAuthorityFolder } from './authority-folder.ts';

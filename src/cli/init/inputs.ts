@@ -1,8 +1,8 @@
 import { X509Certificate, createPrivateKey } from 'node:crypto';
 import { extname, join } from 'node:path';
 import { decodeFile } from '../../base/file-text.ts';
-import { readBoundedFileSync } from '../../config/bounded-file.ts';
-import { configLimits } from '../../config/limits.ts';
+import { readBoundedFileSync } from '../../host/config/bounded-file.ts';
+import { configLimits } from '../../host/config/limits.ts';
 import { type NewFile, readText } from './files.ts';
 import type { InitOptions } from './request.ts';
 import { authorityFolder } from './set-up.ts';

@@ -1,4 +1,4 @@
-import { isLoopback, parseHostPort } from '../../config/address.ts';
+import { isLoopback, parseHostPort } from '../../host/config/address.ts';
 import { lacksSharedAddress, lossWithoutSharedAddress } from '../failure-advice.ts';
 import { ownHost } from './set-up.ts';
 import { remoteHosts, type Site } from './site.ts';

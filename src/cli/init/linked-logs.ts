@@ -1,5 +1,5 @@
 import { join, relative } from 'node:path';
-import type { Config } from '../../config/index.ts';
+import type { Config } from '../../host/config/index.ts';
 import { hostFiles } from './peer-yaml.ts';
 import { quoted } from './quoted.ts';
 import type { Edit } from './shipped.ts';

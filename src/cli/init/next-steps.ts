@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
-import { isWildcard } from '../../config/address.ts';
+import { isWildcard } from '../../host/config/address.ts';
 import { prometheusToken } from './deploy-files.ts';
 import { enginePorts } from './engine-files.ts';
 import { hostOpenings, serverOpenings } from './firewall.ts';

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
-import type { Config } from '../../config/index.ts';
-import { processLimits } from '../../config/limits.ts';
+import type { Config } from '../../host/config/index.ts';
+import { processLimits } from '../../host/config/limits.ts';
 import { linkCommand, localLogs } from './linked-logs.ts';
 import { hostFiles } from './peer-yaml.ts';
 import { authorityFolder } from './set-up.ts';

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { formatHostPort } from '../../base/network.ts';
-import { isLoopback, parseHostPort } from '../../config/address.ts';
-import { defaultPorts } from '../../config/ports.ts';
+import { isLoopback, parseHostPort } from '../../host/config/address.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
 import { type Line, comment, line } from '../import/lines.ts';
 import { withKeyType } from './acme-key-type.ts';
 import { withAppliedSettings } from './applied-settings.ts';

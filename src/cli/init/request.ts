@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import { formatHostPort } from '../../base/network.ts';
-import { isHost, parseHostPort } from '../../config/address.ts';
-import { defaultPorts } from '../../config/ports.ts';
-import { nameText } from '../../config/values.ts';
+import { isHost, parseHostPort } from '../../host/config/address.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
+import { nameText } from '../../host/config/values.ts';
 import { authorityFolder, interfaceName } from './set-up.ts';
 import type { FrontEnd, Host, MediaAddress, RequestedSetUp, Servers } from './set-up.ts';
 

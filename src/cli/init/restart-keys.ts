@@ -6,7 +6,7 @@ import {
   differentKeys,
   isReloadable,
   poolHealth,
-} from '../../config/index.ts';
+} from '../../host/config/index.ts';
 import { type NewFile, readText } from './files.ts';
 import { hostFiles } from './peer-yaml.ts';
 import type { Host } from './set-up.ts';

@@ -1,9 +1,9 @@
 import { isIP, isIPv6 } from 'node:net';
 import { z } from 'zod';
 import { formatHostPort } from '../../base/network.ts';
-import { canonicalHost, isLoopback, isWildcard, parseHostPort } from '../../config/address.ts';
-import { defaultPorts } from '../../config/ports.ts';
-import { host, hostPort, nameText, network } from '../../config/values.ts';
+import { canonicalHost, isLoopback, isWildcard, parseHostPort } from '../../host/config/address.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
+import { host, hostPort, nameText, network } from '../../host/config/values.ts';
 
 /** A host, which runs one peer. */
 export interface Host {

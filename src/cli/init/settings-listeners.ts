@@ -1,9 +1,9 @@
 import { isIP } from 'node:net';
 import { isRecord } from '../../base/is-record.ts';
 import { formatHostPort } from '../../base/network.ts';
-import { canonicalHost, parseHostPort } from '../../config/address.ts';
-import { defaultPorts } from '../../config/ports.ts';
-import { transportPorts } from '../../config/sections/sip.ts';
+import { canonicalHost, parseHostPort } from '../../host/config/address.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
+import { transportPorts } from '../../host/config/sections/sip.ts';
 import { type Host, type SetUp, floatingAddresses, withoutLength } from './set-up.ts';
 
 /* Merges the listeners of `--settings`, which are written once for all hosts, with the generated ones of a host. */

@@ -1,7 +1,7 @@
 import { isRecord } from '../../base/is-record.ts';
-import { YamlSource } from '../../config/index.ts';
-import { defaultPorts } from '../../config/ports.ts';
-import { ExpandedValues } from '../../config/value-forms.ts';
+import { YamlSource } from '../../host/config/index.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
+import { ExpandedValues } from '../../host/config/value-forms.ts';
 
 export type Ports = Readonly<Record<'gossip' | 'link' | 'admin' | 'sipInternal', number>>;
 

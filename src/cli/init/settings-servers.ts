@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../../base/is-record.ts';
-import { dnsNamesOf, instances, noInstances } from '../../config/sections/instances.ts';
+import { dnsNamesOf, instances, noInstances } from '../../host/config/sections/instances.ts';
 import { type Protocol, type Servers, isFromSettings } from './set-up.ts';
 import { contentOf } from './settings-ports.ts';
 import type { Site } from './site.ts';

@@ -7,8 +7,8 @@ import {
   YamlSource,
   type KeyPath,
   type Problem,
-} from '../../config/index.ts';
-import { ExpandedValues } from '../../config/value-forms.ts';
+} from '../../host/config/index.ts';
+import { ExpandedValues } from '../../host/config/value-forms.ts';
 import { applicableKeys } from './applied-settings.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { packageFile } from '../package.ts';
+import { packageFile } from '../../host/package.ts';
 
 /** File contents by file name. */
 export type Files = Map<string, string>;

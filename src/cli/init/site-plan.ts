@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { formatPath } from '../../config/index.ts';
+import { formatPath } from '../../host/config/index.ts';
 import type { AuthorityFolder } from './authority-folder.ts';
 import { hostDeployFiles, prometheusToken, siteDeployFiles } from './deploy-files.ts';
 import { engineWarnings, withEngines } from './engine-files.ts';

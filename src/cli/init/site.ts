@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { join, relative } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
-import { parseConfig, processConfig, type Config } from '../../config/index.ts';
+import { parseConfig, processConfig, type Config } from '../../host/config/index.ts';
 import { readText } from './files.ts';
 import type { Inputs } from './inputs.ts';
 import { hostFiles, peerYaml } from './peer-yaml.ts';

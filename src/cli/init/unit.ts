@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import type { Config } from '../../config/index.ts';
+import type { Config } from '../../host/config/index.ts';
 import { unitFolders } from './site.ts';
 
 /* What a configuration needs from the systemd unit and its sandbox. */

@@ -8,8 +8,8 @@ import {
   parseDocument,
   visit,
 } from 'yaml';
-import { parseHostPort } from '../../config/address.ts';
-import { YamlSource } from '../../config/index.ts';
+import { parseHostPort } from '../../host/config/address.ts';
+import { YamlSource } from '../../host/config/index.ts';
 import type { Host } from './set-up.ts';
 
 /* Edits to a configuration file that keep its comments. */

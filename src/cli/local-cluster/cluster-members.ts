@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { PeerStatus } from '../../admin/index.ts';
+import type { PeerStatus } from '../../host/admin/index.ts';
 import { cliLimits } from '../limits.ts';
 
 /**

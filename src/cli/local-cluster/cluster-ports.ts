@@ -1,5 +1,5 @@
 import { cliLimits } from '../limits.ts';
-import { defaultPorts } from '../../config/ports.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
 
 /** The ports of one peer, all on 127.0.0.1. */
 export interface PeerPorts {

@@ -1,5 +1,5 @@
 import { join, relative } from 'node:path';
-import { programFile } from '../package.ts';
+import { programFile } from '../../host/package.ts';
 
 /** The object that `sailring cluster --json` prints when the cluster is ready. */
 export interface ClusterAddresses {

@@ -1,6 +1,6 @@
 import { unwatchFile, watchFile } from 'node:fs';
-import type { Config } from '../../config/index.ts';
-import { isPluginFile } from '../../io/rules/load-rules.ts';
+import type { Config } from '../../host/config/index.ts';
+import { isPluginFile } from '../../host/io/rules/load-rules.ts';
 import { checkPrefixes, loadSource, readConfigWithTls, type ConfigSource } from '../read-config.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';

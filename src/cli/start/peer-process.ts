@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { cliLimits } from '../limits.ts';
-import { programFile } from '../package.ts';
+import { programFile } from '../../host/package.ts';
 
 /**
  * A child process inherits its parent's standard output as this descriptor, for the logs that go to `stdout`. Its own

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Counters } from '../../base/counters.ts';
-import { readBoundedStream } from '../../config/bounded-file.ts';
+import { readBoundedStream } from '../../host/config/bounded-file.ts';
 import { cliLimits, outputLimits } from '../limits.ts';
 import { BufferedOutput } from '../buffered-output.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';

@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
-import { lifeLimits } from '../../core/limits.ts';
-import { processLimits } from '../../config/limits.ts';
-import { processErrors, processName, type Config } from '../../config/index.ts';
+import { lifeLimits } from '../../host/core/limits.ts';
+import { processLimits } from '../../host/config/limits.ts';
+import { processErrors, processName, type Config } from '../../host/config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { PeerProcess, type PeerEnd } from './peer-process.ts';
 

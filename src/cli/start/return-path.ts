@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { isIP, isIPv6 } from 'node:net';
-import { isLoopback } from '../../config/address.ts';
+import { isLoopback } from '../../host/config/address.ts';
 import { OptionError, type GivenServer } from './server-address.ts';
 
 /** The address for `sip.internal`, and the SIP servers as that address reaches them. */

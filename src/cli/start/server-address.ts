@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
-import { canonicalHost, isWildcard, parseHostPort } from '../../config/address.ts';
-import { defaultPorts } from '../../config/ports.ts';
+import { canonicalHost, isWildcard, parseHostPort } from '../../host/config/address.ts';
+import { defaultPorts } from '../../host/config/ports.ts';
 
 /** A server as `--sip-server` or `--http-server` names it. */
 export interface GivenServer {

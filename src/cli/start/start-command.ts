@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import { processLimits } from '../../config/limits.ts';
-import { retainTickShape } from '../../io/node-internals/tick-shape.ts';
+import { processLimits } from '../../host/config/limits.ts';
+import { retainTickShape } from '../../host/io/node-internals/tick-shape.ts';
 import type { CliOutput, Done } from '../output.ts';
 import { wholeNumber } from '../whole-number.ts';
 import { leave } from './process-output.ts';

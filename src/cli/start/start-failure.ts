@@ -1,4 +1,4 @@
-import type { Config, ListenAddress } from '../../config/index.ts';
+import type { Config, ListenAddress } from '../../host/config/index.ts';
 import type { ConfigSource } from '../read-config.ts';
 
 const reasons: Readonly<Record<string, string>> = {

@@ -2,10 +2,10 @@ import { resolve } from 'node:path';
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { Counters } from '../../base/counters.ts';
-import type { Notice } from '../../status/notice.ts';
+import type { Notice } from '../../observability/status/notice.ts';
 import { cliLimits } from '../limits.ts';
-import { processConfig, type Config } from '../../config/index.ts';
-import type { PeerAddresses, PeerOutputs, ReadConfig, RunningPeer } from '../../peer/peer.ts';
+import { processConfig, type Config } from '../../host/config/index.ts';
+import type { PeerAddresses, PeerOutputs, ReadConfig, RunningPeer } from '../../host/peer/peer.ts';
 import type { BufferedOutput } from '../buffered-output.ts';
 import { readConfig, readConfigWithTls, type ConfigSource } from '../read-config.ts';
 import { createLog } from '../log.ts';
@@ -295,7 +295,7 @@ async function startUnless(
     return passed(cliLimits.stopTimeoutMs, undefined);
   });
   try {
-    const { startPeer } = await import('../../peer/peer.ts');
+    const { startPeer } = await import('../../host/peer/peer.ts');
     return await Promise.race([startPeer(config, log, stopping.signal, read, outputs), ended]);
   } catch (error) {
     if (stopping.signal.aborted && error === stopping.signal.reason) return undefined;

@@ -4,9 +4,9 @@ import type {
   PeerOverview,
   Severity,
   Traffic,
-} from '../../status/shape.ts';
+} from '../../observability/status/shape.ts';
 import { durationText, responseTimeText } from '../../base/time-text.ts';
-import { namesText, probesText } from '../../status/words.ts';
+import { namesText, probesText } from '../../observability/status/words.ts';
 import { defaultPool } from '../../base/pool.ts';
 import {
   accountHeader,
@@ -15,7 +15,7 @@ import {
   borderRows,
   rejectedText,
   usageText,
-} from '../../status/trunk-usage-text.ts';
+} from '../../observability/status/trunk-usage-text.ts';
 import { visible } from '../dcr/explanation.ts';
 import { table } from '../table.ts';
 

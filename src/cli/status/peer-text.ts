@@ -1,6 +1,6 @@
-import type { ApiBody, LinkStatus, MemberStatus, PeerStatus } from '../../admin/index.ts';
-import { byName } from '../../status/words.ts';
-import { healthWords } from '../../admin/status.ts';
+import type { ApiBody, LinkStatus, MemberStatus, PeerStatus } from '../../host/admin/index.ts';
+import { byName } from '../../observability/status/words.ts';
+import { healthWords } from '../../host/admin/status.ts';
 import {
   accountHeader,
   accountRows,
@@ -8,7 +8,7 @@ import {
   borderRows,
   rejectedText,
   usageText,
-} from '../../status/trunk-usage-text.ts';
+} from '../../observability/status/trunk-usage-text.ts';
 import { visible } from '../dcr/explanation.ts';
 import { table } from '../table.ts';
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
-import type { ApiBody } from '../../admin/index.ts';
-import type { Overview, Severity } from '../../status/shape.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
+import type { Overview, Severity } from '../../observability/status/shape.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';
 import { visible } from '../dcr/explanation.ts';
 import { cliLimits } from '../limits.ts';

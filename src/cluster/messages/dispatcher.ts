@@ -1,6 +1,6 @@
 import type { Counters } from '../../base/counters.ts';
-import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../http/index.ts';
-import type { Assignment } from '../../sip/index.ts';
+import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../protocol/http/index.ts';
+import type { Assignment } from '../../protocol/sip/index.ts';
 import type { Notification, PeerMessage, Query } from './messages.ts';
 import { notificationTable } from './notifications.ts';
 import { queryTable } from './queries.ts';

@@ -1,4 +1,4 @@
-import type { Assignment } from '../../sip/index.ts';
+import type { Assignment } from '../../protocol/sip/index.ts';
 import { linkLimits } from '../limits.ts';
 import type { Messenger } from './messages.ts';
 import { notificationTable } from './notifications.ts';

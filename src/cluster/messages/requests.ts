@@ -7,7 +7,7 @@ import {
   type RequestReceiver,
   type ResponseHead,
   type ResponseReceiver,
-} from '../../http/index.ts';
+} from '../../protocol/http/index.ts';
 
 /**
  * Requests from one peer to another that carry JSON and return JSON, such as session replication. They travel

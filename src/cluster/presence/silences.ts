@@ -1,4 +1,4 @@
-import { healthLimits } from '../../availability/limits.ts';
+import { healthLimits } from '../availability/limits.ts';
 import type { PresenceFacts } from './facts.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { fnv1aText } from '../../base/fnv1a.ts';
-import { hash64 } from '../../sip/index.ts';
+import { hash64 } from '../../protocol/sip/index.ts';
 import { tableLimits } from './limits.ts';
 
 /** The shard that every peer keeps. */

@@ -1,5 +1,5 @@
 import { OldestFirstMap } from '../../base/oldest-first-map.ts';
-import { hashOfTexts } from '../../sip/index.ts';
+import { hashOfTexts } from '../../protocol/sip/index.ts';
 import { tableLimits } from './limits.ts';
 
 /** One entry of a shared table. It is updated in place, so a queue sends the latest state once. */

@@ -2,8 +2,8 @@ import type { Extent, Health } from '../../base/health.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { SessionKeeper } from '../../base/session-keeper.ts';
 import { oldestLevel } from '../features.ts';
-import { gossipLimits } from '../../gossip/limits.ts';
-import { tagsBytes, type Member, type Tags } from '../../gossip/index.ts';
+import { gossipLimits } from '../../protocol/gossip/limits.ts';
+import { tagsBytes, type Member, type Tags } from '../../protocol/gossip/index.ts';
 
 /** The life-cycle state of an instance, as its peer announces it by gossip. */
 export type InstanceStatus = 'joining' | 'ready' | 'draining' | 'disabled';

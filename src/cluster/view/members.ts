@@ -1,6 +1,6 @@
 import type { Health } from '../../base/health.ts';
-import { endpointText, type Member } from '../../gossip/index.ts';
-import type { RingMember } from '../../ring/index.ts';
+import { endpointText, type Member } from '../../protocol/gossip/index.ts';
+import type { RingMember } from '../../protocol/ring/index.ts';
 import {
   instanceNameOf,
   type AnnouncedMember,

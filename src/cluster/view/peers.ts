@@ -1,4 +1,4 @@
-import { hash64 } from '../../sip/index.ts';
+import { hash64 } from '../../protocol/sip/index.ts';
 import type { ClusterView } from './view.ts';
 
 /** Returns all live peers. Remote servers are not included. */

@@ -1,5 +1,5 @@
 import { defaultPool } from '../../base/pool.ts';
-import { tagOfPool } from '../../ring/index.ts';
+import { tagOfPool } from '../../protocol/ring/index.ts';
 import { jvmRoutesOf } from './build-view.ts';
 import type { ClusterView } from './view.ts';
 

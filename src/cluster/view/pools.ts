@@ -8,7 +8,7 @@ import {
   tagOfPool,
   type Ring,
   type RingMember,
-} from '../../ring/index.ts';
+} from '../../protocol/ring/index.ts';
 
 /*
  * A pool is a set of instances with its own ring. The digest of a routing key names its pool (`ring/pool-digest.ts`),

@@ -8,7 +8,7 @@ import type {
   EmbeddedSipRequest,
   EmbeddedWebSocket,
   Session,
-} from '../../../src/module/interface.ts';
+} from '../../../src/sessions/module/interface.ts';
 import { originMs } from '../../../src/testing/clock.ts';
 import type { History } from '../history.ts';
 

@@ -1,4 +1,4 @@
-import type { MemoryConnection } from '../../../src/http-proxy/exchange/memory-listener.ts';
+import type { MemoryConnection } from '../../../src/proxy/http-proxy/exchange/memory-listener.ts';
 import type { Clock } from '../../../src/testing/clock.ts';
 import type { HostedModule } from '../../../src/testing/module-host.ts';
 import type { SimulatedPeer } from '../../../src/testing/peer.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { parseRequestHead } from '../../../src/http/index.ts';
+import { parseRequestHead } from '../../../src/protocol/http/index.ts';
 import type { HostedModule } from '../../../src/testing/module-host.ts';
 import type { Page, Visit } from '../../../src/testing/web-entry.ts';
 import type { Party } from '../../scenarios/rig/deployment.ts';

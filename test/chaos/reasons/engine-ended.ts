@@ -1,4 +1,4 @@
-import { mediaLimits } from '../../../src/media/limits.ts';
+import { mediaLimits } from '../../../src/proxy/media/limits.ts';
 import type { Evidence, Suspect } from '../evidence.ts';
 import { engineFaults, type FaultKind, type Outage } from '../faults.ts';
 import type { TrackedCall } from '../workload.ts';

@@ -1,5 +1,5 @@
-import { mediaLimits } from '../../../src/media/limits.ts';
-import { transactionLimits } from '../../../src/sip/limits.ts';
+import { mediaLimits } from '../../../src/proxy/media/limits.ts';
+import { transactionLimits } from '../../../src/protocol/sip/limits.ts';
 import { cookieMs } from '../../sim/site/simulated-engine.ts';
 import { noticeMs, ofFailover, rivalsOf, type Consequence } from './circumstances.ts';
 

@@ -1,5 +1,5 @@
-import { slowLinkLimits } from '../../../src/sip-proxy/limits.ts';
-import { transactionLimits } from '../../../src/sip/limits.ts';
+import { slowLinkLimits } from '../../../src/proxy/sip-proxy/limits.ts';
+import { transactionLimits } from '../../../src/protocol/sip/limits.ts';
 import type { Evidence } from '../evidence.ts';
 import { divisions, peerEnds, serverEnds, sipBlocks } from '../faults.ts';
 import { hasHandled, noticeMs, passOnMs, type Consequence } from './circumstances.ts';

@@ -1,4 +1,4 @@
-import { transactionLimits } from '../../../src/sip/limits.ts';
+import { transactionLimits } from '../../../src/protocol/sip/limits.ts';
 import type { Binding } from '../../scenarios/rig/rig.ts';
 import { peerEnds, sipBlocks } from '../faults.ts';
 import { hasHandled, resetMs, type Consequence } from './circumstances.ts';

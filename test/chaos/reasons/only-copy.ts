@@ -1,4 +1,4 @@
-import { callName } from '../../../src/calls/call-names.ts';
+import { callName } from '../../../src/cluster/calls/call-names.ts';
 import type { Evidence, Suspect, ViolationKind } from '../evidence.ts';
 import { divisions, peerEnds, type FaultKind, type Outage } from '../faults.ts';
 import type { TrackedCall } from '../workload.ts';

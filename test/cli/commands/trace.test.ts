@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { AdminServer, tracePages, type PeerStatus } from '../../../src/admin/index.ts';
+import { AdminServer, tracePages, type PeerStatus } from '../../../src/host/admin/index.ts';
 import { Counters } from '../../../src/base/counters.ts';
 import { trace, type TraceOptions } from '../../../src/cli/commands/trace.ts';
-import { traceLimits } from '../../../src/diagnostics/trace/limits.ts';
-import { digestOf } from '../../../src/routing/routing-key.ts';
+import { traceLimits } from '../../../src/observability/diagnostics/trace/limits.ts';
+import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
 import {
   callNamed,
   type Hop,
   type TracedPeer,
   type Wanted,
-} from '../../../src/diagnostics/trace/index.ts';
+} from '../../../src/observability/diagnostics/trace/index.ts';
 import { run } from '../recorded-output.ts';
 
 /** What the peers were asked: conditions, calls, and how far back. */

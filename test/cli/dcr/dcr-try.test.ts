@@ -10,8 +10,8 @@ import { tryLimits } from '../../../src/cli/dcr/try/limits.ts';
 import { textLines } from '../../../src/cli/dcr/try/text-lines.ts';
 import type { TryReport } from '../../../src/cli/dcr/try/trial.ts';
 import { runProgram } from '../../../src/cli/program.ts';
-import { createRing } from '../../../src/ring/index.ts';
-import { digestOf } from '../../../src/routing/routing-key.ts';
+import { createRing } from '../../../src/protocol/ring/index.ts';
+import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
 import { run } from '../recorded-output.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { describe, it } from 'node:test';
-import type { Overview, PathOverview } from '../../../src/status/shape.ts';
+import type { Overview, PathOverview } from '../../../src/observability/status/shape.ts';
 import type { OwnPeer } from '../../../src/cli/doctor/cluster.ts';
 import { finding, textOf, verdictOf, type Finding } from '../../../src/cli/doctor/finding.ts';
 import {
@@ -22,10 +22,10 @@ import {
   type Target,
 } from '../../../src/cli/doctor/targets.ts';
 import { objectIdentifier, octets } from '../../../src/base/der.ts';
-import { parseConfig, shownConfig } from '../../../src/config/index.ts';
+import { parseConfig, shownConfig } from '../../../src/host/config/index.ts';
 import { overviewWith, peerWith } from '../../support/overview.ts';
 import { issue } from './certificates.ts';
-import { selfSignedPair } from '../../../src/io/self-signed.ts';
+import { selfSignedPair } from '../../../src/host/io/self-signed.ts';
 
 function settingsOf(sections: object): Settings {
   const file = {

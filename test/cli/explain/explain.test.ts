@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { digestOf } from '../../../src/routing/routing-key.ts';
-import { createRing } from '../../../src/ring/index.ts';
+import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
+import { createRing } from '../../../src/protocol/ring/index.ts';
 import { request } from '../../support/sip-text.ts';
 import { run } from '../recorded-output.ts';
 

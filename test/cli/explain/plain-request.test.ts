@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { readRequestArgument } from '../../../src/cli/explain/request-argument.ts';
-import { savedRequest } from '../../../src/diagnostics/explain/index.ts';
+import { savedRequest } from '../../../src/observability/diagnostics/explain/index.ts';
 
 for (const [text, expected] of [
   ['sip:42@example.com\r\n', /^INVITE sip:42@example.com SIP.*\nTo: <sip:42@example.com>/su],

@@ -6,7 +6,7 @@ import {
   clusterPorts,
   wantedPorts,
 } from '../../../src/cli/local-cluster/cluster-ports.ts';
-import { formatProblem, parseConfig } from '../../../src/config/index.ts';
+import { formatProblem, parseConfig } from '../../../src/host/config/index.ts';
 
 describe('the ports of a cluster', () => {
   it('are the usual ones without a base port', () => {

@@ -16,11 +16,11 @@ instances: { register: { from: [127.0.0.1] } }
 
 const optional = [
   /\/src\/cli\/(?:commands|doctor|import|init|status)\//u,
-  /\/src\/admin\/(?:dashboard|metrics|openapi)\//u,
-  /\/src\/(?:demo\/|io\/application\/embedded)/u,
+  /\/src\/host\/admin\/(?:dashboard|metrics|openapi)\//u,
+  /\/src\/(?:sessions\/demo\/|host\/io\/application\/embedded)/u,
   /\/node_modules\/(?:jose|libphonenumber-js|prom-client|protobufjs)\//u,
   /internal\/deps\/undici/u,
-  /\/src\/acme\/(?!limits)/u,
+  /\/src\/cluster\/acme\/(?!limits)/u,
 ];
 
 it('a plain peer loads no heavy optional module', async (t) => {
@@ -39,7 +39,7 @@ it('a plain peer loads no heavy optional module', async (t) => {
   child.process.stdin.end();
   await child.closed;
   const loaded = readFileSync(list, 'utf8').split('\n');
-  for (const needed of ['/src/peer/peer.ts', '/node_modules/pino/', 'NativeModule http'])
+  for (const needed of ['/src/host/peer/peer.ts', '/node_modules/pino/', 'NativeModule http'])
     assert.ok(
       loaded.some((name) => name.includes(needed)),
       `the probe did not list ${needed}`,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { configFromOptions, type ServerOptions } from '../../../src/cli/start/options-config.ts';
 import { parseHttpServer, parseSipServer } from '../../../src/cli/start/server-address.ts';
-import { formatProblem, type Config } from '../../../src/config/index.ts';
+import { formatProblem, type Config } from '../../../src/host/config/index.ts';
 import { run } from '../recorded-output.ts';
 
 /** Returns the configuration, and throws the errors of both the options and the validation. */

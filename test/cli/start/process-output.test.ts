@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setImmediate as turn } from 'node:timers/promises';
 import { after, describe, it } from 'node:test';
-import { programFile } from '../../../src/cli/package.ts';
+import { programFile } from '../../../src/host/package.ts';
 import type { ClusterAddresses } from '../../../src/cli/local-cluster/cluster-text.ts';
 import { Child } from '../child.ts';
 import { freeBasePort } from '../free-base-port.ts';

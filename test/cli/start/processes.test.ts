@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { Processes, type OneProcess } from '../../../src/cli/start/processes.ts';
-import { lifeLimits } from '../../../src/core/limits.ts';
-import { processLimits } from '../../../src/config/limits.ts';
+import { lifeLimits } from '../../../src/host/core/limits.ts';
+import { processLimits } from '../../../src/host/config/limits.ts';
 
 /** A process that comes up and ends as the test says. */
 class False implements OneProcess {

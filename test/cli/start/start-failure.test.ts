@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { describeStartFailure } from '../../../src/cli/start/start-failure.ts';
-import { parseConfig } from '../../../src/config/index.ts';
+import { parseConfig } from '../../../src/host/config/index.ts';
 
 const parsed = parseConfig(
   `sip: { listeners: [{ transport: udp }, { transport: tcp, port: 5062 }] }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, describe, it } from 'node:test';
-import { programFile } from '../../../src/cli/package.ts';
+import { programFile } from '../../../src/host/package.ts';
 import { requireTool } from '../../support/tools.ts';
 import { asked } from '../../support/waiting.ts';
 import { Child } from '../child.ts';

@@ -12,21 +12,21 @@ import {
 } from '../../../src/cluster/messages/index.ts';
 import { notificationTable } from '../../../src/cluster/messages/notifications.ts';
 import { queryTable } from '../../../src/cluster/messages/queries.ts';
-import { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.ts';
-import { reportRequest } from '../../../src/status/report.ts';
-import { traceRequest } from '../../../src/diagnostics/trace/index.ts';
+import { logReportsRequest } from '../../../src/observability/diagnostics/logs/sip-logs.ts';
+import { reportRequest } from '../../../src/observability/status/report.ts';
+import { traceRequest } from '../../../src/observability/diagnostics/trace/index.ts';
 import {
   HeaderBlock,
   type RequestHead,
   type RequestReceiver,
   type ResponseReceiver,
-} from '../../../src/http/index.ts';
+} from '../../../src/protocol/http/index.ts';
 import { MessageTable } from '../../../src/cluster/messages/table.ts';
-import { BatchEncoder } from '../../../src/io/link/batch-encoder.ts';
-import { replicationRequest } from '../../../src/replication/index.ts';
-import { digestOf } from '../../../src/routing/routing-key.ts';
-import type { Assignment } from '../../../src/sip/index.ts';
-import { callName } from '../../../src/calls/call-names.ts';
+import { BatchEncoder } from '../../../src/host/io/link/batch-encoder.ts';
+import { replicationRequest } from '../../../src/sessions/replication/index.ts';
+import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
+import type { Assignment } from '../../../src/protocol/sip/index.ts';
+import { callName } from '../../../src/cluster/calls/call-names.ts';
 import { notifications, queries } from '../recorded/messages.ts';
 
 // Released peers depend on the heads and the envelope in this file, so never update them to match the current code.

@@ -5,7 +5,7 @@ import {
   lastCalls,
   type FoundCall,
   type FoundHops,
-} from '../../../src/diagnostics/trace/trace-query.ts';
+} from '../../../src/observability/diagnostics/trace/trace-query.ts';
 import outcomes from '../recorded/outcomes.json' with { type: 'json' };
 import { requests } from '../recorded/requests.ts';
 import { replayLogReports, replayReport, replaySessions } from './replay.ts';

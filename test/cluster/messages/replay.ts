@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { overviewSource } from '../../../src/status/cluster-overview.ts';
-import type { Overview } from '../../../src/status/shape.ts';
+import { overviewSource } from '../../../src/observability/status/cluster-overview.ts';
+import type { Overview } from '../../../src/observability/status/shape.ts';
 import type { RequestLinks } from '../../../src/cluster/messages/index.ts';
-import { HeaderBlock, TextExchange } from '../../../src/http/index.ts';
-import type { CreateApplication } from '../../../src/module/interface.ts';
+import { HeaderBlock, TextExchange } from '../../../src/protocol/http/index.ts';
+import type { CreateApplication } from '../../../src/sessions/module/interface.ts';
 import { hostModule, moduleConfig } from '../../../src/testing/module-host.ts';
 import type { SimulatedPeer } from '../../../src/testing/peer.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
-import { callOf, dialogOf, inviteOf } from '../../../src/calls/call-names.ts';
+import { callOf, dialogOf, inviteOf } from '../../../src/cluster/calls/call-names.ts';
 import { oldestLevel } from '../../../src/cluster/features.ts';
-import { stages } from '../../../src/calls/legs.ts';
+import { stages } from '../../../src/cluster/calls/legs.ts';
 import { globalShard, SharedTables } from '../../../src/cluster/tables/index.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { Placement } from '../../../src/cluster/tables/placement.ts';
-import { InviteRounds } from '../../../src/sip-proxy/trunks/translation/invite-rounds.ts';
+import { InviteRounds } from '../../../src/proxy/sip-proxy/trunks/translation/invite-rounds.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { loneTracker } from '../../support/lone-tracker.ts';
 import { parsed } from '../../support/pipeline-parts.ts';

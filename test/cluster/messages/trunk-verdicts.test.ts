@@ -6,7 +6,7 @@ import {
   trunkVerdictAnswer,
   trunkVerdictOf,
 } from '../../../src/cluster/messages/index.ts';
-import { BatchEncoder } from '../../../src/io/link/batch-encoder.ts';
+import { BatchEncoder } from '../../../src/host/io/link/batch-encoder.ts';
 import { trunkVerdicts } from '../recorded/messages.ts';
 
 for (const [verdict, hex] of trunkVerdicts) {

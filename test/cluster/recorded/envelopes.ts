@@ -1,4 +1,4 @@
-import { emptyEnvelope, type Envelope } from '../../../src/routing/envelope.ts';
+import { emptyEnvelope, type Envelope } from '../../../src/cluster/routing/envelope.ts';
 
 /** Envelopes with an optional member, and the bytes of that member on the link. */
 export const envelopes: readonly (readonly [Envelope, string])[] = [

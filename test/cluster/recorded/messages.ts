@@ -1,7 +1,7 @@
-import { callName } from '../../../src/calls/call-names.ts';
+import { callName } from '../../../src/cluster/calls/call-names.ts';
 import type { Notification, Query, TrunkVerdict } from '../../../src/cluster/messages/index.ts';
-import { digestOf } from '../../../src/routing/routing-key.ts';
-import { hash64 } from '../../../src/sip/index.ts';
+import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
+import { hash64 } from '../../../src/protocol/sip/index.ts';
 
 /*
  * Notifications and queries, each with the bytes of a batch that holds only its frame, as released peers write them.

@@ -1,11 +1,11 @@
-import type { callsRequest } from '../../../src/calls/call-query.ts';
+import type { callsRequest } from '../../../src/cluster/calls/call-query.ts';
 import type { PeerRequest } from '../../../src/cluster/messages/index.ts';
-import type { logReportsRequest } from '../../../src/diagnostics/logs/sip-logs.ts';
-import type { PeerReport, reportRequest } from '../../../src/status/report.ts';
-import type { pathRequest } from '../../../src/diagnostics/paths/ports.ts';
-import type { traceRequest } from '../../../src/diagnostics/trace/index.ts';
-import type { testimonyRequest } from '../../../src/recovery/witness.ts';
-import type { replicationRequest } from '../../../src/replication/index.ts';
+import type { logReportsRequest } from '../../../src/observability/diagnostics/logs/sip-logs.ts';
+import type { PeerReport, reportRequest } from '../../../src/observability/status/report.ts';
+import type { pathRequest } from '../../../src/observability/diagnostics/paths/ports.ts';
+import type { traceRequest } from '../../../src/observability/diagnostics/trace/index.ts';
+import type { testimonyRequest } from '../../../src/sessions/recovery/witness.ts';
+import type { replicationRequest } from '../../../src/sessions/replication/index.ts';
 import recorded from './requests.json' with { type: 'json' };
 
 /*

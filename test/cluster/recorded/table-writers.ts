@@ -1,10 +1,10 @@
 import type { WireEntry } from '../../../src/cluster/tables/table-sync.ts';
-import { HeaderBlock } from '../../../src/http/index.ts';
-import { buildRequest } from '../../../src/sip/index.ts';
+import { HeaderBlock } from '../../../src/protocol/http/index.ts';
+import { buildRequest } from '../../../src/protocol/sip/index.ts';
 import { moduleConfig } from '../../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
-import { rulesOf, section } from '../../dcr/request.ts';
-import { RecoverySite } from '../../recovery/recovery-site.ts';
+import { rulesOf, section } from '../../protocol/dcr/request.ts';
+import { RecoverySite } from '../../sessions/recovery/recovery-site.ts';
 import { announceLevel } from '../../sim/announce-level.ts';
 import { logIn, PasswordCheck } from '../../sim/site/passwords.ts';
 import { Site, type SiteOptions } from '../../sim/site/site.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
-import type { UnknownSource } from '../../../src/gossip/index.ts';
+import type { UnknownSource } from '../../../src/protocol/gossip/index.ts';
 import type { LinkFindings } from '../../../src/base/link-findings.ts';
 import { Differences } from '../../../src/cluster/state/index.ts';
-import { Stamper } from '../../../src/routing/stamp.ts';
+import { Stamper } from '../../../src/cluster/routing/stamp.ts';
 import type { Announcement, LivingPeer } from '../../../src/cluster/view/index.ts';
 import { differenceLimits } from '../../../src/cluster/state/limits.ts';
 

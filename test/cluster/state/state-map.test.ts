@@ -6,8 +6,8 @@ import type { Stored } from '../../../src/cluster/state/entry.ts';
 import { canonicalJson } from '../../../src/cluster/state/json.ts';
 import { StateMap } from '../../../src/cluster/state/state-map.ts';
 import { clusterLimits } from '../../../src/cluster/state/limits.ts';
-import { gossipLimits } from '../../../src/gossip/limits.ts';
-import { wrapUserState } from '../../../src/gossip/serf/state.ts';
+import { gossipLimits } from '../../../src/protocol/gossip/limits.ts';
+import { wrapUserState } from '../../../src/protocol/gossip/serf/state.ts';
 
 const keys = fc.constantFrom('rules', 'policy', 'instance/a', 'instance/b', 'later/x');
 const value = fc.option(fc.jsonValue({ maxDepth: 2 }), { nil: undefined });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { ownLevel } from '../../../src/cluster/features.ts';
-import { serverOf } from '../../../src/availability/heartbeat.ts';
+import { serverOf } from '../../../src/proxy/sip-proxy/heartbeat.ts';
 import type { Server } from '../../../src/base/server.ts';
 import { ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import { ServerRoster } from '../../../src/cluster/state/server-roster.ts';
@@ -14,8 +14,8 @@ import {
 } from '../../../src/cluster/view/announcement.ts';
 import { ViewKeeper } from '../../../src/cluster/view/view-keeper.ts';
 import { mayServe, ringsFor } from '../../../src/cluster/view/view.ts';
-import { serversAt } from '../../../src/io/discovery/found-servers.ts';
-import { digestInPool, tagOfDigest, tagOfPool } from '../../../src/ring/pool-digest.ts';
+import { serversAt } from '../../../src/host/io/discovery/found-servers.ts';
+import { digestInPool, tagOfDigest, tagOfPool } from '../../../src/protocol/ring/pool-digest.ts';
 
 const ready: Announcement = {
   level: ownLevel,

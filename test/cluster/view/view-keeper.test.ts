@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { oldestLevel } from '../../../src/cluster/features.ts';
-import { ringChangeLimits } from '../../../src/ring/limits.ts';
-import { transactionLimits } from '../../../src/sip/limits.ts';
-import type { Member } from '../../../src/gossip/index.ts';
+import { ringChangeLimits } from '../../../src/protocol/ring/limits.ts';
+import { transactionLimits } from '../../../src/protocol/sip/limits.ts';
+import type { Member } from '../../../src/protocol/gossip/index.ts';
 import {
   announcedMember,
   announcementTags,
@@ -11,7 +11,7 @@ import {
   type Announcement,
 } from '../../../src/cluster/view/index.ts';
 import { ViewKeeper } from '../../../src/cluster/view/view-keeper.ts';
-import { candidateLimits } from '../../../src/routing/limits.ts';
+import { candidateLimits } from '../../../src/cluster/routing/limits.ts';
 
 const { quietMs, waitMsMax } = ringChangeLimits;
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ownLevel } from '../../../src/cluster/features.ts';
-import { transactionLimits } from '../../../src/sip/limits.ts';
-import type { Member } from '../../../src/gossip/index.ts';
+import { transactionLimits } from '../../../src/protocol/sip/limits.ts';
+import type { Member } from '../../../src/protocol/gossip/index.ts';
 import {
   disputedUntil,
   announcedMember,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Member } from '../../../src/gossip/index.ts';
-import { digestOf } from '../../../src/routing/routing-key.ts';
+import type { Member } from '../../../src/protocol/gossip/index.ts';
+import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
 import {
   announcedMember,
   announcementTags,

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import type { PeerStatus } from '../../../src/admin/index.ts';
+import type { PeerStatus } from '../../../src/host/admin/index.ts';
 import { TestNetwork, type Station } from '../../support/namespaces.ts';
 import { main } from '../../support/program.ts';
 import { asked } from '../../support/waiting.ts';

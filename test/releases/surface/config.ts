@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type * as ConfigModule from '../../../src/config/index.ts';
+import type * as ConfigModule from '../../../src/host/config/index.ts';
 import { schemaFacts, type Schema } from './json-schema.ts';
 import { importFrom } from './tree.ts';
 
@@ -30,7 +30,7 @@ const minimalFiles: readonly (readonly [title: string, section: string, keys: ob
 
 /** Returns the configuration keys with their types, words, bounds and defaults. */
 export async function configFacts(tree: string): Promise<string[]> {
-  const module = await importFrom<typeof ConfigModule>(tree, 'src/config/index.ts');
+  const module = await importFrom<typeof ConfigModule>(tree, 'src/host/config/index.ts');
   const schema = module.configJsonSchema() as Schema & { $defs?: Record<string, Schema> };
   // `GET /config` shows this form.
   const { shownConfig } = module;

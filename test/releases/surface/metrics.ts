@@ -1,8 +1,8 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type * as MetricsModule from '../../../src/admin/metrics/metrics.ts';
+import type * as MetricsModule from '../../../src/host/admin/metrics/metrics.ts';
 import type * as CountersModule from '../../../src/base/counters.ts';
-import { fullSource, openLabels } from '../../admin/metrics-reference.ts';
+import { fullSource, openLabels } from '../../host/admin/metrics-reference.ts';
 import { importFrom } from './tree.ts';
 
 const gateways = [{ gateway: '', state: 'up' }] as const;
@@ -12,7 +12,7 @@ const trunks = [{ name: '', requestsIn: 0, requestsOut: 0, gateways }];
 export async function metricFacts(tree: string): Promise<string[]> {
   const { createMetrics } = await importFrom<typeof MetricsModule>(
     tree,
-    'src/admin/metrics/metrics.ts',
+    'src/host/admin/metrics/metrics.ts',
   );
   const { Counters } = await importFrom<typeof CountersModule>(tree, 'src/base/counters.ts');
   const counters = new Counters();

@@ -19,7 +19,7 @@ export interface OpenApi {
 }
 
 /**
- * Returns the admin routes as the OpenAPI document describes them. `test/admin/openapi.test.ts` keeps the document true.
+ * Returns the admin routes as the OpenAPI document describes them. `test/host/admin/openapi.test.ts` keeps the document true.
  * The names of operations and schemas are facts too, because generated clients use them.
  */
 export function routeFacts({ paths = {}, components }: OpenApi): string[] {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import type { HeaderList } from '../../../src/http/index.ts';
-import { transactionLimits } from '../../../src/sip/limits.ts';
+import type { HeaderList } from '../../../src/protocol/http/index.ts';
+import { transactionLimits } from '../../../src/protocol/sip/limits.ts';
 import type { Hop } from '../../../src/testing/trace.ts';
 import { TextMessage } from '../../sim/site/text-message.ts';
 import { histories } from './histories.ts';

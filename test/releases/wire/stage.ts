@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { Ejection } from '../../../src/availability/ejection.ts';
-import { HttpHealth } from '../../../src/availability/http-health.ts';
-import { remoteHttpSettings } from '../../../src/config/sections/remote-settings.ts';
+import { Ejection } from '../../../src/cluster/availability/ejection.ts';
+import { HttpHealth } from '../../../src/cluster/availability/http-health.ts';
+import { remoteHttpSettings } from '../../../src/host/config/sections/remote-settings.ts';
 import {
   discardBody,
   GatheredOutput,
@@ -12,9 +12,9 @@ import {
   type ReceivedRequest,
   type RequestHead,
   type ResponseReceiver,
-} from '../../../src/http/index.ts';
-import { ResponseWriter } from '../../../src/io/http/response-writer.ts';
-import { UpstreamHttpProbe } from '../../../src/io/upstream-http/probe.ts';
+} from '../../../src/protocol/http/index.ts';
+import { ResponseWriter } from '../../../src/host/io/http/response-writer.ts';
+import { UpstreamHttpProbe } from '../../../src/host/io/upstream-http/probe.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import type { Hosted } from '../../../src/testing/peer.ts';
 import { WebEntry, type Page } from '../../../src/testing/web-entry.ts';
@@ -100,7 +100,7 @@ export class Stage {
     );
     this.carrier = site.carrier('carrier.example', 'UDP', ['carrier'], [gatewayHost])[0]!;
     this.parties = [...this.servers, ...this.phones, this.carrier];
-    // A real peer starts these in `src/peer/`, and the simulator leaves them off.
+    // A real peer starts these in `src/host/peer/`, and the simulator leaves them off.
     for (const { core } of site.cluster.running) {
       core.membership.start();
       core.sip.trunks.startProbes(core.sip.options!);

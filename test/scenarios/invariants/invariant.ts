@@ -1,4 +1,4 @@
-import type { Overview } from '../../../src/status/shape.ts';
+import type { Overview } from '../../../src/observability/status/shape.ts';
 import type { AccountCarrier } from '../../sim/site/account-carrier.ts';
 import type { SimulatedEngine } from '../../sim/site/simulated-engine.ts';
 import type { Party } from '../rig/deployment.ts';

@@ -1,5 +1,5 @@
-import type { SipSubject } from '../../../src/dcr/index.ts';
-import { attemptParameter } from '../../../src/sip/index.ts';
+import type { SipSubject } from '../../../src/protocol/dcr/index.ts';
+import { attemptParameter } from '../../../src/protocol/sip/index.ts';
 import type { TextMessage } from '../../sim/site/text-message.ts';
 import type { Observer, Page, Party } from './deployment.ts';
 

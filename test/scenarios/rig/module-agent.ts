@@ -1,4 +1,4 @@
-import type * as embedded from '../../../src/module/interface.ts';
+import type * as embedded from '../../../src/sessions/module/interface.ts';
 import type { SimulatedPeer } from '../../../src/testing/peer.ts';
 import { sdpAt } from '../../sim/site/sdp.ts';
 import type { Call, Dialog, RequestOptions } from '../../sim/site/strict-agent.ts';

@@ -1,5 +1,5 @@
 import type { LostCallMode } from '../../../src/base/lost-calls.ts';
-import type { CreateApplication } from '../../../src/module/interface.ts';
+import type { CreateApplication } from '../../../src/sessions/module/interface.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import type { ClientTransport } from '../../sim/site/peer-sockets.ts';
 

@@ -1,4 +1,4 @@
-import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import type { SipTransport } from '../../../src/proxy/sip-proxy/arrival.ts';
 import type { Death } from '../../../src/testing/simulated-cluster.ts';
 import type { SimulatedEngine } from '../../sim/site/simulated-engine.ts';
 import type {

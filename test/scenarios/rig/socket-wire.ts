@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
 import { WebSocket } from 'ws';
-import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import type { SipTransport } from '../../../src/proxy/sip-proxy/arrival.ts';
 import { splitAddress, type Channel, type Endpoint, type Transports } from '../../sim/site/wire.ts';
 
 export interface SocketWireOptions {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
-import { gossipProfiles, type GossipProfile } from '../../../src/gossip/limits.ts';
+import { gossipProfiles, type GossipProfile } from '../../../src/protocol/gossip/limits.ts';
 import { Crew } from './crew.ts';
 import { markdownTable, percentile, seconds } from './figures.ts';
 import type { IllFigures, Illness } from './scenarios/ill.ts';

@@ -1,4 +1,4 @@
-import { gossipProfiles, type GossipProfile } from '../../../src/gossip/limits.ts';
+import { gossipProfiles, type GossipProfile } from '../../../src/protocol/gossip/limits.ts';
 import {
   firstIncarnation,
   Keyring,
@@ -12,11 +12,11 @@ import {
   type SwimEvent,
   type SwimInput,
   type Tags,
-} from '../../../src/gossip/index.ts';
-import { ourVersions } from '../../../src/gossip/wire/codec.ts';
-import type { RemoteState } from '../../../src/gossip/message.ts';
-import { encodeStreamMessage } from '../../../src/gossip/wire/stream-codec.ts';
-import { encodeTags } from '../../../src/gossip/wire/tags.ts';
+} from '../../../src/protocol/gossip/index.ts';
+import { ourVersions } from '../../../src/protocol/gossip/wire/codec.ts';
+import type { RemoteState } from '../../../src/protocol/gossip/message.ts';
+import { encodeStreamMessage } from '../../../src/protocol/gossip/wire/stream-codec.ts';
+import { encodeTags } from '../../../src/protocol/gossip/wire/tags.ts';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
 import { Clock } from '../../../src/testing/clock.ts';
 import { Digest } from './digest.ts';

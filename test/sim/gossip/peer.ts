@@ -1,4 +1,4 @@
-import { gossipLimits } from '../../../src/gossip/limits.ts';
+import { gossipLimits } from '../../../src/protocol/gossip/limits.ts';
 import type {
   Endpoint,
   Member,
@@ -9,7 +9,7 @@ import type {
   SwimEffect,
   SwimEvent,
   SwimInput,
-} from '../../../src/gossip/index.ts';
+} from '../../../src/protocol/gossip/index.ts';
 import type { Clock } from '../../../src/testing/clock.ts';
 import type { Connection } from './streams.ts';
 import type { View } from './views.ts';

@@ -1,13 +1,21 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { gossipLimits, gossipProfiles } from '../../../src/gossip/limits.ts';
-import { decodeMessage, encodeMessage, ourVersions } from '../../../src/gossip/wire/codec.ts';
-import { Swim, type Endpoint, type SwimEffect } from '../../../src/gossip/index.ts';
-import type { Message, RemoteState } from '../../../src/gossip/message.ts';
-import { decodePacket, encodePacket, labelHeader } from '../../../src/gossip/wire/packet.ts';
-import { retransmitLimit } from '../../../src/gossip/packet-builder.ts';
-import { StreamDecoder } from '../../../src/gossip/wire/stream-decoder.ts';
+import { gossipLimits, gossipProfiles } from '../../../src/protocol/gossip/limits.ts';
+import {
+  decodeMessage,
+  encodeMessage,
+  ourVersions,
+} from '../../../src/protocol/gossip/wire/codec.ts';
+import { Swim, type Endpoint, type SwimEffect } from '../../../src/protocol/gossip/index.ts';
+import type { Message, RemoteState } from '../../../src/protocol/gossip/message.ts';
+import {
+  decodePacket,
+  encodePacket,
+  labelHeader,
+} from '../../../src/protocol/gossip/wire/packet.ts';
+import { retransmitLimit } from '../../../src/protocol/gossip/packet-builder.ts';
+import { StreamDecoder } from '../../../src/protocol/gossip/wire/stream-decoder.ts';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
 import type { GossipNetwork } from './network.ts';
 import type { SimulatedPeer } from './peer.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { gossipLimits, gossipProfiles } from '../../../src/gossip/limits.ts';
-import { labelHeader, type SwimInput } from '../../../src/gossip/index.ts';
+import { gossipLimits, gossipProfiles } from '../../../src/protocol/gossip/limits.ts';
+import { labelHeader, type SwimInput } from '../../../src/protocol/gossip/index.ts';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
 import { GossipNetwork, type NetworkOptions } from './network.ts';
 import { calm, cut, lossy, passes, transitMs } from './path.ts';

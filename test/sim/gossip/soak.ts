@@ -1,4 +1,4 @@
-import type { Endpoint } from '../../../src/gossip/index.ts';
+import type { Endpoint } from '../../../src/protocol/gossip/index.ts';
 import { GossipNetwork } from './network.ts';
 import { calm, cut, type Path } from './path.ts';
 import type { SimulatedPeer } from './peer.ts';

@@ -1,5 +1,5 @@
-import { gossipLimits } from '../../../src/gossip/limits.ts';
-import type { Endpoint, StreamDecoder, StreamId } from '../../../src/gossip/index.ts';
+import { gossipLimits } from '../../../src/protocol/gossip/limits.ts';
+import type { Endpoint, StreamDecoder, StreamId } from '../../../src/protocol/gossip/index.ts';
 import type { Clock } from '../../../src/testing/clock.ts';
 import { passes, transitMs, type Path } from './path.ts';
 import type { SimulatedPeer } from './peer.ts';

@@ -1,4 +1,4 @@
-import type { MemberState } from '../../../src/gossip/index.ts';
+import type { MemberState } from '../../../src/protocol/gossip/index.ts';
 
 const codes: Readonly<Record<MemberState, number>> = { alive: 1, suspect: 2, dead: 3, left: 4 };
 const stateCount = 5;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ownLoadLimits } from '../../../src/overload/limits.ts';
+import { ownLoadLimits } from '../../../src/proxy/overload/limits.ts';
 import type { Behaviour } from '../site/strict-agent.ts';
 import type { TextMessage } from '../site/text-message.ts';
 import { LoadedSite, type Attempt, type Layout } from './loaded-site.ts';

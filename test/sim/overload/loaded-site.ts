@@ -1,4 +1,4 @@
-import type { Rules } from '../../../src/dcr/index.ts';
+import type { Rules } from '../../../src/protocol/dcr/index.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { Site, type Spread } from '../site/site.ts';
 import type { Behaviour, Call, StrictAgent } from '../site/strict-agent.ts';

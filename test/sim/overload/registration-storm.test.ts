@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { admissionQueueLimits } from '../../../src/overload/limits.ts';
+import { admissionQueueLimits } from '../../../src/proxy/overload/limits.ts';
 import { LoadedSite, type Attempt, type Layout } from './loaded-site.ts';
 
 /** Returns a site whose calls need half of the capacity, and the calls of the next 10 s. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
-import { readRulesText } from '../../../src/io/rules/index.ts';
-import { uriReader } from '../../../src/routing/rule-subjects.ts';
-import type { Rules } from '../../../src/dcr/index.ts';
+import { readRulesText } from '../../../src/host/io/rules/index.ts';
+import { uriReader } from '../../../src/cluster/routing/rule-subjects.ts';
+import type { Rules } from '../../../src/protocol/dcr/index.ts';
 import type { Behaviour } from '../site/strict-agent.ts';
 import { LoadedSite, type Attempt, type Layout, type ServerModel } from './loaded-site.ts';
 import { SlowEventLoop } from './slow-event-loop.ts';

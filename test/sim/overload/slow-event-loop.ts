@@ -1,4 +1,4 @@
-import { Backlog } from '../../../src/overload/backlog.ts';
+import { Backlog } from '../../../src/proxy/overload/backlog.ts';
 import type { Clock } from '../../../src/testing/clock.ts';
 import type { SimulatedPeer } from '../../../src/testing/peer.ts';
 import type { Endpoint } from '../site/wire.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { discardBody, HeaderBlock } from '../../../src/http/index.ts';
-import { sessionLimits } from '../../../src/replication/limits.ts';
-import { buildResponse, parseSipMessage } from '../../../src/sip/index.ts';
+import { discardBody, HeaderBlock } from '../../../src/protocol/http/index.ts';
+import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
+import { buildResponse, parseSipMessage } from '../../../src/protocol/sip/index.ts';
 import type { Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { WebEntry } from '../../../src/testing/web-entry.ts';

@@ -5,7 +5,7 @@ import type {
   ApplicationContext,
   CreateApplication,
   Session,
-} from '../../../src/module/interface.ts';
+} from '../../../src/sessions/module/interface.ts';
 import { publicAddress } from '../../../src/testing/configs.ts';
 import { hostModule, moduleConfig } from '../../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { HeaderBlock } from '../../../src/http/index.ts';
-import { parseSipMessage, type SipMessage } from '../../../src/sip/index.ts';
+import { HeaderBlock } from '../../../src/protocol/http/index.ts';
+import { parseSipMessage, type SipMessage } from '../../../src/protocol/sip/index.ts';
 import { publicAddress } from '../../../src/testing/configs.ts';
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { VirtualTime } from '../../../src/testing/virtual-time.ts';

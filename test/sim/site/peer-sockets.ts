@@ -1,16 +1,16 @@
 import { viaTransports } from '../../../src/base/server.ts';
-import type { Config } from '../../../src/config/index.ts';
-import type { FloatingSockets, World } from '../../../src/core/world.ts';
-import type { SipServer } from '../../../src/io/upstream-sip/server.ts';
-import { hasStatusLine } from '../../../src/sip/index.ts';
-import type { ListenerNames, SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import type { Config } from '../../../src/host/config/index.ts';
+import type { FloatingSockets, World } from '../../../src/host/core/world.ts';
+import type { SipServer } from '../../../src/host/io/upstream-sip/server.ts';
+import { hasStatusLine } from '../../../src/protocol/sip/index.ts';
+import type { ListenerNames, SipTransport } from '../../../src/proxy/sip-proxy/arrival.ts';
 import {
   applicationTcpFlow,
   applicationUdpFlow,
   flowLetters,
   flowTransports,
   isClientUdpFlow,
-} from '../../../src/sip-proxy/flows/flow-id.ts';
+} from '../../../src/proxy/sip-proxy/flows/flow-id.ts';
 import { publicAddress } from '../../../src/testing/configs.ts';
 import type { SimulatedPeer, SipIo } from '../../../src/testing/peer.ts';
 import type { ServerNetwork } from '../../../src/testing/server-sockets.ts';

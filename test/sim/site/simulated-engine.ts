@@ -6,8 +6,8 @@ import {
   numberOf,
   textOf,
   type Dictionary,
-} from '../../../src/media/ng-codec.ts';
-import { versionOf } from '../../../src/media/sdp-edits.ts';
+} from '../../../src/proxy/media/ng-codec.ts';
+import { versionOf } from '../../../src/proxy/media/sdp-edits.ts';
 import type { Appointment } from '../../../src/testing/clock.ts';
 import type { Environment } from '../../../src/testing/peer.ts';
 import type { Death } from '../../../src/testing/simulated-cluster.ts';

@@ -1,6 +1,6 @@
 import { fnv1aText } from '../../../src/base/fnv1a.ts';
-import type { Config } from '../../../src/config/index.ts';
-import type { Rules } from '../../../src/dcr/index.ts';
+import type { Config } from '../../../src/host/config/index.ts';
+import type { Rules } from '../../../src/protocol/dcr/index.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { fairWeather, type Weather } from '../../../src/testing/network.ts';
 import type { Environment, Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';

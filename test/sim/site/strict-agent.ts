@@ -1,4 +1,4 @@
-import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import type { SipTransport } from '../../../src/proxy/sip-proxy/arrival.ts';
 import { SimulatedProcess } from '../../../src/testing/simulated-process.ts';
 import { protocolOf, sdpAt } from './sdp.ts';
 import {

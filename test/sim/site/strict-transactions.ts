@@ -1,4 +1,4 @@
-import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import type { SipTransport } from '../../../src/proxy/sip-proxy/arrival.ts';
 import { serialize, type TextMessage } from './text-message.ts';
 import { ChannelPool, splitAddress, type Channel, type Endpoint, type Transports } from './wire.ts';
 

@@ -1,6 +1,6 @@
-import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
-import { Stamper } from '../../../src/routing/stamp.ts';
-import { open } from '../../../src/sip-proxy/trunks/border/seals.ts';
+import type { SipTransport } from '../../../src/proxy/sip-proxy/arrival.ts';
+import { Stamper } from '../../../src/cluster/routing/stamp.ts';
+import { open } from '../../../src/proxy/sip-proxy/trunks/border/seals.ts';
 import { stampSecret } from '../../../src/testing/configs.ts';
 
 const stamper = new Stamper([{ id: 'k1', secret: Buffer.from(stampSecret) }]);

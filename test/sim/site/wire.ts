@@ -1,5 +1,5 @@
-import { sipSocketLimits } from '../../../src/sip/limits.ts';
-import type { SipTransport } from '../../../src/sip-proxy/arrival.ts';
+import { sipSocketLimits } from '../../../src/protocol/sip/limits.ts';
+import type { SipTransport } from '../../../src/proxy/sip-proxy/arrival.ts';
 import type { Weather } from '../../../src/testing/network.ts';
 import type { Environment } from '../../../src/testing/peer.ts';
 import type { Hop } from '../../../src/testing/trace.ts';

@@ -1,4 +1,7 @@
-import { hasRequestLine, savedRequestAt } from '../../../diagnostics/explain/index.ts';
+import {
+  hasRequestLine,
+  savedRequestAt,
+} from '../../../observability/diagnostics/explain/index.ts';
 import { tryLimits } from './limits.ts';
 import type { Place, TrafficSink } from './recorded.ts';
 

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { OldestFirstMap } from '../../../base/oldest-first-map.ts';
-import { parseRequestHead } from '../../../http/index.ts';
-import { httpSubject } from '../../../routing/rule-subjects.ts';
-import { parseSipMessage, type SipMessage } from '../../../sip/index.ts';
+import { parseRequestHead } from '../../../protocol/http/index.ts';
+import { httpSubject } from '../../../cluster/routing/rule-subjects.ts';
+import { parseSipMessage, type SipMessage } from '../../../protocol/sip/index.ts';
 import type { ExplainedRequest } from '../../explain/request-file.ts';
 import { Causes } from './causes.ts';
 import { tryLimits } from './limits.ts';

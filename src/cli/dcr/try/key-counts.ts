@@ -1,5 +1,5 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { hashOfDigest } from '../../../ring/index.ts';
+import { hashOfDigest } from '../../../protocol/ring/index.ts';
 import { tryLimits } from './limits.ts';
 import { shortened } from './shortened.ts';
 

@@ -1,6 +1,6 @@
 /** Reads the formats that have one request on each line: web access logs, and lists of URLs and SIP URIs. */
 import { isIP } from 'node:net';
-import { plainRequest } from '../../../diagnostics/explain/index.ts';
+import { plainRequest } from '../../../observability/diagnostics/explain/index.ts';
 import type { Recorded } from './recorded.ts';
 
 const quoted = String.raw`"([^"\\]*(?:\\.[^"\\]*)*)"`;

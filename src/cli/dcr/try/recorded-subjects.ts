@@ -1,7 +1,7 @@
 /** Shows the rules only what the input has recorded of a request, and notes what else they read. */
-import type { HttpSubject, SipSubject } from '../../../dcr/index.ts';
-import { bodyText } from '../../../routing/rule-subjects.ts';
-import type { SipMessage } from '../../../sip/index.ts';
+import type { HttpSubject, SipSubject } from '../../../protocol/dcr/index.ts';
+import { bodyText } from '../../../cluster/routing/rule-subjects.ts';
+import type { SipMessage } from '../../../protocol/sip/index.ts';
 import type { Recorded } from './recorded.ts';
 
 /** The methods are bound functions, because plug-ins may destructure them. */

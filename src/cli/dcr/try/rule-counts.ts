@@ -1,4 +1,4 @@
-import type { ElementPosition, RuleNode } from '../../../dcr/rule-document.ts';
+import type { ElementPosition, RuleNode } from '../../../protocol/dcr/rule-document.ts';
 import { exampleOf, type Example } from './example.ts';
 import type { InitialRequest } from './initial-requests.ts';
 import { shortened } from './shortened.ts';

@@ -1,5 +1,5 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { createRing, digestInPool, type Ring } from '../../../ring/index.ts';
+import { createRing, digestInPool, type Ring } from '../../../protocol/ring/index.ts';
 import { tryLimits } from './limits.ts';
 import { shortened } from './shortened.ts';
 

@@ -1,5 +1,5 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { digestOf } from '../../../routing/routing-key.ts';
+import { digestOf } from '../../../cluster/routing/routing-key.ts';
 import { Causes, type Cause } from './causes.ts';
 import { Changes, type ChangeSummary } from './changes.ts';
 import { InitialRequests, type InitialRequest } from './initial-requests.ts';

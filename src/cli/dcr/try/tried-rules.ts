@@ -1,8 +1,12 @@
 import { defaultPool } from '../../../base/pool.ts';
-import { formatRuleError, formatRuleWarning, unresolvedNumbers } from '../../../dcr/index.ts';
-import type { RuleDocument, Rules, TraceStep } from '../../../dcr/index.ts';
-import { loadRules } from '../../../io/rules/index.ts';
-import { uriReader } from '../../../routing/rule-subjects.ts';
+import {
+  formatRuleError,
+  formatRuleWarning,
+  unresolvedNumbers,
+} from '../../../protocol/dcr/index.ts';
+import type { RuleDocument, Rules, TraceStep } from '../../../protocol/dcr/index.ts';
+import { loadRules } from '../../../host/io/rules/index.ts';
+import { uriReader } from '../../../cluster/routing/rule-subjects.ts';
 import type { ExplainedRequest } from '../../explain/request-file.ts';
 import type { CliOutput } from '../../output.ts';
 import { poolOf, routingKeyOf, rulesFor } from '../evaluate.ts';

@@ -1,5 +1,5 @@
 import { formatHostPort } from '../../../base/network.ts';
-import { canonicalHost, parseHostPort } from '../../../config/address.ts';
+import { canonicalHost, parseHostPort } from '../../../host/config/address.ts';
 import type { Remark } from '../remark.ts';
 import type { Row } from './row.ts';
 

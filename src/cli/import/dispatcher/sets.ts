@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { nameText } from '../../../config/values.ts';
+import { nameText } from '../../../host/config/values.ts';
 import type { DispatcherAlgorithm } from './algorithms.ts';
 import { type Destination, flagBits } from './destination.ts';
 import { type ServerSettings, Shares } from './shares.ts';

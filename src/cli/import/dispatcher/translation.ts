@@ -1,6 +1,6 @@
 import { isIP, isIPv6 } from 'node:net';
 import { formatHostPort } from '../../../base/network.ts';
-import { isLoopback, isWildcard } from '../../../config/address.ts';
+import { isLoopback, isWildcard } from '../../../host/config/address.ts';
 import type { RuleFile } from '../algorithm.ts';
 import { type Line, comment, joined, line } from '../lines.ts';
 import { stampLine, stampKeyFile } from '../peer-file.ts';

@@ -1,6 +1,6 @@
-import type { SwimEvent } from '../../../../src/gossip/index.ts';
-import { ringChangeLimits } from '../../../../src/ring/limits.ts';
-import { ChangeBatch } from '../../../../src/ring/change-batch.ts';
+import type { SwimEvent } from '../../../../src/protocol/gossip/index.ts';
+import { ringChangeLimits } from '../../../../src/protocol/ring/limits.ts';
+import { ChangeBatch } from '../../../../src/protocol/ring/change-batch.ts';
 import type { Clock } from '../../../../src/testing/clock.ts';
 import type { SimulatedPeer } from '../peer.ts';
 import { label, tags, warmCluster, type ProfileChoice } from './warm.ts';

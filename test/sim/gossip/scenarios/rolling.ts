@@ -1,4 +1,4 @@
-import type { SwimEvent } from '../../../../src/gossip/index.ts';
+import type { SwimEvent } from '../../../../src/protocol/gossip/index.ts';
 import type { GossipNetwork } from '../network.ts';
 import type { SimulatedPeer } from '../peer.ts';
 import { label, tags, warmCluster, type ProfileChoice } from './warm.ts';

@@ -1,4 +1,4 @@
-import { gossipProfiles, type GossipProfile } from '../../../../src/gossip/limits.ts';
+import { gossipProfiles, type GossipProfile } from '../../../../src/protocol/gossip/limits.ts';
 import { GossipNetwork } from '../network.ts';
 
 /** The profile of a run, with what a control run switches off. */

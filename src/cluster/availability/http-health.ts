@@ -1,0 +1,226 @@
+import { parseStatusRanges, type StatusRanges } from '../../base/status-ranges.ts';
+import type { Admission, Ejection, EjectionCause } from './ejection.ts';
+import { healthLimits } from './limits.ts';
+
+/*
+ * Decides when an HTTP server is probed, and whether a failure ejects it.
+ *
+ * A failed request may be the fault of its client: a server can drop the connection for an unknown WebSocket path, or
+ * return 503 for one URL. A series of failures therefore only makes the server suspect, and a probe decides. No probe
+ * is needed if the server refuses connections, or if it fails many different clients and serves none.
+ *
+ * With `probeUp` and `path`, a server that is up is probed too (an active check). All times are monotonic, in ms.
+ */
+
+/** The keys of the `health` section that apply to HTTP servers. */
+export interface HttpHealthRules {
+  readonly probeMs: number;
+  readonly probeUp: boolean;
+  readonly path?: string;
+  readonly host?: string;
+  readonly port?: number;
+  readonly statuses: readonly number[];
+  readonly expectedStatuses?: StatusRanges;
+  readonly drainStatuses?: StatusRanges;
+  readonly timeoutMs: number;
+  readonly rise: number;
+  readonly fall?: number;
+}
+
+/** The outcome of a request or probe. An `unjudged` one reveals nothing about the server. */
+export type Verdict = 'answered' | 'unjudged' | EjectionCause;
+
+function includes(ranges: StatusRanges, status: number): boolean {
+  return parseStatusRanges(ranges).some(([from, to]) => status >= from && status <= to);
+}
+
+/** The active and passive health check of one HTTP server. It drives the server's {@link Ejection}. */
+export class HttpHealth {
+  /** A reload replaces the rules and keeps the state. */
+  rules: HttpHealthRules;
+  readonly #ejection: Ejection;
+  /** The clients whose requests have failed since the last good response. */
+  readonly #failedClients = new Set<string>();
+  /** The start of the current series of failed requests; undefined if the last request succeeded. */
+  #failingSinceMs: number | undefined;
+  /** The cause of the latest failed request, unless a probe has checked the server since. */
+  #unconfirmed: EjectionCause | undefined;
+  #probedAtMs = -Infinity;
+  /** The number of probes that have failed since the server last passed its check. */
+  #failedProbes = 0;
+  /** The number of consecutive probes that timed out while the server responded to nothing else either. */
+  #hungProbes = 0;
+  /** The number of consecutive probes that have passed during the current ejection. */
+  #passedProbes = 0;
+  #hasEverPassed = false;
+  /** The status of the latest probe that passed. A failed probe does not end a drain. */
+  #passedStatus = 0;
+  #servedAtMs = -Infinity;
+  #returnedByProbeAtMs = -Infinity;
+  /** Whether a probe ended the last ejection and the server then failed its clients again, without serving any. */
+  #isProbeMisleading = false;
+
+  constructor(rules: HttpHealthRules, ejection: Ejection) {
+    this.rules = rules;
+    this.#ejection = ejection;
+  }
+
+  /**
+   * SIP shares `probeUp`, so it applies to HTTP only together with a key that describes an HTTP probe. Otherwise a
+   * configuration that was written for SIP would judge its HTTP servers by a page that nobody chose. `drainStatuses`
+   * needs no `probeUp`, because only an active check can find a drain.
+   */
+  get #isActive(): boolean {
+    const { probeUp, path, host, port, expectedStatuses, drainStatuses } = this.rules;
+    if ([drainStatuses ?? []].flat().length > 0) return true;
+    return probeUp && (path ?? host ?? port ?? expectedStatuses) !== undefined;
+  }
+
+  /**
+   * Whether all requests fail over, and a probe or a second ejection has confirmed the failure. A server that is ejected
+   * for a status is not down, because it keeps the routing keys that are in use there.
+   */
+  get isDown(): boolean {
+    const { isEjected, cause } = this.#ejection;
+    return isEjected && cause !== 'status' && (this.#failedProbes > 0 || this.#isProbeMisleading);
+  }
+
+  /** Whether the server's health page asks for no new sessions. */
+  get isDraining(): boolean {
+    return this.meansDrain(this.#passedStatus);
+  }
+
+  meansDrain(status: number): boolean {
+    const { drainStatuses } = this.rules;
+    return drainStatuses !== undefined && includes(drainStatuses, status);
+  }
+
+  /** Whether the operator has described the probe, but left open which statuses it may get. */
+  get lacksExpectedStatuses(): boolean {
+    const { path, host, port, expectedStatuses } = this.rules;
+    return (path ?? host ?? port) !== undefined && expectedStatuses === undefined;
+  }
+
+  /**
+   * Judges the status of a response. SIP shares `statuses`, and its 404 or 480 says nothing about an HTTP server, so a
+   * status below 500 counts only in the response to a probe of a configured `path`. For a probe, `expectedStatuses`
+   * replaces `statuses`.
+   */
+  verdictOf(status: number, isProbe: boolean): Verdict {
+    const { path, statuses, expectedStatuses } = this.rules;
+    if (isProbe && this.meansDrain(status)) return 'answered';
+    if (isProbe && expectedStatuses !== undefined)
+      return includes(expectedStatuses, status) ? 'answered' : 'status';
+    const counts = status >= 500 || (isProbe && path !== undefined);
+    return counts && statuses.includes(status) ? 'status' : 'answered';
+  }
+
+  /**
+   * Judges the result of a gRPC health call, given as an HTTP status. SERVING (200) passes and NOT_SERVING (503) fails
+   * whatever the lists of statuses contain, unless they make it a drain.
+   */
+  verdictOfGrpcProbe(status: number): Verdict {
+    if (status === 200 || this.meansDrain(status)) return 'answered';
+    return status === 503 ? 'status' : this.verdictOf(status, true);
+  }
+
+  /** Records a good response to a client's request. */
+  served(admission: Admission, nowMs: number): void {
+    this.#servedAtMs = nowMs;
+    this.#hungProbes = 0;
+    if (this.#failedProbes > 0 && !this.#isActive) this.#failedProbes = 0;
+    if (this.#failingSinceMs !== undefined) this.#endSeries();
+    // A server that fails its active check may still serve pages, for example while it shuts down.
+    if (admission !== 'normal' && this.#failedProbes > 0) this.#ejection.unjudged(admission);
+    else this.#ejection.answered(admission, nowMs);
+  }
+
+  /**
+   * Records a failed request of a client.
+   * @param client the client's address; undefined if many clients may fail in this way at a healthy server
+   */
+  failed(admission: Admission, cause: EjectionCause, nowMs: number, client?: string): void {
+    const ejection = this.#ejection;
+    if (ejection.isEjected) return ejection.failed(admission, nowMs, cause);
+    this.#passedProbes = 0;
+    this.#failingSinceMs ??= nowMs;
+    this.#unconfirmed = cause;
+    const clients = this.#failedClients;
+    if (client !== undefined && clients.size < healthLimits.httpFailedClients) clients.add(client);
+    const isWidespread = clients.size >= healthLimits.httpFailedClients && this.#hasLasted(nowMs);
+    this.#isProbeMisleading = isWidespread && this.#returnedByProbeAtMs > this.#servedAtMs;
+    ejection.failed(admission, nowMs, cause, cause === 'refused' || isWidespread);
+  }
+
+  /** Returns whether to send a probe now. Call it periodically while no probe is running. */
+  startsProbe(nowMs: number): boolean {
+    const isDue = this.#isProbeDue(nowMs);
+    if (isDue) this.#probedAtMs = nowMs;
+    return isDue;
+  }
+
+  /** Records the outcome of the latest probe. */
+  probed(admission: Admission, verdict: Verdict, nowMs: number, status = 0): void {
+    const ejection = this.#ejection;
+    if (verdict === 'unjudged') return ejection.unjudged(admission);
+    if (verdict === 'answered') return this.#passed(admission, nowMs, status);
+    const hasHung = verdict === 'silent' && this.#servedAtMs < this.#probedAtMs;
+    this.#hungProbes = hasHung ? this.#hungProbes + 1 : 0;
+    this.#failedProbes++;
+    this.#passedProbes = 0;
+    this.#isProbeMisleading = false;
+    if (ejection.isEjected) return ejection.failed(admission, nowMs, verdict);
+    if (this.#isSuspect(nowMs) || this.#failsActiveCheck(verdict)) ejection.eject(verdict, nowMs);
+  }
+
+  #failsActiveCheck(cause: EjectionCause): boolean {
+    if (!this.#isActive) return false;
+    // A server that is still starting gets no tolerance. A timeout may instead mean that this peer has just started.
+    if (!this.#hasEverPassed && cause !== 'silent') return true;
+    const { fall } = this.rules;
+    if (fall === undefined && this.#hungProbes >= healthLimits.httpHungProbes) return true;
+    return this.#failedProbes >= (fall ?? healthLimits.httpProbeFailures);
+  }
+
+  #passed(admission: Admission, nowMs: number, status: number): void {
+    // A probe that began before the ejection does not end it.
+    const isTrial = this.#ejection.isEjected && admission !== 'normal';
+    this.#hasEverPassed = true;
+    this.#passedStatus = status;
+    this.#hungProbes = 0;
+    this.#unconfirmed = undefined;
+    if (isTrial && ++this.#passedProbes < this.rules.rise) return;
+    this.#failedProbes = 0;
+    if (!isTrial) return;
+    this.#endSeries();
+    this.#returnedByProbeAtMs = nowMs;
+    this.#ejection.answered(admission, nowMs);
+  }
+
+  #isProbeDue(nowMs: number): boolean {
+    const ejection = this.#ejection;
+    const sinceMs = nowMs - this.#probedAtMs;
+    if (!ejection.isEjected)
+      return sinceMs >= this.rules.probeMs && (this.#isActive || this.#isSuspect(nowMs));
+    // Client requests serve as the trials instead. An ejected server may get none, so a probe follows eventually.
+    if (this.#isProbeMisleading && nowMs - ejection.sinceMs < healthLimits.statusPauseMsMax)
+      return false;
+    return sinceMs >= this.rules.probeMs || ejection.isTrialDue(nowMs);
+  }
+
+  #isSuspect(nowMs: number): boolean {
+    return this.#unconfirmed !== undefined && this.#ejection.isFailing && this.#hasLasted(nowMs);
+  }
+
+  /** A short series of statuses indicates a moment of overload, which an ejection would only pass on to other servers. */
+  #hasLasted(nowMs: number): boolean {
+    const lastedMs = nowMs - (this.#failingSinceMs ?? nowMs);
+    return this.#unconfirmed !== 'status' || lastedMs >= healthLimits.rejectingMsMin;
+  }
+
+  #endSeries(): void {
+    this.#failingSinceMs = undefined;
+    this.#unconfirmed = undefined;
+    this.#failedClients.clear();
+  }
+}

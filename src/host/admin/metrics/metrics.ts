@@ -1,0 +1,117 @@
+import { Registry, collectDefaultMetrics } from 'prom-client';
+import type { Counters } from '../../../base/counters.ts';
+import type { AdminSource } from '../status.ts';
+import { clusterCounters } from './cluster-counters.ts';
+import type { CounterTexts } from './counter-texts.ts';
+import { httpCounters } from './http-counters.ts';
+import { httpWindowMetrics } from './http-window-metrics.ts';
+import { overviewMetrics } from './overview-metrics.ts';
+import { linkMetrics, requestMetrics, windowMetrics } from './request-metrics.ts';
+import { sipCounters } from './sip-counters.ts';
+import {
+  callMetrics,
+  hasInstance,
+  pooledInstances,
+  splitMetrics,
+  statusMetrics,
+} from './status-metrics.ts';
+import { metricText } from './text.ts';
+
+/** Renders `/metrics` in the Prometheus text format. */
+export interface Metrics {
+  readonly contentType: string;
+  page(): Promise<string>;
+}
+
+const counterTexts: CounterTexts = { ...sipCounters, ...httpCounters, ...clusterCounters };
+
+/**
+ * Exports the counters as `sailring_<name>_total{reason}`, together with request counts and latencies, status gauges
+ * and Node's process metrics. Label values are constants or member names, never client input, so their number is
+ * bounded.
+ */
+export function createMetrics(source: AdminSource): Metrics {
+  const registry = new Registry();
+  collectDefaultMetrics({ register: registry });
+  return {
+    contentType: registry.contentType,
+    async page(): Promise<string> {
+      const { counters } = source;
+      const status = source.status();
+      const instances = status.members.filter(hasInstance).map(({ name }) => name);
+      const peers = status.members.filter(({ link }) => link === 'up' || link === 'down');
+      source.measureLinks?.();
+      return [
+        requestMetrics(
+          counters,
+          instances,
+          performance.now(),
+          new Set(source.instanceNames?.() ?? pooledInstances(status)),
+        ),
+        windowMetrics(counters),
+        linkMetrics(
+          counters,
+          peers.map(({ name }) => name),
+        ),
+        httpWindowMetrics(source.httpWindows?.() ?? []),
+        statusMetrics(status, Date.now()),
+        callMetrics(status, source.countedCalls?.() ?? [[status.name, status.calls]]),
+        splitMetrics(source.splits?.() ?? [], [...instances, ...(source.instanceNames?.() ?? [])]),
+        banMetrics(source),
+        counterMetrics(
+          counters,
+          status.members.map(({ name }) => name),
+        ),
+        await clusterMetrics(source),
+        await registry.metrics(),
+      ].join('');
+    },
+  };
+}
+
+async function clusterMetrics(source: AdminSource): Promise<string> {
+  return overviewMetrics(await source.overview?.());
+}
+
+function banMetrics(source: AdminSource): string {
+  const bans = source.bans?.() ?? [];
+  return metricText(
+    'gauge',
+    'sip_active_bans',
+    'Bans in the cluster, and guessers that are only reported. Every peer exports the same values.',
+    ['manual', 'automatic', 'reported'].map((kind) => ({
+      labels: { kind },
+      value: bans.filter((ban) => ban.kind === kind).length,
+    })),
+  );
+}
+
+/**
+ * Renders all counters in the Prometheus text format.
+ * @param members the names of the cluster's members; each gets a series in `gossip_accusations`, even if its count is 0
+ */
+function counterMetrics(counters: Counters, members: readonly string[]): string {
+  const counted = counters.entries();
+  const names = new Set([...Object.keys(counterTexts), ...counted.keys()]);
+  return [...names]
+    .map((name) => {
+      const zeros = name === 'gossip_accusations' ? members.map((one) => [one, 0] as const) : [];
+      return counterMetric(name, new Map([...zeros, ...(counted.get(name) ?? [])]));
+    })
+    .join('');
+}
+
+function counterMetric(name: string, counted: ReadonlyMap<string, number>): string {
+  const definition = counterTexts[name] ?? `${name.replaceAll('_', ' ')}, by reason`;
+  const [help = '', ...lines] = definition.split('\n');
+  const known = lines.join(' ').match(/\S+/gu) ?? [];
+  return metricText(
+    'counter',
+    `${name.replaceAll(/[^A-Za-z0-9_]/gu, '_')}_total`,
+    help,
+    [...new Set([...known, ...counted.keys()])].map((reason) => ({
+      labels: { reason },
+      value: counted.get(reason) ?? 0,
+    })),
+  );
+}

@@ -1,0 +1,100 @@
+import { LimitedLog } from '../../base/limited-log.ts';
+import { NetworkSet, parseAddress } from '../../base/network.ts';
+import type { ClusterView } from '../../cluster/view/index.ts';
+import { parseHostPort } from '../config/address.ts';
+import { applicationSources, type Config } from '../config/index.ts';
+import { Attempts } from '../../proxy/sip-proxy/bans/attempts.ts';
+import { BanList, type Ban, type BanScreen } from '../../proxy/sip-proxy/bans/ban-list.ts';
+import { Evidence } from '../../proxy/sip-proxy/bans/evidence.ts';
+import { Logins } from '../../proxy/sip-proxy/bans/logins.ts';
+import type { BanParts } from '../../proxy/sip-proxy/bans/parts.ts';
+import type { StageServices } from '../../proxy/sip-proxy/ports.ts';
+import { gatewayNames, sourceNetworks, type Trunks } from '../../proxy/sip-proxy/trunks/trunks.ts';
+import type { ClusterNode } from './cluster-node.ts';
+import type { SipFeature } from './sip-feature.ts';
+
+/** Connects the bans against password guessing to the rest of the peer; `ban-stage.ts` has the overview. */
+export class Bans implements BanScreen, SipFeature {
+  readonly services: StageServices = { bans: this };
+  readonly observers: readonly Attempts[];
+  readonly list: BanList;
+  readonly logins: Logins;
+  readonly #node: ClusterNode;
+  readonly #trunks: Trunks;
+  readonly #evidence: Evidence;
+  readonly #log: LimitedLog;
+  /** The exempt networks, and the view and configuration from which they were derived. */
+  #exempt: { readonly from: readonly unknown[]; readonly networks: NetworkSet } | undefined;
+
+  constructor(node: ClusterNode, trunks: Trunks) {
+    const { config, tables, world } = node;
+    const { clock, counters } = world;
+    this.#node = node;
+    this.#trunks = trunks;
+    this.#log = new LimitedLog(world.log, clock.now);
+    const parts: BanParts = {
+      ...{ tables, clock, counters },
+      settings: () => config.sip.protection.ban,
+      isExempt: (address) => this.isExempt(address),
+    };
+    const logins = new Logins(parts, (source, account) => this.list.review(source, account));
+    this.logins = logins;
+    this.list = new BanList({ ...parts, logins, onFound: (ban) => this.#report(ban) });
+    this.#evidence = new Evidence({ ...parts, logins, list: this.list });
+    this.observers = [new Attempts({ ...parts, logins, evidence: this.#evidence })];
+  }
+
+  isAutomatic(): boolean {
+    return this.#node.config.sip.protection.ban !== undefined;
+  }
+
+  /** Whether an address or a whole network is never banned. */
+  isExempt(network: string): boolean {
+    const { config, view } = this.#node;
+    const from = [view(), config.sip, config.trunks];
+    if (this.#exempt?.from.every((it, at) => it === from[at]) !== true)
+      this.#exempt = { from, networks: new NetworkSet(exemptNetworks(config, view())) };
+    if (this.#exempt.networks.around(network).length > 0) return true;
+    return config.trunks.length > 0 && this.#trunks.at(network).length > 0;
+  }
+
+  stop(): void {
+    this.#evidence.stop();
+  }
+
+  /** One process of every peer logs, so that a tool such as fail2ban can act on each host. The account comes last, because the sender chose it. */
+  #report({ address, failures, kind, account, isLonePhone }: Ban): void {
+    const { config, instance } = this.#node;
+    if (config.name !== instance) return;
+    const isBanned = kind === 'automatic' && this.isAutomatic();
+    this.#log.warn(
+      { source: address, failures, isBanned, ...(account === undefined ? {} : { account }) },
+      isLonePhone
+        ? 'wrong password: one account fails repeatedly at an address with registered phones or answered calls'
+        : 'password guessing: repeated authentication failures from one source',
+    );
+  }
+}
+
+/** Lists the allowed sources, the carriers, the front ends, and the cluster's own peers and servers. */
+function exemptNetworks({ sip, http, trunks, application }: Config, view: ClusterView): string[] {
+  const hostPorts = [
+    ...[...view.instances.values()].flatMap((it) => [it.host, it.sipInternal, ...it.applications]),
+    ...[...sip.listeners, sip.internal].flatMap((it) => [it.address, it.advertise ?? '']),
+    ...trunks.flatMap(gatewayNames),
+    ...sip.aliases,
+    ...(sip.floating?.public ?? []),
+    sip.floating?.internal ?? '',
+    sip.publicAddress ?? '',
+  ];
+  return [
+    ...sip.protection.allow,
+    ...trunks.flatMap(sourceNetworks),
+    ...sip.listeners.flatMap(({ proxyProtocol }) => proxyProtocol),
+    ...http.trustedProxies,
+    ...applicationSources(application),
+    ...hostPorts
+      .map((text) => parseHostPort(text)?.host ?? text)
+      .filter((host) => parseAddress(host) !== undefined),
+  ];
+}

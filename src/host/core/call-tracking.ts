@@ -1,0 +1,200 @@
+import { Timer } from '../../base/timer.ts';
+import { callName, dialogOf } from '../../cluster/calls/call-names.ts';
+import type { CallTracker } from '../../cluster/calls/call-tracker.ts';
+import type { Direction } from '../../cluster/calls/dialogs.ts';
+import { callCountLimits } from '../../cluster/calls/limits.ts';
+import type { ClosedPort } from '../../cluster/calls/server-history.ts';
+import type { Presence } from '../../cluster/presence/index.ts';
+import { hostOf, type SharedTables } from '../../cluster/tables/index.ts';
+import type { ClusterView } from '../../cluster/view/index.ts';
+import { isOfStandIn } from '../../sessions/recovery/messages.ts';
+import type { Envelope } from '../../cluster/routing/envelope.ts';
+import type { SipMessage } from '../../protocol/sip/index.ts';
+import type { LifeCycle } from './life-cycle.ts';
+import type { RemoteServers } from './remote-servers.ts';
+import type { World } from './world.ts';
+
+/** The parts of a peer that {@link CallTracking} uses. Some of them are built after it. */
+export interface TrackingNode {
+  readonly instance: string;
+  readonly world: World;
+  readonly view: () => ClusterView;
+  readonly tables: SharedTables;
+  readonly tracker: CallTracker;
+  readonly servers: RemoteServers;
+  readonly life: LifeCycle;
+  readonly presence: Presence;
+}
+
+/** Passes the messages of all instances, and the changes of their health, to the call tracker. */
+export class CallTracking {
+  readonly #node: TrackingNode;
+  readonly #timer: Timer;
+  /** The instances that were down in the previous view. */
+  readonly #down = new Set<string>();
+  /**
+   * The instances with entries in the tables that were missing or joining in the previous view. The value is true if this
+   * peer has been with the majority ever since.
+   */
+  #absent = new Map<string, boolean>();
+  /** The instances whose SIP port is closed, if this peer has recorded that. */
+  readonly #closed = new Set<string>();
+  /** For each instance whose SIP port is closed, the time at which this peer first found it so. */
+  readonly #closedSinceMs = new Map<string, number>();
+  /** Whether this process has joined with a server of its own. */
+  #hasServed = false;
+
+  constructor(node: TrackingNode) {
+    const { clock } = node.world;
+    this.#node = node;
+    this.#timer = new Timer(clock, () => this.#tick());
+    this.#timer.set(clock.now() + callCountLimits.reportIntervalMs);
+  }
+
+  /** @param envelope the envelope of a request to the instance */
+  observe(instance: string, message: SipMessage, direction: Direction, envelope?: Envelope): void {
+    const { instance: own, tracker } = this.#node;
+    // The re-INVITE of a repair may overtake the call's first 2xx, so only the repair can judge its 481.
+    if (message.status === 481 && isOfStandIn(message)) return;
+    if (instance === own) {
+      return tracker.own.observe(message, direction, envelope);
+    }
+    tracker.of(instance).observe(message, direction, envelope);
+  }
+
+  /** Observes that a request could not be delivered to an instance after all. */
+  undelivered(instance: string, request: SipMessage): void {
+    const { tracker } = this.#node;
+    tracker.of(instance).undelivered(request);
+  }
+
+  /** Ends a call although its BYE has not reached its instance. */
+  missedBye(instance: string, bye: SipMessage): void {
+    const { tracker } = this.#node;
+    tracker.of(instance).ended(callName(bye.callId), dialogOf(bye));
+  }
+
+  /**
+   * Must be called when the health checks have a new result for an instance. A closed port shows that a server has lost
+   * its calls. A firewall can look the same to one host, so a second one must confirm it if there is any.
+   */
+  healthChanged(instance: string): void {
+    const { sipServers, clock } = this.#node.world;
+    const closedPort = sipServers?.closedPortOf(instance);
+    if (closedPort === undefined) {
+      this.#closed.delete(instance);
+      this.#closedSinceMs.delete(instance);
+      return;
+    }
+    if (!this.#closedSinceMs.has(instance)) this.#closedSinceMs.set(instance, clock.now());
+    if (!this.#closed.has(instance)) this.#recordClosed(instance, closedPort);
+  }
+
+  /** Returns the time since this peer found the port of an instance closed, or Infinity if the port counts as open. */
+  sinceClosedMs(instance: string): number {
+    return this.#node.world.clock.now() - (this.#closedSinceMs.get(instance) ?? -Infinity);
+  }
+
+  /** Confirms another host's report of a closed port, or tests that port, because an idle peer would not notice. */
+  confirmClosed(instance: string): void {
+    const { world, tracker, view } = this.#node;
+    if (tracker.history.openReports(instance, hostOf(view().self)).length === 0) return;
+    const closedPort = world.sipServers?.closedPortOf(instance);
+    if (closedPort === undefined) world.sipServers?.testPort(instance);
+    else this.#recordClosed(instance, closedPort);
+  }
+
+  #recordClosed(instance: string, closedPort: ClosedPort): void {
+    const { instance: own, presence, tables, tracker, view } = this.#node;
+    // An error that has waited while this process was paused says nothing about the calls that began meanwhile.
+    if (presence.own.isResuming()) return;
+    const host = hostOf(view().self);
+    // A peer that has never reached the server may be behind a firewall for good, so it only confirms a report.
+    const isEvidence =
+      closedPort === 'was-open' || tracker.history.openReports(instance, host).includes('was-open');
+    if (instance !== own && !isEvidence) return;
+    this.#closed.add(instance);
+    // A peer that a firewall has cut off from the server and from the other peers is not alone.
+    const isAlone =
+      !presence.isAnyPeerAway &&
+      tables.keepersOf(instance).every((keeper) => hostOf(keeper) === host);
+    if (instance === own || (isAlone && closedPort === 'was-open'))
+      tracker.history.portClosed(instance);
+    else tracker.history.reportClosed(instance, host, closedPort);
+  }
+
+  /**
+   * Records the servers that were down and have returned. A sidecar peer judges its own server, which may also have
+   * restarted with it.
+   */
+  viewChanged(): void {
+    const { instance: own, tracker, servers, life, view } = this.#node;
+    const remote = servers.servers.map((server) => server.name);
+    for (const name of life.hasJoined ? [own, ...remote] : remote) {
+      const { health, applications = [] } = view().instances.get(name) ?? {};
+      if (health === 'gone') this.#down.add(name);
+      else if (applications.length > 0 && this.#down.delete(name)) tracker.history.returned(name);
+    }
+    if (life.hasJoined && !this.#hasServed) this.#recordOwnStart();
+    this.#recordOtherReturns();
+    this.#recordAdoptions();
+  }
+
+  #recordOwnStart(): void {
+    const { instance: own, view } = this.#node;
+    this.#hasServed = (view().instances.get(own)?.applications.length ?? 0) > 0;
+    if (this.#hasServed) this.#recordReturnOfPeer(own);
+  }
+
+  /** A server that has served throughout the absence of its peer keeps the rank of its calls. */
+  #recordReturnOfPeer(instance: string): void {
+    const { tracker } = this.#node;
+    if (!tracker.history.wasJustAdopted(instance)) tracker.history.returned(instance);
+  }
+
+  /**
+   * Records the returns that a sidecar server's own peer cannot. A server that starts together with its peer is adopted, and
+   * so gets calls first. A peer that was cut off takes the others for absent, so only the majority judges a partition.
+   */
+  #recordOtherReturns(): void {
+    const { instance: own, tables, presence, view } = this.#node;
+    const { instances } = view();
+    const isAbsent = (name: string): boolean =>
+      (instances.get(name)?.status ?? 'joining') === 'joining';
+    for (const [name, hadMajority] of this.#absent) {
+      const { isServer, applications = [] } = instances.get(name) ?? {};
+      const isBack = hadMajority && name !== own && !isAbsent(name) && applications.length > 0;
+      if (isServer === true || isBack) this.#recordReturnOfPeer(name);
+    }
+    const absent = tables.keptInstances().filter(isAbsent);
+    const hasMajority = absent.length > 0 && presence.hasMajority();
+    this.#absent = new Map(
+      absent.map((name) => [name, hasMajority && this.#absent.get(name) !== false]),
+    );
+  }
+
+  stop(): void {
+    this.#timer.stop();
+  }
+
+  #tick(): void {
+    const { world, tables, tracker, view } = this.#node;
+    const { instances } = view();
+    this.#timer.set(world.clock.now() + callCountLimits.reportIntervalMs);
+    tracker.retain((name) => instances.has(name));
+    for (const names of [this.#down, this.#closed, this.#closedSinceMs])
+      for (const name of names.keys()) if (!instances.has(name)) names.delete(name);
+    for (const { name, applications } of instances.values())
+      if (applications.length > 0 && tables.owns(name)) tracker.history.renew(name);
+    this.#recordAdoptions();
+  }
+
+  #recordAdoptions(): void {
+    const { servers, tables, tracker, view } = this.#node;
+    const remote = new Set(servers.servers.map(({ name }) => name));
+    for (const { name, isServer, health } of view().instances.values()) {
+      const isAdopted = isServer === true && !remote.has(name) && health === undefined;
+      if (isAdopted && tables.owns(name)) tracker.history.servesAdopted(name);
+    }
+  }
+}

@@ -1,0 +1,224 @@
+import { hash } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import { Duplex } from 'node:stream';
+import { isAnyArrayBuffer } from 'node:util/types';
+import { WebSocketServer, type WebSocket } from 'ws';
+import type { Field } from '../../../sessions/module/messages/content.ts';
+import type { RequestHead, ResponseReceiver } from '../../../protocol/http/index.ts';
+import type { EmbeddedWebSocket } from '../../../sessions/module/interface.ts';
+import { applicationLimits } from '../../../sessions/module/limits.ts';
+import type { Pace } from '../../../sessions/module/web/embedded-body.ts';
+
+export interface WebSocketEvents {
+  /** Reports that a listener of the module has thrown or rejected. */
+  failed(error: unknown): void;
+  count(reason: string): void;
+  /** Reports that a listener of a WebSocket goes on asynchronously. */
+  listenerRuns(result: Promise<unknown>): void;
+  /** Reports that the connection has ended. It is called once. */
+  ended(): void;
+}
+
+/** Service Restart, which invites the client to reconnect (IANA close code registry). */
+const serviceRestart = 1012;
+const internalError = 1011;
+
+/** The client's bytes are parsed in pieces of this size, because `ws` delivers all messages of a piece without a pause. */
+const pieceBytes = 1_024;
+
+const serverOptions = {
+  noServer: true,
+  clientTracking: false,
+  perMessageDeflate: false,
+  maxPayload: applicationLimits.webSocketMessageBytesMax,
+  maxFragments: applicationLimits.httpBodyPausePieces,
+  closeTimeout: applicationLimits.webSocketCloseMs,
+};
+
+/** Returns the Sec-WebSocket-Key of a valid opening handshake (RFC 6455 section 4.2.1), or else undefined. */
+export function webSocketKey({ method, headers, framing }: RequestHead): string | undefined {
+  if (framing.kind !== 'tunnel' || method !== 'GET') return undefined;
+  const key = headers.get('sec-websocket-key') ?? '';
+  const isValid =
+    headers.get('upgrade')?.toLowerCase() === 'websocket' &&
+    headers.get('sec-websocket-version') === '13' &&
+    /^[+/0-9A-Za-z]{22}==$/.test(key);
+  return isValid ? key : undefined;
+}
+
+/** Returns the headers with which a 101 accepts a handshake (RFC 6455 section 4.2.2). */
+export function acceptingFields(key: string): readonly Field[] {
+  return [
+    ['Upgrade', 'websocket'],
+    ['Sec-WebSocket-Accept', hash('sha1', `${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`, 'base64')],
+  ];
+}
+
+/** Runs the WebSocket protocol on an HTTP exchange whose 101 has been sent. The client may be at another peer. */
+export class WebSocketTunnel {
+  /** The module's handle. */
+  readonly socket: EmbeddedWebSocket;
+  readonly #events: WebSocketEvents;
+  readonly #stream: Duplex;
+  readonly #webSocket: WebSocket;
+  readonly #closeListeners: Parameters<EmbeddedWebSocket['onClose']>[0][] = [];
+  #isReleased = false;
+  #isPaused = false;
+  #written: (() => void) | undefined;
+  /** Whether the exchange needs no reset, because the client has reset it or this side has ended it. */
+  #isSettled = false;
+
+  constructor(key: string, response: ResponseReceiver, events: WebSocketEvents, pace: Pace) {
+    this.#events = events;
+    this.#stream = this.#streamTo(response);
+    const webSocket = (this.#webSocket = upgraded(key, this.#stream));
+    this.#stream.on('data', () => {
+      const nextShare = pace();
+      if (nextShare === undefined) return;
+      webSocket.pause();
+      void nextShare.then(() => webSocket.resume());
+    });
+    webSocket.on('error', ({ code }: NodeJS.ErrnoException) => {
+      const isLimit = code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';
+      events.count(isLimit ? 'websocket-message-limit' : 'websocket-protocol');
+    });
+    webSocket.on('close', (code, reason) => {
+      if (!this.#isSettled) response.reset('broken');
+      events.ended();
+      this.release(code, reason.toString());
+    });
+    this.socket = {
+      send: (message) => this.#send(message),
+      close: (code = 1000, reason) => webSocket.close(code, reason),
+      onMessage: (listener) =>
+        void webSocket.on('message', (data: Buffer, isBinary) =>
+          this.#runListener(() => listener(isBinary ? data : data.toString())),
+        ),
+      onClose: (listener) => void this.#closeListeners.push(listener),
+    };
+  }
+
+  get isReleased(): boolean {
+    return this.#isReleased;
+  }
+
+  /** Reports the close to the module, which gets no further message. The closing handshake may still go on. */
+  release(code: number = serviceRestart, reason = ''): void {
+    this.#isReleased = true;
+    this.#webSocket.removeAllListeners('message');
+    for (const listener of this.#closeListeners.splice(0))
+      this.#runListener(() => listener(code, reason));
+  }
+
+  #runListener(call: () => unknown): void {
+    this.guard(() => {
+      const result = call();
+      if (result instanceof Promise) this.#events.listenerRuns(result);
+      return result;
+    });
+  }
+
+  /** Runs module code. If it throws or rejects, the connection is closed with 1011. */
+  guard(call: () => unknown): void {
+    new Promise((resolve) => resolve(call())).catch((error: unknown) => {
+      this.#events.failed(error);
+      this.#webSocket.close(internalError);
+    });
+  }
+
+  /** Closes the connection so that its client reconnects. */
+  leave(): void {
+    this.#webSocket.close(serviceRestart);
+  }
+
+  /** Takes bytes from the client. Returns false if the caller should pause. */
+  data(chunk: Uint8Array): boolean {
+    // The chunk's memory is only lent for this call.
+    const bytes = Buffer.from(chunk);
+    let hasRoom = true;
+    for (let start = 0; start < bytes.length && !this.#stream.destroyed; start += pieceBytes)
+      hasRoom = this.#stream.push(bytes.subarray(start, start + pieceBytes));
+    return hasRoom;
+  }
+
+  end(): void {
+    this.#stream.push(null);
+  }
+
+  /** Drops the connection, because the exchange has been reset. */
+  reset(): void {
+    this.#isSettled = true;
+    this.#stream.destroy();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    const written = this.#written;
+    this.#isPaused = false;
+    this.#written = undefined;
+    written?.();
+  }
+
+  #send(message: string | Uint8Array): void {
+    const webSocket = this.#webSocket;
+    if (webSocket.readyState !== webSocket.OPEN) return;
+    if (webSocket.bufferedAmount <= applicationLimits.webSocketUnsentBytesMax) {
+      try {
+        // The bytes are written later, when the module may have reused its buffer.
+        return webSocket.send(copyOf(message));
+      } catch (cause) {
+        throw new TypeError(
+          'socket.send takes a string or bytes; convert an object with JSON.stringify',
+          { cause },
+        );
+      }
+    }
+    this.#events.count('websocket-slow-reader');
+    webSocket.terminate();
+  }
+
+  #streamTo(response: ResponseReceiver): Duplex {
+    let isHandshake = true;
+    const stream = new Duplex({
+      read: () => response.resume(),
+      write: (chunk: Buffer, _encoding, done) => {
+        // The first write of `ws` is its own 101, which the exchange has already sent with the module's headers.
+        if (!isHandshake) response.data(chunk);
+        isHandshake = false;
+        if (this.#isPaused) this.#written = done;
+        else done();
+      },
+      final: (done) => {
+        response.end([]);
+        done();
+      },
+    });
+    stream.once(
+      'close',
+      () => (this.#isSettled ||= stream.writableFinished && stream.readableEnded),
+    );
+    return stream;
+  }
+}
+
+let server: WebSocketServer | undefined;
+
+function upgraded(key: string, stream: Duplex): WebSocket {
+  const headers = { upgrade: 'websocket', 'sec-websocket-key': key, 'sec-websocket-version': '13' };
+  const request = { method: 'GET', headers } as unknown as IncomingMessage;
+  let opened: WebSocket | undefined;
+  server ??= new WebSocketServer(serverOptions);
+  server.handleUpgrade(request, stream, Buffer.alloc(0), (webSocket) => (opened = webSocket));
+  if (opened === undefined) throw new Error('ws rejected a WebSocket handshake that was valid');
+  return opened;
+}
+
+/** Copies a binary message. A JavaScript module may pass any binary type, such as an `Int16Array` of audio samples. */
+function copyOf(message: string | ArrayBufferView | ArrayBufferLike): string | Buffer {
+  if (isAnyArrayBuffer(message)) return Buffer.from(new Uint8Array(message));
+  if (!ArrayBuffer.isView(message)) return message;
+  return Buffer.from(new Uint8Array(message.buffer, message.byteOffset, message.byteLength));
+}

@@ -1,0 +1,179 @@
+import type { Clock } from '../../../base/clock.ts';
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import { defaultPool } from '../../../base/pool.ts';
+import { SourceQuota } from '../../../base/source-quota.ts';
+import type {
+  RequestHead,
+  RequestReceiver,
+  ResponseReceiver,
+} from '../../../protocol/http/index.ts';
+import type { EmbeddedCalls } from '../../../sessions/module/embedded-calls.ts';
+import type { EmbeddedApplication } from '../../../sessions/module/interface.ts';
+import { applicationLimits } from '../../../sessions/module/limits.ts';
+import type { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
+import { serveFetch } from '../../../sessions/module/web/fetch-handler.ts';
+import { HttpSessionScope } from '../../../sessions/module/web/http-session-scope.ts';
+import { plainResponse } from '../../../sessions/module/web/plain-response.ts';
+import { SessionSockets } from '../../../sessions/module/web/session-sockets.ts';
+import { lastingKey, type Envelope } from '../../../cluster/routing/envelope.ts';
+import type { BodyPacer } from './body-pacer.ts';
+import {
+  EmbeddedExchange,
+  type EmbeddedExchangeEvents,
+  type HttpHandler,
+} from './embedded-http.ts';
+import { LeavingSockets } from './leaving-sockets.ts';
+
+export type HttpEnvelope = Pick<Envelope, 'keyDigest' | 'reason' | 'pool' | 'isInternal'>;
+
+export interface EmbeddedWebOptions extends Clock {
+  /** These return undefined while the module does not run. */
+  readonly application: () => EmbeddedApplication | undefined;
+  readonly calls: () => EmbeddedCalls | undefined;
+  readonly errors: ModuleErrorLog;
+  readonly pacer: BodyPacer;
+  readonly count: (reason: string) => void;
+}
+
+/** Serves the HTTP requests of an embedded module, and ends its long-lived connections when their sessions move. */
+export class EmbeddedWeb {
+  readonly sockets: SessionSockets = new SessionSockets();
+  readonly #options: EmbeddedWebOptions;
+  /** The HTTP exchanges in progress, each with the access to its session. */
+  readonly #exchanges = new Map<EmbeddedExchange, HttpSessionScope | undefined>();
+  /** The HTTP requests whose handlers have not returned, and whose clients still wait. */
+  readonly #handling = new Set<HttpSessionScope>();
+  readonly #spareExchanges = new SourceQuota(applicationLimits.httpSpareExchanges);
+  /** The keys of the sessions that have just moved away, whose connections are still to be closed. */
+  readonly #moved = new Set<KeyDigest>();
+  readonly #leavingSockets = new LeavingSockets();
+
+  constructor(options: EmbeddedWebOptions) {
+    this.#options = options;
+  }
+
+  get size(): number {
+    return this.#exchanges.size;
+  }
+
+  serve(request: RequestHead, envelope: HttpEnvelope, response: ResponseReceiver): RequestReceiver {
+    const { count, errors, now, pacer } = this.#options;
+    const scope = this.#scopeOf(envelope);
+    const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
+    const spare = isCrowded ? this.#spareExchanges.reserve(senderOf(request)) : undefined;
+    const events: EmbeddedExchangeEvents = {
+      count,
+      failed: (error) => {
+        count('handler-error');
+        errors.report(`the application failed on HTTP ${request.method}`, error);
+      },
+      socketOpened: (socket) => scope && this.sockets.add(scope.socketKey(), socket),
+      listenerRuns: (result) => scope && this.#leavingSockets.watch(result, scope.key, now()),
+      ended: () => {
+        if (scope !== undefined) this.#handling.delete(scope);
+        if (this.#exchanges.delete(exchange) && spare) this.#spareExchanges.release(spare);
+      },
+    };
+    const handler =
+      isCrowded && spare === undefined
+        ? this.#rejection()
+        : this.#handlerOf(request, scope, events);
+    const exchange: EmbeddedExchange = new EmbeddedExchange(
+      request,
+      response,
+      handler,
+      events,
+      pacer,
+    );
+    this.#exchanges.set(exchange, scope);
+    return exchange;
+  }
+
+  *work(): Generator<readonly [key: KeyDigest, work: object]> {
+    for (const [exchange, scope] of this.#exchanges) {
+      if (!exchange.isConnection && scope !== undefined) yield [scope.key, exchange];
+    }
+  }
+
+  *handlers(): Generator<KeyDigest> {
+    for (const { key } of this.#handling) yield key;
+  }
+
+  closeWebSockets(keys: ReadonlySet<KeyDigest>): ReadonlySet<KeyDigest> {
+    const nowMs = this.#options.now();
+    for (const [{ tunnel }, scope] of this.#exchanges) {
+      if (tunnel !== undefined && scope !== undefined && keys.has(scope.key))
+        this.#leavingSockets.close(tunnel, scope.key, nowMs);
+    }
+    return this.#leavingSockets.poll(nowMs);
+  }
+
+  /** Sessions move by the thousand, so one pass over the exchanges serves all that have moved in this turn. */
+  sessionMoved(key: KeyDigest): void {
+    const { schedule, now } = this.#options;
+    if (this.#exchanges.size === 0 || this.#moved.add(key).size > 1) return;
+    schedule(now(), () => {
+      this.endConnections((each) => this.#moved.has(each));
+      this.#moved.clear();
+    });
+  }
+
+  endConnections(isSelected: (key: KeyDigest) => boolean): void {
+    for (const [exchange, scope] of this.#exchanges) {
+      if (scope !== undefined && isSelected(scope.key)) exchange.leave();
+    }
+  }
+
+  stop(): void {
+    for (const exchange of [...this.#exchanges.keys()]) exchange.break();
+  }
+
+  #scopeOf(envelope: HttpEnvelope): HttpSessionScope | undefined {
+    const calls = this.#options.calls();
+    const { pool = defaultPool, isInternal = false } = envelope;
+    return (
+      calls &&
+      new HttpSessionScope({ key: lastingKey(envelope), pool, isInternal }, calls.dialogs, () =>
+        calls.newTag(),
+      )
+    );
+  }
+
+  #rejection(): HttpHandler {
+    this.#options.count('exchange-limit');
+    return () => plainResponse(503, 'Too many requests at once', [['Retry-After', '1']]);
+  }
+
+  /** Returns the handler for one request, or undefined while the module is not running. */
+  #handlerOf(
+    head: RequestHead,
+    scope: HttpSessionScope | undefined,
+    events: EmbeddedExchangeEvents,
+  ): HttpHandler | undefined {
+    const application = this.#options.application();
+    if (application === undefined || scope === undefined) return undefined;
+    const respond = this.#responderOf(application, head, events);
+    this.#handling.add(scope);
+    return (request) => scope.serve(request, respond).finally(() => this.#handling.delete(scope));
+  }
+
+  #responderOf(
+    application: EmbeddedApplication,
+    head: RequestHead,
+    events: EmbeddedExchangeEvents,
+  ): NonNullable<EmbeddedApplication['http']> {
+    if (application.http !== undefined) return (request) => application.http!(request);
+    // A module may keep the standard `fetch` for its own requests. As a handler, it would be an open proxy.
+    if (typeof application.fetch !== 'function' || application.fetch === globalThis.fetch)
+      return () => plainResponse(404, 'Not Found');
+    const waitUntil = (work: Promise<unknown>): void =>
+      events.listenerRuns(Promise.resolve(work).catch((error: unknown) => events.failed(error)));
+    return (request) => serveFetch(head, request, { ...this.#options, application, waitUntil });
+  }
+}
+
+/** Returns the address from which the ingress peer received a request. That peer appends it to X-Forwarded-For. */
+function senderOf({ headers }: RequestHead): string {
+  const addresses = headers.get('x-forwarded-for') ?? '';
+  return addresses.slice(addresses.lastIndexOf(',') + 1).trim();
+}

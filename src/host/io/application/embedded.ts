@@ -1,0 +1,340 @@
+import { randomFillSync } from 'node:crypto';
+import { noDigest, type KeyDigest } from '../../../base/key-digest.ts';
+import { defaultPool } from '../../../base/pool.ts';
+import type { Counters } from '../../../base/counters.ts';
+import type {
+  RequestHead,
+  RequestReceiver,
+  ResponseReceiver,
+} from '../../../protocol/http/index.ts';
+import type { Envelope } from '../../../cluster/routing/envelope.ts';
+import type { SessionStore } from '../../../sessions/replication/store.ts';
+import { dialogNameOf, parseSipMessage } from '../../../protocol/sip/index.ts';
+import type { Application, ApplicationOutlet } from '../../core/application.ts';
+import { DialogRequests } from '../../../sessions/module/dialogs/dialog-requests.ts';
+import { DigestAuthenticator } from '../../../sessions/module/authentication/digest-authenticator.ts';
+import type { Stamper } from '../../../cluster/routing/stamp.ts';
+import {
+  EmbeddedCalls,
+  type EmbeddedCallsOptions,
+} from '../../../sessions/module/embedded-calls.ts';
+import { MemoryListener } from '../../../proxy/http-proxy/exchange/memory-listener.ts';
+import type { ExchangeContext } from '../../../proxy/http-proxy/exchange/ports.ts';
+import { Alarms } from '../../../sessions/module/alarms/alarms.ts';
+import { InternalRequests } from '../../../sessions/module/web/internal-requests.ts';
+import { BodyPacer } from './body-pacer.ts';
+import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
+import { loadModule } from './load-module.ts';
+import { EmbeddedSip } from '../../../sessions/module/embedded-sip.ts';
+import { lateApplication } from '../../../sessions/module/late-application.ts';
+import { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
+import type {
+  ApplicationContext,
+  CreateApplication,
+  EmbeddedApplication,
+} from '../../../sessions/module/interface.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { ResponseTarget } from '../../../proxy/sip-proxy/sip-target.ts';
+
+export interface EmbeddedApplicationHostOptions {
+  /** The name of the instance that the module serves. */
+  readonly instance: string;
+  /** The pool of that instance; undefined for the default pool. */
+  readonly pool?: string | undefined;
+  /** The path of a module that exports `createApplication`, or that function itself. */
+  readonly module: string | CreateApplication;
+  readonly outlet: ApplicationOutlet;
+  /** The HTTP proxy, which routes the module's requests to other sessions. */
+  readonly http: ExchangeContext;
+  /** The replicated store for the state that must survive this instance. */
+  readonly sessions: SessionStore;
+  /** Signs digest nonces, so that every peer accepts them. */
+  readonly stamper: Stamper;
+  /** The metrics registry in which `application_sip` and `application_http` are counted. */
+  readonly counters: Counters;
+  readonly log: ApplicationContext['log'];
+  /** The source of monotonic time in ms. */
+  readonly clock: { now(): number };
+  /** Schedules a callback on `clock`, and returns a function that cancels it. */
+  readonly schedule: Clock['schedule'];
+  /** The default suits a virtual clock, which advances by 1 ms with each turn. */
+  readonly pacer?: BodyPacer;
+  /** Returns Unix time in ms. The default is `Date.now`. */
+  readonly unixMs?: () => number;
+  /** Returns a unique token for a tag, a branch or a Call-ID. The default is 64 random bits. */
+  readonly newTag?: () => string;
+  /** Lets the simulator tell the probes that the module has not asked for from the module's own requests. */
+  readonly defaultProbeSent?: EmbeddedCallsOptions['defaultProbeSent'];
+}
+
+const tokenBytes = 8;
+const randomness = Buffer.alloc(512 * tokenBytes);
+let usedBytes = randomness.length;
+
+/**
+ * Returns 64 random bits as a token, from a pre-filled buffer. A SIP call needs a dozen tokens, and a system call for
+ * each would add a tenth to its cost.
+ */
+function randomToken(): string {
+  if (usedBytes === randomness.length) {
+    randomFillSync(randomness);
+    usedBytes = 0;
+  }
+  usedBytes += tokenBytes;
+  return randomness.toString('hex', usedBytes - tokenBytes, usedBytes);
+}
+
+/** Runs an embedded module in the peer's process, and handles SIP transactions and HTTP framing for it. */
+export class EmbeddedApplicationHost implements Application {
+  readonly #options: EmbeddedApplicationHostOptions;
+  readonly #web: EmbeddedWeb;
+  readonly #alarms: Alarms;
+  readonly #listener: MemoryListener;
+  readonly #internalRequests: InternalRequests;
+  readonly #errors: ModuleErrorLog;
+  #application: EmbeddedApplication | undefined;
+  #sip: EmbeddedSip | undefined;
+  #calls: EmbeddedCalls | undefined;
+  /** Settles when `createApplication` has returned. */
+  #created: Promise<void> = Promise.resolve();
+  /** Resolves when the peer can send SIP. It is undefined if the peer already can. */
+  #network: PromiseWithResolvers<void> | undefined;
+  #isStopped = false;
+
+  constructor(options: EmbeddedApplicationHostOptions) {
+    const { counters, schedule, pool = defaultPool } = options;
+    const clock = { schedule, now: () => options.clock.now() };
+    const count = (reason: string): void => counters.count('application_http', reason);
+    const application = (): EmbeddedApplication | undefined => this.#application;
+    const errors = new ModuleErrorLog((line) => options.log('error', line), counters, clock.now);
+    const { pacer = new BodyPacer(clock.now, (next) => schedule(clock.now() + 1, next)) } = options;
+    this.#options = options;
+    this.#errors = errors;
+    this.#web = new EmbeddedWeb({
+      ...clock,
+      application,
+      calls: () => this.#calls,
+      errors,
+      count,
+      pacer,
+    });
+    this.#listener = new MemoryListener(options.http, clock);
+    this.#internalRequests = new InternalRequests({
+      ...clock,
+      listener: this.#listener,
+      pool,
+      store: options.sessions,
+      count,
+      pacer,
+    });
+    this.#alarms = new Alarms({
+      ...clock,
+      unixMs: options.unixMs ?? Date.now,
+      store: options.sessions,
+      application: lateApplication(application),
+      sessionOf: (key, fence) => this.#calls!.dialogs.session(key, 'peer', fence),
+      settle: (key) => this.#calls!.dialogs.settle(key),
+      newToken: options.newTag ?? randomToken,
+      count: (reason) => counters.count('module_alarms', reason),
+      report: (summary, error) => errors.report(summary, error),
+    });
+  }
+
+  get exchanges(): number {
+    return this.#web.size;
+  }
+
+  /**
+   * Loads and starts the embedded module. Rejects if it cannot be loaded or fails to create its application.
+   *
+   * The peer binds its sockets only afterwards. If the module sends a request before that, the promise therefore resolves
+   * at once, and {@link finishStart} waits for the application.
+   */
+  async start(): Promise<void> {
+    const { instance, module, log, outlet } = this.#options;
+    const create = typeof module === 'string' ? await loadModule(module) : module;
+    const needsNetwork: PromiseWithResolvers<void> = Promise.withResolvers();
+    if (outlet.publicAddress() === '') this.#network = Promise.withResolvers();
+    const use = async <Result>(
+      action: (calls: EmbeddedCalls) => Promise<Result>,
+    ): Promise<Result> => {
+      if (this.#network !== undefined) {
+        needsNetwork.resolve();
+        await this.#network.promise;
+      }
+      if (this.#isStopped) throw new Error('the application does not run');
+      return action((this.#calls ??= this.#createCalls(lateApplication(() => this.#application))));
+    };
+    const context: ApplicationContext = {
+      instance,
+      log,
+      call: (call) => use((calls) => calls.call(call)),
+      send: (request) => use((calls) => calls.sendOutside(request)),
+      fetch: (...request) => use(() => this.#internalRequests.send(...request)),
+    };
+    this.#created = (async () => {
+      this.#serve(await create(context));
+    })();
+    await Promise.race([this.#created, needsNetwork.promise]);
+  }
+
+  async finishStart(): Promise<void> {
+    const { schedule, clock } = this.#options;
+    // The requests leave in the next turn, so that a module that has already started can call its own instance.
+    schedule(clock.now(), () => {
+      this.#network?.resolve();
+      this.#network = undefined;
+    });
+    await this.#created;
+  }
+
+  #serve(application: EmbeddedApplication): void {
+    const { log, outlet, counters, clock, schedule, sessions } = this.#options;
+    const { newTag = randomToken, unixMs = Date.now } = this.#options;
+    if (this.#isStopped) return this.#guard(() => application.stop?.());
+    this.#application = application;
+    if (application.http === undefined && typeof application.fetch === 'object')
+      log(
+        'warn',
+        'the fetch handler is not a function, so HTTP requests get 404; return { fetch: app.fetch }',
+      );
+    const calls = (this.#calls ??= this.#createCalls(application));
+    const dialogs = new DialogRequests(calls, unixMs);
+    const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
+    sessions.observe({
+      canResume: () => application.resumed !== undefined || this.#alarms.isInUse,
+      work: () => this.#work(),
+      handlers: () => this.#handlers(),
+      ringing: () => this.#sip?.keys(true) ?? [],
+      bridging: () => calls.dialogs.bridging(),
+      sessionOfDialog: (request) =>
+        calls.dialogs.find(noDigest, dialogNameOf(request))?.session.key,
+      hasTransaction: (request) => this.#sip?.hasTransaction(request) === true,
+      // The connections of a session follow it later. The others have no reason to stay.
+      drainBegan: () => this.#web.endConnections((key) => sessions.find(key) === undefined),
+      closeWebSockets: (keys) => this.#web.closeWebSockets(keys),
+      beganElsewhere: (key) => {
+        if (this.#web.sockets.of(key).length > 0) this.#web.sessionMoved(key);
+      },
+      moved: (key) => this.#web.sessionMoved(key),
+    });
+    if (outlet.legs !== undefined)
+      outlet.legs.onEnded = (ending) =>
+        ending.isRequest ? calls.cancelledByPeer(ending) : this.#sip?.rejectedByPeer(ending);
+    const authenticator = new DigestAuthenticator({
+      stamper: this.#options.stamper,
+      unixMs,
+      newToken: newTag,
+      count: (reason) => counters.count('application_sip', reason),
+    });
+    this.#sip = new EmbeddedSip({
+      ...shared,
+      authenticator,
+      outlet,
+      dialogs,
+      calls,
+      counters,
+      log,
+      newTag,
+    });
+  }
+
+  #createCalls(application: EmbeddedApplication): EmbeddedCalls {
+    const { instance, outlet, counters, clock, schedule, sessions } = this.#options;
+    const { newTag = randomToken, unixMs = Date.now } = this.#options;
+    return new EmbeddedCalls({
+      application,
+      schedule,
+      now: () => clock.now(),
+      instance,
+      pool: this.#options.pool,
+      sessions,
+      alarms: this.#alarms,
+      sockets: this.#web.sockets,
+      unixMs,
+      newToken: newTag,
+      send: (message) => outlet.sipRequest(message),
+      lastTargetSinceMs: (invite) => outlet.lastTargetSinceMs?.(invite),
+      isTrustedDestination: (uri, routes) => outlet.isTrustedDestination?.(uri, routes) === true,
+      defaultProbeSent: this.#options.defaultProbeSent,
+      publicAddress: () => outlet.publicAddress(),
+      callResumed: (dialog) => outlet.callResumed?.(dialog),
+      callTaken: (callId) => outlet.callTaken?.(callId),
+      resendAnswer: (invite, key) => {
+        outlet.legs?.answerResumed(invite);
+        this.#sip?.deliver(invite, key);
+      },
+      guard: (call) => this.#guard(call),
+      count: (reason) => counters.count('application_sip', reason),
+    });
+  }
+
+  deliverSip(message: Buffer, envelope: Pick<Envelope, 'keyDigest'>): boolean {
+    if (this.#sip === undefined) {
+      return false;
+    }
+    this.#sip.deliver(message, envelope.keyDigest);
+    return true;
+  }
+
+  deliverResponse(message: Buffer): boolean {
+    if (this.#calls === undefined) return false;
+    const parsed = parseSipMessage(message);
+    if (parsed.ok && !parsed.message.isRequest) this.#calls.response(parsed.message);
+    return true;
+  }
+
+  answer(_flow: string, { message }: Pick<ResponseTarget, 'message'>): void {
+    if (!this.deliverResponse(message)) this.#options.counters.count('sip_drops', 'unknown-flow');
+  }
+
+  serveHttp(
+    request: RequestHead,
+    envelope: HttpEnvelope,
+    response: ResponseReceiver,
+  ): RequestReceiver {
+    return this.#web.serve(request, envelope, response);
+  }
+
+  *#work(): Generator<readonly [key: KeyDigest, work: object]> {
+    yield* this.#sip?.work() ?? [];
+    yield* this.#calls?.work() ?? [];
+    yield* this.#web.work();
+    yield* this.#alarms.work();
+  }
+
+  *#handlers(): Generator<KeyDigest> {
+    yield* this.#sip?.keys(false) ?? [];
+    yield* this.#web.handlers();
+    for (const [key] of this.#alarms.work()) yield key;
+  }
+
+  /** Stops the module and aborts its remaining HTTP exchanges. A draining peer has already waited for them. */
+  async stop(): Promise<void> {
+    const application = this.#application;
+    this.#isStopped = true;
+    this.#application = undefined;
+    this.#sip?.stop();
+    this.#sip = undefined;
+    this.#calls?.stop();
+    this.#calls = undefined;
+    this.#alarms.stop();
+    this.#web.stop();
+    this.#listener.close();
+    await application?.stop?.();
+  }
+
+  /** Calls into the module, and logs an exception or a rejection instead of passing it on. */
+  #guard(call: () => unknown): void {
+    const failed = (error: unknown): void => {
+      this.#options.counters.count('application_sip', 'handler-error');
+      this.#errors.report('the application failed', error);
+    };
+    try {
+      const result = call();
+      if (result instanceof Promise) result.catch(failed);
+    } catch (error) {
+      failed(error);
+    }
+  }
+}

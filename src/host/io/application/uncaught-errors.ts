@@ -1,0 +1,48 @@
+/**
+ * Keeps a peer running when an embedded module or a rule plug-in causes an uncaught exception or an unhandled rejection.
+ * By default Node would end the process. The client would then retransmit its request to the next peer, which runs the
+ * same code, so one request could end the whole cluster.
+ *
+ * The origin of such an error cannot be determined reliably: a stack trace may be missing or contain only frames of a
+ * library, and asynchronous context is lost in event emitters. A peer that has loaded user code therefore survives all
+ * uncaught errors, including Sailring's own. Other peers install no handler, and exit with code 1 on a defect.
+ */
+import type { Counters } from '../../../base/counters.ts';
+import { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
+
+/**
+ * The counters and the log that receive uncaught errors. There is one target per process, so if tests start several
+ * peers in one process, the latest peer gets the errors.
+ */
+let target: { readonly counters: Counters; readonly errors: ModuleErrorLog } | undefined;
+
+/**
+ * Installs the handlers that log uncaught errors instead of exiting. Call it before user code is loaded. The handlers
+ * stay until the process exits, because timers of the user code can run that long.
+ */
+export function surviveUncaughtErrors(
+  log: { error(line: string): void },
+  counters: Counters,
+): void {
+  if (target?.counters === counters) return;
+  if (target === undefined) {
+    process.on('uncaughtException', (error) => report('uncaught-exception', error));
+    process.on('unhandledRejection', (error) => report('unhandled-rejection', error));
+    // Without a listener, Node prints a warning for every rejection that is awaited late, with no rate limit.
+    process.on('rejectionHandled', () => undefined);
+  }
+  const errors = new ModuleErrorLog(
+    (line) => log.error(line),
+    counters,
+    () => performance.now(),
+  );
+  target = { counters, errors };
+}
+
+function report(reason: 'uncaught-exception' | 'unhandled-rejection', error: unknown): void {
+  target?.counters.count('module_errors', reason);
+  target?.errors.report(
+    `${reason.replace('-', ' ')}, probably in the application module or rule plug-in; the peer keeps serving`,
+    error,
+  );
+}

@@ -1,0 +1,89 @@
+import { isIP, type Socket, connect } from 'node:net';
+import { formatHostPort } from '../../../base/network.ts';
+import { parseHostPort } from '../../config/address.ts';
+import { sprayerLimits } from './limits.ts';
+import { rejectSelfConnection } from '../self-connection.ts';
+import type { Candidate } from './rotation.ts';
+
+/** An address that connections and datagrams go to. */
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+  /** The `host:port` form, which can be compared with the formatted source of a datagram. */
+  readonly text: string;
+}
+
+/** @throws TypeError when the text is not ip:port */
+export function parseEndpoint(text: string): Endpoint {
+  const parsed = parseHostPort(text);
+  if (parsed === undefined || isIP(parsed.host) === 0) throw new TypeError(`not ip:port: ${text}`);
+  return { ...parsed, text: formatHostPort(parsed.host, parsed.port) };
+}
+
+/**
+ * One peer behind the sprayer. Its health check is an idle TCP connection to its SIP port: the kernel closes the
+ * connection as soon as the process dies, and the reconnect is then refused. No data is sent over the connection.
+ */
+export class Target implements Candidate {
+  readonly sip: Endpoint;
+  readonly http: Endpoint;
+  #isAlive = true;
+  #returnedAtMs = -Infinity;
+  #watch: Socket | undefined;
+  #retry: NodeJS.Timeout | undefined;
+  #isStopped = false;
+
+  constructor(sip: string, http: string) {
+    this.sip = parseEndpoint(sip);
+    this.http = parseEndpoint(http);
+  }
+
+  /** Whether the peer is alive: false after a connection attempt fails, and true again when one succeeds. */
+  get isAlive(): boolean {
+    return this.#isAlive;
+  }
+
+  get mayBeJoining(): boolean {
+    return performance.now() - this.#returnedAtMs < sprayerLimits.joinMs;
+  }
+
+  start(): void {
+    this.#isStopped = false;
+    this.#connect(false);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#retry);
+    this.#watch?.destroy();
+  }
+
+  /** @param wasShort whether the previous connection closed soon after it opened */
+  #connect(wasShort: boolean): void {
+    const startedAtMs = performance.now();
+    const socket = connect({ host: this.sip.host, port: this.sip.port });
+    let isConnected = false;
+    this.#watch = socket;
+    socket.setTimeout(sprayerLimits.connectTimeoutMs, () => socket.destroy());
+    socket.on('connect', () => {
+      if (rejectSelfConnection(socket)) return;
+      isConnected = true;
+      if (!this.#isAlive) this.#returnedAtMs = performance.now();
+      this.#isAlive = true;
+      socket.setTimeout(sprayerLimits.recheckMs);
+    });
+    socket.resume();
+    socket.on('error', () => {
+      // The 'close' event follows and handles the failure.
+    });
+    socket.on('close', () => {
+      if (this.#isStopped) return;
+      if (!isConnected) this.#isAlive = false;
+      // Reconnect at once, so that a dead peer is detected within a millisecond. After two short-lived connections in a
+      // row, wait first, to avoid a busy loop against a peer that accepts and immediately closes.
+      const isShort = performance.now() - startedAtMs < sprayerLimits.watchIntervalMs;
+      if (isConnected && !(isShort && wasShort)) this.#connect(isShort);
+      else this.#retry = setTimeout(() => this.#connect(false), sprayerLimits.watchIntervalMs);
+    });
+  }
+}

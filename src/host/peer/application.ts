@@ -1,0 +1,60 @@
+import type { Logger } from 'pino';
+import type { Config } from '../config/index.ts';
+import type { Application } from '../core/application.ts';
+import type { Core } from '../core/core.ts';
+import { BodyPacer } from '../io/application/body-pacer.ts';
+import { paceHiddenProducers } from '../io/application/hidden-producers.ts';
+import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
+import { UpstreamApplication } from '../io/application/upstream.ts';
+import { atTurnEnd } from '../io/turn.ts';
+import { peerClock } from './clock.ts';
+import type { HttpIo } from './http-io.ts';
+import type { SipIo } from './sip-io.ts';
+
+export type ApplicationFactory = (peer: {
+  readonly core: Core;
+  readonly log: Logger;
+  readonly sipServers: SipIo['upstream'];
+  readonly httpServers: HttpIo;
+}) => Application;
+
+const upstream: ApplicationFactory = ({ core, sipServers, httpServers }) =>
+  new UpstreamApplication({
+    instance: core.instance,
+    sip: sipServers,
+    http: httpServers.upstream,
+    counters: core.world.counters,
+  });
+
+/** Loads the code for the configured kind of application, which a reload cannot change. */
+export async function applicationFactory({ application }: Config): Promise<ApplicationFactory> {
+  if (application.kind !== 'embedded') return upstream;
+  const { EmbeddedApplicationHost } = await import('../io/application/embedded.ts');
+  const module =
+    application.module === 'demo'
+      ? (await import('../../sessions/demo/conference.ts')).createApplication
+      : application.module;
+  return (peer) => {
+    const { core, log } = peer;
+    const { counters } = core.world;
+    if (core.sessions === undefined) return upstream(peer);
+    surviveUncaughtErrors(log, counters);
+    // The end of this turn would come before the next read of the sockets.
+    const pacer = new BodyPacer(peerClock.now, (next) => atTurnEnd(() => atTurnEnd(next)));
+    paceHiddenProducers(pacer);
+    return new EmbeddedApplicationHost({
+      instance: core.config.name,
+      pool: core.config.pool,
+      module,
+      outlet: core.sip,
+      sessions: core.sessions.store,
+      stamper: core.stamper,
+      http: core.http.memoryContext(),
+      counters,
+      log: (level, message) => log[level](message),
+      clock: peerClock,
+      schedule: peerClock.schedule,
+      pacer,
+    });
+  };
+}

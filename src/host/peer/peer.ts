@@ -1,0 +1,427 @@
+import { isIPv6 } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Logger } from 'pino';
+import { Counters } from '../../base/counters.ts';
+import { formatHostPort } from '../../base/network.ts';
+import { sharesPorts, type Config, type SipListenerConfig } from '../config/index.ts';
+import { dnsNamesOf } from '../config/sections/instances.ts';
+import type { Application } from '../core/application.ts';
+import { Core } from '../core/core.ts';
+import { peerLimits } from '../core/limits.ts';
+import type { World } from '../core/world.ts';
+import type { Notice } from '../../observability/status/notice.ts';
+import { DescriptorBudget } from '../io/descriptor-budget.ts';
+import { HeartbeatListener, ServerNames } from '../io/discovery/index.ts';
+import { randomTraceIds } from '../io/http/index.ts';
+import { GrpcLinks } from '../io/link/index.ts';
+import { BufferCollector } from '../io/node-internals/buffer-collector.ts';
+import { isTestedNode, testedMajors } from '../io/node-internals/tested-versions.ts';
+import { probePort } from '../io/port-probe.ts';
+import { LoginFile, StateFolder } from '../io/state/index.ts';
+import { sipSocketLimits } from '../../protocol/sip/limits.ts';
+import { createAdmin, type NoticeSource } from './admin.ts';
+import { applicationFactory, type ApplicationFactory } from './application.ts';
+import { CertificateWatch } from './certificate-watch.ts';
+import { peerClock } from './clock.ts';
+import { GossipIo } from './gossip-io.ts';
+import { HttpIo } from './http-io.ts';
+import { Reload, type ReadConfig } from './reload.ts';
+import { PeerRules } from './rules.ts';
+import { SipIo } from './sip-io.ts';
+
+/*
+ * Runs a real peer. This folder creates the sockets and files, gives them to the core as its `World`, and starts and
+ * stops them in order. Routing decisions are made in `core/` and in the feature folders.
+ *
+ * Start: load the rules and the stored cluster state, start the application, bind all sockets, join the cluster, and
+ * only then announce `ready`. If a step fails, everything that was started is stopped again.
+ *
+ * Stop: announce `disabled`, let running HTTP exchanges and SIP transactions finish, close the links, leave the gossip
+ * cluster, and close the rest in reverse order. A step that fails is logged and does not prevent the later ones.
+ */
+
+export type { ReadConfig } from './reload.ts';
+
+/** The bound addresses of a running peer, each as `host:port`. */
+export interface PeerAddresses {
+  readonly name: string;
+  /** The address of the first SIP listener of each transport. */
+  readonly sip: Readonly<Partial<Record<SipListenerConfig['transport'], string>>>;
+  readonly http?: string;
+  readonly admin: string;
+  readonly gossip: string;
+  readonly link: string;
+}
+
+/** Where a peer's counts and records go. */
+export interface PeerOutputs {
+  /** Receives the peer's counts, and may hold counts of the caller for the metrics page. */
+  readonly counters: Counters;
+  /** The destinations of the access log and the call records. By default neither is written. */
+  readonly records?: World['records'];
+  /** Returns the faults of these destinations and of the log. */
+  readonly notices?: () => readonly Notice[];
+}
+
+export interface RunningPeer {
+  readonly addresses: PeerAddresses;
+  /** Reloads the configuration file and logs the outcome. The promise never rejects. */
+  reload(): Promise<unknown>;
+  /** Receives the errors of the configuration and rule files, or the valid configuration, after a change on disk. */
+  filesChecked(faults: readonly string[], onDisk?: Config): void;
+  /** Sends new sessions to other instances, and settles when the running ones have ended or the drain times out. */
+  drain(): Promise<void>;
+  /** Leaves the cluster and closes all sockets and files. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts a peer. Rejects with a message for the operator if a port is in use or if the rules or the application cannot
+ * be loaded.
+ *
+ * @param signal aborts the start; the promise then rejects with its reason once the peer has left and closed
+ * @param read reads the configuration for a reload; by default a reload finds no change
+ */
+export async function startPeer(
+  config: Config,
+  log: Logger,
+  signal?: AbortSignal,
+  read: ReadConfig = () => Promise.resolve({ ok: true, config, warnings: [] }),
+  outputs: PeerOutputs = { counters: new Counters() },
+): Promise<RunningPeer> {
+  if (!isTestedNode)
+    log.warn(
+      `Node ${process.versions.node} is not tested, so batched UDP, destination addresses on wildcard UDP listeners and other optimisations are off, and SIP needs about twice the CPU time; use Node ${testedMajors.join(' or ')}`,
+    );
+  // A reload modifies the configuration object, so the peer gets a copy.
+  const peer = new Peer({ ...config }, log, read, outputs, await applicationFactory(config));
+  try {
+    await peer.start(signal);
+  } catch (error) {
+    await peer.stop();
+    throw error;
+  }
+  return peer;
+}
+
+interface Service {
+  /** May return a promise, which the peer awaits. */
+  start(): unknown;
+  stop(): Promise<void>;
+  notices?(): readonly Notice[];
+}
+
+class Peer implements RunningPeer, World {
+  readonly epoch = Math.floor(Date.now() / 1000);
+  readonly clock = peerClock;
+  readonly random = Math.random;
+  readonly probePort: World['probePort'] = (port, done) => void probePort(port).then(done);
+  readonly log: Logger;
+  readonly counters: Counters;
+  readonly records: World['records'];
+  readonly stateStore: StateFolder | undefined;
+  readonly newTraceIds: World['newTraceIds'];
+  readonly core: Core;
+  readonly rules: PeerRules;
+  readonly links: GrpcLinks;
+  readonly sip: World['sip'];
+  readonly sipServers: SipIo['upstream'];
+  readonly httpServers: HttpIo;
+  readonly application: Application;
+  readonly gossipIo: GossipIo;
+  readonly certificates: CertificateWatch;
+  readonly reloader: Reload;
+  bound: PeerAddresses | undefined;
+  acme: World['acme'];
+  readonly #sipIo: SipIo;
+  readonly #descriptors: DescriptorBudget;
+  /** The services that were started, to be stopped in reverse order. */
+  readonly #started: Service[] = [];
+  readonly #outputs: PeerOutputs;
+  #hasLinks = false;
+
+  constructor(
+    config: Config,
+    log: Logger,
+    read: ReadConfig,
+    outputs: PeerOutputs,
+    createApplication: ApplicationFactory,
+  ) {
+    const { counters, records } = (this.#outputs = outputs);
+    const { name, dataDir: folder, link } = config;
+    const cluster = config.cluster.name;
+    const descriptors = (this.#descriptors = new DescriptorBudget({ counters, log }));
+    const buffers = new BufferCollector();
+    this.log = log;
+    this.counters = counters;
+    this.records = records;
+    this.stateStore =
+      folder === undefined
+        ? undefined
+        : new StateFolder({ folder, peer: name, cluster, counters, log });
+    this.newTraceIds = config.http.traceparent ? randomTraceIds() : undefined;
+    const core = (this.core = new Core(config, this));
+    const { membership } = core;
+    this.rules = new PeerRules({
+      config,
+      log,
+      counters,
+      dnsLookupsMax: descriptors.dnsLookupsMax,
+      onReplaced: () => membership.startConverging(),
+    });
+    this.#sipIo = new SipIo(core, descriptors, log);
+    this.sip = this.#sipIo.sockets;
+    this.sipServers = this.#sipIo.upstream;
+    this.httpServers = new HttpIo(core, descriptors, buffers.passed);
+    this.gossipIo = new GossipIo(core, log);
+    this.links = new GrpcLinks({
+      self: { name, epoch: this.epoch },
+      cluster,
+      listen: link.listen,
+      ...(link.tls && { tls: link.tls }),
+      insecure: link.insecure,
+      handler: core.linkHandler,
+      counters,
+      log,
+      onPeerUp: (peer) => core.peerUp(peer),
+      onPeerFailed: (peer) => this.gossip?.probeSoon(peer),
+      onPeerEnded: () => membership.refresh(),
+      onPeerLeaving: () => membership.refresh(),
+      onBodyBytes: buffers.passed,
+      raisedExchangesMax: () => config.http.connections.max,
+    });
+    const uses = { link: this.links, sip: this.#sipIo.listeners, http: this.httpServers };
+    this.certificates = new CertificateWatch(uses, log, Date.now);
+    this.application = createApplication(this);
+    const captureChanged = (): void => this.#sipIo.mirror.configure(config.hep);
+    const overridesChanged = (): void => this.sipServers?.settingsChanged();
+    const { rules } = this;
+    this.reloader = new Reload({
+      config,
+      read,
+      log,
+      counters,
+      core,
+      rules,
+      captureChanged,
+      trunksChanged: () => this.#sipIo.mirror.secrets.addTrunks(config.trunks),
+      overridesChanged,
+      httpChanged: () => this.httpServers.configChanged(),
+      seedsChanged: () => this.gossipIo.agent?.setConfiguredSeeds(config.gossip.seeds),
+    });
+  }
+
+  get gossip(): World['gossip'] {
+    return this.gossipIo.agent;
+  }
+
+  get noticeSources(): NoticeSource[] {
+    return [
+      this.#outputs,
+      this.stateStore ?? {},
+      this.reloader,
+      this.#descriptors,
+      ...this.#started,
+    ];
+  }
+
+  get addresses(): PeerAddresses {
+    if (this.bound === undefined) throw new Error('the peer has not started');
+    return this.bound;
+  }
+
+  advertised(): ReturnType<World['advertised']> {
+    const { links, sipServers, core } = this;
+    const [listener] = this.#sipIo.listeners.bound;
+    return {
+      link: core.config.link.advertise ?? formatHostPort(links.address, links.port),
+      sipInternal: sipServers?.localAddress ?? listener?.names.own ?? 'localhost:5060',
+    };
+  }
+
+  turnAway(isLeaving: boolean): void {
+    this.httpServers.turnAway(isLeaving);
+  }
+
+  async start(signal: AbortSignal | undefined): Promise<void> {
+    const { config, state, servers, membership, life } = this.core;
+    const run = async (...services: Service[]): Promise<void> => {
+      for (const service of services) {
+        signal?.throwIfAborted();
+        this.#started.push(service);
+        await service.start();
+      }
+    };
+    this.#descriptors.report(connectionLimits(config));
+    await this.rules.start();
+    await this.reloader.readModule();
+    await run(state, ...(await this.#loadAcme()), ...this.#loginFile(), this.application);
+    await abortable(this.#sipIo.resolveSources(), signal);
+    // The kernel sends traffic to a process as soon as it binds a shared port, so such ports are bound after the join.
+    const bindsLate = sharesPorts(config);
+    if (!bindsLate) await run(this.#sipIo);
+    await this.links.start();
+    this.#hasLinks = true;
+    if (!bindsLate) await this.httpServers.start();
+    await run(this.certificates);
+    const admin = createAdmin(this);
+    this.#started.push(admin);
+    const adminAddress = await admin.start();
+    await run(this.gossipIo);
+    servers.stateChanged();
+    await run(...this.#serverDiscovery());
+    if (!bindsLate) this.bound = this.#addresses(adminAddress);
+    await abortable(membership.joined(), signal);
+    if (bindsLate) {
+      await run(this.#sipIo);
+      await this.httpServers.start();
+      this.bound = this.#addresses(adminAddress);
+    }
+    await abortable(this.application.finishStart?.() ?? Promise.resolve(), signal);
+    life.joined();
+  }
+
+  async reload(): Promise<void> {
+    await this.reloader.reload();
+  }
+
+  filesChecked(faults: readonly string[], onDisk?: Config): void {
+    this.reloader.filesChecked(faults, onDisk);
+  }
+
+  async drain(): Promise<void> {
+    const { core } = this;
+    // Closing a shared port would reset the connections in its queue, which the other worker processes cannot accept.
+    const stopAccepting = (): void => {
+      if (!core.membership.isCovered) this.#sipIo.listeners.stopAccepting();
+    };
+    if (core.isReplaceable) stopAccepting();
+    await core.life.drained();
+    if (core.life.leftMs > 0) await core.floating?.released();
+    // HTTP exchanges that this peer relays get the rest of the drain timeout. SIP is still relayed meanwhile.
+    await this.httpServers.stop(core.life.leftMs);
+    stopAccepting();
+    await core.finishRelaying();
+  }
+
+  async stop(): Promise<void> {
+    const failed = (error: unknown): void =>
+      this.log.warn({ err: error }, 'a component failed to close during shutdown');
+    await this.#sipIo.listeners.leave();
+    if (this.#hasLinks) await this.core.sipLogs?.handOver();
+    this.core.life.end();
+    // Other peers reset their links to a peer that has left, so the traffic on the links must end before it leaves.
+    if (this.#hasLinks) await this.#stopTraffic().catch(failed);
+    this.core.stop();
+    await this.gossipIo.leave();
+    for (const service of this.#started.splice(0).reverse()) await service.stop().catch(failed);
+    this.rules.close();
+  }
+
+  /**
+   * Closes the HTTP listeners and then the links. The links close last, so that requests that clients have begun to
+   * send can still be relayed.
+   */
+  async #stopTraffic(): Promise<void> {
+    this.#hasLinks = false;
+    const http = this.httpServers.stop();
+    const idle = Promise.all([http, this.#sipResponses()]).then(() => undefined);
+    await Promise.all([http, this.links.stop(peerLimits.linkStopMs, idle)]);
+  }
+
+  /** Waits for the responses to recent SIP requests, because no other peer can send them on a client's connection. */
+  async #sipResponses(): Promise<void> {
+    const { linkStopMs, answersPollMs } = peerLimits;
+    const startMs = performance.now();
+    const isAwaited = (): boolean => this.counters.requests.isAwaited(startMs - linkStopMs);
+    while (isAwaited() && performance.now() < startMs + linkStopMs) await sleep(answersPollMs);
+  }
+
+  async #loadAcme(): Promise<Service[]> {
+    const { acme: settings } = this.core.config;
+    if (settings === undefined) return [];
+    const { PeerAcme } = await import('./acme.ts');
+    const acme = new PeerAcme(this.core, settings, () => {
+      void this.#sipIo.listeners.reloadCertificates();
+      void this.httpServers.reloadCertificates();
+    });
+    this.acme = acme;
+    return [acme];
+  }
+
+  #loginFile(): Service[] {
+    const { counters, log, core } = this;
+    const { bans } = core.sip;
+    const folder = core.config.dataDir;
+    if (folder === undefined) return [];
+    const isNeeded = (): boolean => bans.isAutomatic();
+    return [new LoginFile({ folder, counters, log, isNeeded, logins: bans.logins })];
+  }
+
+  /** Creates the configured ways to find remote servers: DNS names, and a port on which they register. */
+  #serverDiscovery(): Service[] {
+    const { log, counters } = this;
+    const { config, servers } = this.core;
+    const { register } = config.instances;
+    const { address } = config.sip.internal;
+    const names = dnsNamesOf(config.instances).map(
+      (dns, at) =>
+        new ServerNames({
+          dns,
+          nameServers: config.sip.dns.servers,
+          family: isIPv6(address) && address !== '::' ? 6 : 4,
+          onFound: (found) => servers.discovered(found, `${dns.name} ${at}`),
+          counters,
+          log,
+        }),
+    );
+    const listener =
+      register.listen &&
+      new HeartbeatListener({
+        listen: register.listen,
+        isRegistrar: (source) => servers.isRegistrar(source),
+        take: (message, source) => servers.registration(message, source),
+        counters,
+      });
+    return [...names, listener].filter((service) => service !== undefined);
+  }
+
+  #addresses(admin: string): PeerAddresses {
+    const { name, gossip } = this.core.config;
+    const http = this.httpServers.address;
+    const sip: Partial<Record<SipListenerConfig['transport'], string>> = {};
+    for (const { transport, address, port } of this.#sipIo.listeners.bound) {
+      sip[transport] ??= formatHostPort(address, port);
+    }
+    return {
+      name,
+      sip,
+      ...(http === undefined ? {} : { http }),
+      admin,
+      gossip: formatHostPort(gossip.listen.address, this.gossipIo.port),
+      link: formatHostPort(this.links.address, this.links.port),
+    };
+  }
+}
+
+/** The limits on client connections that apply to this configuration, by the names that the log uses. */
+function connectionLimits({ sip, http }: Config): Record<string, number> {
+  const hasSipStreams = sip.listeners.some(({ transport }) => transport !== 'udp');
+  return {
+    ...(hasSipStreams ? { 'SIP connections': sipSocketLimits.connectionsMax } : {}),
+    ...(http.listeners.length > 0 ? { 'http.connections.max': http.connections.max } : {}),
+  };
+}
+
+/** Waits for a promise, but rejects with the signal's reason as soon as the signal is aborted. */
+async function abortable(promise: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+  const aborted = Promise.withResolvers<never>();
+  const abort = (): void => aborted.reject(signal?.reason);
+  signal?.addEventListener('abort', abort);
+  if (signal?.aborted === true) abort();
+  try {
+    await Promise.race([promise, aborted.promise]);
+  } finally {
+    signal?.removeEventListener('abort', abort);
+  }
+}

@@ -1,0 +1,240 @@
+import type { Logger } from 'pino';
+import type { ConfigAnswer, ConfigSource, ReloadOutcome } from '../admin/index.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { LogLevel } from '../../base/log-level.ts';
+import { defaultPool } from '../../base/pool.ts';
+import {
+  configuredPools,
+  differentKeys,
+  isReloadable,
+  changedOwnHealth,
+  poolHealth,
+  shownConfig,
+  copyKey,
+  copyListenerKeys,
+  type Config,
+  type ReplaceableConfig,
+} from '../config/index.ts';
+import type { Core } from '../core/core.ts';
+import type { RuleDocument } from '../../protocol/dcr/index.ts';
+import { missingPoolWarnings, servedPools } from '../../observability/diagnostics/missing-pools.ts';
+import { moduleVersion } from '../io/application/module-version.ts';
+import type { ModuleVersions } from '../../observability/status/checks/modules.ts';
+import type { Notice } from '../../observability/status/notice.ts';
+
+/*
+ * Reloads the configuration file of a running peer, on SIGHUP or by the admin API.
+ *
+ * A reload is atomic: the file and its rules are read and validated first, and after any error the old configuration
+ * stays in force. Each changed key that its section marks as reloadable is then copied into the one `Config` object
+ * that all subsystems share. Other changed keys keep their old values and are reported as needing a restart.
+ *
+ * Most subsystems read a reloadable value each time they use it. The few that cache one are notified. Reloads run one
+ * at a time, and requests that arrive during a reload share the next one.
+ */
+
+/** Reads the configuration file again. Errors and warnings are formatted lines that include their positions. */
+export type ReadConfig = () => Promise<
+  | { readonly ok: true; readonly config: Config; readonly warnings: readonly string[] }
+  | { readonly ok: false; readonly faults: readonly string[] }
+>;
+
+/** Returns the first of a file's formatted errors and warnings that is an error. */
+function firstError(lines: readonly string[]): string | undefined {
+  return lines.find((line) => !line.includes(': warning: ')) ?? lines[0];
+}
+
+/** The subsystems that a reload reads or notifies. */
+export interface ReloadParts {
+  /** The running configuration. All subsystems share this object, so they all see a change to it. */
+  readonly config: ReplaceableConfig;
+  readonly read: ReadConfig;
+  readonly log: Logger;
+  readonly counters: Counters;
+  readonly core: Core;
+  /** `load` compiles a rule file and returns a function that activates the rules and returns whether they changed. */
+  readonly rules: {
+    load(file: string | undefined): Promise<() => boolean>;
+    /** Does the same for the prefix table. */
+    loadPrefixes(config: Config): Promise<() => boolean>;
+    readonly document?: RuleDocument | undefined;
+  };
+  /** Applies the `hep` section. */
+  readonly captureChanged: () => void;
+  /** Keeps the new headers of trunks out of HEP copies. */
+  readonly trunksChanged: () => void;
+  /** Applies `instances.overrides` and the health settings of pools to the connections to remote SIP servers. */
+  readonly overridesChanged: () => void;
+  readonly seedsChanged: () => void;
+  /** Applies the rules, timeouts and limits of the HTTP listeners and connection pools. */
+  readonly httpChanged: () => void;
+}
+
+/** Runs reloads, and serves the running configuration and the log level to the admin API. */
+export class Reload implements ConfigSource {
+  /** The first error in the files on disk, as the last reload or the last check after a change has found it. */
+  fileError: string | undefined;
+  module: ModuleVersions | undefined;
+  readonly #parts: ReloadParts;
+  readonly #ownHealth: Config['health'];
+  #needsRestart: readonly string[] = [];
+  #last: Promise<unknown> = Promise.resolve();
+  /**
+   * The reload that is queued behind the running reload. A new reload request cannot share the running reload, because
+   * that may have read the file before the latest edit.
+   */
+  #next: Promise<ReloadOutcome> | undefined;
+
+  constructor(parts: ReloadParts) {
+    this.#parts = parts;
+    this.#ownHealth = poolHealth(parts.config, parts.config.pool);
+  }
+
+  get shown(): ConfigAnswer {
+    const { config, core } = this.#parts;
+    return {
+      config: shownConfig(config),
+      needsRestart: this.#restartKeys(),
+      overruled: core.state.overruled,
+    };
+  }
+
+  get logLevel(): LogLevel {
+    return this.#parts.config.log.level;
+  }
+
+  setLogLevel(level: LogLevel): void {
+    const { config, log } = this.#parts;
+    config.log = { ...config.log, level };
+    log.level = level;
+  }
+
+  /** Records the outcome of a check of the files on disk. A key that has its running value again needs no restart. */
+  filesChecked(faults: readonly string[], onDisk?: Config): void {
+    this.fileError = firstError(faults);
+    if (onDisk === undefined) return;
+    const different = [
+      ...differentKeys(this.#parts.config, onDisk),
+      ...changedOwnHealth(this.#ownHealth, onDisk),
+    ];
+    this.#needsRestart = this.#needsRestart.filter((key) => different.includes(key));
+  }
+
+  /** Reads the version of the application module on disk. The first call must come just before the module is loaded. */
+  async readModule(): Promise<void> {
+    const { application, pool = defaultPool } = this.#parts.config;
+    if (application.kind !== 'embedded' || application.module === 'demo') return;
+    const installed = await moduleVersion(application.module);
+    this.module = { pool, running: this.module?.running ?? installed, installed };
+  }
+
+  /** A new version of the module needs a restart too. It causes no notice, because a deployment must raise no alarm. */
+  #restartKeys(): readonly string[] {
+    if (this.module?.running === this.module?.installed) return this.#needsRestart;
+    return [...new Set([...this.#needsRestart, 'application.module'])];
+  }
+
+  notices(): Notice[] {
+    // `sailring keys` changes the gossip keys of a running peer, and the file then only follows.
+    const keys = this.#needsRestart.filter((key) => key !== 'gossip.keys');
+    if (keys.length === 0) return [];
+    const text = `must be restarted to apply ${keys.join(', ')}`;
+    const advice =
+      'A reload cannot apply these keys. Restart one peer at a time, or undo the change.';
+    return [{ severity: 'warning', kind: 'restart', text, advice }];
+  }
+
+  /** Reloads the file and logs the outcome. The promise never rejects. */
+  reload(): Promise<ReloadOutcome> {
+    this.#next ??= this.#last.then(() => {
+      this.#next = undefined;
+      const outcome = this.#reload();
+      this.#last = outcome;
+      return outcome;
+    });
+    return this.#next;
+  }
+
+  async #reload(): Promise<ReloadOutcome> {
+    const { read, rules, core } = this.#parts;
+    try {
+      const found = await read();
+      this.fileError = found.ok ? undefined : firstError(found.faults);
+      if (!found.ok) return this.#reject(found.faults);
+      await this.readModule();
+      // Loading the rules and prefixes is the last step that can fail, so it runs before any setting is changed.
+      const useRules = await rules.load(found.config.rules.file);
+      const usePrefixes = await rules.loadPrefixes(found.config);
+      if (core.life.isEnding) return this.#reject(['the peer is shutting down']);
+      const edited = [
+        ...(useRules() ? ['rules.file'] : []),
+        ...(usePrefixes() ? ['rules.prefixes'] : []),
+      ];
+      return this.#apply(found.config, edited, found.warnings);
+    } catch (error) {
+      return this.#reject(String(error instanceof Error ? error.message : error).split('\n'));
+    }
+  }
+
+  #reject(faults: readonly string[]): ReloadOutcome {
+    const { log, counters } = this.#parts;
+    counters.count('reloads', 'refused');
+    log.error({ faults }, 'configuration reload failed; the previous configuration stays in force');
+    return { isTaken: false, faults };
+  }
+
+  /** Checks the pools of the rules against the running cluster, unless the file itself has shown all pools. */
+  #poolWarnings(): readonly string[] {
+    const {
+      config,
+      core,
+      rules: { document },
+    } = this.#parts;
+    if (document === undefined || configuredPools(config) !== undefined) return [];
+    return missingPoolWarnings(document, servedPools(core.view()));
+  }
+
+  /** Notifies the subsystems that cache configuration values. */
+  #notify(changed: readonly string[]): void {
+    const parts = this.#parts;
+    if (changed.some((key) => key.startsWith('hep.'))) parts.captureChanged();
+    if (changed.includes('trunks')) parts.trunksChanged();
+    parts.core.configChanged(changed);
+    if (changed.includes('instances.overrides') || changed.includes('pools'))
+      parts.overridesChanged();
+    if (changed.includes('gossip.seeds')) parts.seedsChanged();
+    parts.httpChanged();
+  }
+
+  /** @param edited the keys that name a file whose content has changed */
+  #apply(next: Config, edited: readonly string[], fileWarnings: readonly string[]): ReloadOutcome {
+    const { config, log, counters, core } = this.#parts;
+    const listeners = copyListenerKeys(next, config) ? ['http.listeners'] : [];
+    const keys = differentKeys(config, next);
+    // Remote servers need the upstream socket, which is opened only when the peer starts.
+    const isLive = (key: string): boolean =>
+      isReloadable(key) && (key !== 'instances.list' || core.world.sipServers !== undefined);
+    const changed = new Set(keys.filter(isLive));
+    for (const key of changed) copyKey(key, next, config);
+    for (const key of [...edited, ...listeners]) changed.add(key);
+    this.#needsRestart = [
+      ...keys.filter((key) => !isLive(key)),
+      ...changedOwnHealth(this.#ownHealth, config),
+    ];
+    if (changed.size > 0) this.#notify([...changed]);
+    log.level = config.log.level;
+    counters.count('reloads', 'taken');
+    const warnings = [...fileWarnings, ...this.#poolWarnings()];
+    const report = {
+      changed: [...changed].sort(),
+      needsRestart: this.#restartKeys(),
+      overruled: core.state.overruled.filter((key) => changed.has(key)),
+      warnings,
+    };
+    const isPartial = report.needsRestart.length > 0;
+    const level = isPartial || warnings.length > 0 ? 'warn' : 'info';
+    const rest = isPartial ? '; some changes need a restart' : '';
+    log[level](report, `configuration reloaded${rest}`);
+    return { isTaken: true, ...report };
+  }
+}

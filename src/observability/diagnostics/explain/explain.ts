@@ -1,0 +1,50 @@
+import { Stamper, type StampKey } from '../../../cluster/routing/stamp.ts';
+import { explainHttp, type HttpScene } from './explain-http.ts';
+import { explainSip, type SilentOptions } from './explain-sip.ts';
+import type { Explanation, Source } from './explanation.ts';
+import type { Surroundings } from './recording-ports.ts';
+import { savedRequest } from './saved-request.ts';
+
+/** The state of one peer that `explain` reads. */
+export interface KnownPeer {
+  readonly surroundings: Surroundings;
+  readonly stampKeys: readonly StampKey[];
+  readonly sip: SilentOptions;
+  readonly http: Pick<HttpScene, 'parts' | 'entrances' | 'issuerOf'>;
+}
+
+const noRequestFound =
+  'it holds no SIP or HTTP request; one begins with a line like INVITE sip:bob@example.com SIP/2.0 or GET / HTTP/1.1';
+
+/**
+ * Explains where a SIP or HTTP request would be routed and why. This implements `sailring explain`.
+ *
+ * A separate model of the routing logic would drift from the real one, so the request is run through a new instance of
+ * the real pipeline. Its ports only record what would be sent, and it sees the peer's tables through read-only
+ * overlays. The run is repeated with modified cluster views to show the result if the chosen instance were draining or
+ * gone.
+ *
+ * An explanation has no side effects: no message is sent, no state is stored and no metric is counted. Other peers are
+ * therefore not queried. The result lists the peers that would be, and assumes that they have no entry.
+ *
+ * @param text any text that contains the request, which {@link savedRequest} extracts
+ * @param statedSource the source address of the request; by default it is taken from the capture or the request
+ * @returns the explanation, or an error message if the request cannot be explained
+ */
+export async function explain(
+  text: string,
+  statedSource: Source | undefined,
+  { surroundings, stampKeys, sip, http }: KnownPeer,
+): Promise<Explanation | string> {
+  const saved = savedRequest(text);
+  if (saved === undefined) return noRequestFound;
+  if (typeof saved === 'string') return saved;
+  // Use a new Stamper, because the peer's own would cache the verified signatures.
+  const stamper = new Stamper(stampKeys);
+  const shared = { surroundings, stampKeys: stampKeys.map(({ id }) => id) };
+  if (saved.protocol === 'sip') {
+    return explainSip(saved, statedSource, { ...shared, options: { ...sip, stamper } });
+  }
+  const parts = { ...http.parts, stamper };
+  return explainHttp(saved, statedSource, { ...shared, ...http, parts });
+}

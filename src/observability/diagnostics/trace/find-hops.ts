@@ -1,0 +1,140 @@
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import {
+  endOfDigest,
+  placeOfDigest,
+  poolMarker,
+  tagOfDigest,
+  tagOfPool,
+} from '../../../protocol/ring/index.ts';
+import { digestOf } from '../../../cluster/routing/routing-key.ts';
+import type { Hop } from './hop.ts';
+import type { HopTable } from './hop-table.ts';
+import { failures, kinds, fields, reasons, transports } from './hop-codes.ts';
+import { userOf, type Wanted } from './wanted.ts';
+
+/** Returns whether the request that is recorded in a slot of the trace buffer matches the search filter. */
+type Test = (slot: number) => boolean;
+
+/**
+ * Returns the slots of the matching requests, oldest first. It scans the whole table and allocates no object for a slot
+ * that does not match.
+ *
+ * @param sinceMs Only requests that were updated at or after this Unix time in ms are returned.
+ */
+export function findSlots(table: HopTable, fits: Test, sinceMs: number): number[] {
+  const slots: number[] = [];
+  for (let slot = 0; slot < table.slots; slot++) {
+    if (table.at[slot] !== 0 && table.changedAt[slot]! >= sinceMs && fits(slot)) slots.push(slot);
+  }
+  return slots.sort((one, other) => table.at[one]! - table.at[other]!);
+}
+
+export function fitsSip(table: HopTable, wanted: Wanted): Test {
+  const { caller, callee, path, text } = wanted;
+  if (path !== undefined) return () => false;
+  const tests = commonTests(table, wanted);
+  // In a dialog, From names whichever party sends the request (RFC 3261 section 12.2.1.1).
+  if ((caller ?? callee) !== undefined) tests.push((slot) => table.isInDialog[slot] === 0);
+  if (caller !== undefined) tests.push(ends(table, fields.from, userOf(caller)));
+  if (callee !== undefined) tests.push(ends(table, fields.to, userOf(callee)));
+  if (text !== undefined) {
+    const user = userOf(text);
+    const users = user === '' ? [] : [fields.from, fields.to];
+    tests.push(anyOf([...textTests(table, text), ...users.map((at) => ends(table, at, user))]));
+  }
+  return (slot) => tests.every((test) => test(slot));
+}
+
+export function fitsHttp(table: HopTable, wanted: Wanted): Test {
+  const { caller, callee, path, text } = wanted;
+  if ((caller ?? callee) !== undefined) return () => false;
+  const tests = commonTests(table, wanted);
+  if (path !== undefined) tests.push(begins(table, fields.name, path));
+  if (text !== undefined) tests.push(anyOf(textTests(table, text)));
+  return (slot) => tests.every((test) => test(slot));
+}
+
+function commonTests(table: HopTable, { address, port, keyDigest, pool }: Wanted): Test[] {
+  return [
+    ...(port === undefined ? [] : [(slot: number) => table.port[slot] === port]),
+    ...(address === undefined ? [] : [is(table, fields.source, address)]),
+    ...(keyDigest === undefined ? [] : [hasRoutingKey(table, placeOfDigest(keyDigest))]),
+    ...(pool === undefined ? [] : [isInPool(table, pool)]),
+  ];
+}
+
+/** The digests of one routing key in different pools differ only at their start. */
+function hasRoutingKey(table: HopTable, keyDigest: KeyDigest): Test {
+  const end = endOfDigest(keyDigest);
+  if (tagOfDigest(keyDigest) !== '' || end === '') return is(table, fields.keyDigest, keyDigest);
+  return ends(table, fields.keyDigest, end);
+}
+
+function isInPool(table: HopTable, pool: string): Test {
+  const tag = tagOfPool(pool);
+  if (tag !== '') return begins(table, fields.keyDigest, tag);
+  const isTagged = begins(table, fields.keyDigest, poolMarker);
+  return (slot) => !isTagged(slot);
+}
+
+function textTests(table: HopTable, text: string): readonly Test[] {
+  return [
+    begins(table, fields.name, text),
+    is(table, fields.source, text),
+    hasRoutingKey(table, digestOf(text)),
+  ];
+}
+
+function anyOf(tests: readonly Test[]): Test {
+  return (slot) => tests.some((test) => test(slot));
+}
+
+function begins(table: HopTable, field: number, text: string): Test {
+  const bytes = Buffer.from(text);
+  return (slot) => table.startsWith(slot, field, bytes);
+}
+
+function ends(table: HopTable, field: number, text: string): Test {
+  const bytes = Buffer.from(text);
+  return (slot) => table.endsWith(slot, field, bytes);
+}
+
+function is(table: HopTable, field: number, text: string): Test {
+  const [isBegun, isEnded] = [begins(table, field, text), ends(table, field, text)];
+  return (slot) => isBegun(slot) && isEnded(slot);
+}
+
+/** Decodes the request that is recorded in a slot of the trace buffer into a {@link Hop} for display. */
+export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']): Hop {
+  const text = (field: keyof typeof fields): string => table.text(slot, fields[field]);
+  const [address, port] = [text('source'), table.port[slot]!];
+  const kind = kinds[table.kind[slot]!]!;
+  const [ringing, status] = [table.ringing[slot]!, table.status[slot]!];
+  const failure = failures[table.failure[slot]! - 1];
+  const [engine, repair] = [table.mark(slot, 'engine'), table.mark(slot, 'repair')];
+  const border = table.mark(slot, 'border');
+  return {
+    id: `${protocol}-${slot}-${table.at[slot]!}`,
+    atMs: table.at[slot]!,
+    kind,
+    protocol,
+    method: text('method'),
+    name: text('name'),
+    from: text('from'),
+    to: text('to'),
+    source:
+      port === 0 ? address : address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`,
+    transport: transports[table.transport[slot]!]!,
+    taker: text('taker'),
+    ...(kind === 'given' ? { reason: reasons[table.reason[slot]!]! } : {}),
+    keyDigest: text('keyDigest') as KeyDigest,
+    ...(engine === undefined ? {} : { engine }),
+    ...(repair === undefined ? {} : { repair }),
+    ...(border === undefined ? {} : { border }),
+    instead: text('instead'),
+    repeats: table.repeats[slot]!,
+    ...(ringing === 0 ? {} : { ringing: { status: ringing, afterMs: table.ringingMs[slot]! } }),
+    ...(status === 0 ? {} : { answer: { status, afterMs: table.statusMs[slot]! } }),
+    ...(failure === undefined ? {} : { failure }),
+  };
+}

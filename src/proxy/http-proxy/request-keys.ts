@@ -1,0 +1,180 @@
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
+import { networkKey, NetworkSet, parseAddress } from '../../base/network.ts';
+import type { HttpSubject } from '../../protocol/dcr/index.ts';
+import { clientAddress, type ReceivedRequest } from '../../protocol/http/index.ts';
+import { digestInPool } from '../../protocol/ring/index.ts';
+import type { RoutingReason } from '../../cluster/routing/envelope.ts';
+import type { KeyDeriver, PendingKey } from '../../cluster/routing/routing-key.ts';
+import { queryParameter } from '../../cluster/routing/query-string.ts';
+import { httpSubject } from '../../cluster/routing/rule-subjects.ts';
+import type { ContextRoot } from './context-root.ts';
+import type { KeyedRequest } from './exchange/body-key-search.ts';
+import { bodyKeyLimits } from './limits.ts';
+import { hopOf, type HttpRemote } from './forward.ts';
+import { isSessionName } from './issuers/id-rules.ts';
+import type { ConnectionPlace } from './long-connection.ts';
+import type { HttpBalancing, HttpChoice, HttpChooserParts } from './choice.ts';
+
+/** A routing key derived from the request itself instead of from a stamp. */
+export interface OwnKey {
+  readonly basis: 'affinity-key' | 'rule' | 'plugin' | 'fallback';
+  readonly digest: KeyDigest;
+}
+
+/** Derives the routing key of an HTTP request, and decides whether a long-lived connection holds that key. */
+export class RequestKeys {
+  readonly #pool: string;
+  readonly #keys: () => KeyDeriver;
+  readonly #balancing: HttpBalancing;
+  /** The names of the URL parameters whose value is a routing key. */
+  readonly #affinityKeys: readonly string[];
+  readonly #proxies: NetworkSet;
+  /** Whether a `BEKEY` cookie may be the hash of an address, which unrelated clients share. */
+  readonly #hasAddressKeys: boolean;
+  readonly #hashBalanceFactor: number;
+
+  constructor({ pool, routing, keys, balancing }: HttpChooserParts) {
+    this.#pool = pool;
+    this.#keys = keys;
+    this.#balancing = balancing;
+    this.#affinityKeys = routing.affinityKeys.filter((name) => !isSessionName(name));
+    this.#proxies = new NetworkSet(routing.trustedProxies);
+    this.#hasAddressKeys = routing.contextRoots.some(({ balance }) => balance === 'client-address');
+    this.#hashBalanceFactor = routing.hashBalanceFactor;
+  }
+
+  /** Returns the routing key from a URL parameter, the body or the rules, or undefined if none applies. */
+  keyOf(
+    request: KeyedRequest,
+    remote: HttpRemote,
+    root: ContextRoot,
+  ): OwnKey | PendingKey | undefined {
+    const keys = this.#keys();
+    const affinityKey =
+      affinityKeyOf(request.target, this.#affinityKeys) ?? this.#bodyKeyOf(request, root);
+    if (affinityKey !== undefined) return this.named(affinityKey);
+    if (root.kind !== 'converged' || !keys.hasRules) return undefined;
+    const key = keys.http(this.subjectOf(request, remote), remote.address, remote.port);
+    return key.kind === 'pending'
+      ? key
+      : { basis: key.reason, digest: digestInPool(key.digest, this.#pool) };
+  }
+
+  /** Returns the digest of a request's own routing key, or an empty string if it has none or that only keeps a cache warm. */
+  bindingDigestOf(
+    request: KeyedRequest,
+    remote: HttpRemote,
+    root: ContextRoot,
+  ): KeyDigest | PendingKey {
+    const key = this.factorOf(root) === 0 ? this.keyOf(request, remote, root) : undefined;
+    if (key !== undefined && 'kind' in key) return key;
+    return key === undefined || key.basis === 'fallback' ? noDigest : key.digest;
+  }
+
+  /** Returns the routing key for a text, normalized as the rules would. */
+  named(text: string): OwnKey | PendingKey {
+    const key = this.#keys().affinity(text);
+    return key.kind === 'pending'
+      ? key
+      : { basis: 'affinity-key', digest: digestInPool(key.digest, this.#pool) };
+  }
+
+  /** With bounded load, only the start of the value counts, so that prompts with a common prefix share a cache. */
+  #bodyKeyOf({ bodyKey }: KeyedRequest, root: ContextRoot): string | undefined {
+    if (bodyKey === undefined || bodyKey === '') return undefined;
+    return this.factorOf(root) === 0 ? bodyKey : bodyKey.slice(0, bodyKeyLimits.prefixCharacters);
+  }
+
+  factorOf(root: ContextRoot): number {
+    return root.hashBalanceFactor ?? this.#hashBalanceFactor;
+  }
+
+  /** Applies the runtime override or else the pool's algorithm. Both spare `client-address`, whose clients would otherwise lose their sessions. */
+  overridden(configured: ContextRoot['balance']): ContextRoot['balance'] {
+    if (configured === 'client-address') return configured;
+    const ofPool = this.#balancing.poolAlgorithm?.(this.#pool);
+    if (ofPool === 'client-address') return ofPool;
+    return this.#balancing.algorithm?.() ?? ofPool ?? configured;
+  }
+
+  /**
+   * Returns the hashed client address as the routing key if the context root has `balance: client-address`. Otherwise
+   * returns undefined, which leaves the choice to the algorithm.
+   */
+  balancedBy(
+    balance: ContextRoot['balance'],
+    request: ReceivedRequest,
+    remote: HttpRemote,
+  ): OwnKey | undefined {
+    if (balance !== 'client-address') return undefined;
+    const source = sourceKey(this.clientOf(request, remote));
+    return { basis: 'fallback', digest: digestInPool(this.#keys().digest(source), this.#pool) };
+  }
+
+  /** Adapts a request to the interface that the rules read. */
+  subjectOf(request: ReceivedRequest, remote: HttpRemote): HttpSubject {
+    return httpSubject(request, () => this.clientOf(request, remote));
+  }
+
+  clientOf(request: ReceivedRequest, remote: HttpRemote): string {
+    return clientAddress(request.headers, hopOf(request, remote), this.#proxies);
+  }
+
+  /** Returns which routing key a long-lived connection holds at `instance`, and what binds it there. */
+  placeOf(
+    route: Pick<HttpChoice, 'keyDigest' | 'candidates'> & {
+      readonly reason: RoutingReason;
+      readonly head: { readonly target: string };
+      readonly root: ContextRoot;
+    },
+    instance: string,
+  ): ConnectionPlace {
+    const { reason, keyDigest, candidates, head, root } = route;
+    const failedOverFrom = candidates[0] === instance ? undefined : candidates[0];
+    const isBySession = reason === 'stamp' || reason === 'stamp-key' || reason === 'addressed';
+    const source = isBySession ? this.#keySourceOf(head.target, root) : 'request';
+    // A session that has failed over returns to its instance, so its connection must not hold it elsewhere.
+    const isHeld = source === 'request' || (source === 'stamp' && failedOverFrom === undefined);
+    const digest = isHeld && reason !== 'fallback' ? keyDigest : noDigest;
+    return { instance, digest, failedOverFrom, isSessionBound: source !== 'request' };
+  }
+
+  /** Whether the connections and polls under a context root keep their routing key at their instance. */
+  holdsKeys(root: ContextRoot): boolean {
+    return root.prefer !== 'cookie' && this.factorOf(root) === 0;
+  }
+
+  /** Returns where the routing key comes from for a request that was routed by its session. */
+  #keySourceOf(target: string, root: ContextRoot): 'request' | 'stamp' | 'none' {
+    if (!this.holdsKeys(root)) return 'none';
+    if (affinityKeyOf(target, this.#affinityKeys) !== undefined) return 'request';
+    if (root.kind === 'converged' && this.#keys().hasRules) return 'request';
+    const isByAddress = this.overridden(undefined) === 'client-address';
+    return this.#hasAddressKeys || isByAddress ? 'none' : 'stamp';
+  }
+}
+
+/**
+ * Returns the routing key for a client's IP address. IPv6 clients rotate addresses within their /64, so only that
+ * prefix is used.
+ */
+function sourceKey(address: string): string {
+  const groups = parseAddress(address);
+  return groups === undefined ? address : networkKey(groups, groups.length === 2 ? 32 : 64);
+}
+
+/**
+ * Returns the routing key in a URL: the first non-empty value among the named query parameters. It is decoded as in
+ * HTML forms, like `HttpSubject.parameter` for the rules. A SIP request with the same routing key goes to the same
+ * instance.
+ *
+ * @param target ASCII, in origin-form
+ * @param names case-sensitive names of unreserved characters (RFC 3986 section 2.3)
+ */
+export function affinityKeyOf(target: string, names: readonly string[]): string | undefined {
+  for (const name of names) {
+    const value = queryParameter(target, name);
+    if (value !== undefined && value !== '') return value;
+  }
+  return undefined;
+}

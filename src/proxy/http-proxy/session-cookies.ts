@@ -1,0 +1,67 @@
+import { applicationCookies, httpSessionCookies } from './limits.ts';
+import { moduleCookie } from '../../cluster/routing/limits.ts';
+import { type HeaderBlock, parseSetCookie, type SetCookie } from '../../protocol/http/index.ts';
+
+/** The names of the stamp cookies and of the application's session cookies. */
+export interface SessionCookieNames {
+  readonly bekeyCookie: string;
+  readonly berouteCookie: string;
+  /** The names of the cookies that start a session. If this is undefined, any cookie may. */
+  readonly sessionCookies: readonly string[] | undefined;
+}
+
+/**
+ * The evidence that a cookie identifies a session, strongest first. `named`: its name is known. `secret`: its value is
+ * long enough for a secret. `hidden`: it is HttpOnly. `any`: there is no evidence.
+ */
+export type Likeness = 'named' | 'secret' | 'hidden' | 'any';
+
+/** A cookie that a response sets, rather than deletes, and that may identify a session. */
+export interface CandidateCookie extends SetCookie {
+  readonly likeness: Likeness;
+}
+
+const known: ReadonlySet<string> = new Set(httpSessionCookies);
+const surestFirst: readonly Likeness[] = ['named', 'secret', 'hidden', 'any'];
+
+/** Finds the cookies in a response that may start a session. It needs heuristics, because frameworks allow any name. */
+export class SessionCookies {
+  readonly #stamps: ReadonlySet<string>;
+  readonly #names: ReadonlySet<string> | undefined;
+
+  constructor({ bekeyCookie, berouteCookie, sessionCookies }: SessionCookieNames) {
+    this.#stamps = new Set([bekeyCookie, berouteCookie]);
+    this.#names =
+      sessionCookies === undefined ? undefined : new Set([moduleCookie, ...sessionCookies]);
+  }
+
+  /**
+   * Returns the cookies of a response that may identify a session, the most likely one first.
+   * @param now seconds since 1970
+   */
+  setBy(headers: HeaderBlock, now: number): readonly CandidateCookie[] {
+    const found: CandidateCookie[] = [];
+    for (const text of headers.all('set-cookie')) {
+      const cookie = parseSetCookie(text);
+      if (cookie === undefined || !stays(cookie, now) || !this.#mayBe(cookie.name)) continue;
+      found.push({ ...cookie, likeness: this.#likenessOf(cookie) });
+    }
+    return found.sort((a, b) => surestFirst.indexOf(a.likeness) - surestFirst.indexOf(b.likeness));
+  }
+
+  #mayBe(name: string): boolean {
+    return this.#names === undefined ? !this.#stamps.has(name) : this.#names.has(name);
+  }
+
+  #likenessOf({ name, value, isHttpOnly }: SetCookie): Likeness {
+    if (this.#names !== undefined || known.has(name)) return 'named';
+    if (value.length >= applicationCookies.secretCharactersMin) return 'secret';
+    return isHttpOnly ? 'hidden' : 'any';
+  }
+}
+
+/** Whether a Set-Cookie stores a cookie. An empty value or an expiry in the past deletes it. */
+function stays({ value, maxAge, expires }: SetCookie, now: number): boolean {
+  if (value === '') return false;
+  return maxAge === undefined ? expires === undefined || expires > now : maxAge > 0;
+}

@@ -1,0 +1,224 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { HeaderBlock, type ResponseHead } from '../../protocol/http/index.ts';
+import { digestInPool } from '../../protocol/ring/index.ts';
+import { moduleCookie } from '../../cluster/routing/limits.ts';
+import { digestOf } from '../../cluster/routing/routing-key.ts';
+import {
+  type CookieReach,
+  ownReach,
+  parseReach,
+  reachOf,
+  reachText,
+  widerReach,
+} from './cookie-reach.ts';
+import { moduleSecretIn, moduleSessionOf } from './module-cookie.ts';
+import { hostOf } from './redirect.ts';
+import type { HttpRouting } from './routing.ts';
+import { type CandidateCookie, SessionCookies } from './session-cookies.ts';
+import { type SessionId, sessionIdSetBy } from './session-id.ts';
+import { visitorFor } from './session-selection.ts';
+import type { StampCookies } from './stamp-cookies.ts';
+import type { HttpRoute } from './route.ts';
+
+/** The facts about the client's session that a response reveals. */
+interface ResponseSession {
+  /** The cookies that the response sets, the most likely session cookie first. */
+  readonly cookies: readonly CandidateCookie[];
+  readonly sessionId: SessionId | undefined;
+  /** The secret of the session that an embedded module has started with this response. */
+  readonly moduleSecret: string | undefined;
+  /**
+   * The instance that has the session after this response. It is the instance named by the session ID that the response
+   * sets. If no such ID names an instance, it is the instance that responded.
+   */
+  readonly instance: string;
+}
+
+/**
+ * Decides which stamp cookies a response carries. Peers keep no session table, so only the client stores the location.
+ */
+export class SessionStamps {
+  readonly #isAlways: boolean;
+  readonly #stamps: StampCookies;
+  readonly #cookies: SessionCookies;
+  readonly #newVisitor: () => string | undefined;
+
+  constructor(routing: HttpRouting, stamps: StampCookies, newVisitor: () => string | undefined) {
+    this.#newVisitor = newVisitor;
+    this.#isAlways = routing.stampMode === 'always';
+    this.#stamps = stamps;
+    this.#cookies = new SessionCookies(routing);
+  }
+
+  /**
+   * Returns the Set-Cookie headers for both stamps. Returns none if the client already has the correct stamps and their
+   * scope covers the cookies that the response sets.
+   *
+   * @param answering the instance that responded
+   * @param epochSeconds returns the seconds since 1970
+   */
+  of(
+    route: HttpRoute,
+    answering: string,
+    { headers }: ResponseHead,
+    epochSeconds: () => number,
+  ): HeaderBlock {
+    if (!headers.has('set-cookie') && !this.#isDueAnyway(route, answering))
+      return HeaderBlock.empty;
+    const now = epochSeconds();
+    const session = sessionIn(this.#cookies.setBy(headers, now), answering, route);
+    if (isLeftAlone(session, route)) return HeaderBlock.empty;
+    const isRight = holdsRight(session, answering, route);
+    const isDue = session.cookies.length > 0 || (!isRight && this.#isDueAnyway(route, answering));
+    return isDue ? this.#written(session, isRight, route, now) : HeaderBlock.empty;
+  }
+
+  /** Returns the digest of the routing key of the session that a response starts, or undefined if it starts none. */
+  keyBegunBy({ headers }: ResponseHead, pool: string, now: number): KeyDigest | undefined {
+    const cookies = this.#cookies.setBy(headers, now);
+    const digest = cookies.length === 0 ? undefined : ownDigest(cookies, idAmong(cookies));
+    return digest === undefined ? undefined : digestInPool(digest, pool);
+  }
+
+  /**
+   * Builds the Set-Cookie headers for a session's two stamp cookies, unless the client's copies need no change.
+   * @param isRight the client already has both stamps, but their scope may need to be widened
+   */
+  #written(session: ResponseSession, isRight: boolean, route: HttpRoute, now: number): HeaderBlock {
+    const { held, keyDigest, pool } = route;
+    const isHttps = speaksHttps(route);
+    const reach = reachFor(session.cookies, route, isHttps, now);
+    if (isRight && reachText(reach) === held.reach) return HeaderBlock.empty;
+    const bekey = isRight
+      ? held.bekey!
+      : moduleSessionOf(session.moduleSecret, pool) ||
+        digestInPool(keyDigest || digestFor(session, route), pool);
+    const visitor = visitorFor(bekey, held, () => route.visitor ?? this.#newVisitor());
+    const secret = session.moduleSecret ?? moduleSecretIn(route.head.headers.all('cookie'));
+    const moduleSecret = moduleSessionOf(secret, pool) === bekey ? secret : undefined;
+    return this.#stamps.write(
+      { bekey, beroute: session.instance, visitor, moduleSecret, reach },
+      held,
+      now,
+    );
+  }
+
+  /**
+   * Whether the stamp cookies may have to be set even on a response in which the application sets no cookie. Most
+   * responses set none.
+   */
+  #isDueAnyway({ held, isRestamped }: HttpRoute, answering: string): boolean {
+    const isHalf = held.beroute === answering && held.bekey === undefined;
+    return this.#isAlways || isRestamped || isHalf;
+  }
+}
+
+/** Whether the client uses HTTPS, according to the X-Forwarded-Proto header that the application receives. */
+function speaksHttps({ head }: HttpRoute): boolean {
+  const scheme = head.headers.get('x-forwarded-proto');
+  return scheme === 'https' || scheme === 'wss';
+}
+
+function sessionIn(
+  cookies: readonly CandidateCookie[],
+  answering: string,
+  { view }: HttpRoute,
+): ResponseSession {
+  const sessionId = idAmong(cookies);
+  const named = sessionId && view.jvmRoutes.get(sessionId.route);
+  const moduleSecret = cookies.find(({ name }) => name === moduleCookie)?.value;
+  return { cookies, sessionId, moduleSecret, instance: named ?? answering };
+}
+
+function idAmong(cookies: readonly CandidateCookie[]): SessionId | undefined {
+  for (const { name, value } of cookies) {
+    const sessionId = sessionIdSetBy(name, value);
+    if (sessionId !== undefined) return sessionId;
+  }
+  return undefined;
+}
+
+/**
+ * Whether the client keeps its current stamp cookies although the response came from an instance that does not have its
+ * session. Such a response occurs when a routing key sent the request elsewhere, or when the session's instance was
+ * unreachable. The stamps then change only if the response gives the client a new session.
+ */
+function isLeftAlone(
+  { cookies, sessionId, instance }: ResponseSession,
+  { home }: HttpRoute,
+): boolean {
+  if (home === undefined || home.instance === instance) return false;
+  const [likeliest] = cookies;
+  const isReplaced =
+    home.by === 'jvm-route'
+      ? sessionId !== undefined
+      : likeliest !== undefined && likeliest.likeness !== 'any';
+  return !isReplaced;
+}
+
+/** Whether the client already has both stamps with the correct values. */
+function holdsRight(
+  { instance, moduleSecret }: ResponseSession,
+  answering: string,
+  { held, keyDigest }: HttpRoute,
+): boolean {
+  if (held.beroute !== instance || held.bekey === undefined || moduleSecret !== undefined)
+    return false;
+  // If the session ID names an instance other than the one that responded, `BEKEY` must contain the request's routing
+  // key. Otherwise that key would keep routing the client to the responding instance.
+  return instance === answering || keyDigest === '' || held.bekey === keyDigest;
+}
+
+/**
+ * Returns the scope (SameSite, Secure, Domain, expiry) for the stamp cookies. It covers the application's cookies and
+ * is never narrower than the previous scope of the stamps.
+ */
+function reachFor(
+  cookies: readonly CandidateCookie[],
+  { held, head }: HttpRoute,
+  isHttps: boolean,
+  now: number,
+): CookieReach {
+  const host = hostOf(head.headers.get('x-forwarded-host') ?? head.headers.get('host') ?? '');
+  const isStamped = held.bekey !== undefined || held.beroute !== undefined;
+  let reach = isStamped ? (parseReach(held.reach) ?? ownReach(isHttps)) : undefined;
+  for (const cookie of deciding(cookies, isHttps)) {
+    const asked = reachOf(cookie, host ?? '', now);
+    reach = reach === undefined ? asked : widerReach(reach, asked, now);
+  }
+  return reach ?? ownReach(isHttps);
+}
+
+/**
+ * Selects the application's cookies that determine the scope of the stamp cookies. It first omits cookies that do not
+ * look like session cookies. Over cleartext HTTP it then omits Secure cookies, which a browser would reject. Each of
+ * the two steps is skipped if it would leave no cookie.
+ */
+function deciding(
+  cookies: readonly CandidateCookie[],
+  isHttps: boolean,
+): readonly CandidateCookie[] {
+  const sure = cookies.filter(({ likeness }) => likeness !== 'any');
+  const kept = sure.length === 0 ? cookies : sure;
+  const clear = isHttps ? kept : kept.filter(({ isSecure }) => !isSecure);
+  return clear.length === 0 ? kept : clear;
+}
+
+/**
+ * Returns the digest to store in `BEKEY` for a session that has no routing key. It hashes the session ID or the session
+ * cookie, so that a later request without stamps gets the same digest. If the response sets neither, it hashes the
+ * client's address and port.
+ */
+function digestFor({ cookies, sessionId }: ResponseSession, { remote }: HttpRoute): KeyDigest {
+  return ownDigest(cookies, sessionId) ?? digestOf(`${remote.address}\n${remote.port}`);
+}
+
+/** Returns the digest of the session's ID or cookie, or undefined if no cookie of the response identifies a session. */
+function ownDigest(
+  [likeliest]: readonly CandidateCookie[],
+  sessionId: SessionId | undefined,
+): KeyDigest | undefined {
+  if (sessionId !== undefined) return digestOf(sessionId.id);
+  const isItsOwn = likeliest?.likeness === 'named' || likeliest?.likeness === 'secret';
+  return isItsOwn ? digestOf(`${likeliest.name}=${likeliest.value}`) : undefined;
+}

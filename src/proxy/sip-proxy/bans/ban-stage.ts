@@ -1,0 +1,89 @@
+import { claimsOf, type Claims, type Rejection } from '../../../protocol/sip/index.ts';
+import { followsAnother } from '../classify.ts';
+import { isEmergencyCall } from '../emergency-call.ts';
+import type { SipRequest } from '../request.ts';
+import { setHeader } from '../rewrite/trusted-headers.ts';
+import type { SipStage } from '../stage.ts';
+import type { BanScreen } from './ban-list.ts';
+import { identityOf, sourceText, type Identity } from './identity.ts';
+import { banLimits } from './limits.ts';
+
+/*
+ * Bans against password guessing. The servers check the passwords but see only the peers' addresses, so the peers read
+ * the verdicts from the responses.
+ *
+ * 1. The ingress peer matches each request that has credentials with its response (attempts.ts).
+ * 2. It writes failures (evidence.ts) and successes (logins.ts) into the shared tables, where those of one source meet.
+ * 3. The owner of that shard counts the failures, and publishes a ban to all peers (ban-list.ts).
+ * 4. This stage drops the requests that a ban covers.
+ *
+ * Anybody can forge an address over UDP, so a failure needs proof that its sender receives at that address. An office
+ * shares one address, so a source with successes gets only bans of single accounts, which spare the registered phones.
+ */
+
+const ambiguous: Rejection = {
+  status: 400,
+  reason: 'Bad Request - ambiguous credentials',
+  cause: 'credentials',
+};
+
+export function banStage(bans?: BanScreen): SipStage | undefined {
+  if (bans === undefined) return undefined;
+  return {
+    name: 'bans',
+    request: (request) => {
+      const claims = bans.isAutomatic() ? claimsOf(request.message) : undefined;
+      const identity = claims && !bans.list.isEmpty ? identityOf(request, claims.users) : undefined;
+      const reason = bans.list.isEmpty ? undefined : banOf(request, identity, bans);
+      if ((reason === undefined && isCountable(claims)) || isSpared(request, bans)) return request;
+      if (request.message.method === 'BYE' && isInDialog(request))
+        return { ...request, isBanned: true };
+      return reason === undefined
+        ? { kind: 'answer', answer: ambiguous }
+        : { kind: 'drop', reason };
+    },
+    edit: (edits, { message, isBanned }) => {
+      if (!isBanned) return;
+      for (const name of ['Authorization', 'Proxy-Authorization'])
+        setHeader(edits, message, name, undefined);
+    },
+  };
+}
+
+function isCountable(claims: Claims | undefined): boolean {
+  return (
+    claims === undefined || (!claims.isAmbiguous && claims.nonces.length <= banLimits.noncesMax)
+  );
+}
+
+/**
+ * A ban must not leave a call connected. A guesser can get a stamp too, so an in-dialog request that tries a password
+ * meets the automatic bans.
+ */
+function banOf(
+  request: SipRequest,
+  identity: Identity | undefined,
+  bans: BanScreen,
+): string | undefined {
+  const { arrival } = request;
+  if (!isInDialog(request) && bans.list.manualAround(arrival.address).length > 0)
+    return 'banned-manually';
+  if (!bans.isAutomatic()) return undefined;
+  if (identity === undefined && (isInDialog(request) || isEmergencyCall(request))) return undefined;
+  const ban = bans.list.covering(sourceText(arrival.address), identity);
+  return ban && (ban.account === undefined ? 'banned-source' : 'banned-account');
+}
+
+/** A REGISTER belongs to no dialog, whatever its To tag says. */
+function isInDialog({ message, recognised }: SipRequest): boolean {
+  return (
+    message.toTag !== undefined && recognised.stamp !== undefined && message.method !== 'REGISTER'
+  );
+}
+
+/** A ban must not leave a call ringing, and no server challenges a CANCEL or an ACK (RFC 3261 section 22.1). */
+function isSpared({ message, arrival, sender, trunk }: SipRequest, bans: BanScreen): boolean {
+  return (
+    followsAnother(message) || (sender ?? trunk) !== undefined || bans.isExempt(arrival.address)
+  );
+}

@@ -1,0 +1,397 @@
+import type { BoundedCache } from '../../../base/bounded-cache.ts';
+import type { FailoverPolicy } from '../../../base/failover-policy.ts';
+import { callName } from '../../../cluster/calls/call-names.ts';
+import { acceptsNewSessions } from '../../../cluster/view/index.ts';
+import { consistentHash, selectInstances } from '../../../cluster/routing/selection.ts';
+import { attemptParameter, isChallenge, type SipMessage } from '../../../protocol/sip/index.ts';
+import { deliverTo } from '../deliver.ts';
+import type { Directory } from '../directory/directory.ts';
+import { isEmergencyCall } from '../emergency-call.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { SipRequest, SipRoute } from '../request.ts';
+import {
+  isReliableTo,
+  type Destination,
+  type FailoverCause,
+  type Transactions,
+} from '../transactions/index.ts';
+import { KeyBond } from './key-bond.ts';
+import type { KeyMoves } from './key-moves.ts';
+import { watchLink } from './link-watch.ts';
+import { RetryBudget } from './retry-budget.ts';
+import { withoutKey } from './stakes.ts';
+import { tagOfDigest } from '../../../protocol/ring/index.ts';
+import { candidateLimits } from '../../../cluster/routing/limits.ts';
+
+/** The parts of a peer that a failover between instances needs. */
+export interface InstanceTools {
+  readonly options: PipelineOptions;
+  readonly transactions: Transactions;
+  readonly directory: Directory;
+  readonly keyMoves: KeyMoves;
+  readonly retryBudgets: BoundedCache<RetryBudget>;
+}
+
+const none: readonly never[] = [];
+/** An emergency call returns after this status, with which a server can refuse a phone that has registered at another one. */
+const forbidden = 403;
+
+/** Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. */
+export function budgetOf({ located }: SipRoute, tools: InstanceTools): RetryBudget | undefined {
+  if (!tools.options.config.sip.failover.budget) return undefined;
+  const tag = tagOfDigest(located.keyDigest);
+  if (tools.retryBudgets.get(tag) === undefined) tools.retryBudgets.set(tag, new RetryBudget());
+  return tools.retryBudgets.peek(tag);
+}
+
+export function isSipServer(instance: string, { view }: PipelineOptions): boolean {
+  return (view().instances.get(instance)?.applications.length ?? 0) > 0;
+}
+
+export interface InstanceAttempt {
+  readonly instance: string;
+  readonly isReliable: boolean;
+  readonly isServer: boolean;
+  readonly failover: FailoverPolicy;
+  /** Whether the call fails over only if nothing else uses its routing key. */
+  readonly hasKey: boolean;
+  /** Whether that applied to this or an earlier attempt. An emergency call leaves its routing key behind. */
+  readonly hadKey: boolean;
+  /** The instances that have rejected or ignored the call in earlier attempts. */
+  readonly rejectedBy: readonly string[];
+  /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
+  readonly isRetry: boolean;
+  readonly needsResend: Destination['needsResend'];
+}
+
+/**
+ * An instance as the destination of a request. All attempts have the same branch, so that a peer without the state can
+ * still cancel the call at whichever instance the directory names. A Via parameter tells their responses apart.
+ */
+export class InstanceDestination implements Destination {
+  readonly id: string;
+  readonly isReliable: boolean;
+  readonly isPinned = false;
+  readonly silenceMs: number;
+  readonly progressMs: number;
+  readonly rejectedBy: readonly string[];
+  readonly isRetry: boolean;
+  readonly hadKey: boolean;
+  readonly needsResend: Destination['needsResend'];
+  readonly #instance: string;
+  readonly #failover: FailoverPolicy;
+  readonly #route: SipRoute;
+  readonly #tools: InstanceTools;
+  readonly #isServer: boolean;
+  readonly #bond: KeyBond | undefined;
+  /** Whether a rejected call has moved its routing key or taken a detour for this attempt. */
+  readonly #isExtraChance: boolean;
+  #isSettled = false;
+  #hasSoughtDetour = false;
+
+  constructor(attempt: InstanceAttempt, route: SipRoute, tools: InstanceTools) {
+    const { instance, isReliable, failover, rejectedBy } = attempt;
+    this.id = rejectedBy.length === 0 ? '' : `;${attemptParameter}=${rejectedBy.length}`;
+    this.isReliable = isReliable;
+    this.silenceMs = failover.responseMs || Infinity;
+    this.progressMs = failover.progressMs || Infinity;
+    this.#bond = attempt.hasKey ? new KeyBond(route.located.keyDigest, instance, tools) : undefined;
+    this.#isServer = attempt.isServer;
+    this.#isExtraChance =
+      attempt.isRetry && (attempt.hadKey || tools.options.presence.ofLink(instance) === 'down');
+    this.#failover = failover;
+    this.rejectedBy = rejectedBy;
+    this.isRetry = attempt.isRetry;
+    this.hadKey = attempt.hadKey;
+    this.needsResend = attempt.needsResend;
+    this.#instance = instance;
+    this.#route = route;
+    this.#tools = tools;
+  }
+
+  get isBound(): boolean {
+    return this.#bond !== undefined && this.#bond.release === undefined;
+  }
+
+  /** The first entry of `rejectedBy` is the instance of the first attempt. */
+  get isReturn(): boolean {
+    return this.rejectedBy[0] === this.#instance;
+  }
+
+  /** The instances that must not get a retransmission of this attempt. */
+  get otherRejecters(): readonly string[] {
+    return this.rejectedBy.filter((name) => name !== this.#instance);
+  }
+
+  get failoverStatuses(): readonly number[] {
+    if (this.isBound) return none;
+    const hasLeftAlone = this.hadKey && this.#bond === undefined;
+    return hasLeftAlone ? [...this.#failover.statuses, forbidden] : this.#failover.statuses;
+  }
+
+  send(request: SipRequest): void {
+    // Without a transaction name the instance's peer stores no directory entry, which could undo a failover.
+    this.#deliver(request, { ...this.#route, transaction: '' });
+  }
+
+  responded(response: SipMessage): void {
+    const { status } = response;
+    if (status === 100) return;
+    const { keyMoves, transactions } = this.#tools;
+    if (status < 300 && this.#bond !== undefined)
+      keyMoves.rang(
+        this.#route.located.keyDigest,
+        this.#instance,
+        transactions.watchRinging(response),
+      );
+    if (status >= 300 && !isChallenge(status) && this.#bond !== undefined)
+      keyMoves.failed(this.#route.located.keyDigest, callName(response.callId), this.#instance);
+    if (!this.#isSettled && this.#failover.statuses.length > 0) this.#settle(response);
+  }
+
+  #settle(response: SipMessage): void {
+    this.#isSettled = true;
+    const budget = budgetOf(this.#route, this.#tools);
+    if (!this.#failover.statuses.includes(response.status) && !isChallenge(response.status))
+      budget?.accepted(this.#instance, response, this.isRetry, this.#tools.options.now());
+    else if (this.isRetry) budget?.failed(response);
+  }
+
+  /** Some healthy servers send no 100 Trying, so only the health check can tell that a server hangs. */
+  isUnresponsive(): boolean {
+    const view = this.#tools.options.view();
+    const { cause, extent, health } = view.unavailable.get(this.#instance) ?? {};
+    const isReported = cause === 'reported' && (extent === 'suspicion' || health === 'gone');
+    // Over UDP, the next retransmission leaves an instance that is no longer in the view.
+    const hasVanished = this.isReliable && this.#isServer && !view.instances.has(this.#instance);
+    return (isReported || hasVanished) && this.#candidates('silence').length > 0;
+  }
+
+  isSuspect(): boolean {
+    return this.#tools.options.presence.silenceOf(this.#instance) !== 'none';
+  }
+
+  /**
+   * An extra chance must not delay the rejection for long, and a return ends when its instance is declared down. Any other
+   * attempt waits, because a frozen host may still answer.
+   */
+  isHopeless(): boolean {
+    const silence = this.#tools.options.presence.silenceOf(this.#instance);
+    if (this.isReturn) return silence === 'down';
+    if (!this.#isExtraChance || silence === 'none') return false;
+    return this.#isLastAttempt || this.#candidates('silence').length === 0;
+  }
+
+  hasLostKey(): boolean {
+    const home = this.#bond?.movedTo;
+    return home !== undefined && !this.rejectedBy.includes(home);
+  }
+
+  prepareFailover(
+    request: () => SipRequest,
+    cause: number | FailoverCause,
+    done: () => void,
+  ): boolean {
+    const isRejected = typeof cause === 'number';
+    if (isRejected && !this.#failover.statuses.includes(cause)) return false;
+    const { now } = this.#tools.options;
+    const candidates = (): readonly string[] => {
+      if (this.#isLastAttempt) return none;
+      if (!isRejected) return this.#candidates(cause);
+      const isExhausted = budgetOf(this.#route, this.#tools)?.isExhausted(now());
+      return isExhausted === true ? none : this.#candidates('status');
+    };
+    if (isRejected && this.#awaitsDetour(candidates(), done)) return true;
+    const next = (): string | undefined =>
+      candidates()[0] ?? (isRejected ? this.#silentHome(request()) : undefined);
+    return this.#bond?.loosen(request, next, done) === true;
+  }
+
+  /** Has a detour confirmed for this call, which would otherwise wait at a dead host instead of getting its rejection. */
+  #awaitsDetour(candidates: readonly string[], done: () => void): boolean {
+    const unlinked = this.#hasSoughtDetour ? undefined : this.#onlyByDetour(candidates);
+    if (unlinked === undefined) return false;
+    this.#hasSoughtDetour = true;
+    return this.#tools.options.presence.awaitDetour(unlinked, done);
+  }
+
+  /** Returns the first candidate that accepts new sessions, if this peer has a link to none that does. */
+  #onlyByDetour(candidates: readonly string[]): string | undefined {
+    const { presence, view } = this.#tools.options;
+    const available = candidates.filter((name) => acceptsNewSessions(view(), name));
+    return available.every((name) => presence.ofLink(name) === 'down') ? available[0] : undefined;
+  }
+
+  get #isLastAttempt(): boolean {
+    // A return is no further attempt.
+    const tried = new Set([...this.rejectedBy, this.#instance]);
+    return tried.size >= (this.#failover.attemptsMax ?? Infinity);
+  }
+
+  hasMoved(): boolean {
+    const known = this.#tools.directory.recall(this.#route.transaction);
+    return known !== undefined && known.instance !== this.#instance;
+  }
+
+  failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean {
+    const { windows, counters } = this.#tools.options;
+    // The 487 of a call that the peer cancels does not show that the instance accepts calls.
+    if (cause === 'no-progress') this.#isSettled = true;
+    if (this.#mustStay(request, cause)) return false;
+    const home = rejection === undefined ? undefined : this.#silentHome(request);
+    if (rejection !== undefined && !this.#failover.statuses.includes(rejection.status))
+      return isEmergencyCall(request) && this.#returnTo(home, request);
+    const mayGoOn = cause === 'key-moved' || !this.#isLastAttempt;
+    const candidates = (mayGoOn ? this.#candidates(cause) : none).filter(
+      (name) => name !== home && windows?.hasRoom(name, request) !== false,
+    );
+    if (this.#moveToAny(candidates, request, rejection)) {
+      counters.count('sip_failovers', cause === 'status' ? 'rejected' : 'silent');
+      if (cause === 'key-moved') this.#tools.keyMoves.followed(this.#route.located.keyDigest);
+      return true;
+    }
+    return this.#returnTo(home, request);
+  }
+
+  prepareReturn(request: SipRequest, done: () => void): boolean {
+    const home = this.#silentHome(request);
+    return home !== undefined && this.#bond?.bringBack(request, home, done) === true;
+  }
+
+  goBack(request: SipRequest): boolean {
+    // A call that has left its routing key behind has no bond.
+    const mayLeave = this.#bond ? this.#bond.isBack === true : !this.#hasNewRegistrar(request);
+    return mayLeave && this.#returnTo(this.#silentHome(request), request);
+  }
+
+  /** Whether the caller has registered at another instance. A return would lead the calls to that phone past its registrar. */
+  #hasNewRegistrar(request: SipRequest): boolean {
+    const { options, transactions } = this.#tools;
+    const first = transactions.of(request)?.returnTarget;
+    if (!(first instanceof InstanceDestination) || isEmergencyCall(request)) return false;
+    const { keyDigest } = first.#route.located;
+    const registrar = options.keyOverrides.registrations.find(keyDigest, options.view());
+    return registrar !== undefined && registrar.instance !== first.#instance;
+  }
+
+  #returnTo(home: string | undefined, request: SipRequest): boolean {
+    return (
+      home !== undefined && this.#moveTo(home, request, { isRetry: false, takesDetour: false })
+    );
+  }
+
+  #mustStay(request: SipRequest, cause: FailoverCause): boolean {
+    if (cause === 'key-moved') return isEmergencyCall(request);
+    if (this.isBound) return true;
+    // The server of the routing key may already be calling the emergency services, and the next one may reject the call.
+    const isAtHome = this.hadKey && (this.rejectedBy.length === 0 || this.isReturn);
+    return cause === 'no-progress' && isAtHome && isEmergencyCall(request);
+  }
+
+  /**
+   * Returns the silent instance that the call or its routing key has left, if it may still answer. A wait there is better
+   * than a rejection, so `attemptsMax` and the retry budget do not apply.
+   */
+  #silentHome(request: SipRequest): string | undefined {
+    const { options, transactions, keyMoves } = this.#tools;
+    if (!this.hadKey) return undefined;
+    const first = transactions.of(request)?.returnTarget;
+    if (first instanceof InstanceDestination)
+      return options.presence.silenceOf(first.#instance) === 'down' ? undefined : first.#instance;
+    const origin = keyMoves.silentOriginOf(this.#route.located.keyDigest);
+    return [...this.rejectedBy, this.#instance].some((it) => it === origin) ? undefined : origin;
+  }
+
+  #moveToAny(candidates: readonly string[], request: SipRequest, rejection?: SipMessage): boolean {
+    const isRetry = rejection !== undefined;
+    if (isRetry && candidates.length > 0 && !this.#mayRetry(request, rejection)) return false;
+    const unlinked = isRetry ? this.#onlyByDetour(candidates) : undefined;
+    const takesCall = (instance: string): boolean =>
+      this.#moveTo(instance, request, { isRetry, takesDetour: instance === unlinked });
+    return candidates.some(takesCall);
+  }
+
+  get #keepsKey(): boolean {
+    return this.#bond !== undefined && this.#bond.release !== 'alone';
+  }
+
+  #moveTo(
+    instance: string,
+    request: SipRequest,
+    { isRetry, takesDetour }: { readonly isRetry: boolean; readonly takesDetour: boolean },
+  ): boolean {
+    const { options, transactions, directory } = this.#tools;
+    const first = transactions.of(request)?.returnTarget;
+    // A call that has left alone gets its routing key back when it returns.
+    const isReturn = first instanceof InstanceDestination && first.#instance === instance;
+    const moved = { ...(isReturn ? first : this).#route.located, instance };
+    const isAlone = this.#bond?.release === 'alone' && !isReturn;
+    const located = isAlone
+      ? withoutKey(request.message, moved, this.#tools.options.view())
+      : moved;
+    // Only a request that is bound to its instance takes a detour.
+    const reason = takesDetour ? 'memory' : located.reason;
+    const route = { ...this.#route, located: { ...located, reason } };
+    const { keyDigest } = located;
+    const rejectedBy = [...this.rejectedBy, this.#instance];
+    const attempt = {
+      instance,
+      isReliable: isReliableTo(instance, request, options),
+      isServer: isSipServer(instance, options),
+      failover: this.#failover,
+      hasKey: this.#keepsKey || isReturn,
+      hadKey: this.hadKey,
+      rejectedBy,
+      isRetry,
+      needsResend: watchLink(request, instance, options, true),
+    };
+    const next = new InstanceDestination(attempt, route, this.#tools);
+    // An embedded module may respond during the delivery, so the attempt must be known before.
+    transactions.track(request, next);
+    transactions.diverted.moved(request, instance);
+    directory.remember(request, route, instance);
+    if (!next.#deliver(request, route) && !isReturn) return false;
+    options.callCounts.assigned(instance);
+    transactions.moved(request.message, route.transaction, { instance, keyDigest });
+    return true;
+  }
+
+  #mayRetry(request: SipRequest, rejection: SipMessage): boolean {
+    const budget = budgetOf(this.#route, this.#tools);
+    if (budget === undefined || isEmergencyCall(request)) return true;
+    const nowMs = this.#tools.options.now();
+    const isCallee = budget.blamesCallee(rejection, [...this.rejectedBy, this.#instance], nowMs);
+    if (!isCallee && !budget.isExhausted(nowMs)) return true;
+    this.#tools.options.counters.count('sip_retries_withheld', isCallee ? 'callee' : 'budget');
+    return false;
+  }
+
+  /** Another peer with a copy of the INVITE may have moved the call already, so the directory's instance comes first. */
+  #candidates(cause: FailoverCause): readonly string[] {
+    const { options, directory } = this.#tools;
+    const { located, transaction } = this.#route;
+    const rejectedBy = [...this.rejectedBy, this.#instance];
+    const count = rejectedBy.length + candidateLimits.candidatesMax;
+    const ranked = selectInstances(consistentHash, options.view(), located.keyDigest, count);
+    const known = directory.recall(transaction)?.instance ?? this.#instance;
+    const homes = this.#keepsKey ? this.#bond!.otherHomes() : none;
+    const untried = [...new Set([known, ...homes, ...ranked])]
+      .filter((name) => !rejectedBy.includes(name))
+      .slice(0, this.#keepsKey ? 1 : undefined);
+    // A rejection lets the caller try another site at once, which is better than a wait at a silent server.
+    // However, a call must follow the routing key that it has already moved.
+    const isSilent = (name: string): boolean =>
+      !acceptsNewSessions(options.view(), name) && options.presence.silenceOf(name) !== 'none';
+    if (cause === 'status' && this.hadKey && this.#bond?.release !== 'with-key')
+      return untried.filter((name) => !isSilent(name));
+    if (cause !== 'silence') return untried;
+    // A server with a long queue seems to hang too, so a second copy of the call goes only to one that responds in time.
+    const isTimely = (name: string): boolean =>
+      (options.windows?.sizeOf(name) ?? Infinity) === Infinity;
+    return untried.filter((name) => acceptsNewSessions(options.view(), name) && isTimely(name));
+  }
+
+  #deliver(request: SipRequest, route: SipRoute): boolean {
+    return deliverTo(this.#instance, { ...request, attempt: this.id }, route, this.#tools.options);
+  }
+}

@@ -1,0 +1,152 @@
+import { clientOf } from '../../../cluster/affinity/registrations.ts';
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import type { Silence } from '../../../cluster/presence/index.ts';
+import { acceptsNewSessions, ringsFor } from '../../../cluster/view/index.ts';
+import { digestWithTag, tagOfDigest } from '../../../protocol/ring/index.ts';
+import type { Located } from '../../../cluster/routing/locate.ts';
+import type { ClusterView } from '../../../cluster/view/index.ts';
+import { callDigest, digestOf } from '../../../cluster/routing/routing-key.ts';
+import { consistentHash, selectInstances } from '../../../cluster/routing/selection.ts';
+import {
+  parseNameAddress,
+  parseUri,
+  type Assignment,
+  type SipMessage,
+} from '../../../protocol/sip/index.ts';
+import { followsAnother } from '../classify.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { SipRequest } from '../request.ts';
+
+/*
+ * A silent instance may only be paused, so by default only a call without a routing key leaves it before it is declared
+ * down. With `sip.failover.failFast`, a request waits that long only if another instance could not serve it correctly.
+ *
+ * | Request                                               | Leaves its instance                             |
+ * |-------------------------------------------------------|-------------------------------------------------|
+ * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
+ * | A call whose routing key is only its own registration | after a short silence                           |
+ * | A REGISTER, or a similar request outside a dialog     | after a short silence                           |
+ * | A call to an idle phone                               | once that phone has registered elsewhere        |
+ * | Any other request, or one with a pinned key in use    | when the instance is down, see `health.pauseMs` |
+ */
+
+/** A paused server still serves its copy of a request, so a user would get these twice. */
+const nonIdempotentMethods: ReadonlySet<string> = new Set(['INVITE', 'MESSAGE', 'REFER']);
+
+/** Whether `failFast` lets a second instance get a request, because it belongs to no dialog, transaction or pin. */
+export function isRepeatable(
+  request: SipMessage,
+  { instance = '', keyDigest }: Located,
+  options: PipelineOptions,
+): boolean {
+  if (!options.config.sip.failover.failFast) return false;
+  if (nonIdempotentMethods.has(request.method) || request.toTag !== undefined) return false;
+  const at = { instance, keyDigest };
+  return !followsAnother(request) && !isPinned(at, options) && !strandsOthers(request, at, options);
+}
+
+/** Whether a REGISTER would take its routing key away from other registered devices, which only the silent instance can reach. */
+function strandsOthers(request: SipMessage, at: Assignment, options: PipelineOptions): boolean {
+  if (request.method !== 'REGISTER') return false;
+  const soleClient = options.tracked.soleClientAt(at.instance, at.keyDigest);
+  return soleClient !== undefined && soleClient !== clientOf(request);
+}
+
+function isPinned({ instance, keyDigest }: Assignment, options: PipelineOptions): boolean {
+  return options.keyOverrides.pinnedTo(keyDigest, options.view()) === instance;
+}
+
+/** Whether `failFast` is set, and no pin, answered call or connection keeps the calls of a routing key at an instance. */
+function mayCallsLeave({ instance, keyDigest }: Assignment, options: PipelineOptions): boolean {
+  if (!options.config.sip.failover.failFast) return false;
+  const isBound =
+    isPinned({ instance, keyDigest }, options) ||
+    options.tracked.settledKeyStateAt(instance, keyDigest) === 'active' ||
+    options.keyOverrides.holds
+      .of(keyDigest)
+      .some((it) => it.instance === instance && !it.isRinging);
+  return !isBound;
+}
+
+/** Whether any server may take a call, because it has the routing key of its idle caller. */
+export function isOfIdlePhone(
+  invite: SipMessage,
+  at: Assignment,
+  options: PipelineOptions,
+): boolean {
+  return mayCallsLeave(at, options) && isCallersKey(invite, at.keyDigest, options);
+}
+
+/** Whether a call may follow its idle phone to a new registrar. The former one may return without the registration. */
+export function hasRegisteredElsewhere(at: Assignment, options: PipelineOptions): boolean {
+  const registrar = options.keyOverrides.registrations.find(at.keyDigest, options.view());
+  return (
+    registrar !== undefined && registrar.instance !== at.instance && mayCallsLeave(at, options)
+  );
+}
+
+function isCallersKey(invite: SipMessage, digest: KeyDigest, { keys }: PipelineOptions): boolean {
+  const { user, host } = parseUri(parseNameAddress(invite.header('from') ?? '')?.uri ?? '') ?? {};
+  if (user === undefined || user === parseUri(invite.requestUri)?.user) return false;
+  return [user, `${user}@${host}`, `sip:${user}@${host}`].some(
+    (name) => digest === digestWithTag(digestOf(keys().spellingOf(name)), tagOfDigest(digest)),
+  );
+}
+
+/** Returns the silence of a new request's instance as far as it lets that request leave, which it does if it is `long`. */
+export function silenceFor(
+  { message, cannotWait }: SipRequest,
+  located: Located,
+  options: PipelineOptions,
+): Silence {
+  if (cannotWait) return 'long';
+  const { instance = '', keyDigest } = located;
+  const mayLeave =
+    isRepeatable(message, located, options) ||
+    isOfIdlePhone(message, { instance, keyDigest }, options);
+  return mayLeave ? options.presence.silenceOf(instance) : 'none';
+}
+
+/** Returns a digest in the same pool that only this call has. */
+export function soleDigest(
+  { callId }: SipMessage,
+  digest: KeyDigest,
+  view: ClusterView,
+): KeyDigest {
+  return digestWithTag(callDigest(digestOf(callId), view), tagOfDigest(digest));
+}
+
+/** Parts a call from its routing key, so that no other call follows it. A REGISTER takes its routing key along. */
+export function withoutKey(request: SipMessage, located: Located, view: ClusterView): Located {
+  if (request.method !== 'INVITE') return located;
+  return {
+    ...located,
+    reason: 'fallback',
+    keyDigest: soleDigest(request, located.keyDigest, view),
+  };
+}
+
+/** Routes a request to the next instance that accepts it. Returns undefined if there is none. */
+export function spareFor(located: Located, options: PipelineOptions): Located | undefined {
+  const view = options.view();
+  const { keyDigest } = located;
+  const isSpare = (name: string): boolean =>
+    name !== located.instance && acceptsNewSessions(view, name);
+  const instance =
+    options.keyOverrides.find(keyDigest, view, (home) => isSpare(home.instance))?.instance ??
+    selectInstances(consistentHash, view, keyDigest, 2).find(isSpare);
+  if (instance === undefined) return undefined;
+  return { ...located, instance, reason: 'memory', disputedUntilMs: Infinity };
+}
+
+/** Whether neither the instance of a request nor any other one of its pool responds. */
+export function isPoolSilent(
+  { instance = '', keyDigest }: Located,
+  { presence, view }: PipelineOptions,
+): boolean {
+  const isSilent = (name: string): boolean => presence.silenceOf(name) !== 'none';
+  return (
+    isSilent(instance) &&
+    ringsFor(view(), keyDigest).every(({ members }) => members.every(({ name }) => isSilent(name)))
+  );
+}

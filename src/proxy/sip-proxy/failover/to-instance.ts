@@ -1,0 +1,175 @@
+import { ownerOf } from '../../../cluster/affinity/key-overrides.ts';
+import type { FailoverPolicy } from '../../../base/failover-policy.ts';
+import { peersOf } from '../../../cluster/view/index.ts';
+import { isFreeChoice } from '../../../cluster/routing/envelope.ts';
+import { fallbackKey } from '../../../cluster/routing/routing-key.ts';
+import { transactionLimits } from '../../../protocol/sip/limits.ts';
+import { namedCall } from '../addressed.ts';
+import { followsAnother } from '../classify.ts';
+import type { PipelineOptions } from '../ports.ts';
+import type { SipRequest, SipRoute } from '../request.ts';
+import { isReliableTo, soleDestination, type Transactions } from '../transactions/index.ts';
+import { watchLink } from './link-watch.ts';
+import { poolFailover } from './pool-failover.ts';
+import { isRepeatable, spareFor } from './stakes.ts';
+import { digestWithTag, placeOfDigest, tagOfDigest } from '../../../protocol/ring/index.ts';
+import {
+  budgetOf,
+  InstanceDestination,
+  isSipServer,
+  type InstanceAttempt,
+  type InstanceTools,
+} from './instance-destination.ts';
+
+const none: readonly never[] = [];
+const noFailover: FailoverPolicy = { statuses: none, responseMs: 0, progressMs: 0, attemptsMax: 1 };
+const fixed = { failover: noFailover, hasKey: false };
+
+/** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
+export function rejectersOf(request: SipRequest, transactions: Transactions): readonly string[] {
+  return laterAttemptOf(request, transactions)?.otherRejecters ?? none;
+}
+
+function laterAttemptOf(
+  request: SipRequest,
+  transactions: Transactions,
+): InstanceDestination | undefined {
+  const isLater = request.attempt !== '' && request.message.method === 'INVITE';
+  const running = isLater ? transactions.destinationOf(request) : undefined;
+  return running instanceof InstanceDestination ? running : undefined;
+}
+
+/** Records that a request has been delivered to an instance, if it may need retransmission or failover. */
+export function trackDelivery(
+  request: SipRequest,
+  route: SipRoute,
+  instance: string,
+  tools: InstanceTools,
+): void {
+  const { transactions, options } = tools;
+  const isReliable = isReliableTo(instance, request, options);
+  const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
+  if (isSameKind && request.message.method !== 'INVITE')
+    return isReliable ? watchUnrepeated(request, route, instance, tools) : undefined;
+  const isServer = isSipServer(instance, options);
+  const { failover, hasKey } = policyOf(request, route, isServer, options);
+  const running = laterAttemptOf(request, transactions);
+  const rejectedBy = running?.rejectedBy ?? none;
+  const isRetry = running?.isRetry ?? budgetOf(route, tools)?.continuesRetry(request.message);
+  const attempt = {
+    instance,
+    isReliable,
+    isServer,
+    failover,
+    hasKey,
+    hadKey: hasKey || running?.hadKey === true,
+    rejectedBy,
+    isRetry: isRetry === true,
+    needsResend: watchLink(request, instance, options, rejectedBy.length > 0),
+  };
+  transactions.track(request, new InstanceDestination(attempt, route, tools));
+}
+
+/** Nobody retransmits between two connections (RFC 3261 section 17.1), so the peer routes a request again on a new link, or when `failFast` ends its wait. */
+function watchUnrepeated(
+  request: SipRequest,
+  { located }: SipRoute,
+  instance: string,
+  { transactions, options }: InstanceTools,
+): void {
+  const { message, isStandIn } = request;
+  if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return;
+  const { failFast } = options.config.sip.failover;
+  const hasNewLink = watchLink(request, instance, options);
+  if (hasNewLink === undefined && !failFast) return;
+  const ends = isRepeatable(message, located, options) ? ['long', 'down'] : ['down'];
+  const hasWaited = (): boolean =>
+    ends.includes(options.presence.silenceOf(instance)) &&
+    spareFor({ ...located, instance }, options) !== undefined;
+  const needsResend = (): boolean => hasNewLink?.() === true || (failFast && hasWaited());
+  transactions.track(request, { ...soleDestination(true, () => undefined), needsResend });
+}
+
+/**
+ * Records a call that has spilled over from an overloaded instance. Its directory entry reaches all peers of a small
+ * cluster anyway. The move is announced in a large cluster, and when the answer to a challenge will have to follow it.
+ */
+export function trackSpillOver(
+  request: SipRequest,
+  { located, transaction }: SipRoute,
+  instance: string,
+  { options, transactions }: InstanceTools,
+): void {
+  const { windows, counters, view } = options;
+  counters.count('sip_failovers', 'window-full');
+  if (request.queuedSinceMs === undefined) windows?.turnedAway(located);
+  const announce = (): void =>
+    transactions.moved(request.message, transaction, { instance, keyDigest: located.keyDigest });
+  if (peersOf(view()).length > transactionLimits.broadcastPeersMax) announce();
+  else windows?.onChallenge(request.message, announce);
+}
+
+/**
+ * Announces the instance of a call that has avoided a suspect owner, once that instance challenges it. The answer to
+ * the challenge may enter at a peer that does not share the suspicion, or arrive when the suspicion has ended.
+ */
+export function trackAvoidance(
+  { message }: SipRequest,
+  { located, transaction }: SipRoute,
+  instance: string,
+  { options, transactions }: InstanceTools,
+): void {
+  const { reason, keyDigest, disputedUntilMs } = located;
+  if (reason !== 'fallback' || disputedUntilMs < Infinity) return;
+  const view = options.view();
+  if (view.unavailable.get(ownerOf(keyDigest, view) ?? '')?.extent !== 'suspicion') return;
+  options.windows?.onChallenge(message, () =>
+    transactions.moved(message, transaction, { instance, keyDigest }),
+  );
+}
+
+/** Returns the failover policy of a request. Only `progressMs` applies to a new call that cannot change its instance. */
+function policyOf(
+  request: SipRequest,
+  route: SipRoute,
+  isServer: boolean,
+  options: PipelineOptions,
+): Pick<InstanceAttempt, 'failover' | 'hasKey'> {
+  const { method, toTag } = request.message;
+  if (method !== 'INVITE' || toTag !== undefined) return fixed;
+  const failover = poolFailover(route.located.keyDigest, options);
+  const { statuses, responseMs, progressMs } = failover;
+  if (statuses.length + responseMs + progressMs === 0) return fixed;
+  if (mayFailOver(request, route, options)) return { failover, hasKey: false };
+  // A module's session is a use of the routing key that the peers do not track.
+  if (isServer && options.config.sip.failover.failFast && followsOnlyKey(request, route, options))
+    return { failover, hasKey: true };
+  return progressMs === 0 ? fixed : { failover: { ...noFailover, progressMs }, hasKey: false };
+}
+
+/** Whether nothing but its routing key binds a new call to its instance. */
+function followsOnlyKey(
+  { message, recognised, isStandIn, sender }: SipRequest,
+  { located }: SipRoute,
+  { view }: PipelineOptions,
+): boolean {
+  if (view().ring.members.length < 2) return false;
+  if (isStandIn || recognised.stamp !== undefined || located.reason === 'addressed') return false;
+  // The outgoing leg of a server's own call uses the routing key at that server.
+  return sender !== located.instance && namedCall(message) === undefined;
+}
+
+/** Whether any instance can serve a new call. */
+function mayFailOver(
+  { message }: SipRequest,
+  { located }: SipRoute,
+  { view, keys, config }: PipelineOptions,
+): boolean {
+  const { ring } = view();
+  if (ring.members.length < 2) return false;
+  const { reason, keyDigest } = located;
+  if (reason !== 'memory') return located.isNew && (reason === 'fallback' || isFreeChoice(reason));
+  // The directory does not say why the instance was chosen, but the digest shows that no rule gave the routing key.
+  const fallback = keys().fallbackDigest(fallbackKey(message, config.sip.fallbackKey));
+  return placeOfDigest(keyDigest) === digestWithTag(fallback, tagOfDigest(keyDigest));
+}

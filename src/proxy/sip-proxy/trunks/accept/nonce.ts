@@ -1,0 +1,33 @@
+import { brief, type Stamper } from '../../../../cluster/routing/stamp.ts';
+import { HeaderId, readRouteUri } from '../../../../protocol/sip/index.ts';
+import type { SipRequest } from '../../request.ts';
+import { loginLimits } from './limits.ts';
+
+/*
+ * A nonce is its time of issue with a signature of the stamp keys, so every peer can verify it. A digest does not protect
+ * the parties of a request, and without state no peer can count the uses of a nonce. The signature therefore covers the
+ * source and the values that a client repeats after a challenge (RFC 3261 section 8.1.3.5), which makes captured
+ * credentials useless for another Call-ID or callee. It is short, because a challenge must not amplify a UDP request.
+ */
+
+export function newNonce(request: SipRequest, stamper: Stamper, unixMs: number): string {
+  const issue = Math.floor(unixMs / 1_000).toString(36);
+  return `${issue}.${brief(stamper.sign('nonce', signedText(issue, request)))}`;
+}
+
+export function isValidNonce(
+  nonce: string,
+  request: SipRequest,
+  stamper: Stamper,
+  unixMs: number,
+): boolean {
+  const [, issue = '', signature = ''] = /^(\w{1,10})\.(.*)$/u.exec(nonce) ?? [];
+  // The issuer's clock may be ahead of this one.
+  const isRecent = Math.abs(unixMs - Number.parseInt(issue, 36) * 1_000) < loginLimits.nonceMs;
+  return isRecent && stamper.verifyBrief('nonce', signedText(issue, request), signature);
+}
+
+function signedText(issue: string, { message, arrival }: SipRequest): string {
+  const users = [HeaderId.from, HeaderId.to].map((id) => readRouteUri(message.first(id))?.user);
+  return JSON.stringify([issue, arrival.address, message.callId, message.requestUri, users]);
+}

@@ -1,0 +1,376 @@
+import { noDigest, type KeyDigest } from '../../../base/key-digest.ts';
+import {
+  afterResponse,
+  requestIn,
+  type DialogState,
+  type SipMessage,
+} from '../../../protocol/sip/index.ts';
+import { isSuccess } from './call-answer.ts';
+import type { ClientRequest, ClientRequests, UnsentRequest } from '../client-requests.ts';
+import { bodyType, hasField, type CheckedContent, type Field } from '../messages/content.ts';
+import { storedEnding, type Ending } from './ending.ts';
+import { acknowledgementOf, type Acknowledgement } from './invitation.ts';
+import { negotiatesMedia } from '../messages/sdp-origin.ts';
+import { isRefreshMethod, requestFieldsWith } from '../supervision/session-timer.ts';
+import { OfferQueue, type Offer, type OfferQueueOptions } from './offer-queue.ts';
+import { isOffer } from './overlapping-requests.ts';
+import type { StoredDialog } from './stored-dialog.ts';
+import type { StoredDialogs } from './stored-dialogs.ts';
+
+/** The callbacks for the responses to an in-dialog request. */
+export interface ResponseHandlers {
+  /** Whether a bridge only relays the request, so that its sender repeats it after 491. */
+  readonly isRelayed?: boolean;
+  /** Called in place of `answered` if an offer is given up while it waits for its turn. */
+  readonly unsent: (status: number) => void;
+  /** Called with the CSeq number before the request is sent, and again before it is resent with credentials. */
+  readonly numbered?: (sequence: number) => void;
+  readonly progress?: (response: SipMessage) => void;
+  /** Called with the final response, or with undefined after a timeout. */
+  readonly answered: (response: SipMessage | undefined) => void;
+}
+
+/** The callbacks for a re-INVITE. After a 2xx, `acknowledge` must be called once and promptly. */
+export interface InviteHandlers extends Pick<
+  ResponseHandlers,
+  'progress' | 'isRelayed' | 'unsent'
+> {
+  readonly answered: (
+    response: SipMessage | undefined,
+    acknowledge: (acknowledgement: Acknowledgement) => void,
+  ) => void;
+}
+
+export interface DialogClientOptions extends OfferQueueOptions {
+  readonly dialogs: StoredDialogs;
+  readonly requests: ClientRequests;
+  /**
+   * Returns our Contact header.
+   * @param local our name-addr in the dialog
+   */
+  readonly contact: (local: string, isSecured: boolean) => Field;
+  /** Called for the 2xx to an INVITE or UPDATE, with the body that we sent in the request or its ACK. */
+  readonly refreshed: (
+    dialog: StoredDialog,
+    response: SipMessage,
+    sentBody: Uint8Array | undefined,
+  ) => void;
+  /** Returns Unix time in ms. */
+  readonly unixMs: () => number;
+}
+
+/** The target refresh requests, whose Contact updates the remote target (RFC 3261 section 12.2, RFC 3311, RFC 6665). */
+const refreshing: ReadonlySet<string> = new Set([
+  'INVITE',
+  'NOTIFY',
+  'REFER',
+  'SUBSCRIBE',
+  'UPDATE',
+]);
+
+/** Sends requests in stored dialogs, including the BYE or final NOTIFY that ends them. Every offer passes an {@link OfferQueue}. */
+export class DialogClient {
+  readonly #options: DialogClientOptions;
+  /** The queues of the dialogs that have an offer of ours in progress. */
+  readonly #queues = new Map<StoredDialog, OfferQueue>();
+
+  constructor(options: DialogClientOptions) {
+    this.#options = options;
+  }
+
+  /** Lists the offers in progress, each with the key of its session. */
+  *work(): Generator<readonly [key: KeyDigest, work: object]> {
+    for (const [dialog, queue] of this.#queues) yield [dialog.session.key, queue];
+  }
+
+  #offer(dialog: StoredDialog, offer: Offer): void {
+    const queue: OfferQueue =
+      this.#queues.get(dialog) ??
+      new OfferQueue(dialog, this.#options, () => {
+        if (this.#queues.get(dialog) !== queue) return;
+        this.#queues.delete(dialog);
+        dialog.offerEnded = undefined;
+      });
+    this.#queues.set(dialog, queue);
+    dialog.offerEnded = () => queue.advance();
+    queue.add(offer);
+  }
+
+  /** Sends an in-dialog request other than INVITE. */
+  sendRequest(
+    dialog: StoredDialog,
+    method: string,
+    content: CheckedContent,
+    handlers: ResponseHandlers,
+  ): void {
+    const { isRelayed = false, unsent, answered } = handlers;
+    if (!isOffer({ method, body: content.body }))
+      return this.#sendNow(dialog, method, content, handlers);
+    this.#offer(dialog, {
+      isRelayed,
+      unsent,
+      send: (responded) => {
+        this.#sendNow(dialog, method, content, {
+          ...handlers,
+          answered: (response) => responded(response, () => answered(response)),
+        });
+        return true;
+      },
+    });
+  }
+
+  #sendNow(
+    dialog: StoredDialog,
+    method: string,
+    content: CheckedContent,
+    handlers: ResponseHandlers,
+  ): void {
+    this.#send(dialog, method, content, {
+      ...handlers,
+      answered: (response, sent) => {
+        if (method === 'UPDATE' && response !== undefined && isSuccess(response))
+          this.#options.refreshed(dialog, response, sent.body);
+        // A failed SUBSCRIBE or NOTIFY in a call ends only its subscription (RFC 5057 sections 5.1 and 5.2).
+        const isOtherUsage = dialog.method === 'INVITE' && /^(?:NOTIFY|SUBSCRIBE)$/.test(method);
+        if (!isOtherUsage || isSuccess(response)) this.#applyResponse(dialog, response);
+        handlers.answered(response);
+      },
+    });
+  }
+
+  /** Sends a request without a body. Unlike after other requests, a timeout or 481 does not end the dialog. */
+  probe(dialog: StoredDialog, method: string, answered: ResponseHandlers['answered']): void {
+    this.#send(
+      dialog,
+      method,
+      { headers: [], routes: [], body: Buffer.alloc(0) },
+      {
+        answered: (response) => {
+          if (response !== undefined && isSuccess(response)) {
+            this.#applyResponse(dialog, response);
+            if (method === 'UPDATE') this.#options.refreshed(dialog, response, undefined);
+          }
+          answered(response);
+        },
+      },
+    );
+  }
+
+  /**
+   * Sends a re-INVITE in its turn, and returns a function that cancels its running attempt.
+   * @param contentOf returns the content for each attempt, or undefined if the re-INVITE is no longer wanted
+   */
+  reinvite(
+    dialog: StoredDialog,
+    contentOf: () => CheckedContent | undefined,
+    inviter: InviteHandlers,
+  ): () => void {
+    const { isRelayed = false, unsent, answered } = inviter;
+    let cancel: (() => void) | undefined;
+    this.#offer(dialog, {
+      isRelayed,
+      unsent,
+      send: (responded) => {
+        const content = contentOf();
+        if (content === undefined) return false;
+        cancel = this.#inviteNow(dialog, content, {
+          ...inviter,
+          answered: (response, acknowledge) =>
+            responded(response, () => answered(response, acknowledge)),
+        });
+        return true;
+      },
+    });
+    return () => cancel?.();
+  }
+
+  #inviteNow(dialog: StoredDialog, content: CheckedContent, inviter: InviteHandlers): () => void {
+    let ack: Buffer | undefined;
+    dialog.isInviting = true;
+    return this.#send(dialog, 'INVITE', content, {
+      ...(inviter.progress === undefined ? {} : { progress: inviter.progress }),
+      answered: (response, sent) => {
+        dialog.isInviting = false;
+        dialog.owesAck = isSuccess(response);
+        this.#applyResponse(dialog, response);
+        inviter.answered(response, (acknowledgement) => {
+          const { state } = dialog.record;
+          ack = this.#options.requests.sendOnce(
+            acknowledgementOf(state, sent, acknowledgement),
+            dialog.session.key,
+          );
+          const sentBody = content.body.length > 0 ? sent.body : acknowledgement.body;
+          if (response !== undefined) this.#options.refreshed(dialog, response, sentBody);
+          dialog.ackSent();
+        });
+      },
+      further: () => {
+        if (ack !== undefined) this.#options.requests.repeat(ack);
+      },
+    });
+  }
+
+  #send(
+    dialog: StoredDialog,
+    method: string,
+    { headers, body }: CheckedContent,
+    {
+      numbered,
+      ...listener
+    }: Pick<ClientRequest, 'progress' | 'answered' | 'further'> &
+      Pick<ResponseHandlers, 'numbered'>,
+  ): () => void {
+    const { local, target } = dialog.record.state;
+    const isOwn = refreshing.has(method) && !hasField(headers, 'contact');
+    const own = isOwn ? [this.#options.contact(local, target.startsWith('sips:'))] : [];
+    const fields = isRefreshMethod(method)
+      ? requestFieldsWith(dialog.record.timer, headers)
+      : headers;
+    const parts = {
+      ...this.#next(dialog, method),
+      headers: [...own, ...fields, ...bodyType(method, headers, body)],
+      body: negotiatesMedia(method) ? this.#options.dialogs.outgoingSdp(dialog, body) : body,
+    };
+    numbered?.(parts.sequence);
+    const nextSequence = (): number => {
+      const { sequence } = this.#next(dialog, method);
+      numbered?.(sequence);
+      return sequence;
+    };
+    return this.#options.requests.send({
+      key: dialog.session.key,
+      parts,
+      nextSequence,
+      ...listener,
+    });
+  }
+
+  #next(dialog: StoredDialog, method: string): UnsentRequest {
+    const { parts, dialog: state } = requestIn(dialog.record.state, method);
+    dialog.record = { ...dialog.record, state };
+    return parts;
+  }
+
+  /** Updates or ends the dialog according to a final response (RFC 3261 section 12.2.1.2). */
+  #applyResponse(dialog: StoredDialog, response: SipMessage | undefined): void {
+    if (dialog.isOver) return;
+    const { status = 408 } = response ?? {};
+    if (status === 481) {
+      this.#options.dialogs.whenSure(dialog, (isHeld) => {
+        if (isHeld) this.terminated(dialog, { by: dialog.side, cause: 'lost' });
+      });
+    } else if (status === 408) void this.end(dialog, { by: dialog.side, cause: 'timeout' });
+    if (response === undefined || !isSuccess(response)) return;
+    const { record } = dialog;
+    const state = afterResponse(record.state, response);
+    if (state.target === record.state.target) dialog.record = { ...record, state };
+    else this.#options.dialogs.change(dialog, { state });
+  }
+
+  /** Returns the dialog that this one is bridged to. A leg that `connect` has replaced, or not yet joined, has none. */
+  partnerOf({ id, record }: StoredDialog): StoredDialog | undefined {
+    if (record.partner === undefined) return undefined;
+    const partner = this.#options.dialogs.find(noDigest, record.partner);
+    return partner?.record.partner === id ? partner : undefined;
+  }
+
+  /** Hangs up a dialog, and the other leg of its bridge unless that leg is kept. */
+  async end(dialog: StoredDialog, ending: Ending): Promise<void> {
+    const partner = this.#partnerToHangUp(dialog, ending);
+    await Promise.all([this.hangUp(dialog, ending), partner && this.hangUp(partner, ending)]);
+  }
+
+  /** Removes a dialog that the remote party has ended with BYE or 481, and hangs up the call bridged to it. */
+  terminated(dialog: StoredDialog, ending: Ending): void {
+    const partner = this.#partnerToHangUp(dialog, ending);
+    // If the BYE crossed our own, the cause of our hang-up came first.
+    this.#options.dialogs.over(dialog, dialog.record.end ?? ending);
+    if (partner !== undefined) void this.hangUp(partner, ending, true);
+  }
+
+  /** Returns the leg that ends together with `dialog`, and links the legs for the module's `ended` handler. */
+  #partnerToHangUp(dialog: StoredDialog, ending: Ending): StoredDialog | undefined {
+    const partner = this.partnerOf(dialog);
+    if (partner === undefined) return undefined;
+    dialog.lastPartner = partner;
+    if (this.#outlives(partner, ending)) return undefined;
+    partner.lastPartner = dialog;
+    return partner;
+  }
+
+  /** Returns whether a leg stays up although the other leg ends, and detaches it if it is kept. */
+  #outlives(leg: StoredDialog, ending: Ending): boolean {
+    if (leg.ending !== undefined) return false;
+    if (leg.record.isKept === true) {
+      this.#options.dialogs.change(leg, { partner: undefined, isSilent: true });
+      return true;
+    }
+    // A transferor may hang up as soon as its REFER is accepted, while the transfer target still rings (RFC 5589).
+    if (leg.connecting === 0 || ending.by === 'module') return false;
+    leg.deferredEnd = ending;
+    return true;
+  }
+
+  /**
+   * Ends a dialog, provided that this instance is still the primary of the dialog's session. The `isEnding` flag is
+   * replicated before the BYE is sent, so that a new primary completes the hang-up after a failover.
+   *
+   * @param isSure true to skip confirming that this instance is the primary, because a request of the session was just
+   *   routed here
+   */
+  hangUp(dialog: StoredDialog, ending: Ending, isSure = false): Promise<void> {
+    dialog.ending ??= new Promise((resolve) => {
+      const whenSure = (done: (isHeld: boolean) => void): void =>
+        isSure ? done(true) : this.#options.dialogs.whenSure(dialog, done);
+      whenSure((isHeld) => {
+        if (!isHeld) return resolve();
+        const { dialogs } = this.#options;
+        dialogs.change(dialog, { isEnding: true, end: storedEnding(ending) });
+        dialogs.whenReplicated(dialog.session.key, () =>
+          this.#sendTermination(dialog, ending, resolve),
+        );
+      });
+    });
+    return dialog.ending;
+  }
+
+  #sendTermination(dialog: StoredDialog, ending: Ending, done: () => void): void {
+    // The callee must not send BYE before it has received the ACK (RFC 3261 section 15).
+    dialog.whenAcknowledged(() => {
+      if (dialog.isOver) return done();
+      const [method, content] = terminatingRequest(dialog, ending, this.#options.unixMs());
+      this.#send(dialog, method, content, {
+        answered: () => {
+          // This process may have stalled before reading the response, and a new primary may have ended the dialog.
+          this.#options.dialogs.whenSure(dialog, (isHeld) => {
+            if (isHeld) this.#options.dialogs.over(dialog, ending);
+            done();
+          });
+        },
+      });
+    });
+  }
+
+  /** Sends BYE in a dialog that could not be stored. */
+  hangUpUnstored(key: KeyDigest, state: DialogState): void {
+    const { parts } = requestIn(state, 'BYE');
+    this.#options.requests.send({ key, parts, answered: () => undefined });
+  }
+}
+
+/** Returns the request that ends a dialog: BYE, or a terminating NOTIFY (RFC 6665 section 4.2.2). */
+function terminatingRequest(
+  { method, record }: StoredDialog,
+  { headers: given = [], relayed }: Ending,
+  unixMs: number,
+): [method: string, content: CheckedContent] {
+  const headers = relayed?.headers ?? given;
+  const content = { headers, routes: [], body: Buffer.from(relayed?.body ?? '', 'base64') };
+  if (method === 'INVITE') return ['BYE', content];
+  const event: Field = ['Event', record.event ?? ''];
+  // `timeout` lets a subscriber that refreshed too late subscribe again, whereas `noresource` says not to retry.
+  const reason = (record.untilMs ?? 0) <= unixMs ? 'timeout' : 'noresource';
+  const state: Field = ['Subscription-State', `terminated;reason=${reason}`];
+  const missing = [event, state].filter(([name]) => !hasField(headers, name.toLowerCase()));
+  return ['NOTIFY', { ...content, headers: [...missing, ...headers] }];
+}

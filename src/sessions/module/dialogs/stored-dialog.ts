@@ -1,0 +1,232 @@
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import {
+  parseNameAddress,
+  type DialogState,
+  type SipMessage,
+} from '../../../protocol/sip/index.ts';
+import type { Party } from '../bridge/identity.ts';
+import type { SentOrigin } from '../messages/sdp-origin.ts';
+import type { SessionTimer } from '../supervision/session-timer.ts';
+import type { Ending } from './ending.ts';
+import type {
+  BridgedCall,
+  CallAnswer,
+  Content,
+  Dialog,
+  Session,
+  Side,
+  SipAnswer,
+} from '../interface.ts';
+
+/** A session as the peer sees it. Modules get the same digest as a plain string. */
+export interface KeyedSession extends Session {
+  readonly key: KeyDigest;
+}
+
+/** The state that another instance needs to continue a dialog. It is stored in the session as JSON. */
+export interface DialogRecord extends Party {
+  readonly state: DialogState;
+  readonly method: Dialog['method'];
+  readonly isCaller: boolean;
+  /** The CSeq number of the initial request, if the remote party started the dialog. */
+  readonly begunBy?: number;
+  /** The time at which the dialog was established, in Unix ms. */
+  readonly sinceMs: number;
+  /** The id of the dialog that this one is bridged to. */
+  readonly partner?: string | undefined;
+  /** The leg of the bridge that this dialog is. A stored dialog may lack it. */
+  readonly side?: Side;
+  /** True if this leg stays up when the other leg of its bridge ends. */
+  readonly isKept?: boolean;
+  /** For each REFER that was relayed to this leg, its CSeq number here and on the other leg. */
+  readonly refers?: readonly (readonly [sent: number, received: number])[];
+  /** The origin of the last SDP that the peer sent in this dialog. */
+  readonly origin?: SentOrigin | undefined;
+  /** True if the peer negotiated inactive media for this call, and therefore also answers later offers itself. */
+  readonly isSilent?: boolean;
+  /**
+   * In a call without media, the peer's last SDP answer, which its later offers must repeat. It is omitted if the
+   * default offer is sufficient.
+   */
+  readonly media?: string | undefined;
+  /** The session timer (RFC 4028), if a party has asked for one. */
+  readonly timer?: SessionTimer | undefined;
+  /** True while the dialog is being hung up. */
+  readonly isEnding?: true;
+  /** While the dialog is being hung up, the cause and the headers of its BYE. */
+  readonly end?: Ending;
+  /** For a subscription, the `Event` header of its NOTIFY requests. */
+  readonly event?: string;
+  /** For a subscription, the time in Unix ms at which it expires unless it is refreshed. */
+  readonly untilMs?: number;
+  /** The SDP answer that our ACK carried, in base64, so that a new primary can resend a lost ACK. */
+  readonly answer?: string;
+}
+
+/** The operations that a {@link StoredDialog} delegates to the user agent. */
+export interface DialogActions {
+  send(dialog: StoredDialog, request: Content & { readonly method: string }): Promise<SipAnswer>;
+  connect(dialog: StoredDialog, call: BridgedCall): Promise<CallAnswer>;
+  /** Ends a dialog at the module's request. */
+  end(dialog: StoredDialog, content: Pick<Content, 'headers'>): Promise<void>;
+  /** Ends a dialog, and the other leg of its bridge unless that leg is kept. */
+  terminate(dialog: StoredDialog, ending: Ending): void;
+  partnerOf(dialog: StoredDialog): StoredDialog | undefined;
+  /** Called when this instance has created or taken over a dialog. */
+  supervise(dialog: StoredDialog): void;
+}
+
+/** The implementation of {@link Dialog}: the replicated record, plus state that is local to this instance. */
+export class StoredDialog implements Dialog {
+  readonly id: string;
+  readonly session: KeyedSession;
+  readonly #actions: DialogActions;
+  /**
+   * The current state of the dialog. A change of only the CSeq number is not replicated, because a new primary may skip
+   * CSeq numbers (RFC 3261 section 12.2.2).
+   */
+  record: DialogRecord;
+  /** True once the dialog has ended or moved to another instance. This instance then sends no more requests in it. */
+  isOver = false;
+  /** True while our re-INVITE awaits its final response. A second INVITE would cause glare (RFC 3261 section 14). */
+  isInviting = false;
+  /** True from the 2xx to our INVITE until we have sent its ACK. */
+  owesAck = false;
+  /** The CSeq number of the re-INVITE whose 2xx awaits its ACK. Unlike {@link isAwaitingAck}, it delays only offers. */
+  reinviteAwaitingAck: number | undefined;
+  /** Called when a response, an ACK or the end of the dialog may have ended the wait of an offer. */
+  offerEnded: (() => void) | undefined;
+  /** The re-INVITE and the UPDATE of the remote party that await our final response. */
+  pendingRequests: readonly SipMessage[] = [];
+  /** The promise of the dialog's hang-up; undefined until the hang-up has started. */
+  ending: Promise<void> | undefined;
+  /** The other leg at the time when this dialog began to end, for the module's `ended` handler. */
+  lastPartner: StoredDialog | undefined;
+  /** The number of calls from {@link connect} that are not yet bridged to this dialog and have not failed. */
+  connecting = 0;
+  /** The end of the other leg, if it came while `connecting` was above 0. It applies if those calls fail. */
+  deferredEnd: Ending | undefined;
+  /**
+   * The listeners that wait for the ACK to our 2xx. In a subscription, they wait for the end of the delay before the
+   * first NOTIFY instead. The value is undefined if the dialog is not waiting.
+   */
+  #acknowledged: ((ack: SipMessage | undefined) => void)[] | undefined;
+  readonly #closed: (() => void)[] = [];
+
+  constructor(id: string, session: KeyedSession, record: DialogRecord, actions: DialogActions) {
+    this.id = id;
+    this.session = session;
+    this.record = record;
+    this.#actions = actions;
+  }
+
+  /** The {@link inviteOf} id of the initial request, or an empty string if the module started the dialog. */
+  get invite(): string {
+    const { state, begunBy } = this.record;
+    return begunBy === undefined ? '' : inviteOf(state.callId, state.remoteTag, begunBy);
+  }
+
+  get method(): Dialog['method'] {
+    return this.record.method;
+  }
+
+  get isCaller(): boolean {
+    return this.record.isCaller;
+  }
+
+  get remoteUri(): string {
+    const { remote } = this.record.state;
+    return parseNameAddress(remote)?.uri ?? remote;
+  }
+
+  get callId(): string {
+    return this.record.state.callId;
+  }
+
+  get partner(): StoredDialog | undefined {
+    return this.lastPartner ?? this.#actions.partnerOf(this);
+  }
+
+  /** The role of the remote party: its leg in a bridge, or else whether it placed the call. */
+  get side(): Side {
+    const { side, isCaller, sinceMs } = this.record;
+    if (side !== undefined) return side;
+    // Of two outgoing calls, `connect` was called on the older one.
+    const other = this.partner?.record;
+    return isCaller || (other?.isCaller === false && sinceMs < other.sinceMs) ? 'caller' : 'callee';
+  }
+
+  get isAwaitingAck(): boolean {
+    return this.#acknowledged !== undefined;
+  }
+
+  /** Whether a 2xx in either direction is not acknowledged yet. */
+  get isAckPending(): boolean {
+    return this.isAwaitingAck || this.owesAck || this.reinviteAwaitingAck !== undefined;
+  }
+
+  ackSent(): void {
+    this.owesAck = false;
+    this.offerEnded?.();
+  }
+
+  /** Marks the dialog as waiting for the ACK to a 2xx that is about to be sent. */
+  awaitAck(): void {
+    this.#acknowledged ??= [];
+  }
+
+  /**
+   * Calls the listener with the ACK when it arrives. The listener gets undefined if the ACK never arrives, or
+   * immediately if no ACK is expected.
+   */
+  whenAcknowledged(listener: (ack: SipMessage | undefined) => void): void {
+    if (this.#acknowledged === undefined) listener(undefined);
+    else this.#acknowledged.push(listener);
+  }
+
+  acknowledge(ack: SipMessage | undefined): void {
+    const listeners = this.#acknowledged ?? [];
+    this.#acknowledged = undefined;
+    if ((ack?.cseqNumber ?? Infinity) >= (this.reinviteAwaitingAck ?? 0))
+      this.reinviteAwaitingAck = undefined;
+    for (const listener of listeners) listener(ack);
+    this.offerEnded?.();
+  }
+
+  /** Calls the listener when the dialog ends or moves to another instance. */
+  whenOver(listener: () => void): void {
+    this.#closed.push(listener);
+  }
+
+  close(): void {
+    this.isOver = true;
+    this.acknowledge(undefined);
+    for (const listener of this.#closed.splice(0)) listener();
+  }
+
+  async send(request: Content & { readonly method: string }): Promise<SipAnswer> {
+    return this.#actions.send(this, request);
+  }
+
+  async connect(call: BridgedCall): Promise<CallAnswer> {
+    return this.#actions.connect(this, call);
+  }
+
+  async end(content: Pick<Content, 'headers'> = {}): Promise<void> {
+    await this.#actions.end(this, content);
+  }
+}
+
+/** Returns the members of a dialog's record that make it a leg of a bridge. */
+export function legOf(
+  side: Side,
+  partner: string,
+  { keep }: BridgedCall,
+): Pick<DialogRecord, 'side' | 'partner' | 'isKept'> {
+  return { side, partner, isKept: keep === side || keep === 'both' };
+}
+
+/** Returns an id for a dialog-creating request that is the same for all its retransmissions. */
+export function inviteOf(callId: string, fromTag: string, sequence: number): string {
+  return `${callId}\n${fromTag}\n${sequence}`;
+}

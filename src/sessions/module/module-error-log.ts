@@ -1,0 +1,47 @@
+import type { Counters } from '../../base/counters.ts';
+import { applicationLimits } from './limits.ts';
+
+/** Logs the errors of a module at a limited rate, because a faulty module can fail on every request. */
+export class ModuleErrorLog {
+  readonly #write: (line: string) => void;
+  readonly #counters: Counters;
+  readonly #nowMs: () => number;
+  #windowEndMs = -Infinity;
+  #linesInWindow = 0;
+  /** The number of errors that the rate limit has kept out of the log since the last logged one. */
+  #skipped = 0;
+
+  /** @param nowMs a monotonic clock */
+  constructor(write: (line: string) => void, counters: Counters, nowMs: () => number) {
+    this.#write = write;
+    this.#counters = counters;
+    this.#nowMs = nowMs;
+  }
+
+  /** @param error any value that the module threw or rejected with */
+  report(summary: string, error: unknown): void {
+    const nowMs = this.#nowMs();
+    if (nowMs >= this.#windowEndMs) {
+      this.#windowEndMs = nowMs + applicationLimits.errorLogWindowMs;
+      this.#linesInWindow = 0;
+    }
+    if (this.#linesInWindow >= applicationLimits.errorLogLinesMax) {
+      this.#skipped++;
+      this.#counters.count('module_log_drops', 'rate-limit');
+      return;
+    }
+    const skipped = this.#skipped === 0 ? '' : ` (${this.#skipped} earlier errors were not logged)`;
+    this.#linesInWindow++;
+    this.#skipped = 0;
+    this.#write(`${summary}${skipped}: ${errorText(error)}`);
+  }
+}
+
+/** Never throws, although a module can throw values whose conversion to text fails. */
+function errorText(error: unknown): string {
+  try {
+    return String(error instanceof Error ? (error.stack ?? error.message) : error);
+  } catch {
+    return 'the thrown value cannot be printed';
+  }
+}

@@ -1,0 +1,222 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { sessionLimits } from './limits.ts';
+import { recallOf } from './messages.ts';
+import type { SessionPorts } from './ports.ts';
+import type { SessionRecord } from './record.ts';
+import type { Replicator } from './replicator.ts';
+import type { SessionActivity } from './store.ts';
+
+/*
+ * Moves sessions to other instances without failing a request, so that a drain need not wait for calls to end.
+ *
+ * A move has three steps. The primary closes the session's gate (`session-gate.ts`), waits for the handlers that still
+ * run, and then asks one replica to promote itself. The new primary replicates the session back, which demotes the old
+ * one, and from then on the draining instance forwards the session's requests (`session-router.ts`).
+ *
+ * The timers of a module are not replicated, so a drain moves only the sessions of a module that can restart them. The
+ * other sessions move just before the instance is disabled.
+ *
+ * A drain first moves the sessions that are idle, which delays no request. A session that is never idle, such as a busy
+ * queue, moves once the work from the start of the drain has ended, preferably while no call rings. Ringing calls stay
+ * behind. If one is answered, the former primary recalls the session, which comes back in the same three steps.
+ */
+
+/** `ending` means that the instance is about to be disabled, so that all its sessions must move. */
+export type DrainStage = 'none' | 'draining' | 'ending';
+
+export interface SessionHandoverParts {
+  readonly records: ReadonlyMap<string, SessionRecord>;
+  readonly ports: SessionPorts;
+  readonly replicator: Replicator;
+  readonly activity: SessionActivity;
+}
+
+interface Drain {
+  readonly beganMs: number;
+  /** The work that was in progress when the first sessions were offered. */
+  earlyWork?: WeakSet<object>;
+  /** Whether a session stays for as long as one of its callers waits for an answer. */
+  sparesRinging?: boolean;
+}
+
+interface Closing {
+  /** The instance that has recalled the session, if one has. */
+  readonly to: string | undefined;
+  /** The time since which somebody waits for the move. Until then, the handlers may take as long as they need. */
+  awaitedSinceMs: number;
+}
+
+export class SessionHandover {
+  readonly #parts: SessionHandoverParts;
+  /** The sessions that wait for their handlers. */
+  readonly #closing = new Map<SessionRecord, Closing>();
+  /** The sessions that this instance has asked back, each with the callers that wait for it. */
+  readonly #recalled = new Map<KeyDigest, (() => void)[]>();
+  #isPolling = false;
+  #drain: Drain | undefined;
+
+  constructor(parts: SessionHandoverParts) {
+    this.#parts = parts;
+  }
+
+  get isDraining(): boolean {
+    return this.#drain !== undefined;
+  }
+
+  /** A draining instance declines an offer that it has not asked for, because two of them would pass a session back and forth. */
+  declines(key: KeyDigest): boolean {
+    return this.#drain !== undefined && !this.#recalled.has(key);
+  }
+
+  /**
+   * Asks the primary of a session to give it back, and calls `done` once this instance can act for it or has waited too long.
+   * @param primary returns the other instance that has the session, if there is one
+   */
+  recall(key: KeyDigest, primary: () => string | undefined, done: () => void): void {
+    const { ports, records } = this.#parts;
+    const waiting = this.#recalled.get(key);
+    if (waiting !== undefined) return void waiting.push(done);
+    const callers = [done];
+    const untilMs = ports.now() + sessionLimits.handlersMs + sessionLimits.handoverMs;
+    let asked: string | undefined;
+    const check = (): void => {
+      const to = primary();
+      const record = records.get(key);
+      const isLeaving = record?.held !== undefined && ports.now() < record.offeredUntilMs;
+      const isAway = to !== undefined && ports.seen(to)?.givesBack === true;
+      if (isAway && to !== asked) ports.send((asked = to), [recallOf(key)], () => undefined);
+      if ((isLeaving || isAway) && ports.now() < untilMs)
+        return void ports.after(sessionLimits.gatePollMs, check);
+      this.#recalled.delete(key);
+      for (const caller of callers) caller();
+    };
+    this.#recalled.set(key, callers);
+    check();
+  }
+
+  /** Returns whether a new request must wait because its session is closing, and then starts the limit on that wait. */
+  holdsBack(record: SessionRecord): boolean {
+    const closing = this.#closing.get(record);
+    if (closing === undefined) return false;
+    closing.awaitedSinceMs = Math.min(closing.awaitedSinceMs, this.#parts.ports.now());
+    return true;
+  }
+
+  /** Starts to move the next batch of sessions. Returns whether any session is still to be moved. */
+  step(stage: DrainStage): boolean {
+    const { ports, activity } = this.#parts;
+    this.#drain = stage === 'none' ? undefined : (this.#drain ?? { beganMs: ports.now() });
+    const drain = this.#drain;
+    if (drain === undefined) return false;
+    const elapsedMs = ports.now() - drain.beganMs;
+    const isEarly = stage === 'draining';
+    if (isEarly && elapsedMs < sessionLimits.handoverDelayMs) return false;
+    if (drain.earlyWork === undefined) activity.drainBegan();
+    drain.earlyWork ??= new WeakSet(Array.from(activity.work(), ([, each]) => each));
+    drain.sparesRinging = isEarly && elapsedMs < sessionLimits.ringingPatienceMs;
+    if (!isEarly) return this.#moveAllBut(new Set());
+    return activity.canResume() && this.#moveAllBut(this.#awaited(drain.earlyWork, elapsedMs));
+  }
+
+  /** Returns the keys of the sessions whose work a drain awaits with an open gate. */
+  #awaited(early: WeakSet<object>, elapsedMs: number): ReadonlySet<KeyDigest> {
+    const isPatient = elapsedMs < sessionLimits.handoverPatienceMs;
+    const work = [...this.#parts.activity.work()].filter(
+      ([, each]) => isPatient || early.has(each),
+    );
+    return new Set(work.map(([key]) => key));
+  }
+
+  /** Moves a session to its former primary, at which a call has been answered. */
+  giveBack(record: SessionRecord, to: string): void {
+    this.#close(record, to);
+    this.#offerSettled();
+  }
+
+  /** Closes a session that has come back for a call that was left behind, so that no further call begins to ring here. */
+  returned(record: SessionRecord): void {
+    if (this.#drain?.sparesRinging !== false) return;
+    this.#close(record, undefined);
+    this.#poll();
+  }
+
+  #moveAllBut(busy: ReadonlySet<KeyDigest>): boolean {
+    let count = 0;
+    for (const record of this.#parts.records.values()) {
+      if (record.held === undefined || busy.has(record.key) || this.#takerOf(record) === undefined)
+        continue;
+      this.#close(record, undefined);
+      if (++count === sessionLimits.handoverBatchSessions) break;
+    }
+    this.#offerSettled();
+    return count > 0;
+  }
+
+  #takerOf(record: SessionRecord): string | undefined {
+    const { ports, replicator } = this.#parts;
+    return replicator.replicasOf(record).find((instance) => {
+      const seen = ports.seen(instance);
+      return seen?.takesOver === true && seen.isLinked;
+    });
+  }
+
+  #close(record: SessionRecord, to: string | undefined): void {
+    const nowMs = this.#parts.ports.now();
+    // After an offer that was not taken, the gate stays open for a while.
+    const wasOffered =
+      record.offeredUntilMs > 0 && nowMs < record.offeredUntilMs + sessionLimits.handoverMs;
+    if (wasOffered || this.#closing.has(record)) return;
+    this.#closing.set(record, { to, awaitedSinceMs: to === undefined ? Infinity : nowMs });
+  }
+
+  /** Offers the settled sessions once their WebSockets have closed, because `onClose` may still write. */
+  #offerSettled(): void {
+    if (this.#closing.size === 0) return;
+    const settled = this.#settled();
+    const open = this.#parts.activity.closeWebSockets(new Set(settled.map(([{ key }]) => key)));
+    for (const [record, closing] of settled) {
+      if (open.has(record.key) && !this.#isOverdue(closing)) continue;
+      this.#closing.delete(record);
+      if (record.held !== undefined) this.#offer(record, closing.to ?? this.#takerOf(record));
+    }
+    this.#poll();
+  }
+
+  /** Returns the closing sessions whose handlers have ended or are overdue, and opens those that are no longer to move. */
+  #settled(): (readonly [SessionRecord, Closing])[] {
+    const { activity } = this.#parts;
+    const bridging = [...activity.bridging()];
+    const ringing = new Set([...bridging, ...activity.ringing()]);
+    const running = new Set([...activity.handlers(), ...bridging, ...this.#recalled.keys()]);
+    const isDrained = ({ key }: SessionRecord): boolean =>
+      this.#drain !== undefined && !(this.#drain.sparesRinging === true && ringing.has(key));
+    for (const [record, { to }] of this.#closing) {
+      const isWanted = record.held !== undefined && (to !== undefined || isDrained(record));
+      if (!isWanted) this.#closing.delete(record);
+    }
+    const isBusy = ({ key, waits }: SessionRecord): boolean => running.has(key) || waits.length > 0;
+    return [...this.#closing].filter(
+      ([record, closing]) => !isBusy(record) || this.#isOverdue(closing),
+    );
+  }
+
+  #isOverdue({ awaitedSinceMs }: Closing): boolean {
+    return this.#parts.ports.now() - awaitedSinceMs >= sessionLimits.handlersMs;
+  }
+
+  #offer(record: SessionRecord, to: string | undefined): void {
+    const { ports, replicator } = this.#parts;
+    if (to === undefined) return;
+    replicator.offer(record, to);
+    record.offeredUntilMs = ports.now() + sessionLimits.handoverMs;
+  }
+
+  #poll(): void {
+    if (this.#isPolling || this.#closing.size === 0) return;
+    this.#isPolling = true;
+    this.#parts.ports.after(sessionLimits.gatePollMs, () => {
+      this.#isPolling = false;
+      this.#offerSettled();
+    });
+  }
+}

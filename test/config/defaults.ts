@@ -1,9 +1,0 @@
-import assert from 'node:assert/strict';
-import { checkShape } from '../../src/config/schema.ts';
-
-const empty = checkShape({});
-assert.ok(empty.ok);
-
-/** The defaults of all keys, for tests that build a component without a configuration file. */
-export const configDefaults = empty.settings;
-export const healthDefaults = configDefaults.health;

@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { acmeLimits } from '../../../src/cluster/acme/limits.ts';
+import { parseConfig } from '../../../src/host/config/parse.ts';
+import { acmeNamesOf } from '../../../src/host/config/sections/acme.ts';
+
+const withNames = (...lists: string[][]) => ({
+  http: {
+    listeners: [
+      { address: '0.0.0.0', port: 80 },
+      ...lists.map((acme) => ({ port: 0, tls: { acme } })),
+    ],
+  },
+});
+const names = (length: number) => Array.from({ length }, (_, at) => `host${at}.example.com`);
+
+function parse(keys: object) {
+  const valid = {
+    ...withNames(['example.com']),
+    acme: { agreeToTerms: true },
+    dataDir: 'data',
+    stamps: { keys: [{ id: 'a', secret: 'a secret of this test alone' }] },
+    instances: { list: [{ name: 'web', http: '127.0.0.1:3000' }] },
+  };
+  return parseConfig(JSON.stringify({ ...valid, ...keys }), 'peer.yaml');
+}
+
+it('orders one certificate for all spellings of the same names', () => {
+  const result = parse(
+    withNames(
+      ['Example.COM.', 'bücher.example'],
+      ['xn--bcher-kva.example', 'example.com', 'example.com'],
+    ),
+  );
+  assert.ok(result.ok);
+  assert.deepEqual(acmeNamesOf(result.config), [['xn--bcher-kva.example', 'example.com']]);
+});
+
+for (const name of [
+  '*.example.com',
+  '192.0.2.1',
+  'https://example.com',
+  'example.com/a',
+  'example.com:443',
+  'a.example b.example',
+  '',
+  '-a.test',
+  'a%41.test',
+])
+  it(`rejects the name "${name}"`, () => {
+    assert.match(JSON.stringify(parse(withNames([name]))), /is not a DNS name/u);
+  });
+
+for (const [keys, text] of [
+  [{ acme: undefined }, 'needs your consent'],
+  [{ dataDir: undefined }, 'add dataDir'],
+  [{ stamps: undefined }, 'encrypts the private keys'],
+  [{ acme: { agreeToTerms: true, directory: 'http://ca.example' } }, 'is not an https URL'],
+  [{ http: { listeners: [{ tls: { acme: names(1) } }] } }, 'needs an HTTP listener without TLS'],
+  [{ http: { listeners: [{}, { tls: { acme: names(1) } }] } }, 'listener on loopback'],
+  [withNames(), 'acme has no effect'],
+  [withNames(names(acmeLimits.namesMax + 1)), ` ${acmeLimits.namesMax} `],
+] as const)
+  it(`reports "${text}"`, () => {
+    assert.match(JSON.stringify(parse(keys)), new RegExp(text, 'u'));
+  });
+
+it('warns of the default key type only for SIP, and keeps that default', () => {
+  const sip = { listeners: [{ transport: 'tls', tls: { acme: names(1) } }] };
+  const instances = { list: [{ name: 'pbx', sip: '127.0.0.1:5080', http: '127.0.0.1:3000' }] };
+  const outcome = (keys: object, keyType?: string) => {
+    const result = parse({ ...keys, acme: { agreeToTerms: true, keyType } });
+    assert.ok(result.ok);
+    return [result.config.acme?.keyType, JSON.stringify(result.warnings).includes('only RSA')];
+  };
+  assert.deepEqual(outcome({}), ['ecdsa', false]);
+  assert.deepEqual(outcome({ sip, instances }), ['ecdsa', true]);
+  for (const keyType of ['rsa', 'ecdsa'])
+    assert.deepEqual(outcome({ sip, instances }, keyType), [keyType, false]);
+});

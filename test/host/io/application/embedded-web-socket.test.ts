@@ -1,0 +1,186 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { HeaderBlock, type RequestReceiver } from '../../../../src/protocol/http/index.ts';
+import type { EmbeddedWebSocket } from '../../../../src/sessions/module/interface.ts';
+import { applicationLimits } from '../../../../src/sessions/module/limits.ts';
+import { sessionLimits } from '../../../../src/sessions/replication/limits.ts';
+import { envelope, HostBench, HttpClient } from '../../../sessions/module/embedded-bench.ts';
+import { useIdleClock } from '../../../support/idle-clock.ts';
+
+useIdleClock();
+
+interface Opened {
+  readonly bench: HostBench;
+  readonly client: HttpClient;
+  readonly sender: RequestReceiver;
+  /** Sends bytes from the client, and returns the frames that the module has sent since the last call, in hex. */
+  readonly exchange: (hex?: string) => Promise<string>;
+}
+
+async function open(webSocket: (it: EmbeddedWebSocket) => void, version = '13'): Promise<Opened> {
+  const own = [['Sec-WebSocket-Protocol', 'chat']] as const;
+  const bench = new HostBench(() => ({ http: () => ({ status: 101, headers: own, webSocket }) }));
+  await bench.host.start();
+  const client = new HttpClient();
+  const headers = HeaderBlock.of([
+    ['Upgrade', 'websocket'],
+    ['Sec-WebSocket-Key', 'dGhlIHNhbXBsZSBub25jZQ=='],
+    ['Sec-WebSocket-Version', version],
+  ]);
+  const request = { method: 'GET', target: '/', headers, framing: { kind: 'tunnel' } } as const;
+  const sender = bench.host.serveHttp(request, { ...envelope, reason: 'rule' }, client);
+  await setImmediate();
+  const exchange = async (hex = ''): Promise<string> => {
+    if (hex !== '') sender.data(Buffer.from(hex, 'hex'));
+    await setImmediate();
+    return Buffer.concat(client.chunks.splice(0)).toString('hex');
+  };
+  return { bench, client, sender, exchange };
+}
+
+/** Frames of the client, masked with zeros. */
+const frames = { text: '81810000000061', binary: '828100000000ff', close: '88820000000003f4' };
+
+describe('a WebSocket of a module', () => {
+  it('spreads a burst of messages over several turns, and delivers all before the close', async () => {
+    let count = 0;
+    let countAtClose: number | undefined;
+    const { bench, sender, exchange } = await open((socket) => {
+      socket.onMessage(() => {
+        // Each KiB of these messages takes more than a share.
+        if (++count % 100 === 0) bench.time.work(applicationLimits.bodyShareMs);
+      });
+      socket.onClose(() => void (countAtClose = count));
+    });
+    await exchange(frames.text.repeat(1_000) + frames.close);
+    sender.end([]);
+    await exchange();
+    assert.ok(count < 500, `${count} messages`);
+    for (let turn = 0; turn < 20; turn++) {
+      bench.time.advance(1);
+      await exchange();
+    }
+    assert.equal(countAtClose, 1_000);
+  });
+
+  it('carries text and bytes, and closes with 1012 when its session moves', async () => {
+    const codes: number[] = [];
+    const { bench, client, sender, exchange } = await open((socket) => {
+      socket.onMessage((message) => socket.send(message));
+      socket.onClose((code) => void codes.push(code));
+    });
+    // The key and its hash are the example of RFC 6455 section 1.3.
+    assert.equal(client.header('Sec-WebSocket-Accept'), 's3pPLMBiTxaQ9kYGzzhZRbK+xOo=');
+    assert.equal(client.header('Sec-WebSocket-Protocol'), 'chat');
+    assert.equal(await exchange(frames.text + frames.binary), '8101618201ff');
+    for (const [key, sent] of [
+      ['other', ''],
+      [envelope.keyDigest, '880203f4'],
+    ] as const) {
+      bench.sessions.activity?.moved(key);
+      bench.advance(0);
+      assert.equal(await exchange(), sent);
+    }
+    await exchange(frames.close);
+    sender.end([]);
+    await exchange();
+    assert.deepEqual([codes, bench.host.exchanges, client.resetCode], [[1012], 0, undefined]);
+  });
+
+  it('makes a move wait for onClose, but only webSocketLeaveMs for a silent client', async () => {
+    const query = Promise.withResolvers<undefined>();
+    const events: unknown[] = [];
+    const { bench, sender, exchange } = await open((socket) => {
+      socket.onMessage((message) => void events.push(message));
+      socket.onClose(async (code) => {
+        events.push(code);
+        await query.promise;
+      });
+    });
+    const isAwaited = (key = envelope.keyDigest): boolean =>
+      bench.sessions.activity!.closeWebSockets(new Set([key])).size > 0;
+    assert.deepEqual([isAwaited('other'), await exchange()], [false, '']);
+    assert.deepEqual([isAwaited(), await exchange(frames.text), events], [true, '880203f4', ['a']]);
+    bench.advance(applicationLimits.webSocketLeaveMs);
+    assert.ok(isAwaited());
+    query.resolve(undefined);
+    await exchange(frames.text);
+    assert.equal(isAwaited(), false);
+    sender.reset('cancelled');
+    await exchange();
+    assert.deepEqual(events, ['a', 1012]);
+  });
+
+  it('makes a move wait up to handlersMs for onClose after the client has gone', async () => {
+    const endless = Promise.withResolvers<undefined>().promise;
+    const { bench, sender, exchange } = await open((socket) => socket.onClose(() => endless));
+    sender.reset('cancelled');
+    await exchange();
+    const keys = new Set([envelope.keyDigest]);
+    assert.deepEqual(bench.sessions.activity!.closeWebSockets(keys), keys);
+    bench.advance(sessionLimits.handlersMs);
+    assert.equal(bench.sessions.activity!.closeWebSockets(keys).size, 0);
+  });
+
+  it('lets the module reuse a buffer that it has sent', async () => {
+    const buffer = Buffer.alloc(1);
+    const { sender, exchange } = await open((socket) =>
+      socket.onMessage(() => [1, 2].forEach((byte) => socket.send(buffer.fill(byte)))),
+    );
+    assert.equal(await exchange(frames.text), '820101820102');
+    sender.reset('cancelled');
+  });
+
+  it('also copies the other binary types that a JavaScript module may send', async () => {
+    const bytes = Uint8Array.of(1, 2, 3, 4);
+    const messages = [
+      bytes.buffer,
+      new Int16Array(bytes.buffer, 2),
+      new DataView(bytes.buffer, 1, 1),
+    ];
+    const { sender, exchange } = await open((socket) =>
+      socket.onMessage(() => {
+        for (const message of messages) socket.send(message as never);
+        bytes.fill(0);
+      }),
+    );
+    assert.equal(await exchange(frames.text), ['820401020304', '82020304', '820102'].join(''));
+    sender.reset('cancelled');
+  });
+
+  it('closes with 1011 if a listener rejects', async () => {
+    const { bench, sender, exchange } = await open((socket) =>
+      socket.onMessage(() => Promise.reject(new Error('module failed'))),
+    );
+    assert.equal(await exchange(frames.text), '880203f3');
+    assert.match(bench.logs.join(), /module failed/);
+    sender.reset('cancelled');
+    assert.equal(bench.host.exchanges, 0);
+  });
+
+  it('closes with 1009 for a message above the limit', async () => {
+    const { bench, sender, exchange } = await open(() => undefined);
+    const length = (applicationLimits.webSocketMessageBytesMax + 1).toString(16).padStart(16, '0');
+    assert.equal(await exchange(`82ff${length}00000000`), '880203f1');
+    assert.equal(bench.counters.get('application_http', 'websocket-message-limit'), 1);
+    sender.reset('cancelled');
+  });
+
+  it('drops a client that does not read', async () => {
+    const large = Buffer.alloc(applicationLimits.webSocketUnsentBytesMax + 1);
+    const { bench, client, sender, exchange } = await open((socket) =>
+      socket.onMessage(() => socket.send(large)),
+    );
+    sender.pause();
+    await exchange(frames.text + frames.text);
+    await client.over;
+    assert.equal(bench.counters.get('application_http', 'websocket-slow-reader'), 1);
+    assert.deepEqual([client.resetCode, bench.host.exchanges], ['broken', 0]);
+  });
+
+  it('is not opened by an invalid handshake', async () => {
+    const { client } = await open(() => assert.fail('opened'), '8');
+    assert.equal(client.status, 426);
+  });
+});

@@ -1,0 +1,2 @@
+import '../../../support/without-koffi.ts';
+import './sip-listeners.test.ts';

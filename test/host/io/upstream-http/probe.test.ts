@@ -1,0 +1,318 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { healthDefaults } from '../../config/defaults.ts';
+import { useIdleClock } from '../../../support/idle-clock.ts';
+import { upstreamConfig } from '../http/http-rig.ts';
+import { warningLimits } from '../../../../src/base/limits.ts';
+import { healthLimits } from '../../../../src/cluster/availability/limits.ts';
+import { Ejection, type EjectionCause } from '../../../../src/cluster/availability/ejection.ts';
+import {
+  HttpHealth,
+  type HttpHealthRules,
+} from '../../../../src/cluster/availability/http-health.ts';
+import type { UpstreamExchange } from '../../../../src/host/io/upstream-http/exchange.ts';
+import { UpstreamHttpProbe } from '../../../../src/host/io/upstream-http/probe.ts';
+
+useIdleClock();
+
+const config = { failures: 5, baseMs: 10_000, maxMs: 60_000 };
+const { probeMs, timeoutMs } = healthDefaults;
+const active = { path: '/healthz', probeUp: true };
+
+/** A pool without connections, on virtual time. */
+class Pool {
+  readonly ejection: Ejection;
+  readonly health: HttpHealth;
+  readonly probe: UpstreamHttpProbe;
+  readonly probes: UpstreamExchange[] = [];
+  readonly changes: string[] = [];
+  readonly ports: number[] = [];
+  readonly warnings: object[] = [];
+  /** The server's reaction to a probe. */
+  reaction: number | 'broken' | 'hangs' = 200;
+  nowMs = 0;
+
+  constructor(rules: Partial<HttpHealthRules> = {}) {
+    this.ejection = new Ejection(config, {
+      ejected: (pauseMs) => this.changes.push(`ejected ${pauseMs}`),
+      trial: () => this.changes.push('trial'),
+      returned: () => this.changes.push('returned'),
+    });
+    this.health = new HttpHealth({ ...healthDefaults, ...rules }, this.ejection);
+    this.probe = new UpstreamHttpProbe({
+      config: { ...upstreamConfig(8_080), host: '::1' },
+      instance: 'a',
+      log: { warn: (details) => this.warnings.push(details) },
+      health: this.health,
+      ejection: this.ejection,
+      count: () => undefined,
+      dispatch: (exchange, port) => {
+        this.probes.push(exchange);
+        this.ports.push(port);
+      },
+    });
+  }
+
+  pass(ms: number): void {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
+      this.nowMs += 250;
+      const before = this.probes.length;
+      this.probe.sweep(this.nowMs);
+      const sent = this.probes[before];
+      if (sent !== undefined) this.#react(sent);
+    }
+  }
+
+  /** Fails as many requests as an ejection needs. */
+  fail(cause: EjectionCause, clientOf: (at: number) => string = () => '192.0.2.1'): void {
+    for (let at = 0; at < config.failures; at++)
+      this.health.failed('normal', cause, this.nowMs, clientOf(at));
+  }
+
+  #react({ request: { headers }, response }: UpstreamExchange): void {
+    const status = this.reaction;
+    if (status === 'broken') response.reset('broken');
+    else if (status !== 'hangs')
+      response.head({ status, reason: '', headers, framing: { kind: 'none' } });
+  }
+}
+
+describe('The active check of an HTTP server', () => {
+  it('ejects after three failed probes, and only a probe ends that', () => {
+    const pool = new Pool(active);
+    pool.pass(probeMs);
+    const { target, headers } = pool.probes[0]!.request;
+    assert.deepEqual([target, headers.get('host')], ['/healthz', '[::1]:8080']);
+    pool.reaction = 503;
+    pool.pass(2 * probeMs);
+    assert.deepEqual(pool.changes, []);
+    pool.pass(probeMs);
+    pool.health.served('last', pool.nowMs);
+    assert.deepEqual([pool.ejection.cause, pool.ejection.sinceMs], ['status', 3_250]);
+    pool.reaction = 404;
+    pool.pass(probeMs);
+    assert.deepEqual([pool.ejection.cause, pool.ejection.sinceMs], [undefined, 4_250]);
+    assert.ok(
+      pool.probes.slice(0, -1).every(({ isOver }) => isOver),
+      'endless bodies are cancelled',
+    );
+  });
+
+  it('ejects a server that is still starting after one probe', () => {
+    const pool = new Pool(active);
+    pool.reaction = 503;
+    pool.pass(250);
+    assert.equal(pool.ejection.cause, 'status');
+  });
+
+  for (const [situation, rules, hasPassed, isServing, probes] of [
+    ['pages hang', {}, true, false, 2],
+    ['pages hang since the start of the peer', {}, false, false, 2],
+    ['pages work', {}, true, true, 3],
+    ['fall is 3', { fall: 3 }, true, false, 3],
+    ['fall is 1', { fall: 1 }, true, true, 1],
+    ['the timeout is the shortest', { timeoutMs: 250, fall: 4 }, true, false, 4],
+  ] as const) {
+    it(`ejects after ${probes} timeouts if ${situation}`, () => {
+      const pool = new Pool({ ...active, ...rules });
+      if (hasPassed) pool.pass(probeMs);
+      pool.reaction = 'hangs';
+      while (!pool.ejection.isEjected && pool.nowMs < 60_000) {
+        pool.pass(250);
+        if (isServing) pool.health.served('normal', pool.nowMs);
+      }
+      assert.equal(pool.ejection.cause, 'silent');
+      assert.equal(pool.probes.length, probes + Number(hasPassed));
+      assert.ok(pool.nowMs >= probes * pool.health.rules.timeoutMs);
+    });
+  }
+
+  it('keeps a server that is busy for one probe again and again', () => {
+    const pool = new Pool(active);
+    for (let round = 0; round < 10; round++) {
+      pool.reaction = 'hangs';
+      pool.pass(probeMs);
+      pool.reaction = 200;
+      pool.pass(timeoutMs + probeMs);
+    }
+    assert.deepEqual(pool.changes, []);
+  });
+
+  it('follows fall and rise, which both count consecutive probes', () => {
+    const pool = new Pool({ ...active, fall: 2, rise: 3 });
+    const states = [200, 503, 200, 503, 503, 200, 200, 503, 200, 200, 200, 503, 503, 200].map(
+      (status) => {
+        pool.reaction = status;
+        pool.pass(probeMs);
+        pool.health.served(pool.ejection.isEjected ? 'last' : 'normal', pool.nowMs);
+        return pool.ejection.isEjected ? '-' : '+';
+      },
+    );
+    assert.equal(states.join(''), '++++------++--');
+  });
+
+  for (const [rules, host, port] of [
+    [{ host: 'shop.example.com' }, 'shop.example.com', 8_080],
+    [{ host: 'fd00::1' }, '[fd00::1]', 8_080],
+    [{ port: 9_000 }, '[::1]:9000', 9_000],
+  ] as const) {
+    it(`probes port ${port} with the Host ${host}, even without a path`, () => {
+      const pool = new Pool({ probeUp: true, ...rules });
+      pool.pass(probeMs);
+      assert.deepEqual([pool.probes[0]?.request.headers.get('host'), pool.ports], [host, [port]]);
+    });
+  }
+
+  it('judges probes by expectedStatuses, and requests by statuses', () => {
+    const { health } = new Pool({ expectedStatuses: ['2xx', '301-302, 401', 503] });
+    const statuses = [200, 299, 300, 301, 302, 303, 400, 401, 500, 503];
+    assert.deepEqual(
+      statuses.filter((status) => health.verdictOf(status, true) === 'answered'),
+      [200, 299, 301, 302, 401, 503],
+    );
+    assert.deepEqual(
+      statuses.filter((status) => health.verdictOf(status, false) === 'status'),
+      [503],
+    );
+  });
+
+  for (const [status, key] of [
+    [400, 'health.host'],
+    [404, 'health.port'],
+    [500, 'health.expectedStatuses'],
+  ] as const) {
+    it(`lets ${status} pass, but warns and names ${key}`, () => {
+      const pool = new Pool(active);
+      pool.reaction = status;
+      pool.pass(2 * warningLimits.limitWarningMs);
+      assert.deepEqual([pool.changes, pool.warnings.length], [[], 2]);
+      assert.match(
+        pool.probe.warning!,
+        new RegExp(`of a gets status ${status} .*/healthz.*${key}`),
+      );
+      pool.reaction = 200;
+      pool.pass(probeMs);
+      assert.equal(pool.probe.warning, undefined);
+    });
+  }
+
+  it('does not warn about an expected status, or about a page that nobody chose', () => {
+    for (const rules of [{ ...active, expectedStatuses: 404 }, {}]) {
+      const pool = new Pool(rules);
+      pool.reaction = 404;
+      pool.fail('broken');
+      pool.pass(probeMs);
+      assert.deepEqual([pool.probes.length, pool.warnings, pool.probe.warning], [1, [], undefined]);
+    }
+  });
+
+  it('ignores settings that were written for SIP', () => {
+    const pool = new Pool({ probeUp: true, statuses: [404, 480, 503] });
+    pool.reaction = 404;
+    pool.pass(60_000);
+    assert.equal(pool.probes.length, 0);
+    assert.equal(pool.health.verdictOf(404, false), 'answered');
+    pool.fail('broken');
+    pool.pass(probeMs);
+    assert.deepEqual([pool.probes.length, pool.changes], [1, []]);
+  });
+});
+
+describe('The passive check of an HTTP server', () => {
+  for (const cause of ['broken', 'silent', 'status'] as const) {
+    it(`ejects for the cause ${cause} only if a probe confirms it`, () => {
+      const pool = new Pool();
+      for (let at = 0; at < 40; at++) {
+        pool.fail(cause);
+        pool.pass(250);
+      }
+      assert.deepEqual(pool.changes, []);
+      assert.ok(pool.probes.length <= 10);
+      pool.reaction = 503;
+      pool.fail(cause);
+      pool.pass(probeMs);
+      assert.equal(pool.ejection.cause, 'status');
+    });
+  }
+
+  it('declares a server down only if its requests move and a probe has confirmed that', () => {
+    const pool = new Pool();
+    pool.fail('refused');
+    assert.deepEqual([pool.ejection.isEjected, pool.health.isDown], [true, false]);
+    const states = (['broken', 503, 'broken', 200] as const).map((reaction) => {
+      pool.reaction = reaction;
+      pool.pass(probeMs);
+      return pool.health.isDown;
+    });
+    assert.deepEqual(states, [true, false, true, false]);
+  });
+
+  it('leaves a server that rejects only some requests to overload control', () => {
+    const pool = new Pool();
+    pool.reaction = 503;
+    for (let at = 0; at < 10; at++) {
+      pool.fail('status', String);
+      pool.pass(1_000);
+      pool.health.served('normal', pool.nowMs);
+    }
+    assert.deepEqual(pool.changes, []);
+  });
+
+  it('uses probes as trials, so that no client request is risked', () => {
+    const pool = new Pool();
+    pool.reaction = 'broken';
+    pool.fail('refused');
+    for (let at = 0; at < 400; at++) {
+      pool.pass(250);
+      assert.equal(pool.ejection.admit(pool.nowMs, false), undefined);
+    }
+    assert.deepEqual(pool.changes.slice(0, 3), ['ejected 10000', 'trial', 'ejected 20000']);
+  });
+
+  it('stops trusting the probe of a server that fails all its clients', () => {
+    const pool = new Pool();
+    pool.fail('broken', String);
+    pool.pass(probeMs);
+    pool.fail('broken', String);
+    pool.pass(config.baseMs);
+    assert.deepEqual(pool.changes, ['ejected 10000', 'returned', 'ejected 10000']);
+    assert.ok(pool.health.isDown);
+    assert.equal(pool.ejection.admit(pool.nowMs, false), 'trial');
+    pool.pass(healthLimits.statusPauseMsMax);
+    assert.equal(pool.changes.at(-1), 'returned');
+  });
+});
+
+describe('health.drainStatuses', () => {
+  for (const status of [404, 503]) {
+    it(`drains a server for as long as its probes get ${status}, and does not eject it`, () => {
+      const pool = new Pool({ path: '/healthz', expectedStatuses: 200, drainStatuses: status });
+      for (const reaction of [status, 200, status]) {
+        pool.reaction = reaction;
+        pool.pass(10 * probeMs);
+        assert.equal(pool.health.isDraining, reaction === status);
+      }
+      assert.deepEqual(pool.changes, []);
+      assert.equal(pool.warnings.length, 2);
+    });
+  }
+
+  it('gives a draining server no new sessions when it begins to fail, and then ejects it', () => {
+    const pool = new Pool({ ...active, drainStatuses: 404 });
+    pool.reaction = 404;
+    pool.pass(probeMs);
+    assert.equal(pool.probe.warning, undefined);
+    pool.reaction = 503;
+    pool.pass(10 * probeMs);
+    assert.ok(pool.health.isDraining && pool.ejection.isEjected);
+  });
+
+  it('ends a drain and the probes when a reload empties it', () => {
+    const pool = new Pool({ drainStatuses: '4xx' });
+    pool.reaction = 404;
+    pool.pass(probeMs);
+    pool.health.rules = { ...healthDefaults, drainStatuses: [] };
+    pool.pass(10 * probeMs);
+    assert.deepEqual([pool.health.isDraining, pool.probes.length], [false, 1]);
+  });
+});

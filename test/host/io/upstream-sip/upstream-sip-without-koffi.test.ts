@@ -1,0 +1,2 @@
+import '../../../support/without-koffi.ts';
+import './upstream-sip.test.ts';

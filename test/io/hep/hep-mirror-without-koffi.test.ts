@@ -1,2 +1,0 @@
-import '../../support/without-koffi.ts';
-import './hep-mirror.test.ts';

@@ -1,2 +1,0 @@
-import '../../support/without-koffi.ts';
-import './sip-listeners.test.ts';

@@ -1,2 +1,0 @@
-import '../../support/without-koffi.ts';
-import './upstream-sip.test.ts';

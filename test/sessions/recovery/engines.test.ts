@@ -1,0 +1,225 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { SipMonitor } from '../../../src/cluster/availability/sip-monitor.ts';
+import { textOf } from '../../../src/proxy/media/ng-codec.ts';
+import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
+import { endpointOf } from '../../sim/site/sdp.ts';
+import { relayedTo } from '../../sim/site/simulated-engine.ts';
+import type { Call } from '../../sim/site/strict-agent.ts';
+import { RecoverySite } from './recovery-site.ts';
+
+function anchoredSite(movesMedia = true, lostCalls = 'ignore') {
+  const rig = new RecoverySite({ lostCalls, isAnchored: true, movesMedia });
+  const calls = rig.conference(6);
+  const engine = rig.site.engines.find(({ sessions }) => sessions.length > 1)!;
+  const isAt = ({ callId }: Call) => engine.sessions.some((it) => it.callId === callId);
+  return {
+    rig,
+    calls,
+    engine,
+    struck: calls.filter(isAt),
+    spared: calls.filter((it) => !isAt(it)),
+  };
+}
+
+describe('media.recover', () => {
+  it('stops moving a call if each engine fails between the two offers of a move', () => {
+    const { rig, engine, struck } = anchoredSite();
+    const { callId } = struck[0]!;
+    let firstOfferAt: unknown;
+    for (const each of rig.site.engines) {
+      const receive = each.receive.bind(each);
+      each.receive = (datagram, reply, refuse) => {
+        const text = datagram.toString('latin1');
+        const isOffer = text.includes('7:command5:offer') && text.includes(callId);
+        const isOfServer = text.includes(
+          /^c=.*/mu.exec(rig.legOf(struck[0]!).dialog.localSdp!)![0],
+        );
+        if (isOffer && !isOfServer) firstOfferAt = each;
+        if (!isOffer || !isOfServer || firstOfferAt !== each)
+          return receive(datagram, reply, refuse);
+        const error = `${text.split(' ')[0]} d12:error-reason8:No ports6:result5:errore`;
+        rig.site.cluster.clock.after(1, () => reply(Buffer.from(error)));
+      };
+    }
+    engine.crash();
+    engine.start();
+    rig.run(10_000);
+    // Besides the restart, a query that has crossed a move may cause one more.
+    assert.ok([2, 3].includes(rig.requestsAt('party', callId, 'INVITE').length));
+  });
+
+  for (const [fault, limitMs] of [
+    ['process', 5_000],
+    ['host', 10_000],
+    ['restart', 5_000],
+  ] as const)
+    it(`moves the audio after the end of an engine's ${fault}`, (t) => {
+      const { rig, calls, engine, struck, spared } = anchoredSite();
+      rig.request(rig.legOf(struck[0]!).dialog, 'INFO');
+      engine.crash(fault === 'host' ? 'host' : 'process');
+      if (fault === 'restart') engine.start();
+      assert.ok(!rig.hasAudio(struck[0]!));
+      t.diagnostic(`${rig.untilAudio(calls, limitMs)} ms`);
+      rig.run(10_000);
+      assert.equal(rig.count('lost_calls', 'moved'), struck.length);
+      for (const call of spared) assert.deepEqual(rig.requestsAt('party', call.callId), []);
+      for (const call of struck)
+        for (const method of ['INVITE', 'INFO'])
+          for (const dialog of [rig.dialogOf(call), rig.legOf(call).dialog])
+            assert.equal(rig.request(dialog, method).status, 200);
+      assert.ok(calls.every((call) => rig.hasAudio(call)));
+      calls.forEach((call, at) => (at % 2 ? rig.dialogOf(call) : rig.legOf(call).dialog).hangUp());
+      rig.finish();
+    });
+
+  it('moves the audio of an outgoing call', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: true });
+    const gateway = rig.phone('gateway', 'UDP', '203.0.113.1:5060');
+    const server = rig.servers.get('s1')!;
+    server.firstSequence = 2 ** 30;
+    const call = server.call('sip:+15550100@203.0.113.1');
+    rig.run(2_000);
+    const [caller, callee] = [rig.dialogOf(call), gateway.received[0]!];
+    const [dead, living] = rig.site.engines.toSorted(
+      (a, b) => b.sessions.length - a.sessions.length,
+    );
+    dead!.crash();
+    rig.run(5_000);
+    assert.equal(relayedTo([living!], caller.remoteSdp), endpointOf(callee.localSdp));
+    assert.equal(relayedTo([living!], callee.remoteSdp), endpointOf(caller.localSdp));
+    for (const dialog of [caller, callee]) assert.equal(rig.request(dialog, 'INVITE').status, 200);
+    caller.hangUp();
+    rig.finish();
+  });
+
+  it('moves the audio of a call whose caller gets the answer only afterwards', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: true });
+    const phone = rig.phone('a');
+    phone.intercepts = ({ status }) => status === 200;
+    const call = phone.call('sip:room1@x');
+    rig.run(300);
+    rig.site.engines.find(({ sessions }) => sessions.length > 0)!.crash();
+    rig.until(() => rig.requestsAt('party', call.callId, 'INVITE').length > 0, 10_000);
+    phone.intercepts = undefined;
+    rig.run(10_000);
+    assert.ok(rig.hasAudio(call));
+  });
+
+  it('moves the audio of a call that rang while its engine restarted', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: true });
+    rig.behaviour = () => ({ ringMs: 8_000 });
+    const call = rig.phone('a').call('sip:room1@x');
+    rig.run(500);
+    const engine = rig.site.engines.find(({ sessions }) => sessions.length > 0)!;
+    engine.crash();
+    engine.start();
+    rig.behaviour = () => ({ ringMs: 10 });
+    rig.run(2_000);
+    const later = rig.conference(12);
+    assert.ok(engine.sessions.length > 0);
+    rig.until(() => call.status === 200, 8_000);
+    for (let count = 0; count < 10; count++) {
+      rig.dialogOf(call).send('INFO', [], () => undefined);
+      rig.run(500);
+    }
+    assert.ok(rig.hasAudio(call));
+    for (const { callId } of later) assert.deepEqual(rig.requestsAt('party', callId), []);
+  });
+
+  it('moves the audio again after a second restart, although new calls work', () => {
+    const { rig, calls, engine } = anchoredSite();
+    for (const waitMs of [20_000, 5_000]) {
+      engine.crash();
+      engine.start();
+      rig.run(waitMs);
+    }
+    rig.conference(8);
+    rig.untilAudio(calls, recoveryLimits.moveAgainMs);
+  });
+
+  it('notices a restart although a re-INVITE has repaired the call that it queries', () => {
+    const { rig, calls, engine } = anchoredSite();
+    rig.run(3_000);
+    engine.commands.length = 0;
+    rig.run(1_100);
+    const queried = textOf(engine.commands.find((it) => 'call-id' in it)!['call-id']);
+    engine.crash();
+    engine.start();
+    rig.run(100);
+    rig.request(rig.dialogOf(calls.find(({ callId }) => callId === queried)!), 'INVITE');
+    rig.untilAudio(calls, recoveryLimits.moveAgainMs + 5_000);
+  });
+
+  it('does not repeat its re-INVITE in a call that has ended unseen', () => {
+    const { rig, engine, struck } = anchoredSite();
+    const { callId } = struck[0]!;
+    rig.run(40_000);
+    rig.legOf(struck[0]!).server.forget(callId);
+    engine.crash();
+    rig.run(40_000);
+    assert.equal(rig.requestsAt('server', callId, 'INVITE').length, 2);
+  });
+
+  it('repeats a re-INVITE that has failed over while its server was out of reach', (t) => {
+    // The simulated sockets report every error as a closed port.
+    const refused = Reflect.get(SipMonitor.prototype, 'refused');
+    t.mock.method(SipMonitor.prototype, 'refused', function (this: SipMonitor) {
+      refused.call(this, 'connect timeout');
+    });
+    const rig = new RecoverySite({ isAnchored: true, movesMedia: true, serverTransport: 'TCP' });
+    const calls = rig.conference(6);
+    rig.run(40_000);
+    const { server } = rig.legOf(calls[0]!);
+    rig.site.wire.barriers.add((...ends) => (ends.includes(server.name) ? 'lost' : undefined));
+    rig.run(15_000);
+    rig.site.engines.find(({ sessions }) => sessions.length > 1)!.crash();
+    rig.run(10_000);
+    rig.site.wire.barriers.clear();
+    rig.untilAudio(calls, 10_000);
+  });
+
+  it('is off by default', () => {
+    const { rig, engine, struck } = anchoredSite(false, 'recover');
+    engine.crash();
+    rig.run(10_000);
+    for (const call of struck) assert.deepEqual(rig.requestsAt('party', call.callId), []);
+  });
+
+  it('leaves the calls of a slow engine alone', () => {
+    const { rig, engine, calls } = anchoredSite();
+    engine.delayMs = 1_200;
+    rig.run(20_000);
+    for (const call of calls) assert.deepEqual(rig.requestsAt('party', call.callId), []);
+  });
+
+  it('waits until an engine is there', () => {
+    const { rig, calls } = anchoredSite();
+    for (const engine of rig.site.engines) engine.crash();
+    rig.run(60_000);
+    rig.site.engines[0]!.start();
+    rig.untilAudio(calls, 5_000);
+  });
+
+  it('recovers a call whose server restarts while its audio is being moved', () => {
+    const { rig, engine, calls } = anchoredSite(true, 'recover');
+    const { server } = rig.legOf(calls[0]!);
+    server.intercepts = ({ method }) => {
+      if (method !== 'INVITE') return false;
+      server.intercepts = undefined;
+      for (const { callId } of calls) server.forget(callId);
+      return false;
+    };
+    engine.crash();
+    rig.untilAudio(calls, 10_000);
+  });
+
+  it('recovers a call whose server and engine die together', () => {
+    const { rig, engine, calls } = anchoredSite(true, 'recover');
+    engine.crash();
+    rig.crash(rig.legOf(calls[0]!).name);
+    rig.untilAudio(calls, 5_000);
+    for (const call of calls) rig.dialogOf(call).hangUp();
+    rig.finish();
+  });
+});
