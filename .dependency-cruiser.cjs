@@ -1,51 +1,43 @@
 /** The import rules that CONTRIBUTING.md describes. `test/architecture.test.ts` plants a violation of each one. */
 
-/** Protocol cores: each one is a library that knows nothing about the rest of the peer. */
-const cores = ['base', 'sip', 'http', 'dcr', 'ring', 'gossip'];
-
-/** Features: pure logic that combines the cores and may use other features. */
-const features = [
-  'acme',
-  'routing',
-  'availability',
-  'overload',
-  'sip-proxy',
-  'http-proxy',
-  'calls',
-  'media',
-  'recovery',
-  'affinity',
-  'replication',
-  'module',
-  'diagnostics',
-  'status',
+/** The layers of `src/`, from the bottom. */
+const layers = [
+  'base',
+  'protocol',
+  'cluster',
+  'proxy',
+  'sessions',
+  'observability',
+  'host',
+  'cli',
+  'testing',
 ];
 
-/** For each folder below `io/`: the cores and the other `io/` folders that it may import. */
+/** The layers below the host, which do no I/O. */
+const pure = layers.slice(0, layers.indexOf('host'));
+
+/** For each folder below `host/io/`: the protocols and the other `io/` folders that it may import. */
 const adapters = {
   accept: [],
-  application: ['sip', 'http', 'io/upstream-http'],
-  discovery: ['gossip', 'ring', 'io/dns'],
-  dns: ['dcr'],
-  gossip: ['gossip', 'io/accept'],
-  hep: ['io/udp'],
-  http: ['http', 'io/accept'],
-  link: ['sip', 'http'],
+  application: ['protocol/sip', 'protocol/http', 'host/io/upstream-http'],
+  discovery: ['protocol/gossip', 'protocol/ring', 'host/io/dns'],
+  dns: ['protocol/dcr'],
+  gossip: ['protocol/gossip', 'host/io/accept'],
+  hep: ['host/io/udp'],
+  http: ['protocol/http', 'host/io/accept'],
+  link: ['protocol/sip', 'protocol/http'],
   'node-internals': [],
-  rules: ['dcr'],
-  sip: ['sip', 'io/accept', 'io/udp'],
+  rules: ['protocol/dcr'],
+  sip: ['protocol/sip', 'host/io/accept', 'host/io/udp'],
   sprayer: [],
   state: [],
   udp: [],
-  'upstream-http': ['http', 'io/upstream-tls'],
-  'upstream-sip': ['sip', 'io/udp', 'io/upstream-tls'],
+  'upstream-http': ['protocol/http', 'host/io/upstream-tls'],
+  'upstream-sip': ['protocol/sip', 'host/io/udp', 'host/io/upstream-tls'],
   'upstream-tls': [],
 };
 
 const folders = (...names) => `^src/(${names.flat().join('|')})/`;
-
-/** Limits are plain constants, so pure code may read those of any folder that is not below `io/`. */
-const constants = ['^src/(?!io/).*/limits\\.ts$'];
 
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to });
 
@@ -57,32 +49,39 @@ module.exports = {
     // Type-only imports count too: a reader has to follow them just the same.
     forbid('no-circular', {}, { circular: true }),
     forbid('no-unresolved', {}, { couldNotResolve: true }),
-    only('base-stands-alone', folders('base'), [folders('base')]),
-    ...cores
-      .filter((core) => core !== 'base')
-      .map((core) =>
-        only(`${core}-stands-alone`, folders(core), [folders(core, 'base'), ...constants]),
+    ...layers.slice(0, -1).map((layer, at) =>
+      forbid(
+        'values-come-from-lower-layers',
+        // The entry points directly in `src/` count as commands.
+        { path: [folders(layer), ...(layer === 'cli' ? ['^src/[^/]+$'] : [])] },
+        { path: folders(layers.slice(at + 1)), dependencyTypesNot: ['type-only'] },
       ),
-    only('cluster-uses-only-cores', folders('cluster'), [folders(cores, 'cluster'), ...constants]),
-    only('features-use-only-pure-code', folders(features), [
-      folders(cores, 'cluster', features),
-      ...constants,
-    ]),
+    ),
+    only('pure-code-names-no-host', folders(pure), [folders(pure)]),
+    forbid(
+      'protocols-stand-alone',
+      { path: '^src/protocol/([^/]+)/' },
+      { path: folders('protocol'), pathNot: ['^src/protocol/$1/', '/limits\\.ts$'] },
+    ),
     forbid(
       'pure-code-does-no-io',
-      // The number library is loaded on first use, which needs `node:module`.
-      { path: folders(cores, 'cluster', features, 'core'), pathNot: '/number-library\\.ts$' },
+      // The number library is loaded on first use, which needs `node:module`. The demo is a module like a user's.
+      {
+        path: folders(pure, 'host/core'),
+        pathNot: ['/number-library\\.ts$', folders('sessions/demo')],
+      },
       { dependencyTypes: ['core'], pathNot: '^(node:)?(buffer|crypto|zlib)$' },
     ),
     // The core reaches I/O only through its `World`, so that the simulator can run it. It may name the types.
     forbid(
       'core-does-no-io',
-      { path: folders('core') },
-      { path: folders('io', 'admin', 'cli', 'demo'), dependencyTypesNot: ['type-only'] },
+      { path: folders('host/core') },
+      { path: folders('host/io', 'host/admin'), dependencyTypesNot: ['type-only'] },
     ),
     ...Object.entries(adapters).map(([name, adapted]) =>
-      only(`io-${name}-uses-its-own-protocols`, folders(`io/${name}`), [
-        folders(`io/${name}`, 'io/node-internals', adapted, 'base', 'cluster', 'config', features),
+      only(`io-${name}-uses-its-own-protocols`, folders(`host/io/${name}`), [
+        folders(`host/io/${name}`, 'host/io/node-internals', 'host/config', adapted),
+        folders(pure.filter((layer) => layer !== 'protocol')),
         '^src/host/core/application\\.ts$',
         // The files directly in `io/` serve all of its folders.
         '^src/host/io/[^/]+\\.ts$',
@@ -91,8 +90,8 @@ module.exports = {
     ),
     forbid(
       'transactions-have-one-entry',
-      { pathNot: folders('sip-proxy/transactions') },
-      { path: folders('sip-proxy/transactions'), pathNot: '/index\\.ts$' },
+      { pathNot: folders('proxy/sip-proxy/transactions') },
+      { path: folders('proxy/sip-proxy/transactions'), pathNot: '/index\\.ts$' },
     ),
     forbid(
       'presence-has-one-entry',
@@ -101,20 +100,22 @@ module.exports = {
     ),
     only('presence-sends-no-messages', folders('cluster/presence'), [
       folders('base', 'cluster/presence', 'cluster/view', 'cluster/tables'),
-      '^src/cluster/features\\.ts$',
-      ...constants,
+      '/limits\\.ts$',
     ]),
-    only('config-stands-alone', folders('config'), [folders('config', 'base'), '/limits\\.ts$']),
+    only('config-stands-alone', folders('host/config'), [
+      folders('host/config', 'base'),
+      '/limits\\.ts$',
+    ]),
     forbid(
       'admin-uses-interfaces-from-peer',
-      { path: folders('admin') },
-      { path: folders('io', 'gossip', 'sip', 'http', 'dcr'), pathNot: '/limits\\.ts$' },
+      { path: folders('host/admin') },
+      { path: folders('host/io', 'protocol/(gossip|sip|http|dcr)'), pathNot: '/limits\\.ts$' },
     ),
     forbid(
       'cli-opens-no-peer-sockets',
       { path: folders('cli') },
       {
-        path: folders('io', 'gossip'),
+        path: folders('host/io', 'protocol/gossip'),
         // An offline `explain` needs the listener names of a peer that does not run.
         pathNot: [
           '^src/host/io/((sprayer|dns|rules)/|sip/listener-names\\.ts$)',
@@ -127,19 +128,14 @@ module.exports = {
         ],
       },
     ),
-    only('demo-uses-the-public-interface', folders('demo'), [
-      folders('demo'),
+    only('demo-uses-the-public-interface', folders('sessions/demo'), [
+      folders('sessions/demo'),
       '^src/sessions/module/interface\\.ts$',
     ]),
     forbid(
-      'only-cli-and-testing-import-peer',
-      { path: '^src/', pathNot: folders('cli', 'peer', 'testing') },
-      { path: folders('peer'), pathNot: '/limits\\.ts$' },
-    ),
-    forbid(
-      'testing-is-for-tests',
-      { path: '^src/', pathNot: folders('testing') },
-      { path: folders('testing') },
+      'peer-is-the-top-of-the-host',
+      { path: folders('host'), pathNot: folders('host/peer') },
+      { path: folders('host/peer'), pathNot: '/limits\\.ts$' },
     ),
     forbid(
       'no-development-dependency-at-run-time',

@@ -43,20 +43,26 @@ async function cruise(tree: string): Promise<readonly Violation[]> {
   return result.summary.violations;
 }
 
+const layers = 'base protocol cluster proxy sessions observability host cli testing'.split(' ');
+
 /** One forbidden import: the rule that must find it, the file that imports, the file imported. */
 const planted: readonly (readonly [rule: string, from: string, to: string])[] = [
   ['no-circular', 'src/protocol/sip/day.ts', 'src/protocol/sip/night.ts'],
   ['no-unresolved', 'src/protocol/sip/lost.ts', './nowhere.ts'],
-  ['base-stands-alone', 'src/base/planted.ts', 'src/protocol/sip/target.ts'],
-  ['base-stands-alone', 'src/base/reads-limits.ts', 'src/protocol/sip/limits.ts'],
-  ['sip-stands-alone', 'src/protocol/sip/planted.ts', 'src/protocol/http/target.ts'],
-  ['http-stands-alone', 'src/protocol/http/planted.ts', 'src/host/config/target.ts'],
-  ['dcr-stands-alone', 'src/protocol/dcr/planted.ts', 'src/protocol/sip/target.ts'],
-  ['ring-stands-alone', 'src/protocol/ring/planted.ts', 'src/cluster/target.ts'],
-  ['gossip-stands-alone', 'src/protocol/gossip/planted.ts', 'src/protocol/ring/target.ts'],
-  ['cluster-uses-only-cores', 'src/cluster/view/planted.ts', 'src/cluster/routing/target.ts'],
-  ['features-use-only-pure-code', 'src/proxy/sip-proxy/planted.ts', 'src/host/io/sip/target.ts'],
-  ['features-use-only-pure-code', 'src/sessions/module/planted.ts', 'src/host/io/udp/limits.ts'],
+  ...layers
+    .slice(1)
+    .map(
+      (upper, at) =>
+        [
+          'values-come-from-lower-layers',
+          `src/${layers[at]}/looks-up.ts`,
+          `src/${upper}/target.ts`,
+        ] as const,
+    ),
+  ['values-come-from-lower-layers', 'src/base/reads-limits.ts', 'src/protocol/sip/limits.ts'],
+  ['values-come-from-lower-layers', 'src/main.ts', 'src/testing/target.ts'],
+  ['pure-code-names-no-host', 'src/proxy/sip-proxy/planted.ts', 'src/host/io/sip/target.ts'],
+  ['protocols-stand-alone', 'src/protocol/sip/planted.ts', 'src/protocol/http/target.ts'],
   ['presence-has-one-entry', 'src/host/core/reads-detector.ts', 'src/cluster/presence/target.ts'],
   [
     'presence-sends-no-messages',
@@ -133,8 +139,7 @@ const planted: readonly (readonly [rule: string, from: string, to: string])[] = 
   ['admin-uses-interfaces-from-peer', 'src/host/admin/planted.ts', 'src/host/io/link/target.ts'],
   ['cli-opens-no-peer-sockets', 'src/cli/planted.ts', 'src/host/io/gossip/target.ts'],
   ['demo-uses-the-public-interface', 'src/sessions/demo/planted.ts', 'src/protocol/sip/target.ts'],
-  ['only-cli-and-testing-import-peer', 'src/host/admin/starts.ts', 'src/host/peer/peer.ts'],
-  ['testing-is-for-tests', 'src/cli/simulates.ts', 'src/testing/target.ts'],
+  ['peer-is-the-top-of-the-host', 'src/host/admin/starts.ts', 'src/host/peer/peer.ts'],
   ['no-development-dependency-at-run-time', 'src/protocol/sip/generates.ts', 'fast-check'],
 ];
 
@@ -189,12 +194,17 @@ describe('The import rules', () => {
     assert.deepEqual(await cruise(plant(allowed)), []);
   });
 
+  it('know every folder of the source', () => {
+    const folders = readdirSync(join(root, 'src')).filter((name) => !name.endsWith('.ts'));
+    assert.deepEqual(folders.toSorted(), layers.toSorted());
+  });
+
   it('every rule has a planted violation', () => {
     const rules = createRequire(import.meta.url)(join(root, config)) as {
       forbidden: readonly { name: string }[];
     };
     assert.deepEqual(
-      rules.forbidden.map((rule) => rule.name).sort(),
+      [...new Set(rules.forbidden.map((rule) => rule.name))].sort(),
       [...new Set(planted.map(([rule]) => rule))].sort(),
     );
   });
@@ -255,23 +265,14 @@ function lint(files: Readonly<Record<string, string>>): Record<string, string[]>
 describe('The lint rules', () => {
   const folders = [
     'base',
-    'sip',
-    'http',
-    'dcr',
-    'ring',
-    'gossip',
+    'protocol/sip',
     'cluster',
-    'routing',
-    'availability',
-    'overload',
-    'sip-proxy',
-    'http-proxy',
-    'calls',
-    'affinity',
-    'replication',
-    'module',
-    'diagnostics',
-    'status',
+    'proxy/sip-proxy',
+    'sessions/module',
+    'sessions/recovery',
+    'sessions/replication',
+    'observability/status',
+    'host/core',
   ];
   const impure = [
     'setTimeout(step, 5)',
