@@ -276,6 +276,7 @@ export class Transactions {
     if (transaction === undefined)
       return !this.#own.isEmpty && this.#own.byeResponse(response, branchOfResponse(response));
     if (transaction.passesThrough(response) || !this.#isForUs(response)) return false;
+    if (transaction.endsRepetition(response)) this.#peers.announceResponse(transaction.name);
     return transaction.receive(response);
   }
 

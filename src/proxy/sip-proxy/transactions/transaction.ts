@@ -517,6 +517,15 @@ export class Transaction extends StoredRequest implements Stored {
     return this.#attemptOf(response) !== undefined;
   }
 
+  /**
+   * Whether a response must be announced to the peers that still wait for one with a copy of the cancelled INVITE. Its instance
+   * responds to one copy, and at most 482 to the others.
+   */
+  endsRepetition(response: SipMessage): boolean {
+    if (this.#finalStatus !== 487 || response.status === 482) return false;
+    return this.#attemptOf(response) === this.#running && this.#running.state === 'silent';
+  }
+
   /** Handles a verified response. Returns false if it is to be forwarded. */
   receive(response: SipMessage): boolean {
     const attempt = this.#attemptOf(response);

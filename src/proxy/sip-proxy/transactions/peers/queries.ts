@@ -123,12 +123,12 @@ export class PeerQueries {
     if (this.#history.has(branch, facts.cancelledWithoutState)) return true;
     if ((status === 503 || status === 487) && topVia.branch !== branch) return false;
     // The ingress peer may only lack a link to this one. A third peer then rejects its claim.
-    if (!this.#history.has(branch, facts.bypassed)) this.#announceResponse(branch);
+    if (!this.#history.has(branch, facts.bypassed)) this.announceResponse(branch);
     this.#history.add(branch, facts.bypassed);
     return true;
   }
 
-  #announceResponse(branch: string): void {
+  announceResponse(branch: string): void {
     const { view, ports } = this.#options;
     for (const peer of peersOf(view()))
       if (peer !== view().self) ports.notify(peer, { kind: 'invite-responded', branch });
