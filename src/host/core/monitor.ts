@@ -149,6 +149,7 @@ export class Monitor {
       trunkTraffic: this.#trunkTraffic.report(nowMs).traffic,
       calls: this.calls(),
       connections: this.#connections(),
+      oldestCalls: [],
       shards: this.#keptInstances().map((name) => this.#shard(name)),
       unacknowledged: this.#node.tables.unacknowledgedInstances(),
       unavailable: this.#unavailable(),
@@ -162,7 +163,6 @@ export class Monitor {
       ...recorded,
       findings: this.#facts.notices(),
       notices: [],
-      oldestCalls: [],
       ...(hasHistory
         ? { history: this.#traffic.history, trafficChanges: this.#trafficStates.changes }
         : {}),
