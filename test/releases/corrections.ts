@@ -24,8 +24,8 @@ export const corrections: readonly (readonly [breaks: RegExp, reason: string])[]
     'Every peer of a cluster supports pools.',
   ],
   [
-    /^lost schema Status\.(media\.hasOlderPeers|trunks\[\]\.unsupportedKeys(\[\])?): /u,
-    'Every peer of a cluster anchors media and supports all keys of a trunk.',
+    /^lost schema Status\.trunks\[\]\.unsupportedKeys(\[\])?: /u,
+    'Every peer of a cluster supports all keys of a trunk.',
   ],
   [
     /^lost type (OptionalInStubs: .*|\S+: may be OptionalInStubs)$/u,

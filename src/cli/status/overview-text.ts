@@ -161,13 +161,9 @@ function engineTable({ engines }: Overview): readonly string[] {
   return table(['media engine', 'state', 'calls', 'free ports', 'weight', 'address'], rows);
 }
 
-function footer({ totals, windowMs, peer, peers, instances }: Overview): readonly string[] {
+function footer({ totals, windowMs, peer, peers }: Overview): readonly string[] {
   const [calls, connections, rate, errors] = trafficCells({ ...totals, share: null });
   const silent = peers.filter(({ isReporting, processes }) => processes > 0 && !isReporting);
-  const names = new Set(peers.map(({ name }) => name));
-  // A peer that does not report may be the one that counts the calls.
-  const isUncounted =
-    silent.length === 0 && instances.some((row) => row.calls === null && !names.has(row.name));
   return [
     `Total: calls ${calls!}, connections ${connections!}, requests/s ${rate!}, errors ${errors!} (last ${durationText(windowMs)}, gathered by ${peer})`,
     ...(silent.length === 0
@@ -175,9 +171,6 @@ function footer({ totals, windowMs, peer, peers, instances }: Overview): readonl
       : [
           `The figures lack the traffic that enters at ${namesText(silent.map(({ name }) => name))}.`,
         ]),
-    ...(isUncounted
-      ? ['To see the calls of remote servers, upgrade all peers or set instances.countCalls.']
-      : []),
   ].map(visible);
 }
 

@@ -240,10 +240,9 @@ export class HttpProxy {
       (isBound !== true || presence.webProcessesOf(instance).length === 0)
     )
       return undefined;
-    const head = request;
     const receiver =
-      this.#overLink(target, head, envelope, response) ??
-      (isBound === true ? this.#onDetour(head, envelope, response) : undefined);
+      this.#overLink(target, request, envelope, response) ??
+      (isBound === true ? this.#onDetour(request, envelope, response) : undefined);
     if (receiver !== undefined) paths.toPeer++;
     return receiver;
   };

@@ -15,6 +15,8 @@ import type { ClusterNode } from './cluster-node.ts';
 import type { SipFeature } from './sip-feature.ts';
 
 export interface MediaStatus {
+  /** The admin API and the reports of 0.7.0 declare this member. */
+  readonly hasOlderPeers: false;
   readonly engines: readonly EngineStatus[];
 }
 
@@ -55,6 +57,7 @@ export class MediaService implements SipFeature {
   get status(): MediaStatus | undefined {
     if (!this.engines.isConfigured) return undefined;
     return {
+      hasOlderPeers: false,
       engines: this.engines.status,
     };
   }

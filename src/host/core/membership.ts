@@ -19,7 +19,7 @@ import {
   type InstanceStatus,
   type LivingPeer,
 } from '../../cluster/view/index.ts';
-import { refusalText, refusedPeers } from '../../cluster/view/old-peers.ts';
+import { oldPeerInCharge, refusalText } from '../../cluster/view/old-peers.ts';
 import { fallbacksDigestOf } from '../../cluster/view/pools.ts';
 import { ViewKeeper } from '../../cluster/view/view-keeper.ts';
 import {
@@ -466,12 +466,12 @@ export class Membership {
     });
   }
 
-  /** Returns why this peer must not join. An old peer that does not serve yet is no reason, because it is kept waiting. */
+  /** Returns why this peer must not join. */
   #refusal(): string | undefined {
     if (this.#status !== 'joining') return undefined;
     if (this.#hasSeenFormerSpellings) return formerSpellings.text;
-    const old = refusedPeers(this.members()).find(({ refused }) => refused?.status !== 'joining');
-    return old && refusalText(old.name);
+    const old = oldPeerInCharge(this.members());
+    return old && refusalText(old);
   }
 
   /**

@@ -112,7 +112,7 @@ export class RemoteServers {
   /** Rebuilds the list of servers, and calls `onChange` only if it differs. */
   membersChanged(): void {
     const { config, hasJoined, counters, log, onChange } = this.#options;
-    const registered = this.#registered.map(({ server }): Server => server);
+    const registered = this.#registered.map(({ server }) => server);
     // The names are sorted, so that the order in which lookups finish cannot make peers differ.
     const dnsNames = [...this.#found.keys()].sort();
     const found = dnsNames.flatMap((name) => this.#found.get(name)!);

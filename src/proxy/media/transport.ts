@@ -1,5 +1,4 @@
 import type { MediaProfile } from '../../base/media-profile.ts';
-import { dictionaryOf, listOf, textOf, type Dictionary } from './ng-codec.ts';
 
 /**
  * How a party exchanges RTP, in a form that is short enough for a Record-Route: the index of its protocol, followed by
@@ -41,24 +40,6 @@ export function transportIn(sdp: string): TransportCode | undefined {
     hasIce: /^a=ice-ufrag:/mu.test(text),
     hasRtcpMux: /^a=rtcp-mux$/mu.test(text),
     isV6: /^c=IN (\S+)/mu.exec(text)?.[1] === 'IP6',
-  });
-}
-
-/** Returns the same for the streams of one party in an engine's reply to `query`. */
-export function transportAt(medias: readonly Dictionary[]): TransportCode | undefined {
-  const streamOf = ({ streams }: Dictionary): Dictionary => dictionaryOf(listOf(streams)[0]);
-  const media = medias.find(
-    (it) => textOf(it['protocol']).includes('RTP/') && streamOf(it)['local port'],
-  );
-  if (media === undefined) return undefined;
-  const [protocol, flags] = [textOf(media['protocol']), listOf(media['flags']).map(textOf)];
-  const keys = flags.includes('DTLS-SRTP') ? 'dtls' : 'sdes';
-  return codeOf({
-    protocol,
-    keys: protocol.includes('SAVP') ? keys : 'none',
-    hasIce: flags.includes('ICE'),
-    hasRtcpMux: flags.includes('rtcp-mux'),
-    isV6: textOf(streamOf(media)['family']) === 'IPv6',
   });
 }
 

@@ -79,11 +79,10 @@ export function resumeStage(parts: RecoveryParts, events: SipEvents, log: Log<'w
 function save(
   instance: string,
   request: SipMessage,
-  written: Resumption['point'],
+  point: Resumption['point'],
   { calls, translations, view, modeOf }: RecoveryParts,
 ): void {
   if (modeOf(view().instances.get(instance)?.pool) !== 'recover') return;
-  const point = written;
   const { fromTag: serverTag = '', toTag, cseqNumber } = request;
   const party = partyKey(request, toTag);
   const known = translations.get(party);

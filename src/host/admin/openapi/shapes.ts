@@ -218,6 +218,7 @@ const peerStatus = z.object({
     .describe('request counts, calls, limits, rejections and gateway health of each named trunk'),
   media: z
     .object({
+      hasOlderPeers: z.boolean().describe('always false'),
       engines: z.array(engineStatus),
     })
     .exactOptional()

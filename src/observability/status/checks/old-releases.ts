@@ -11,7 +11,7 @@ function logOldPeers({ members, log }: Sources): Recorder {
   let logged = new Set<string>();
   return {
     sample: () => {
-      const names = refusedPeers(members()).map(({ name }) => name);
+      const names = refusedPeers(members());
       for (const peer of names.filter((name) => !logged.has(name)))
         log.warn({ peer }, `${refusalText(peer)}. ${advice}`);
       logged = new Set(names);
@@ -21,7 +21,7 @@ function logOldPeers({ members, log }: Sources): Recorder {
 
 function judgeReleases({ known }: Evidence): Verdict {
   return {
-    problems: refusedPeers(known.members).map(({ name }) => ({
+    problems: refusedPeers(known.members).map((name) => ({
       severity: 'critical',
       kind: 'peer',
       subject: name,

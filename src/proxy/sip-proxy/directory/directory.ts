@@ -94,11 +94,11 @@ export class Directory {
     const { message } = request;
     const { memory, now } = this.#options;
     const view = this.#options.view();
-    const keyDigest = this.#digestsOf(message)[0]!;
+    const keyDigest = this.#digestOf(message);
     const proposed = { instance: rejectionName(message, rejection), keyDigest };
     // The first holder gets every entry. Only soon after a ring change may another one know more.
     const first = (view.peers ?? view.ring).successors(keyDigest, 1);
-    const holders = isGossipSpreading(view, now()) ? holdersOf([keyDigest], view, now()) : first;
+    const holders = isGossipSpreading(view, now()) ? holdersOf(keyDigest, view, now()) : first;
     const others = [...holders].filter((peer) => peer !== view.self);
     let isCertain = false;
     const settle = this.#searcher.hold(request, transaction, (found) => {
@@ -130,7 +130,7 @@ export class Directory {
     const transaction = transactionOf(request, pools !== undefined);
     const entry = {
       instance: rejectionName(message, rejection),
-      keyDigest: this.#digestsOf(message)[0]!,
+      keyDigest: this.#digestOf(message),
     };
     this.proposeRejection(request, transaction, rejection, (known) => {
       if (known === undefined) this.correct(transaction, entry);
@@ -163,7 +163,7 @@ export class Directory {
     const assignment = { instance, keyDigest: own(located.keyDigest) };
     memory.set(transaction, assignment, now());
     if (known?.instance === instance || !this.#needsEntry(request, view)) return;
-    const digests = this.#digestsOf(request.message);
+    const digest = this.#digestOf(request.message);
     // Another peer may still reach the instance that this peer could not, or may consider the skipped instance
     // available.
     const isMoved = located.instance !== instance || located.disputedUntilMs === Infinity;
@@ -173,7 +173,7 @@ export class Directory {
     const learnsFromRequest = (holder: string): boolean =>
       holder === instance && instance !== view.instance && target?.workers === undefined;
     const entry = { kind: 'directory-entry', transaction, assignment } as const;
-    for (const holder of entryHolders(digests, view, now(), isMoved)) {
+    for (const holder of entryHolders(digest, view, now(), isMoved)) {
       if (holder === names.self || learnsFromRequest(holder)) continue;
       ports.notify(holder, entry, isShared);
     }
@@ -212,15 +212,15 @@ export class Directory {
   ): void {
     const { message, arrival } = request;
     const { transaction, proposed } = lookup;
-    const digests = this.#digestsOf(message);
+    const digest = this.#digestOf(message);
     const { memory, now } = this.#options;
     const view = this.#options.view();
-    const [first] = (view.peers ?? view.ring).successors(digests[0]!, 1);
+    const [first] = (view.peers ?? view.ring).successors(digest, 1);
     // If this peer is the first of those that store the transaction's entry, it stores the proposed assignment now, so
     // that concurrent queries from other peers find it.
     if (proposed !== undefined && first === view.self) memory.set(transaction, proposed, now());
     const isQueried = (peer: string): boolean => lookup.holders !== 'first' || peer === first;
-    const holders = new Set([...holdersOf(digests, view, now())].filter(isQueried));
+    const holders = new Set([...holdersOf(digest, view, now())].filter(isQueried));
     // A call can ring for an hour, long after its directory entries have expired. The peer of the ringing instance
     // still has an entry, so all peers are queried for a request that cannot start a transaction.
     const others =
@@ -245,7 +245,7 @@ export class Directory {
             known === undefined ? [...slow, ...slowOthers] : [],
           );
           if (known !== undefined || message.method !== 'CANCEL') settle(known);
-          else this.#searcher.findInvite(request, digests[0]!, settle);
+          else this.#searcher.findInvite(request, digest, settle);
         },
         arrival.address,
       );
@@ -340,14 +340,10 @@ export class Directory {
     return known ?? proposed;
   }
 
-  /**
-   * Returns the digests whose first ring successors store the directory entry of a transaction.
-   */
-  #digestsOf(message: SipMessage): readonly KeyDigest[] {
-    const { config } = this.#options;
-    const kind = config.sip.fallbackKey;
-    const keys = this.#options.keys();
-    return [keys.fallbackDigest(fallbackKey(message, kind))];
+  /** Returns the digest whose first ring successors store the directory entry of a transaction. */
+  #digestOf(message: SipMessage): KeyDigest {
+    const { config, keys } = this.#options;
+    return keys().fallbackDigest(fallbackKey(message, config.sip.fallbackKey));
   }
 }
 

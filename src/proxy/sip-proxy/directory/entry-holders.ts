@@ -13,7 +13,7 @@ import { peersOf, type ClusterView, type PastRing } from '../../../cluster/view/
  * query them.
  */
 export function entryHolders(
-  digests: readonly KeyDigest[],
+  digest: KeyDigest,
   view: ClusterView,
   nowMs: number,
   isMoved: boolean,
@@ -21,8 +21,8 @@ export function entryHolders(
   const isBroadcast = isMoved || isGossipSpreading(view, nowMs);
   const peers = isBroadcast ? peersOf(view) : [];
   if (isBroadcast && peers.length <= transactionLimits.broadcastPeersMax) return peers;
-  if (view.convergingUntilMs <= nowMs) return successorsOn(view, digests[0]!);
-  return holdersOf(digests, view, nowMs);
+  if (view.convergingUntilMs <= nowMs) return successorsOn(view, digest);
+  return holdersOf(digest, view, nowMs);
 }
 
 /**
@@ -30,15 +30,15 @@ export function entryHolders(
  * replaced rings.
  */
 export function holdersOf(
-  digests: readonly KeyDigest[],
+  digest: KeyDigest,
   view: ClusterView,
   nowMs: number,
 ): ReadonlySet<string> {
   const { self, pastRings, instances } = view;
-  const holders = new Set(digests.flatMap((digest) => successorsOn(view, digest)));
+  const holders = new Set(successorsOn(view, digest));
   for (const past of pastRings) {
     if (past.untilMs <= nowMs) continue;
-    for (const name of digests.flatMap((digest) => successorsOn(past, digest))) {
+    for (const name of successorsOn(past, digest)) {
       if (instances.has(name)) holders.add(name);
     }
   }

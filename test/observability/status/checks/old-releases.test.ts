@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { oldestLevel } from '../../../../src/cluster/features.ts';
+import { oldestLevel, ownLevel } from '../../../../src/cluster/features.ts';
+import { announcedMember } from '../../../../src/cluster/view/index.ts';
+import { oldPeerInCharge } from '../../../../src/cluster/view/old-peers.ts';
 import { overviewSource } from '../../../../src/observability/status/cluster-overview.ts';
 import { overviewLimits } from '../../../../src/observability/status/limits.ts';
 import { overview as shape } from '../../../../src/observability/status/shape.ts';
@@ -37,6 +39,27 @@ describe('A peer of an older release', () => {
     assert.equal(logged().length, 1);
     const { view, core } = cluster.peer('p1');
     assert.deepEqual([[...view.instances.keys()], core.membership.peers], [['p1'], []]);
+  });
+
+  it('keeps a peer from starting only while no peer of this release serves', () => {
+    const member = (name: string, ver: number, state = 'ready') =>
+      announcedMember({
+        name,
+        state: 'alive',
+        tags: { sip: 'udp:a:1', grpc: 'a:2', epoch: '1', weight: '1', state, ver: String(ver) },
+      } as never);
+    const [old, previous] = [member('old', oldestLevel - 1), member('previous', oldestLevel)];
+    const starting = member('self', ownLevel, 'joining');
+    const clusters = [
+      [old],
+      [old, previous],
+      [old, member('new', ownLevel)],
+      [previous, member('old', oldestLevel - 1, 'joining')],
+    ];
+    assert.deepEqual(
+      clusters.map((others) => oldPeerInCharge([starting, ...others])),
+      ['old', 'old', undefined, undefined],
+    );
   });
 
   it('is welcome if it has the previous release, and is logged again after a rollback', async () => {
