@@ -19,7 +19,6 @@ import {
   placements,
   stageLetters,
   tables,
-  writtenValue,
   type RecordedEntry,
 } from '../recorded/tables.ts';
 import { peersNamed, tablePeer } from '../tables/table-peers.ts';
@@ -92,9 +91,7 @@ describe('The shared tables', () => {
       const recorded = Object.entries(tables).flatMap(([name, table]) =>
         table.entries
           .filter((entry) => (entry.level ?? table.level ?? oldestLevel) === level)
-          .map(({ shard, key, version, value }) =>
-            formOf([name, shard, key, version, 0, writtenValue(name, value)]),
-          ),
+          .map(({ shard, key, version, value }) => formOf([name, shard, key, version, 0, value])),
       );
       assert.deepEqual(
         recorded.filter((form) => !written.has(form)),

@@ -6,7 +6,7 @@ import ts from 'typescript';
 import { notifications, queries } from './messages.ts';
 import { requests } from './requests.ts';
 import { changes } from './state.ts';
-import { rareValues, tables, writtenValue } from './tables.ts';
+import { rareValues, tables } from './tables.ts';
 import { announcements } from './tags.ts';
 
 /*
@@ -148,7 +148,7 @@ describe('The recordings of what peers send each other', () => {
       const values = [
         ...tables[name]!.entries.map(({ value }) => value),
         ...(rareValues[name] ?? []),
-      ].map((value) => writtenValue(name, value));
+      ];
       return mismatches(name, type, values, 'each member');
     });
     assert.deepEqual(found, []);

@@ -23,16 +23,6 @@ export const tables: Readonly<
   Record<string, { readonly level?: number; readonly entries: readonly RecordedEntry[] }>
 > = recorded;
 
-/** The members that the previous release writes but does not read. Today's peers omit them. */
-const unreadMembers: Readonly<Record<string, string>> = { 'auth-failures': 'kind', bans: 'isOwn' };
-
-/** Returns a recorded value as today's peers write it. */
-export function writtenValue(table: string, value: unknown): unknown {
-  const unread = unreadMembers[table];
-  if (unread === undefined) return value;
-  return Object.fromEntries(Object.entries(value as object).filter(([name]) => name !== unread));
-}
-
 const atMs = 1_700_000_000_000;
 const ban = recorded.bans.entries[0]!.value;
 const binding = recorded['trunk-bindings'].entries[0]!.value;
@@ -48,7 +38,15 @@ const numbering = { own: 200_000, after: 7, offset: 199_993, formerOffset: 100_0
 export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
   'active-keys': [['yielding', atMs, false]],
   rooms: [['p1', 1, 'yielding', atMs]],
-  'auth-failures': [{ account: 'bruno', phone: 'dcf62k899fgqi', isRegister: true, isAnswer: true }],
+  'auth-failures': [
+    {
+      account: 'bruno',
+      phone: 'dcf62k899fgqi',
+      isRegister: false,
+      isAnswer: true,
+      kind: 'forbidden',
+    },
+  ],
   bans: [{ ...ban, account: undefined, spared: ['2a9n7cln8s8lg'] }],
   'media-sessions': [{ outside: '0sim', fork: { party: '0a1b2c', isFinal: true } }],
   'recovered-calls': [{ ...translation, flow: 'fl~p1', server: numbering, party: numbering }],

@@ -29,6 +29,8 @@ interface Listed {
   readonly failures: number;
   /** The hashes of the account's phones that keep working. */
   readonly spared: readonly string[];
+  /** The entries of 0.7.0 have this member, which no peer reads. */
+  readonly isOwn: boolean;
   readonly isEnforced: boolean;
   readonly hasLogins: boolean;
   readonly forMs: number;
@@ -138,7 +140,7 @@ export class BanList {
     const renewed = isEnforced ? undefined : this.#get(source, account);
     const spared = account === undefined ? [] : logins.phonesOf(source, account);
     this.#automatic.set(globalShard, keyOf(source, account), {
-      ...{ account, failures, spared, isEnforced, forMs },
+      ...{ account, failures, isOwn: false, spared, isEnforced, forMs },
       hasLogins: logins.has(source),
       sinceUnixMs: renewed?.sinceUnixMs ?? nowUnixMs,
       untilUnixMs: nowUnixMs + forMs,

@@ -25,6 +25,8 @@ interface Failure extends Pick<Attempt, 'account' | 'phone' | 'isRegister'> {
   readonly isAnswer: boolean;
   /** The nonces of a UDP request that its ingress peer did not send. The failure counts only if another peer has sent one. */
   readonly nonces?: readonly string[];
+  /** The entries of 0.7.0 have this member, which no peer reads. */
+  readonly kind: string;
 }
 
 /** Collects the failures of each source in one shard. Its keepers count each failure once, and its owner issues the ban. */
@@ -84,7 +86,7 @@ export class Evidence {
     const isProvable = isConnected || this.#sharesNonces;
     if (!(isAnswer || isProvable) || list.hasFound(source, attempt)) return;
     this.#failures.merge(hashedShardOf(source), keyOf(source, id), {
-      ...{ account, phone, isRegister, isAnswer },
+      ...{ account, phone, isRegister, isAnswer, kind: isRegister ? 'challenge' : 'forbidden' },
       ...(isAnswer || isConnected ? {} : { nonces: nonces.slice(0, banLimits.noncesMax) }),
     });
   }
