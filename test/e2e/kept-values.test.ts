@@ -115,7 +115,11 @@ class Machines {
 
   static async start(t: TestContext): Promise<Machines> {
     const servers = ['peer-1', 'peer-2', 'peer-3'].map((name) => new KeepingServer(name));
-    const http = { listeners: [{ address: host, port: 0 }], affinityKeys: ['call'] };
+    const http = {
+      listeners: [{ address: host, port: 0 }],
+      affinityKeys: ['call'],
+      contextRoots: [{ path: '/', kind: 'web' }],
+    };
     const folder = await mkdtemp(join(tmpdir(), 'sailring-rules-'));
     t.after(() => rm(folder, { recursive: true, force: true }));
     const rules = { file: join(folder, 'rules.xml') };
