@@ -5,7 +5,9 @@ export const healthLimits = {
   tickMs: 250,
   /** The least time in ms for which a silent SIP server only gets no new sessions. If its host is silent too, its sessions then fail over. */
   silentGoneMs: 8_000,
-  /** The default and the maximum of `health.pauseMs` (RFC 3261 timers B and F). */
+  /** The default of `health.pauseMs`. Noticing a silence takes up to 3 s, and a waiting request is last retransmitted after 31.5 s. */
+  pauseMs: 26_000,
+  /** The maximum of `health.pauseMs` (RFC 3261 timers B and F). */
   pauseMsMax: 32_000,
   /**
    * The time in ms for which all requests wait for an instance whose silence has been noticed. Noticing it takes up to

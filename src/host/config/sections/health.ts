@@ -49,9 +49,9 @@ export const health = z.strictObject({
     .default(healthLimits.silentMs)
     .describe('Time that must have passed since the first of the `silentRequests`.'),
   pauseMs: milliseconds(1_000, healthLimits.pauseMsMax)
-    .default(healthLimits.pauseMsMax)
+    .default(healthLimits.pauseMs)
     .describe(
-      'Longest time for which dialogs, routing keys in use and web sessions wait for a silent SIP server or an absent sidecar peer whose host runs. They survive a shorter pause, and fail over after a longer one. If client and server both use TCP or TLS, a SIP request that the server has already been sent fails over only with `sip.failover.failFast`. The ringing calls of a paused module wait as long. Use the same value on all peers.',
+      'Longest time for which dialogs, routing keys in use and web sessions wait for a silent SIP server or an absent sidecar peer whose host runs. They survive a shorter pause, and fail over after a longer one. With more than 26 s, the first requests that meet a hung server can time out. The ringing calls of a paused module wait as long. Use the same value on all peers.',
     ),
   statuses: z
     .array(z.int().min(300).max(699))
