@@ -25,7 +25,7 @@ export type Lull = Pick<Fault, 'atMs' | 'forMs'>;
 export interface History {
   /** Whether `health.probeCalls` keeps its default. */
   readonly isUnprobed?: boolean;
-  /** Whether `sip.failover.failFast` keeps its default. */
+  /** Whether `sip.failover.failFast` is off. */
   readonly isPatient?: boolean;
   /** Whether the sidecar servers listen on 127.0.0.1. */
   readonly isLoopback?: boolean;
@@ -46,6 +46,8 @@ export interface History {
   /** The layout of `sailring init`, if the peers run its files. */
   readonly layout?: LayoutName;
   readonly serverTransport?: 'TCP';
+  /** Further keys for `init --settings`. */
+  readonly settings?: object;
   readonly seed: number;
   readonly row: Row;
   readonly hostCount: number;
@@ -74,7 +76,7 @@ export interface Choices {
   readonly furtherKinds?: readonly (readonly FaultKind[])[];
   /** Whether some histories have servers on 127.0.0.1, some a pause of 12 to 40 s, and some resume points. */
   readonly hasVariants?: boolean;
-  /** Set if no history has `health.probeCalls` or `sip.failover.failFast`. */
+  /** Set if `health.probeCalls` and `sip.failover.failFast` keep their defaults in all histories. */
   readonly hasDefaults?: true;
   readonly busyMs: number;
 }

@@ -76,7 +76,8 @@ describe('a host that stays without power', () => {
     });
 
   it('fails the checks if the peers do not send from their floating address', async () => {
-    const { violations } = await outcomeOf(historyIn('floating-0.6.0'));
+    const settings = { sip: { floating: { sendFromInternal: false } } };
+    const { violations } = await outcomeOf({ ...historyIn('floating'), settings });
     assert.ok(violations.some(({ kind }) => kind === 'request-fails'));
   });
 });

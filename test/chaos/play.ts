@@ -6,7 +6,7 @@ import {
   planOf,
   rowNamed,
   rowsWithout,
-  setFailFast,
+  turnOffFailFast,
   type Row,
 } from '../scenarios/options.ts';
 import { rigOf } from '../scenarios/play.ts';
@@ -121,7 +121,7 @@ export function selectedHistory(
   assert.ok(rows.length > 0, `no row has ${JSON.stringify(wanted)}; see test/scenarios/options.ts`);
   const history = historyOf(seed, { ...choices, rows });
   const isUnprobed = choices.hasDefaults ?? (seed % 4 === 3 && !needsProbes(history));
-  const isPatient = choices.hasDefaults ?? seed % 3 === 0;
+  const isPatient = choices.hasDefaults === undefined && seed % 3 === 0;
   return { ...withSelectedFaults(history), isUnprobed, isPatient };
 }
 
@@ -186,7 +186,7 @@ export async function simulate(history: History): Promise<ServerOutcome> {
   const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback, serverTransport });
   // The guarantees about calls whose end no peer has seen need probes.
   plan.config['health'] = history.isUnprobed ? {} : { probeCalls: true };
-  if (!history.isPatient) setFailFast(plan);
+  if (history.isPatient) turnOffFailFast(plan);
   trunkLimitsOf(plan).callDurationMs &&= chaosDurationMs;
   // With the default quiet period, every shutdown would end with the second signal.
   Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });

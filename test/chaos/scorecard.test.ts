@@ -10,11 +10,8 @@ import { cases, playCard } from './scorecard/play.ts';
 import { recordedCard } from './scorecard/recorded.ts';
 import { setbacks, type Setback } from './scorecard/setbacks.ts';
 
-/** To save time, the full suite plays only the manual's cases, and those that show the default waits of an older file. */
-const ofDefaults = cases.filter(({ name }) =>
-  /^loopback-\S+ (?:kill-both|pause|server-pause) /u.test(name),
-);
-const played = bySuite({ full: [...manualCases, ...ofDefaults], release: cases });
+/** To save time, the full suite plays only the manual's cases. */
+const played = bySuite({ full: manualCases, release: cases });
 
 describe('the scorecard', () => {
   let card: Card;

@@ -71,7 +71,6 @@ function historyWith(
     shutdown: 'handover',
     hasOffice: false,
     isUnprobed: true,
-    isPatient: true,
     busyMs: 8_000 + forMs,
     faults: [{ index: 0, kind, forMs, atMs: 6_000, ...targets, ...clockError }],
   };

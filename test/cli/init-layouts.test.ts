@@ -45,13 +45,9 @@ class Site {
 describe('sailring init and the address that servers see', () => {
   const sprayed = `${hosts} --public 198.51.100.10`;
 
-  it('sends from the floating address in a new site, but not in an older one', async () => {
+  it('asks to admit the floating address at the servers', async () => {
     const site = new Site();
     assert.match(await site.init(sidecars), /also admit requests from:\n {2}192\.0\.2\.20\n/u);
-    assert.equal(site.config('a').sip.floating?.sendFromInternal, true);
-    site.edit('authority', /,\s*"sendsFromInternal": true/u, '', 'cluster.json');
-    await site.init('--overwrite');
-    assert.equal(site.config('a').sip.floating?.sendFromInternal, undefined);
   });
 
   it('asks for an inner address behind a sprayer, and uses it without keepalived', async () => {
@@ -60,7 +56,7 @@ describe('sailring init and the address that servers see', () => {
     const printed = await site.init('--sprayer-internal 192.0.2.20 --overwrite');
     assert.match(printed, /forward 5070\/tcp 5070\/udp of 192\.0\.2\.20 /u);
     assert.doesNotMatch(printed, /keepalived|VRRP|are lost/u);
-    const expected = { public: [], internal: '192.0.2.20:5070', sendFromInternal: true };
+    const expected = { public: [], internal: '192.0.2.20:5070' };
     assert.deepEqual(site.config('b').sip.floating, expected);
   });
 

@@ -198,26 +198,18 @@ describe('Listeners in the --settings of sailring init', () => {
 });
 
 describe('Other generated keys in the --settings of sailring init', () => {
-  it('set health.pauseMs', async () => {
-    const site = await siteOf(sprayed, 'health: { pauseMs: 8s }');
-    assert.equal(site.config().health.pauseMs, 8_000);
-  });
-
-  it('turn sip.failover.failFast off, and other keys of its group leave it on', async () => {
-    for (const [key, failFast] of [
-      ['failFast: false', false],
-      ['attemptsMax: 2', true],
-    ] as const) {
-      const site = await siteOf(sprayed, `sip: { failover: { ${key} } }`);
-      assert.equal(site.config().sip.failover.failFast, failFast);
-    }
+  it('turn bans on behind a front end', async () => {
+    const site = await siteOf(
+      `${sprayed} --front-end haproxy`,
+      'sip: { protection: { ban: { failures: 5 } } }',
+    );
+    assert.equal(site.config().sip.protection.ban.failures, 5);
   });
 
   it('add the keys of an alias to a generated group', async () => {
-    const settings =
-      'pools: { default: { sip: { failover: &same { attemptsMax: 2 } } } }\nsip: { failover: *same }';
-    const { failover } = (await siteOf(sprayed, settings)).config().sip;
-    assert.deepEqual([failover.attemptsMax, failover.failFast], [2, true]);
+    const settings = 'gossip: { listen: &same { port: 7000 } }\nsip: { internal: *same }';
+    const { internal } = (await siteOf(sprayed, settings)).config().sip;
+    assert.equal(internal.port, 7_000);
   });
 
   it('rotate the stamp key', async () => {

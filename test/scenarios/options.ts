@@ -385,8 +385,8 @@ export function planOf(row: Row, premises: Premises): Plan {
   return plan;
 }
 
-export function setFailFast({ config }: Plan): void {
-  config.sip['failover'] = { ...(config.sip['failover'] as object), failFast: true };
+export function turnOffFailFast({ config }: Plan): void {
+  config.sip['failover'] = { ...(config.sip['failover'] as object), failFast: false };
 }
 
 /** Returns the rows that differ from a row in one option, and in which a scenario must measure the same. */

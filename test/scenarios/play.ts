@@ -1,7 +1,7 @@
 import type { Overview } from '../../src/observability/status/shape.ts';
 import { sipInvariants } from './invariants/sip.ts';
 import { siteInvariants } from './invariants/site.ts';
-import { nameOf, planOf, setFailFast, twinsOf, valuesOf, type Row } from './options.ts';
+import { nameOf, planOf, twinsOf, valuesOf, type Row } from './options.ts';
 import type { Deployment } from './rig/deployment.ts';
 import { Rig } from './rig/rig.ts';
 import { SimulatedDeployment, simulatedPremises } from './rig/simulated-deployment.ts';
@@ -50,7 +50,7 @@ export async function simulate(
   scenario: Pick<Scenario, 'play'>,
   seed: number,
 ): Promise<{ violations: string[]; site: SimulatedDeployment['site'] }> {
-  const { rig, deployment } = await start(row, scenario, seed);
+  const { rig, deployment } = await start(row, seed);
   const violations = await play(rig, scenario);
   const overviews = [await deployment.overview()];
   const isBusy = (): boolean => deployment.isAwaiting || Boolean(overviews.at(-1)!.totals.calls);
@@ -69,7 +69,7 @@ export async function simulate(
     ...(await deployment.shutDown()),
   );
   for (const twin of rig.figures.size === 0 ? [] : twinsOf(row)) {
-    const other = (await start(twin, scenario, seed)).rig;
+    const other = (await start(twin, seed)).rig;
     await play(other, scenario);
     for (const [name, { value, tolerance }] of rig.figures) {
       const expected = other.figures.get(name)?.value ?? NaN;
@@ -82,11 +82,9 @@ export async function simulate(
 
 async function start(
   row: Row,
-  { needsFailFast }: Scenario,
   seed: number,
 ): Promise<{ rig: Rig; deployment: SimulatedDeployment }> {
   const plan = planOf(row, simulatedPremises);
-  if (needsFailFast && row.key !== 'none') setFailFast(plan);
   const deployment = new SimulatedDeployment(plan, seed);
   const rig = rigOf(row, deployment);
   // The modules start, and the gateways get their first probes.

@@ -47,7 +47,7 @@ const faults: Record<string, (cluster: SimulatedCluster<unknown>, forMs: number)
 describe('a web session stays at its sidecar server', () => {
   for (const isLoopback of [false, true])
     for (const [name, strike] of Object.entries(faults))
-      for (const forMs of [1_000, 6_000, 30_000])
+      for (const forMs of [1_000, 6_000, 24_000])
         it(`${isLoopback ? 'on 127.0.0.1 ' : ''}if its peer ${name} for ${forMs} ms`, () => {
           const { site, cluster, cookie } = webSite(isLoopback);
           strike(cluster, forMs);
@@ -77,12 +77,12 @@ for (const [name, isLoopback, path] of [
   });
 
 describe('a web session fails over', () => {
-  it('after one transaction timeout without its peer, while new sessions do not wait', () => {
+  it('after health.pauseMs without its peer, while new sessions do not wait', () => {
     const { site, cluster, cookie } = webSite(true);
     cluster.kill('p2', 'process', noticedMs);
     const page = site.send('p1', '/page', cookie);
     for (let at = 0; at < 100; at++) assert.equal(site.fetch('p1', `/page?room=${at}`).status, 200);
-    site.run(healthLimits.pauseMsMax - 11_000);
+    site.run(healthLimits.pauseMs - 11_000);
     assert.equal(page.status, undefined);
     site.run(1_000 + noticedMs);
     assert.equal(page.status, 200);

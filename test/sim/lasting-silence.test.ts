@@ -15,14 +15,13 @@ const rules = rulesOf(
   ),
 );
 
-const failingFast = { sip: { failover: { failFast: true } } };
-const withDefaults = { config: {} };
+const patient = { sip: { failover: { failFast: false } } };
+const withoutFailFast = { config: patient };
 
-/** The peers have `failFast` unless the options give another configuration. */
 function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
   const site = new Site({
     ...{ seed: 1, peers: 3, remoteServers: 3, serverTransport: transport, rules },
-    ...{ publicSpread: 'by-source', serverSpread: 'fixed', config: failingFast, ...options },
+    ...{ publicSpread: 'by-source', serverSpread: 'fixed', ...options },
   });
   const run = (durationMs: number): void => site.cluster.clock.run(durationMs);
   const servers = [...site.servers.values()];
@@ -59,7 +58,7 @@ const statusesOf = (...requests: { status?: number }[]) => requests.map(({ statu
 for (const transport of ['UDP', 'TCP'] as const) {
   describe(`when a server hangs, over ${transport}`, () => {
     for (const afterMs of [0, 3_000])
-      for (const user of ['', '112', '5550100'])
+      for (const user of ['', '112'])
         it(`${user ? `a call to ${user}` : 'a REGISTER'} of an idle phone moves within 8 s, ${afterMs} ms later`, () => {
           const { run, home, ann, bob, dial, register } = scene(transport);
           register();
@@ -72,19 +71,18 @@ for (const transport of ['UDP', 'TCP'] as const) {
           assert.equal(request.status, 200);
         });
 
-    for (const number of ['112', '5550100'])
-      it(`a call to its phone waits for its return, while that phone's call to ${number} leaves`, () => {
-        const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
-        register();
-        run(1_000);
-        home.standStill();
-        const [outgoing, call] = [dial(ann, number), dial(bob, 'ann')];
-        run(25_000);
-        assert.deepEqual(statusesOf(outgoing, call), [200, undefined]);
-        home.goOn();
-        run(5_000);
-        assert.ok(serversOf(call).includes(home) && !serversOf(outgoing).includes(home));
-      });
+    it("a call to its phone waits for its return, while that phone's emergency call leaves", () => {
+      const { run, home, ann, bob, dial, serversOf, register } = scene(transport);
+      register();
+      run(1_000);
+      home.standStill();
+      const [outgoing, call] = [dial(ann, '112'), dial(bob, 'ann')];
+      run(25_000);
+      assert.deepEqual(statusesOf(outgoing, call), [200, undefined]);
+      home.goOn();
+      run(5_000);
+      assert.ok(serversOf(call).includes(home) && !serversOf(outgoing).includes(home));
+    });
 
     it('a MESSAGE to its phone reaches no second server', () => {
       const { run, servers, home, bob, register } = scene(transport);
@@ -118,22 +116,23 @@ for (const transport of ['UDP', 'TCP'] as const) {
       assert.ok([requests[0], requests[2]].flatMap(serversOf).every((it) => it === home));
     });
 
-    it("a phone's emergency call waits for it if there is no other server", () => {
-      const { run, home, ann, dial } = scene(transport, { remoteServers: 1 });
-      home.standStill();
-      const call = dial(ann, '112');
-      run(12_000);
-      home.goOn();
-      run(5_000);
-      assert.equal(call.status, 200);
-    });
+    for (const number of ['112', '5550100'])
+      it(`a phone's call to ${number} waits for it if there is no other server`, () => {
+        const { run, home, ann, dial } = scene(transport, { remoteServers: 1 });
+        home.standStill();
+        const call = dial(ann, number);
+        run(12_000);
+        home.goOn();
+        run(5_000);
+        assert.equal(call.status, 200);
+      });
 
     for (const [pauseMs, withinMs] of [
       [30_000, 31_900],
       [9_000, 10_000],
     ])
       it(`a dialog and a routing key in use fail over in time with a pauseMs of ${pauseMs}`, () => {
-        const config = { ...failingFast, health: { pauseMs } };
+        const config = { health: { pauseMs } };
         const { run, home, bob, dial } = scene(transport, { config, publicSpread: 'floating' });
         const old = dial(bob, 'ann');
         run(1_000);
@@ -150,8 +149,8 @@ for (const transport of ['UDP', 'TCP'] as const) {
       });
 
     for (const [config, device] of [
-      [{}, 'ann'],
-      [failingFast, 'bob'],
+      [patient, 'ann'],
+      [{}, 'bob'],
     ] as const)
       it(`the REGISTER of ${device === 'ann' ? 'the only device without' : 'a second device with'} failFast waits for its return`, () => {
         const { run, home, ann, bob, dial, serversOf, register } = scene(transport, { config });
@@ -168,8 +167,8 @@ for (const transport of ['UDP', 'TCP'] as const) {
         assert.deepEqual([statusesOf(registration, call), serversOf(call)], [[200, 200], [home]]);
       });
 
-    it('without failFast, the call of an idle phone waits for its return', () => {
-      const { run, home, ann, dial, serversOf, register } = scene(transport, withDefaults);
+    it('the call of an idle phone waits for its return', () => {
+      const { run, home, ann, dial, serversOf, register } = scene(transport);
       register();
       run(1_000);
       home.standStill();
@@ -198,20 +197,21 @@ for (const transport of ['UDP', 'TCP'] as const) {
         );
       });
 
-    it('an emergency call waits for it if the other servers refuse its phone', () => {
-      const { run, servers, home, ann, dial, serversOf } = scene(transport);
-      for (const server of servers)
-        if (server !== home) server.behaviour = () => ({ rejection: 403 });
-      home.standStill();
-      const call = dial(ann, '112');
-      run(12_000);
-      home.goOn();
-      run(5_000);
-      assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
-    });
+    for (const number of ['112', '5550100'])
+      it(`a call to ${number} waits for it if the other servers refuse its phone`, () => {
+        const { run, servers, home, ann, dial, serversOf } = scene(transport);
+        for (const server of servers)
+          if (server !== home) server.behaviour = () => ({ rejection: 403 });
+        home.standStill();
+        const call = dial(ann, number);
+        run(12_000);
+        home.goOn();
+        run(5_000);
+        assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
+      });
 
     it('the callers of a room meet if it resumes just before it is declared down', () => {
-      const options = { ...withDefaults, publicSpread: 'floating' } as const;
+      const options = { ...withoutFailFast, publicSpread: 'floating' } as const;
       const { site, run, home, dial, serversOf } = scene(transport, options);
       home.standStill();
       const calls = [10_000, 8_000, 13_200].map((gapMs, at) => {
@@ -236,7 +236,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
     for (const user of ['ann', '112'])
       it(`without failFast, the first call to ${user} outlasts a pause of 31 s, and reaches no other server`, () => {
-        const { run, servers, home, ann, bob, dial, serversOf } = scene(transport, withDefaults);
+        const { run, servers, home, ann, bob, dial, serversOf } = scene(transport, withoutFailFast);
         home.standStill();
         const call = dial(user === 'ann' ? bob : ann, user);
         run(31_000);
@@ -265,7 +265,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
 
   describe(`when a server rejects a call with a routing key, over ${transport}`, () => {
     it('without failFast, the caller gets the rejection', () => {
-      const { run, home, bob, dial } = scene(transport, withDefaults);
+      const { run, home, bob, dial } = scene(transport, withoutFailFast);
       home.behaviour = () => ({ rejection: 503 });
       const call = dial(bob, 'ann');
       run(100);
@@ -403,7 +403,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
   });
 
   it(`without failFast, calls get 100 Trying and outlast a pause of the only server, over ${transport}`, () => {
-    const { run, home, bob, dial } = scene(transport, { ...withDefaults, remoteServers: 1 });
+    const { run, home, bob, dial } = scene(transport, { ...withoutFailFast, remoteServers: 1 });
     const tried = new Set<string>();
     bob.admits = (message) => {
       if (message.status === 100) tried.add(message.first('call-id'));
@@ -418,11 +418,13 @@ for (const transport of ['UDP', 'TCP'] as const) {
     assert.deepEqual(statusesOf(...calls), [200, 200]);
   });
 
-  it(`a silent pool ends its promises within 8 s and makes no more, over ${transport}`, () => {
-    const { run, home, bob, dial } = scene(transport, {
+  it(`a silent pool ends its promises to a trunk within 8 s and makes no more, over ${transport}`, () => {
+    const { site, run, home, dial } = scene(transport, {
       remoteServers: 1,
       publicSpread: 'floating',
+      config: { trunks: [{ name: 'acme', sources: ['203.0.113.200'] }] },
     });
+    const bob = site.client('carrier', transport, '203.0.113.200:5060');
     const heard: number[] = [];
     bob.admits = ({ status }) => heard.push(status) > 0;
     home.standStill();
@@ -442,7 +444,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
 }
 
 it('without failFast, a call between connections outlasts a long pause of its sidecar host', () => {
-  const options = { ...withDefaults, remoteServers: 0, publicSpread: 'floating' } as const;
+  const options = { ...withoutFailFast, remoteServers: 0, publicSpread: 'floating' } as const;
   const { site, run, home, dial, serversOf } = scene('TCP', options);
   const peer = home.name.replace('-app', '');
   if (site.reached[0] === peer) site.moveAddresses();
@@ -457,7 +459,7 @@ it('without failFast, a call between connections outlasts a long pause of its si
 });
 
 it('without failFast, a call between connections reaches its server once, although the sidecar peer pauses', () => {
-  const options = { ...withDefaults, remoteServers: 0, publicSpread: 'floating' } as const;
+  const options = { ...withoutFailFast, remoteServers: 0, publicSpread: 'floating' } as const;
   const { site, run, home, dial } = scene('TCP', options);
   const peer = home.name.replace('-app', '');
   if (site.reached[0] === peer) site.moveAddresses();
@@ -470,7 +472,7 @@ it('without failFast, a call between connections reaches its server once, althou
 });
 
 it('without failFast, a call between connections reaches its server once, although one sidecar worker has exited and the other pauses', () => {
-  const options = { ...withDefaults, remoteServers: 0, publicSpread: 'floating' } as const;
+  const options = { ...withoutFailFast, remoteServers: 0, publicSpread: 'floating' } as const;
   const { site, run, home, dial } = scene('TCP', { ...options, workers: 2 });
   const peer = home.name.replace('-app', '');
   if (site.reached[0] === peer) site.moveAddresses();
@@ -494,7 +496,7 @@ describe("a call that waits for a silent server does not overtake its callee's R
   ] as const)
     it(`from ${transport} to ${serverTransport}, if ${remoteServers > 0 ? 'the server hangs' : 'its host dies'}`, () => {
       const options = {
-        ...withDefaults,
+        ...withoutFailFast,
         serverTransport,
         remoteServers,
         publicSpread: 'floating',

@@ -11,7 +11,7 @@ type SceneOptions = Partial<Omit<SiteOptions, 'config'>> & {
   failover?: object;
 };
 
-/** A site with one routing key and `failFast`. The server that owns it is the home, and all other servers reject every call. */
+/** A site with one routing key. The server that owns it is the home, and all other servers reject every call. */
 class Scene {
   readonly site: Site;
   readonly homeName: string;
@@ -31,7 +31,7 @@ class Scene {
       serverSpread: 'fixed',
       // The first peer receives all calls, so it must not own the room.
       rules: { kind: 'rule', sipKey: () => 'room5', httpKey: () => null },
-      config: { ...config, sip: { failover: { failFast: true, ...failover } } },
+      config: { ...config, sip: { failover } },
       ...options,
     });
     for (const { core } of this.site.cluster.peers.values())

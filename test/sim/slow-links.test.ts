@@ -256,7 +256,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
       sipKey: (subject) => `room-${subject.header('Call-ID')}`,
       httpKey: () => null,
     };
-    const withKeys = { rules, config: { sip: { failover: { failFast: true } } } };
+    const withKeys = { rules };
 
     it('takes its routing key to the server of a peer that it cannot reach, once it has adopted that server', () => {
       const scene = rejectedBesideLastServer({ peers: 2, ...withKeys });

@@ -40,7 +40,6 @@ import {
   missingServerWarnings,
   serversOfSettings,
 } from './settings-servers.ts';
-import { choosingKeyType } from './acme-key-type.ts';
 import { namingPastedCause, settingsWarnings } from './settings-warnings.ts';
 import { type ResolvedHost, type Site, type SiteDescription, resolveSite } from './site.ts';
 import { type SiteChange, SitePlan } from './site-plan.ts';
@@ -147,9 +146,7 @@ function setUpOf(
   const appliedSettings = appliedKeys(known, extended.hosts, before?.inputs.settings, settings);
   const setUp = { ...extended, appliedSettings };
   rejectDepartingAddresses(known, setUp, settings);
-  return known === undefined
-    ? choosingKeyType(setUp, settings)
-    : { ...setUp, prefersRsa: known.prefersRsa };
+  return setUp;
 }
 
 /** A warning is printed once, and again if the run replaces edits, which may have stood in for the ignored settings. */

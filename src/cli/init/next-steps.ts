@@ -51,7 +51,7 @@ export function stepsToOpenPorts({ site, added, printed }: Outcome): string[] {
       unprinted(printed, hosts.flatMap(serverOpenings)),
     ),
     ...paragraph(
-      'Let the firewalls and ACLs of your SIP servers also admit requests from:',
+      'So that ringing calls outlive a peer, let the firewalls and ACLs of your SIP servers also admit requests from:',
       unprinted(printed, sharedSource(site)),
     ),
     ...paragraph(
@@ -67,7 +67,7 @@ export function stepsToOpenPorts({ site, added, printed }: Outcome): string[] {
 
 function sharedSource({ hosts, setUp }: Site): string[] {
   const address = sharedInternal(setUp);
-  const isSource = hosts[0]!.config.sip.floating?.sendFromInternal === true;
+  const isSource = hosts[0]!.config.sip.floating?.sendFromInternal !== false;
   return isSource && address !== undefined ? [address] : [];
 }
 

@@ -3,7 +3,6 @@ import { formatHostPort } from '../../base/network.ts';
 import { isLoopback, parseHostPort } from '../../host/config/address.ts';
 import { defaultPorts } from '../../host/config/ports.ts';
 import { type Line, comment, line } from '../import/lines.ts';
-import { withKeyType } from './acme-key-type.ts';
 import { withAppliedSettings } from './applied-settings.ts';
 import { mediaLines } from './engine-files.ts';
 import type { Inputs } from './inputs.ts';
@@ -72,23 +71,13 @@ export function peerYaml(
     ...mediaLines(setUp),
     ...httpLines(setUp, clientAddress(setUp, listen)),
     ...applicationLines(host, setUp, inputs, ports),
-    ...healthLines(setUp),
     dataDirLine(host),
     ...adminLines(host, setUp, listen, ports),
   ];
   const yaml = lines.map(({ text }) => `${text}\n`).join('');
   if (inputs.settings === undefined) return yaml;
   const changed = withAppliedSettings(yaml, inputs.settings, host, setUp);
-  return withKeyType(withSettings(changed, inputs.settings, setUp.hosts), setUp);
-}
-
-/** 15 s outlasts a restart, and ends just before a request's retransmission at 15.5 s (RFC 3261 section 17.1). */
-function healthLines({ hasShortWaits, servers: { sip, http, remote } }: SetUp): Line[] {
-  if (hasShortWaits !== true || (sip ?? http ?? remote) === undefined) return [];
-  return [
-    line`health:`,
-    line`  pauseMs: 15s # calls and sessions wait this long for a silent server or its peer`,
-  ];
+  return withSettings(changed, inputs.settings, setUp.hosts);
 }
 
 /** The systemd unit makes the configuration's folder read-only, and names a writable one in `STATE_DIRECTORY`. */
@@ -153,40 +142,27 @@ function sipLines(
     ...secure,
     ...internalLines(host, setUp, listen, ports),
     ...banLines(setUp),
-    ...failoverLines(setUp),
-    line`# Set health.probeCalls if the SIP server is Asterisk or FreeSWITCH; see docs/reference/calls.md.`,
+    line`# Set health.probeCalls if the SIP server is FreeSWITCH; see docs/reference/calls.md.`,
   ];
 }
 
-/** The empty map selects the default limits, and lets `--settings` add others. */
-function banLines({ hasBans }: SetUp): Line[] {
-  if (hasBans !== true) return [];
+/** Behind these front ends, a ban would hit the front end's address and so affect all clients. */
+function banLines({ frontEnd, hasBans }: SetUp): Line[] {
+  if (hasBans ?? (frontEnd !== 'haproxy' && frontEnd !== 'nginx')) return [];
   return [
     line`  protection:`,
-    line`    ban: {} # bans sources that guess passwords; see docs/operate/security.md`,
-  ];
-}
-
-function failoverLines({ hasShortWaits, servers: { sip, remote } }: SetUp): Line[] {
-  if (hasShortWaits !== true || (sip === undefined && !remote?.includes('sip'))) return [];
-  return [
-    line`  failover:`,
-    line`    failFast: true # new calls and REGISTERs leave a silent server within seconds, although it may only be paused`,
+    line`    ban: false # a ban needs the addresses of the clients, which a sprayer may hide`,
   ];
 }
 
 function floatingLines(setUp: SetUp, ports: Ports): Line[] {
-  const { floating, sprayerInternal, sendsFromInternal } = setUp;
+  const { floating, sprayerInternal } = setUp;
   const internal = sharedInternal(setUp);
   const lines: Line[] = [];
   if (floating !== undefined) lines.push(line`    public: [${withoutLength(floating)}]`);
   if (internal !== undefined) {
     const proxy = formatHostPort(internal, ports.sipInternal);
     lines.push(line`    internal: ${proxy} # the outbound proxy of all SIP servers`);
-    if (sendsFromInternal === true || sprayerInternal !== undefined)
-      lines.push(
-        line`    sendFromInternal: true # ringing calls outlive a peer; the servers must admit that address`,
-      );
   }
   if (sprayerInternal !== undefined)
     return [line`  floating: # every host has the sprayer's internal address on lo`, ...lines];

@@ -67,14 +67,8 @@ export interface SetUp extends SiteOptions {
    * adding or removing a host does not change it. A stored site that lacks it uses loopback.
    */
   readonly isAdminOpen?: boolean | undefined;
-  /** Whether the peers ban sources that guess passwords. A stored site may lack it. */
+  /** Whether the peers ban sources that guess passwords. By default they do, unless the front end hides those sources. */
   readonly hasBans?: boolean | undefined;
-  /** Whether requests leave from `floatingInternal`. It is undefined in an older site, whose servers may not admit that address. */
-  readonly sendsFromInternal?: boolean | undefined;
-  /** Whether the files set `health.pauseMs` and `sip.failover.failFast`. It is undefined in an older site, which keeps the defaults. */
-  readonly hasShortWaits?: boolean | undefined;
-  /** Whether `acme.keyType` is `rsa` unless the settings choose. Only the first run sets it, because a change replaces all certificates. */
-  readonly prefersRsa?: boolean | undefined;
   /** The keys of the generated lists that `--settings` changes, such as `sip.listeners`. */
   readonly appliedSettings?: readonly string[] | undefined;
 }
@@ -92,7 +86,8 @@ export interface RequestedSetUp extends SiteOptions {
   readonly mediaAddresses: ReadonlyMap<string, MediaAddress>;
 }
 
-const setUp: z.ZodType<SetUp> = z.strictObject({
+/** A stored site may have further members, which no longer affect its files. */
+const setUp: z.ZodType<SetUp> = z.object({
   publicAddress: hostPort.optional(),
   floating: network.optional(),
   floatingInternal: network.optional(),
@@ -115,10 +110,7 @@ const setUp: z.ZodType<SetUp> = z.strictObject({
   hasEngines: z.boolean().optional(),
   isAdminOpen: z.boolean().optional(),
   hasBans: z.boolean().optional(),
-  prefersRsa: z.boolean().optional(),
   appliedSettings: z.array(z.string()).optional(),
-  hasShortWaits: z.boolean().optional(),
-  sendsFromInternal: z.boolean().optional(),
 });
 
 /** Parses the output of {@link serializeSetUp}, and throws on any other text. */
@@ -204,21 +196,7 @@ export function extendSetUp(
   const hosts = mergedHosts(known?.hosts ?? [], requested);
   const isAdminOpen =
     needsOpenAdmin(options) || (known === undefined ? hosts.length > 1 : known.isAdminOpen);
-  const ofNewSite = {
-    hasBans: !hidesClientAddresses(options),
-    sendsFromInternal: true,
-    hasShortWaits: true,
-  };
-  const { hasBans, sendsFromInternal, hasShortWaits } = known ?? ofNewSite;
-  const extended: SetUp = {
-    ...options,
-    servers,
-    hosts,
-    isAdminOpen,
-    hasBans,
-    sendsFromInternal,
-    hasShortWaits,
-  };
+  const extended: SetUp = { ...options, servers, hosts, isAdminOpen, hasBans: known?.hasBans };
   requirePublicAddress(extended);
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);
   rejectDuplicates(hosts);
@@ -230,11 +208,6 @@ export function extendSetUp(
 
 function needsOpenAdmin(options: SiteOptions): boolean {
   return options.frontEnd !== undefined || floatingAddresses(options).length > 0;
-}
-
-/** Behind these front ends, a ban would hit the front end's address and so affect all clients. */
-function hidesClientAddresses({ frontEnd }: SiteOptions): boolean {
-  return frontEnd === 'haproxy' || frontEnd === 'nginx';
 }
 
 function mergedOptions(known: SiteOptions, requested: SiteOptions): SiteOptions {

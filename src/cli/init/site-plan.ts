@@ -156,7 +156,7 @@ export class SitePlan {
     if (added.length > 0 && edited.length > 0)
       this.#warnOf(
         path,
-        `has edits that ${added.map(({ name }) => name).join(', ')} did not get: ${edited.join(', ')}; copy those that must be the same on all hosts`,
+        `has keys that ${added.map(({ name }) => name).join(', ')} did not get: ${edited.join(', ')}; copy those that must be the same on all hosts`,
       );
   }
 

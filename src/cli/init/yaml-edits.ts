@@ -15,10 +15,16 @@ import type { Host } from './set-up.ts';
 /* Edits to a configuration file that keep its comments. */
 
 /** These keys would contradict the generated certificates and keepalived files, so `--settings` cannot add them. */
-const generatedOnly = new Set(['link.insecure', 'gossip.insecure', 'sip.floating']);
+const generatedOnly = new Set([
+  'link.insecure',
+  'gossip.insecure',
+  'sip.floating',
+  'sip.floating.public',
+  'sip.floating.internal',
+]);
 
-/** These generated values are only defaults, which `--settings` replaces. */
-const defaults = new Set(['health.pauseMs', 'sip.failover.failFast']);
+/** This generated value is only a default, which `--settings` replaces. */
+const replaceable = 'sip.protection.ban';
 
 /** @throws if the text is not a YAML map */
 export function parseSettings(settings: string): YAMLMap {
@@ -76,11 +82,11 @@ function dropHostKeys(settings: YAMLMap, hosts: readonly Host[]): void {
 function addMissing(target: YAMLMap, source: YAMLMap, prefix: string, settings: Document): void {
   for (const pair of source.items) {
     const key = String(pair.key);
-    if (generatedOnly.has(prefix + key)) continue;
     const present: unknown = target.get(key, true);
+    if (present === undefined && generatedOnly.has(prefix + key)) continue;
     const value = isAlias(pair.value) ? pair.value.resolve(settings)?.clone() : pair.value;
     if (present === undefined) target.add(pair);
-    else if (defaults.has(prefix + key)) target.set(key, pair.value);
+    else if (prefix + key === replaceable) target.set(key, pair.value);
     // A map with `file` or `env` is a single value.
     else if (isMap(present) && isMap(value) && !present.has('file') && !present.has('env'))
       addMissing(present, value, `${prefix}${key}.`, settings);

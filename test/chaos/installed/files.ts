@@ -13,7 +13,7 @@ import { layouts, type Layout, type LayoutName } from './layouts.ts';
 
 export interface Variant {
   readonly serverTransport?: 'TCP' | undefined;
-  /** Further keys for `init --settings`. A released file stays unchanged. */
+  /** Further keys for `init --settings`. */
   readonly settings?: object | undefined;
 }
 
@@ -26,18 +26,10 @@ const cache = new Map<string, ReadonlyMap<string, ConfigKeys>>();
 export function filesOf(name: LayoutName, variant: Variant): ReadonlyMap<string, ConfigKeys> {
   const key = JSON.stringify([name, variant.serverTransport, variant.settings]);
   if (!cache.has(key)) {
-    const texts = layouts[name].hasReleasedFile
-      ? released(name)
-      : generated(layouts[name], variant);
+    const texts = generated(layouts[name], variant);
     cache.set(key, new Map(texts.map((text, at) => [`p${hosts[at]}`, simulatedKeys(text)])));
   }
   return cache.get(key)!;
-}
-
-/** Only the file of the first host is stored. */
-function released(name: LayoutName): string[] {
-  const text = readFileSync(join(import.meta.dirname, `released/${name}.yaml`), 'utf8');
-  return hosts.map((host) => text.replaceAll(/10\.0\.1\.1\b/gu, insideOf(host, {})));
 }
 
 function generated(layout: Layout, variant: Variant): string[] {

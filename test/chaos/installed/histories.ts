@@ -4,8 +4,8 @@ import { faultsOf, layoutNames, layouts } from './layouts.ts';
 
 const hostCount = 3;
 const tcpServerShare = 0.15;
-/** A fault counts as lasting after the `health.pauseMs` of `init`, 15 s. The margin covers a restart and a retransmission. */
-const endingMsMax = 10_000;
+/** A fault counts as lasting after `health.pauseMs`, 26 s. The margin covers a restart and a retransmission. */
+const endingMsMax = 20_000;
 /** Only UDP clients lose nothing with a peer, so most histories have them. */
 const clients = [
   'udp',
@@ -18,12 +18,11 @@ const clients = [
   'tls',
   'ws',
 ];
-const currentLayouts = layoutNames.filter((name) => !layouts[name].hasReleasedFile);
 
 /** Returns a history with one fault at a random moment. The fault of an even seed lasts. */
 export function installedHistory(seed: number): History {
   const dice = new Dice(seed, 'history');
-  const layout = dice.pick(currentLayouts);
+  const layout = dice.pick(layoutNames);
   const kind = dice.pick([...faultsOf(layout), 'one-way-cut'] as const);
   const sprayer = dice.pick(['per-flow', 'per-packet']);
   const [atMs, spanMs] = [dice.between(2_000, 8_000), dice.between(200, 20_000)];

@@ -7,8 +7,6 @@ export interface Layout {
   readonly isFloating: boolean;
   /** Whether the peers share an address towards the servers. */
   readonly hasInnerAddress: boolean;
-  /** Whether the peers run the file in `released/` that an earlier `init` wrote. */
-  readonly hasReleasedFile?: true;
 }
 
 const floating = { isFloating: true, hasInnerAddress: true };
@@ -21,8 +19,6 @@ const table = {
   sprayer: { ...sprayer, servers: 'remote' },
   sidecar: { ...sprayer, servers: 'sidecar' },
   loopback: { ...sprayer, servers: 'loopback' },
-  'floating-0.6.0': { ...floating, servers: 'remote', hasReleasedFile: true },
-  'loopback-0.6.0': { ...sprayer, servers: 'loopback', hasReleasedFile: true },
 } satisfies Record<string, Layout>;
 
 export type LayoutName = keyof typeof table;

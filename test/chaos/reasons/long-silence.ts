@@ -1,15 +1,13 @@
+import { healthLimits } from '../../../src/cluster/availability/limits.ts';
 import type { Evidence, Suspect } from '../evidence.ts';
 import { divisions, peerEnds } from '../faults.ts';
 import { noticeMs, ofFailover, type Consequence } from './circumstances.ts';
-
-/** The default of `health.pauseMs`. */
-const patienceMs = 32_000;
 
 /** A server was silent for `health.pauseMs`. One on 127.0.0.1 is also silent while its peer is. */
 export const longSilence: readonly Consequence[] = [
   {
     kinds: [...ofFailover, 'session-moved', 'request-fails'],
-    covers: (suspect, evidence) => silentMsOf(suspect, evidence) >= patienceMs,
+    covers: (suspect, evidence) => silentMsOf(suspect, evidence) >= healthLimits.pauseMs,
   },
 ];
 

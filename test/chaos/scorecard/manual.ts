@@ -8,7 +8,6 @@ export const manualPage = join(import.meta.dirname, '../../../docs/concepts/fail
 
 const rows = {
   'floating power-cut': 'The host with the floating addresses loses power',
-  'floating-0.6.0 power-cut': 'The same without `sendFromInternal`',
   'floating pause': 'The peer with the floating addresses hangs',
   'inner power-cut': 'A host behind a sprayer loses power',
   'sprayer power-cut': 'The same without an inner address',

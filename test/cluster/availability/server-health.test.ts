@@ -104,12 +104,12 @@ describe('The health of a SIP server that is silent', () => {
     assert.equal(server.health.health, 'up');
   });
 
-  it('keeps its sessions for a whole transaction while its host responds', () => {
+  it('keeps its sessions for health.pauseMs while its host responds', () => {
     const server = new Watched();
     server.ask(healthDefaults.silentRequests);
     server.pass(2_000);
     server.health.isHostUp = true;
-    server.pass(healthLimits.pauseMsMax - 2_000);
+    server.pass(healthLimits.pauseMs - 2_000);
     assert.deepEqual(server.changes, ['avoided silent']);
     server.pass(healthLimits.tickMs);
     assert.deepEqual(server.changes, ['avoided silent', 'gone silent']);

@@ -110,7 +110,7 @@ describe('a configuration with little in it', () => {
       health: {
         probeMs: 1_000,
         silentRequests: 5,
-        pauseMs: 32_000,
+        pauseMs: 26_000,
         silentMs: 750,
         statuses: [503],
         probeUp: false,

@@ -263,9 +263,8 @@ describe('a server that freezes at low traffic', () => {
     }
   }
 
-  it('lets a call fail over with failFast if its routing key is not in use', () => {
-    const config = { sip: { failover: { failFast: true } } };
-    const { site, slowestMs } = freezeDuringCalls({ ...remote, config }, rulesByCallee());
+  it('lets a call fail over if its routing key is not in use', () => {
+    const { site, slowestMs } = freezeDuringCalls(remote, rulesByCallee());
     assert.ok(site.count('sip_failovers', 'silent') > 0);
     assert.ok(slowestMs <= 8_000, `a caller waited for ${slowestMs} ms`);
   });

@@ -7,6 +7,9 @@ type Behaviour = NonNullable<ServerModel['behaviour']>;
 
 const sip = { failover: { budget: true } };
 const remote: Layout = { peers: 1, remoteServers: 3, callsPerSecond: 50, config: { sip } };
+const byCallee = rulesOf(`<user-centric-rules><sip-rules>
+  <header name="To" return="request.to.uri.user"><exist/></header>
+</sip-rules></user-centric-rules>`);
 const outside = 'sip:+15550100@example.com';
 
 /** The servers accept inside calls, and pass on the 503 of their carrier for all others. */
@@ -45,6 +48,20 @@ function callCarrier(keys: object, callee = outside, headers: string[] = []) {
   return { dialled: dials(site, calls), withheld };
 }
 
+/** Returns the number of servers that each call has reached, if each has a routing key of its own. */
+function callNumbers(keys: object, behaviour: Behaviour, forMs = 8_000): number[] {
+  const site = new LoadedSite({ ...remote, config: { sip: keys } }, byCallee);
+  site.setServers({ behaviour });
+  site.run(10_000);
+  const calls = Array.from({ length: forMs / 250 }, (_, at) => {
+    const offered = site.offerCalls(0.08, 250, `sip:+155501${at}@example.com`);
+    site.run(250);
+    return offered;
+  });
+  site.run(2_000);
+  return dials(site, calls.flat());
+}
+
 describe('sip.failover.budget', () => {
   it('stops the retries for a callee that two working servers have rejected', () => {
     const { dialled, withheld } = callCarrier(sip);
@@ -59,7 +76,18 @@ describe('sip.failover.budget', () => {
     assert.equal(withheld('callee'), 0);
   });
 
-  it('is off unless the file turns it on', () => {
+  it('by default, spares the carrier the further copies of calls with a routing key', () => {
+    const dialled = (keys: object): number[] => callNumbers(keys, congested());
+    assert.ok(dialled({}).reduce((sum, count) => sum + count) < 1.4 * dialled({}).length);
+    assert.deepEqual(new Set(dialled({ failover: { budget: false } })), new Set([3]));
+  });
+
+  it('by default, lets every call leave a server that rejects it at once', () => {
+    const dialled = callNumbers({}, () => ({ rejection: 503 }), 1_500);
+    assert.deepEqual(new Set(dialled), new Set([3]));
+  });
+
+  it('is off for calls without a routing key unless the file turns it on', () => {
     for (const keys of [{}, { failover: { budget: false } }])
       assert.deepEqual(new Set(callCarrier(keys).dialled), new Set([3]));
   });

@@ -20,13 +20,13 @@ export const sipFailover = z
     statuses: statuses
       .default([503])
       .describe(
-        'If a server rejects a new call with one of these statuses, the next instance gets the call. A call with a routing key from a rule also needs `failFast`, and stays if that key is in use. An empty list turns this off, and `responseMs` too.',
+        'If a server rejects a new call with one of these statuses, the next instance gets the call. A call stays if its routing key is in use. An empty list turns this off, and `responseMs` too.',
       )
       .meta(reloadable),
     responseMs: responseMs
       .exactOptional()
       .describe(
-        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. A call with a routing key from a rule also needs `failFast`. 0 turns this off. Defaults to 2.5 s.',
+        'A new call goes to the next instance if its server has not responded for this long and fails its health check too. 0 turns this off. Defaults to 2.5 s.',
       )
       .meta(reloadable),
     progressMs: progressMs
@@ -41,16 +41,16 @@ export const sipFailover = z
       .meta(reloadable),
     budget: z
       .boolean()
-      .default(false)
+      .exactOptional()
       .describe(
-        'Stops the retries of rejected calls while they do not help, for example when all servers pass on the 503 of one carrier. A call can then fail although a server has room.',
+        'Stops the retries of rejected calls while they do not help, for example when all servers pass on the 503 of one carrier. By default, this applies only if the call has a routing key from a rule and its server did not reject it at once. With `true` it applies to all calls, so a call can fail although a server has room.',
       )
       .meta(reloadable),
     failFast: z
       .boolean()
-      .default(false)
+      .default(true)
       .describe(
-        'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs and the calls of idle phones. If no server responds, a call gets no 100 Trying, or 500 after 7.5 s. If the server was only paused, a call that would have outlasted the pause can fail. Use the same value on all peers.',
+        'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs. If no server responds, a call gets no 100 Trying, and a trunk that has had one gets 500 after 7.5 s. With `false`, all of them wait for `health.pauseMs`. Use the same value on all peers.',
       )
       .meta(reloadable),
   })

@@ -1,6 +1,8 @@
 import { z } from 'zod';
 import type { MediaKeys } from '../../../base/media-profile.ts';
+import type { EmergencySite } from '../../../proxy/sip-proxy/trunks/emergency-routes.ts';
 import { trunkConfigLimits } from '../limits.ts';
+import { missingRouteKeys } from '../missing-number-keys.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { pattern, type Parsed } from '../values.ts';
 
@@ -43,6 +45,7 @@ interface NamedTrunk extends MediaKeys {
   readonly fallback?: readonly string[];
   readonly transport?: string;
   readonly listener?: string;
+  readonly numbers?: { readonly country: string } | undefined;
 }
 
 interface Listener extends MediaKeys {
@@ -55,7 +58,7 @@ interface Listener extends MediaKeys {
 interface Related {
   readonly outbound?: Parsed<typeof outbound>;
   readonly trunks: readonly NamedTrunk[];
-  readonly sip: { readonly listeners: readonly Listener[] };
+  readonly sip: EmergencySite['sip'] & { readonly listeners: readonly Listener[] };
   readonly media?: object | undefined;
 }
 
@@ -84,6 +87,7 @@ export function outboundErrors(settings: Related): ConfigError[] {
     ...trunks.flatMap(({ name, fallback = [] }, at) =>
       listErrors(fallback, name, ['trunks', at, 'fallback'], settings),
     ),
+    ...missingRouteKeys(settings),
   ];
 }
 

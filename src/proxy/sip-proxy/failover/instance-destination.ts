@@ -1,5 +1,6 @@
 import type { BoundedCache } from '../../../base/bounded-cache.ts';
 import type { FailoverPolicy } from '../../../base/failover-policy.ts';
+import { healthLimits } from '../../../cluster/availability/limits.ts';
 import { callName } from '../../../cluster/calls/call-names.ts';
 import { acceptsNewSessions } from '../../../cluster/view/index.ts';
 import { consistentHash, selectInstances } from '../../../cluster/routing/selection.ts';
@@ -33,12 +34,19 @@ export interface InstanceTools {
 }
 
 const none: readonly never[] = [];
-/** An emergency call returns after this status, with which a server can refuse a phone that has registered at another one. */
+/** A call returns to its silent server after this status, with which a server can refuse a phone that has registered at another one. */
 const forbidden = 403;
 
-/** Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. */
-export function budgetOf({ located }: SipRoute, tools: InstanceTools): RetryBudget | undefined {
-  if (!tools.options.config.sip.failover.budget) return undefined;
+/**
+ * Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. By
+ * default, only the calls with a routing key have one.
+ */
+export function budgetOf(
+  { located }: SipRoute,
+  hadKey: boolean,
+  tools: InstanceTools,
+): RetryBudget | undefined {
+  if (!(tools.options.config.sip.failover.budget ?? hadKey)) return undefined;
   const tag = tagOfDigest(located.keyDigest);
   if (tools.retryBudgets.get(tag) === undefined) tools.retryBudgets.set(tag, new RetryBudget());
   return tools.retryBudgets.peek(tag);
@@ -88,6 +96,9 @@ export class InstanceDestination implements Destination {
   readonly #isExtraChance: boolean;
   #isSettled = false;
   #hasSoughtDetour = false;
+  #tryingAtMs: number | undefined;
+  /** Whether the instance has probably passed its rejection on from a callee. It is undefined until a rejection arrives. */
+  #isPassedOn: boolean | undefined;
 
   constructor(attempt: InstanceAttempt, route: SipRoute, tools: InstanceTools) {
     const { instance, isReliable, failover, rejectedBy } = attempt;
@@ -125,8 +136,7 @@ export class InstanceDestination implements Destination {
 
   get failoverStatuses(): readonly number[] {
     if (this.isBound) return none;
-    const hasLeftAlone = this.hadKey && this.#bond === undefined;
-    return hasLeftAlone ? [...this.#failover.statuses, forbidden] : this.#failover.statuses;
+    return this.hadKey ? [...this.#failover.statuses, forbidden] : this.#failover.statuses;
   }
 
   send(request: SipRequest): void {
@@ -136,7 +146,7 @@ export class InstanceDestination implements Destination {
 
   responded(response: SipMessage): void {
     const { status } = response;
-    if (status === 100) return;
+    if (status === 100) return void (this.#tryingAtMs ??= this.#tools.options.now());
     const { keyMoves, transactions } = this.#tools;
     if (status < 300 && this.#bond !== undefined)
       keyMoves.rang(
@@ -151,7 +161,7 @@ export class InstanceDestination implements Destination {
 
   #settle(response: SipMessage): void {
     this.#isSettled = true;
-    const budget = budgetOf(this.#route, this.#tools);
+    const budget = budgetOf(this.#route, this.hadKey, this.#tools);
     if (!this.#failover.statuses.includes(response.status) && !isChallenge(response.status))
       budget?.accepted(this.#instance, response, this.isRetry, this.#tools.options.now());
     else if (this.isRetry) budget?.failed(response);
@@ -193,12 +203,13 @@ export class InstanceDestination implements Destination {
     done: () => void,
   ): boolean {
     const isRejected = typeof cause === 'number';
-    if (isRejected && !this.#failover.statuses.includes(cause)) return false;
+    const mayGoOn = !isRejected || this.#failover.statuses.includes(cause);
+    if (!mayGoOn && cause !== forbidden) return false;
     const { now } = this.#tools.options;
     const candidates = (): readonly string[] => {
-      if (this.#isLastAttempt) return none;
+      if (this.#isLastAttempt || !mayGoOn) return none;
       if (!isRejected) return this.#candidates(cause);
-      const isExhausted = budgetOf(this.#route, this.#tools)?.isExhausted(now());
+      const isExhausted = this.#limitingBudget()?.isExhausted(now());
       return isExhausted === true ? none : this.#candidates('status');
     };
     if (isRejected && this.#awaitsDetour(candidates(), done)) return true;
@@ -240,7 +251,7 @@ export class InstanceDestination implements Destination {
     if (this.#mustStay(request, cause)) return false;
     const home = rejection === undefined ? undefined : this.#silentHome(request);
     if (rejection !== undefined && !this.#failover.statuses.includes(rejection.status))
-      return isEmergencyCall(request) && this.#returnTo(home, request);
+      return this.#returnTo(home, request);
     const mayGoOn = cause === 'key-moved' || !this.#isLastAttempt;
     const candidates = (mayGoOn ? this.#candidates(cause) : none).filter(
       (name) => name !== home && windows?.hasRoom(name, request) !== false,
@@ -259,19 +270,9 @@ export class InstanceDestination implements Destination {
   }
 
   goBack(request: SipRequest): boolean {
-    // A call that has left its routing key behind has no bond.
-    const mayLeave = this.#bond ? this.#bond.isBack === true : !this.#hasNewRegistrar(request);
+    // An emergency call that has left its routing key behind has no bond.
+    const mayLeave = this.#bond === undefined || this.#bond.isBack === true;
     return mayLeave && this.#returnTo(this.#silentHome(request), request);
-  }
-
-  /** Whether the caller has registered at another instance. A return would lead the calls to that phone past its registrar. */
-  #hasNewRegistrar(request: SipRequest): boolean {
-    const { options, transactions } = this.#tools;
-    const first = transactions.of(request)?.returnTarget;
-    if (!(first instanceof InstanceDestination) || isEmergencyCall(request)) return false;
-    const { keyDigest } = first.#route.located;
-    const registrar = options.keyOverrides.registrations.find(keyDigest, options.view());
-    return registrar !== undefined && registrar.instance !== first.#instance;
   }
 
   #returnTo(home: string | undefined, request: SipRequest): boolean {
@@ -356,8 +357,19 @@ export class InstanceDestination implements Destination {
     return true;
   }
 
+  /**
+   * Returns the budget that limits a retry after this attempt's rejection. By default, none applies if the server has rejected
+   * the call at once, because that server is full, and a retry dials no carrier again.
+   */
+  #limitingBudget(): RetryBudget | undefined {
+    const { now, config } = this.#tools.options;
+    this.#isPassedOn ??= now() - (this.#tryingAtMs ?? Infinity) > healthLimits.ownRejectionMsMax;
+    const applies = config.sip.failover.budget ?? this.#isPassedOn;
+    return applies ? budgetOf(this.#route, this.hadKey, this.#tools) : undefined;
+  }
+
   #mayRetry(request: SipRequest, rejection: SipMessage): boolean {
-    const budget = budgetOf(this.#route, this.#tools);
+    const budget = this.#limitingBudget();
     if (budget === undefined || isEmergencyCall(request)) return true;
     const nowMs = this.#tools.options.now();
     const isCallee = budget.blamesCallee(rejection, [...this.rejectedBy, this.#instance], nowMs);

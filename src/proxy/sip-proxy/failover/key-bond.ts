@@ -8,7 +8,7 @@ import { dialsEmergency } from '../emergency-call.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import type { KeyMove, KeyMoves } from './key-moves.ts';
-import { hasRegisteredElsewhere, isOfIdlePhone } from './stakes.ts';
+import { hasRegisteredElsewhere } from './stakes.ts';
 
 interface BondTools {
   readonly options: PipelineOptions;
@@ -17,7 +17,7 @@ interface BondTools {
 
 /** Keeps one attempt of a call at the instance of its routing key, until it is known that the call may leave. */
 export class KeyBond {
-  /** An emergency call and that of an idle phone leave `alone`. Any other call leaves `with-key`, so it can go to only one instance. */
+  /** An emergency call leaves `alone`. Any other call leaves `with-key`, so it can go to only one instance. */
   release: 'alone' | 'with-key' | undefined;
   /** Whether the routing key has gone back to the instance of the first attempt; undefined until that has been tried. */
   isBack: boolean | undefined;
@@ -82,9 +82,7 @@ export class KeyBond {
 
   #try(request: SipRequest, to: string | undefined, silence: Silence): void {
     if (silence === 'down') return this.#leaveDead(request, to);
-    const isIdle =
-      silence === 'long' && isOfIdlePhone(request.message, this.#at, this.#tools.options);
-    if (isIdle || dialsEmergency(request)) this.release = 'alone';
+    if (dialsEmergency(request)) this.release = 'alone';
     if (this.release !== undefined || to === undefined) return;
     this.#move(request, to, { isSilent: silence !== 'none' }, (isMoved) => {
       if (isMoved) this.release = 'with-key';

@@ -7,26 +7,20 @@ import type { Located } from '../../../cluster/routing/locate.ts';
 import type { ClusterView } from '../../../cluster/view/index.ts';
 import { callDigest, digestOf } from '../../../cluster/routing/routing-key.ts';
 import { consistentHash, selectInstances } from '../../../cluster/routing/selection.ts';
-import {
-  parseNameAddress,
-  parseUri,
-  type Assignment,
-  type SipMessage,
-} from '../../../protocol/sip/index.ts';
+import type { Assignment, SipMessage } from '../../../protocol/sip/index.ts';
 import { followsAnother } from '../classify.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 
 /*
- * A silent instance may only be paused, so by default only a call without a routing key leaves it before it is declared
- * down. With `sip.failover.failFast`, a request waits that long only if another instance could not serve it correctly.
+ * A silent instance may only be paused, so a request waits for it if another instance might not serve it correctly.
+ * With `sip.failover.failFast: false`, only a call without a routing key leaves before its instance is declared down.
  *
  * | Request                                               | Leaves its instance                             |
  * |-------------------------------------------------------|-------------------------------------------------|
  * | An emergency call, or one whose routing key is unused | as soon as the silence is confirmed             |
- * | A call whose routing key is only its own registration | after a short silence                           |
  * | A REGISTER, or a similar request outside a dialog     | after a short silence                           |
- * | A call to an idle phone                               | once that phone has registered elsewhere        |
+ * | A call to or from an idle phone                       | once that phone has registered elsewhere        |
  * | Any other request, or one with a pinned key in use    | when the instance is down, see `health.pauseMs` |
  */
 
@@ -56,41 +50,20 @@ function isPinned({ instance, keyDigest }: Assignment, options: PipelineOptions)
   return options.keyOverrides.pinnedTo(keyDigest, options.view()) === instance;
 }
 
-/** Whether `failFast` is set, and no pin, answered call or connection keeps the calls of a routing key at an instance. */
-function mayCallsLeave({ instance, keyDigest }: Assignment, options: PipelineOptions): boolean {
-  if (!options.config.sip.failover.failFast) return false;
-  const isBound =
-    isPinned({ instance, keyDigest }, options) ||
-    options.tracked.settledKeyStateAt(instance, keyDigest) === 'active' ||
-    options.keyOverrides.holds
-      .of(keyDigest)
-      .some((it) => it.instance === instance && !it.isRinging);
-  return !isBound;
-}
-
-/** Whether any server may take a call, because it has the routing key of its idle caller. */
-export function isOfIdlePhone(
-  invite: SipMessage,
-  at: Assignment,
-  options: PipelineOptions,
-): boolean {
-  return mayCallsLeave(at, options) && isCallersKey(invite, at.keyDigest, options);
-}
-
-/** Whether a call may follow its idle phone to a new registrar. The former one may return without the registration. */
+/**
+ * Whether a call may follow its phone to a new registrar, because no pin, answered call or connection keeps it at its
+ * instance. The former registrar may return without the registration.
+ */
 export function hasRegisteredElsewhere(at: Assignment, options: PipelineOptions): boolean {
-  const registrar = options.keyOverrides.registrations.find(at.keyDigest, options.view());
-  return (
-    registrar !== undefined && registrar.instance !== at.instance && mayCallsLeave(at, options)
-  );
-}
-
-function isCallersKey(invite: SipMessage, digest: KeyDigest, { keys }: PipelineOptions): boolean {
-  const { user, host } = parseUri(parseNameAddress(invite.header('from') ?? '')?.uri ?? '') ?? {};
-  if (user === undefined || user === parseUri(invite.requestUri)?.user) return false;
-  return [user, `${user}@${host}`, `sip:${user}@${host}`].some(
-    (name) => digest === digestWithTag(digestOf(keys().spellingOf(name)), tagOfDigest(digest)),
-  );
+  const { instance, keyDigest } = at;
+  const { keyOverrides, tracked, view } = options;
+  const registrar = keyOverrides.registrations.find(keyDigest, view());
+  if (registrar === undefined || registrar.instance === instance) return false;
+  const isBound =
+    isPinned(at, options) ||
+    tracked.settledKeyStateAt(instance, keyDigest) === 'active' ||
+    keyOverrides.holds.of(keyDigest).some((it) => it.instance === instance && !it.isRinging);
+  return !isBound;
 }
 
 /** Returns the silence of a new request's instance as far as it lets that request leave, which it does if it is `long`. */
@@ -100,11 +73,8 @@ export function silenceFor(
   options: PipelineOptions,
 ): Silence {
   if (cannotWait) return 'long';
-  const { instance = '', keyDigest } = located;
-  const mayLeave =
-    isRepeatable(message, located, options) ||
-    isOfIdlePhone(message, { instance, keyDigest }, options);
-  return mayLeave ? options.presence.silenceOf(instance) : 'none';
+  const mayLeave = isRepeatable(message, located, options);
+  return mayLeave ? options.presence.silenceOf(located.instance ?? '') : 'none';
 }
 
 /** Returns a digest in the same pool that only this call has. */

@@ -55,14 +55,16 @@ export function trackDelivery(
   const { failover, hasKey } = policyOf(request, route, isServer, options);
   const running = laterAttemptOf(request, transactions);
   const rejectedBy = running?.rejectedBy ?? none;
-  const isRetry = running?.isRetry ?? budgetOf(route, tools)?.continuesRetry(request.message);
+  const hadKey = hasKey || running?.hadKey === true;
+  const isRetry =
+    running?.isRetry ?? budgetOf(route, hadKey, tools)?.continuesRetry(request.message);
   const attempt = {
     instance,
     isReliable,
     isServer,
     failover,
     hasKey,
-    hadKey: hasKey || running?.hadKey === true,
+    hadKey,
     rejectedBy,
     isRetry: isRetry === true,
     needsResend: watchLink(request, instance, options, rejectedBy.length > 0),

@@ -7,7 +7,6 @@ import type { Rejection, SipMessage } from '../../../protocol/sip/index.ts';
 import { sipTimers, transactionLimits } from '../../../protocol/sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../../protocol/sip/transaction-timers.ts';
 import { noInstance } from '../deliver.ts';
-import { dialsEmergency } from '../emergency-call.ts';
 import { isPoolSilent } from '../failover/stakes.ts';
 import { forwardingLimits } from '../limits.ts';
 import { sendTrying } from '../local-response.ts';
@@ -30,7 +29,8 @@ import type { PeerQueries } from './peers/queries.ts';
  * If a peer misses the first query, only the caller's next retransmission proves that it has had no response.
  *
  * 100 Trying is a promise. With `sip.failover.failFast`, none is sent while no server of the call's pool responds, so that
- * a carrier can try its next site. If it has been sent already, the call ends with 500 after `forwardingLimits.promiseMs`.
+ * a carrier can try its next site. If it has been sent already, a trunk's call ends with 500 after `forwardingLimits.promiseMs`.
+ * A phone has no second site, so its call keeps the chance that a server returns.
  */
 
 export interface SilentCallTools {
@@ -276,9 +276,8 @@ export class SilentCalls {
   }
 
   #isPromiseBroken(call: SilentCall): boolean {
-    if (this.#ageOf(call) < forwardingLimits.promiseMs || !this.#isHopeless(call)) return false;
-    // A phone has no second site, so its emergency call keeps the chance that a server returns.
-    return call.request.trunk !== undefined || !dialsEmergency(call.request);
+    if (call.request.trunk === undefined) return false;
+    return this.#ageOf(call) >= forwardingLimits.promiseMs && this.#isHopeless(call);
   }
 
   #query(name: string, done: (hasResponded: boolean, isCertain: boolean) => void): void {

@@ -1,10 +1,5 @@
 import { emergencyNumbersIn } from '../../../base/emergency-numbers.ts';
-import {
-  fromE164,
-  internationalPrefix,
-  toE164,
-  type NumberPlan,
-} from '../../../base/number-formats.ts';
+import { fromE164, internationalPrefix, toE164 } from '../../../base/number-formats.ts';
 import { defaultPool } from '../../../base/pool.ts';
 import { viewOfPool } from '../../../cluster/view/index.ts';
 import { HeaderId } from '../../../protocol/sip/index.ts';
@@ -120,12 +115,12 @@ function byNumber(
 ): TrunkRoute | undefined {
   const { outbound = [], sip } = options.config;
   const dialled = dialledNumber(request.message);
-  // The route for all other numbers comes first, because the servers are in its country.
   const trunksOf = (routes: readonly OutboundRoute[]): Trunk[] =>
     routes.flatMap((it) => it.trunks).flatMap((name) => trunks.named(name) ?? []);
   const general = trunksOf(outbound.filter(({ prefixes }) => prefixes === undefined));
   const used = [...general, ...trunksOf(outbound)];
-  const country = sip.country ?? firstCountryOf(general.length > 0 ? general : used);
+  // Without `sip.country`, the configuration is valid only if all these trunks have the same country.
+  const country = sip.country ?? used[0]?.numbers?.country;
   const [prefix, listed] = longestMatch(request, options, country);
   if (used.length === 0 || listed?.trunks.length === 0) return undefined;
   if (listed === undefined ? isLocalEmergency(request, options) : dialsEmergency(request)) {
@@ -137,24 +132,19 @@ function byNumber(
   return routeThrough(listed.trunks, reason, trunks, country);
 }
 
-function firstCountryOf(trunks: readonly Trunk[]): TrunkRoute['country'] {
-  return trunks.find(({ numbers }) => numbers !== undefined)?.numbers?.country;
-}
-
 /** Returns a rank that grows with the length of a prefix, or -Infinity if it does not match the dialled number. */
 type Measure = (prefix: string) => number;
 
-/** A server may dial the national form of a number, and may leave the `+` out. */
-function asDialled(dialled: string, country: TrunkRoute['country']): Measure {
-  const e164 = country && toE164(dialled, country, 'national');
-  const forms = [dialled, e164 ?? dialled.replace(/^(?:00|(?=[1-9]))/u, '+')];
+/** Measures the prefixes against a number that has no known form. A server may leave the `+` out. */
+function asDialled(dialled: string): Measure {
+  const forms = [dialled, dialled.replace(/^(?:00|(?=[1-9]))/u, '+')];
   return (prefix) => (forms.some((it) => it.startsWith(prefix)) ? prefix.length : -Infinity);
 }
 
 /** Measures each prefix by the digits that it leaves. In Britain, 020, 004420 and +4420 are then the same prefix. */
-function inOneForm(dialled: string, country: NumberPlan['country']): Measure {
-  const e164 = toE164(dialled, country, 'national');
-  if (e164 === undefined) return asDialled(dialled, country);
+function inOneForm(dialled: string, country: TrunkRoute['country']): Measure {
+  const e164 = country && toE164(dialled, country, 'national');
+  if (country === undefined || e164 === undefined) return asDialled(dialled);
   const national = fromE164(e164, country, 'national');
   const international = fromE164(e164, country, 'international');
   const abroad = internationalPrefix(country);
@@ -170,13 +160,13 @@ function inOneForm(dialled: string, country: NumberPlan['country']): Measure {
 /** An emergency number in `prefixes` stands only for itself. */
 function longestMatch(
   { message, emergencyNumbers }: SipRequest,
-  { config: { outbound = [], sip } }: PipelineOptions,
+  { config: { outbound = [] } }: PipelineOptions,
   country: TrunkRoute['country'],
 ): readonly [prefix: string, route: OutboundRoute | undefined] {
   const dialled = dialledNumber(message);
   if (!fullNumber.test(dialled))
     return [dialled, outbound.find((it) => it.prefixes?.includes(dialled))];
-  const measure = sip.country ? inOneForm(dialled, sip.country) : asDialled(dialled, country);
+  const measure = inOneForm(dialled, country);
   let best = { prefix: '', rank: -Infinity, route: outbound.find((it) => !it.prefixes) };
   for (const route of outbound)
     for (const prefix of route.prefixes ?? []) {
