@@ -92,8 +92,8 @@ describe('sailring check', () => {
     const warning =
       /warning: .*the emergency numbers of OM are not built in.*sip\.emergencyNumbers/u;
     const trunks = [{ ...acme, numbers: { country: 'OM', format: 'national' } }];
-    assert.match((await check({ country: 'OM' })).err, warning);
-    assert.match((await check({}, { trunks })).err, warning);
+    assert.match((await check({ country: 'OM' }, { outbound: [] })).err, warning);
+    assert.match((await check({}, { trunks, outbound: [] })).err, warning);
     assert.equal((await check({ country: 'GB' }, { trunks })).err, '');
     assert.equal((await check({ country: 'OM', emergencyNumbers: ['9999'] })).err, '');
   });

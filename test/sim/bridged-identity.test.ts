@@ -34,7 +34,7 @@ async function start() {
   const site = new Site({
     ...{ seed: 1, peers: 3, remoteServers: 0, serverTransport: 'UDP', isEmbedded: true },
     ...{ publicSpread: 'random', serverSpread: 'random', hasSdp: true },
-    config: { ...moduleConfig(), trunks, outbound: [{ trunks: ['acme'] }] },
+    config: { ...moduleConfig(), trunks, outbound: [{ trunks: ['acme'] }], sip: { country: 'GB' } },
     host: (peer) => hostModule(module, () => undefined)(peer as SimulatedPeer<HostedModule>),
   });
   const time = new VirtualTime(site.cluster.clock);

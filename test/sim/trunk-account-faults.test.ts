@@ -77,7 +77,7 @@ describe('a trunk with an account', () => {
       const rig = new TrunkSite({
         serverSpread: 'fixed',
         others: [spare],
-        keys: { outbound: [{ trunks: ['acme', 'spare'] }] },
+        keys: { outbound: [{ trunks: ['acme', 'spare'] }], sip: { country: 'GB' } },
       });
       const [gateway] = rig.site.carrier('spare.example', 'UDP', ['spare'], spare.gateways);
       gateway!.behaviour = () => ({ ringMs: 10 });

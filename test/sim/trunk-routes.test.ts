@@ -55,7 +55,7 @@ class TwoCarriers extends TrunkSite {
       ...globex,
     };
     const trunk = { ...registering, numbers: { country: 'GB', format: 'national' }, ...acme };
-    const sip = { ...keys.sip, aliases: [internalAddress] };
+    const sip = { country: 'US' as const, ...keys.sip, aliases: [internalAddress] };
     super({ trunk, others: [other], keys: { ...keys, sip }, ...options });
     this.carrier.needsRegistration = false;
     this.globex = this.site.carrier('globex.example', 'UDP', ['gw9'], ['198.51.100.9'])[0]!;
@@ -537,12 +537,11 @@ it("a redirected call reaches its new host, which gets no secret outside the tru
 describe("another country's emergency number", () => {
   const unknown = { numbers: undefined };
   for (const [site, globex, keys, leaving] of [
-    ['all trunks name their countries', {}, {}, '112 911 999'],
+    ['a trunk is in another country', {}, {}, '112 911 999'],
     ['the site names its country', unknown, { sip: { country: 'GB' } }, '112 911 999'],
     ['the site is in France', {}, { sip: { country: 'FR' } }, '15 112 119 911 999'],
     ['a trunk is in Colombia', { numbers: { country: 'CO' } }, {}, '112 119 911 999'],
     ['it is configured', {}, { sip: { emergencyNumbers: ['110'] } }, '110 112 911 999'],
-    ['a trunk may be anywhere', unknown, {}, '110 112 119 911 999'],
     ['a country is not in the list', { numbers: { country: 'LK' } }, {}, '110 112 119 911 999'],
   ] as const)
     it(`leaves only ${leaving} to the carriers if ${site}`, () => {
@@ -714,21 +713,22 @@ describe('an emergency call', () => {
   });
 });
 
-it('with sip.country, all forms of a number and of a prefix match', () => {
-  const routes = [
-    { prefixes: ['0044', '0033'], trunks: ['acme'] },
-    { prefixes: ['020', '+44161'], trunks: [] },
-    { trunks: ['globex'] },
-  ];
-  const keys = { outbound: routes, sip: { country: 'GB' } } as const;
-  const rig = new TwoCarriers({}, { numbers: undefined }, keys);
-  for (const [fate, users] of Object.entries({
-    acme: ['01134960123', '+441134960123', '441134960123', '+33199001234'],
-    server: [london, '02079460123', '00442079460123', '01614960000'],
-    globex: ['0012025550123'],
-  }))
-    for (const user of users) assert.equal(rig.fateOf(rig.dial(user)), fate, user);
-});
+for (const country of ['GB', undefined] as const)
+  it(`all forms of a number and of a prefix match, with the country of ${country ? 'the site' : 'its trunks'}`, () => {
+    const routes = [
+      { prefixes: ['0044', '0033'], trunks: ['acme'] },
+      { prefixes: ['020', '+44161'], trunks: [] },
+      { trunks: ['globex'] },
+    ];
+    const numbers = country ? undefined : { country: 'GB' };
+    const rig = new TwoCarriers({}, { numbers }, { outbound: routes, sip: { country } });
+    for (const [fate, users] of Object.entries({
+      acme: ['01134960123', '+441134960123', '441134960123', '+33199001234'],
+      server: [london, '02079460123', '00442079460123', '01614960000'],
+      globex: ['0012025550123'],
+    }))
+      for (const user of users) assert.equal(rig.fateOf(rig.dial(user)), fate, user);
+  });
 
 it("the rule for tenants leaves a number at a peer's address to the routes", () => {
   const rules = rulesOf(`<user-centric-rules><sip-pools>

@@ -134,13 +134,7 @@ describe('pasted YAML', () => {
 describe('a key that numbers may need', () => {
   const trunk = (name: string, numbers?: object) => ({ name, gateways: ['192.0.2.1'], numbers });
 
-  it('is sip.country, unless the trunks of the routes agree on one', () => {
-    const trunks = [trunk('a', { country: 'GB' }), trunk('b')];
-    const outbound = [{ prefixes: ['+44'], trunks: ['a'] }, { trunks: ['b'] }];
-    assert.match(warningsOf({ trunks, outbound }), /set sip\.country/u);
-    assert.equal(warningsOf({ trunks, outbound: [outbound[0]] }), '');
-    const sip = { listeners: [{ transport: 'udp' }], country: 'GB' };
-    assert.equal(warningsOf({ trunks, outbound, sip }), '');
+  it('is sip.country, as a code of ISO 3166', () => {
     assert.match(linesOf(`sip:\n${listeners}  country: UK\n${application}`)[0], /not a country/u);
   });
 

@@ -12,7 +12,7 @@ const account = (user: string) => ({ sources: ['192.0.2.0/24'], register: { user
 
 function problemsOf(keys: object): string {
   const base = {
-    sip: { listeners: [{ transport: 'udp' }] },
+    sip: { listeners: [{ transport: 'udp' }], country: 'GB' },
     application: { kind: 'embedded', module: 'demo' },
     trunks: [a, b],
   };
@@ -26,6 +26,30 @@ describe('the routes and accounts of trunks', () => {
   const cases: [keys: object, problem: RegExp][] = [
     [{ outbound: [{ prefixes: ['+44'], trunks: ['a', 'b'] }, { trunks: [] }] }, /^$/u],
     [{ trunks: [a, b].map((it) => ({ ...it, fallback: ['a', 'b'] })) }, /^$/u],
+    ...(
+      [
+        [undefined, [undefined, undefined], /set sip\.country/u],
+        [undefined, ['GB', undefined], /set sip\.country/u],
+        [undefined, ['GB', 'US'], /set sip\.country/u],
+        [undefined, ['GB', 'GB'], /^$/u],
+        [undefined, ['OM', 'OM'], /OM are not built in.*sip\.emergencyNumbers/u],
+        ['OM', ['GB', 'GB'], /OM are not built in.*sip\.emergencyNumbers/u],
+      ] as const
+    ).map(([country, countries, problem]): [object, RegExp] => [
+      {
+        sip: { listeners: [{ transport: 'udp' }], country },
+        trunks: [a, b].map((it, at) => ({
+          ...it,
+          numbers: countries[at] && { country: countries[at] },
+        })),
+        outbound: [{ prefixes: ['020'], trunks: ['a'] }, { trunks: ['b'] }],
+      },
+      problem,
+    ]),
+    [
+      { sip: { listeners: [{ transport: 'udp' }] }, outbound: [{ prefixes: ['020'], trunks: [] }] },
+      /^$/u,
+    ],
     [{ outbound: [{ trunks: ['c'] }] }, /no trunk is named "c".*a, b/u],
     [{ outbound: [{ trunks: ['a', 'a'] }] }, /twice/u],
     [{ outbound: [{ trunks: ['a'] }, { trunks: ['b'] }] }, /two routes for all other numbers/u],

@@ -138,7 +138,9 @@ describe('callDurationMs', () => {
     ['other', 'acme'],
   ])
     it(`follows a failover from ${trunks.join(' to ')}`, () => {
-      const rig = new TimedSite({ keys: { outbound: [{ prefixes: ['+1'], trunks }] } });
+      const rig = new TimedSite({
+        keys: { outbound: [{ prefixes: ['+1'], trunks }], sip: { country: 'US' } },
+      });
       (trunks[0] === 'acme' ? rig.gateway : rig.other).behaviour = () => ({ rejection: 503 });
       const dialogs = rig.endsOf(rig.server.call(`sip:+15550100123@${publicAddress}`));
       rig.expectAt(limitMs + 2_000, dialogs, trunks[0] === 'acme' ? 'established' : 'ended');

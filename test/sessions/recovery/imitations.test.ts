@@ -128,7 +128,7 @@ describe("The peers' own requests", () => {
   const trunks = Object.entries({ acme, other }).map(([name, address]) => ({
     ...{ name, credentials, sources: [address], gateways: [`${address}:5060`] },
   }));
-  const keys = { trunks, outbound: [{ trunks: ['acme'] }] };
+  const keys = { trunks, outbound: [{ trunks: ['acme'] }], sip: { country: 'US' } };
   const contact =
     (host: string): Edit =>
     (it) =>
