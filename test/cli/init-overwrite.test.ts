@@ -207,9 +207,10 @@ describe('Other generated keys in the --settings of sailring init', () => {
   });
 
   it('add the keys of an alias to a generated group', async () => {
-    const settings = 'gossip: { listen: &same { port: 7000 } }\nsip: { internal: *same }';
-    const { internal } = (await siteOf(sprayed, settings)).config().sip;
-    assert.equal(internal.port, 7_000);
+    const settings =
+      'pools: { default: { sip: &same { failover: { attemptsMax: 2 } } } }\nsip: *same';
+    const { failover, listeners } = (await siteOf(sprayed, settings)).config().sip;
+    assert.deepEqual([failover.attemptsMax, listeners.length], [2, 2]);
   });
 
   it('rotate the stamp key', async () => {
