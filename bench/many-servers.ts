@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
+import '../test/support/state-home.ts';
 import { ownLevel } from '../src/cluster/features.ts';
 import type { AnnouncedMember, Announcement } from '../src/cluster/view/index.ts';
 import { ViewKeeper } from '../src/cluster/view/view-keeper.ts';

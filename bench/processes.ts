@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { existsSync } from 'node:fs';
+import '../test/support/state-home.ts';
 
 /** Core of the program under test and core of the load. */
 export const subjectCore = 0;

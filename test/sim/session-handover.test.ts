@@ -72,6 +72,22 @@ for (const seed of [1, 2]) {
   });
 }
 
+it('an event stream without a routing key gets time for its result in a drain', async () => {
+  async function* job(instance: string): AsyncGenerator<Uint8Array> {
+    yield Buffer.from(instance);
+    await new Promise((resolve) => setTimeout(resolve, 45_000));
+    yield Buffer.from('result');
+  }
+  const headers = [['Content-Type', 'text/event-stream']] as const;
+  const cluster = await simulate(({ instance }) => ({
+    http: () => ({ status: 200, headers, body: job(instance) }),
+  }));
+  const reader = (await cluster.fetch('/')).body!.getReader();
+  const next = async (): Promise<string> => String(Buffer.from((await reader.read()).value ?? ''));
+  cluster.drain(await next());
+  assert.equal(await next(), 'result');
+});
+
 it('an event stream ends when its session moves, and reopens at the new primary', async () => {
   const { cluster, call, first } = await site();
   const open = async (): Promise<[string, ReadableStreamDefaultReader]> => {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { mayUseBundle } from '../suites.ts';
+import './state-home.ts';
 
 const bundle = process.env['SAILRING_TEST_BUNDLE'];
 

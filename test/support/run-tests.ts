@@ -16,7 +16,7 @@ import { basename, join, relative } from 'node:path';
 import type { FileTime } from './file-times.ts';
 import type { Suite } from './suite.ts';
 
-const preloads = ['leftovers', 'own-sessions', 'property-seed', 'file-times'];
+const preloads = ['leftovers', 'own-sessions', 'property-seed', 'file-times', 'state-home'];
 const testTimeoutMs = 600_000;
 const slowestFilesShown = 20;
 /** Many tests spend part of their time waiting, so one more file runs than there are processors. */

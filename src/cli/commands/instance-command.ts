@@ -27,7 +27,7 @@ export function addInstance(program: Command, out: CliOutput, done: Done): void 
     .command('instance')
     .summary('list, drain, disable, enable or register instances')
     .description(
-      'Lists the instances (backends) of a cluster and changes their runtime overrides, through any peer. An override lasts until you change it, and survives restarts if peers have a dataDir.',
+      'Lists the instances (backends) of a cluster and changes their runtime overrides, through any peer. An override lasts until you change it, and survives restarts.',
     )
     .addHelpText(
       'after',

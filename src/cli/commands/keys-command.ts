@@ -29,7 +29,7 @@ To rotate the key of a running cluster:
   sailring keys install new.key
   sailring keys use <id>
   sailring keys remove <old id>
-Also put the new key in gossip.keys on every peer. Without a dataDir, a restarted peer has only those keys.`,
+Also put the new key in gossip.keys on every peer. A peer that loses its data folder has only those keys.`,
     );
 
   const listCommand = keys

@@ -20,7 +20,7 @@ export function addPolicy(program: Command, out: CliOutput, done: Done): void {
     .command('policy')
     .summary('show or override the load-balancing algorithm')
     .description(
-      'Shows or overrides the algorithm that selects an instance for initial SIP requests that match no rule, and for new HTTP sessions without a routing key. The override takes precedence over the configuration on all peers, and survives restarts if peers have a dataDir.',
+      'Shows or overrides the algorithm that selects an instance for initial SIP requests that match no rule, and for new HTTP sessions without a routing key. The override takes precedence over the configuration on all peers, and survives restarts.',
     )
     .addHelpText(
       'after',

@@ -18,7 +18,7 @@ export function addRules(program: Command, out: CliOutput, done: Done): void {
     .command('rules')
     .summary('show or replace the routing rules of a running cluster')
     .description(
-      'Shows or replaces the routing rules (Data Centric Rules) of a running cluster, through any peer. Rules set here take precedence over rules.file on all peers, and survive restarts if peers have a dataDir. To check or test a rule file offline, use "sailring dcr".',
+      'Shows or replaces the routing rules (Data Centric Rules) of a running cluster, through any peer. Rules set here take precedence over rules.file on all peers, and survive restarts. To check or test a rule file offline, use "sailring dcr".',
     )
     .showHelpAfterError('To check or test a rule file offline, use "sailring dcr".')
     .addHelpText(

@@ -29,6 +29,8 @@ export function clusterPeerYaml(
     .map((other) => formatHostPort(clusterAddress, other.gossip));
   return stringify({
     name: peer.name,
+    // The folder is beside this file, and is removed with it.
+    dataDir: peer.name,
     gossip: { listen: listen(peer.gossip), seeds, profile: 'fast' },
     link: { listen: listen(peer.link) },
     stamps: { keys: [{ id: 'cluster', secret }] },

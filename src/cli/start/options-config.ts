@@ -60,6 +60,7 @@ export async function configFromOptions(options: ServerOptions): Promise<Options
   await Promise.all(http.map(addressesOf));
   const instances = paired(sip, http);
   const text = stringify({
+    // A listener on a public address needs a key to pass validation. The peer replaces it with its stored key.
     stamps: { keys: [{ id: 'start', secret: randomBytes(32).toString('base64url') }] },
     ...(sip.length > 0 && { sip: sipSection(address, internal) }),
     ...(http.length > 0 && { http: httpSection(address, rules) }),
@@ -67,7 +68,6 @@ export async function configFromOptions(options: ServerOptions): Promise<Options
     instances: instancesSection(instances),
     // No other peer takes over the traffic, so waiting for it to move would only delay Ctrl-C.
     drainQuietMs: 1_000,
-    drainStreamsMs: 0,
   });
   return {
     load: () => validate(text, originsOf(instances, rules)),
@@ -148,7 +148,11 @@ function validate(text: string, origins: readonly Origin[]): ConfigResult {
   // The name has no folder, so the path of the rule file is relative to the working directory.
   const name = 'sailring start';
   const result = parseConfig(text, name);
-  if (result.ok) return result;
+  if (result.ok)
+    return {
+      ...result,
+      config: { ...result.config, stamps: { ...result.config.stamps, isRandom: true } },
+    };
   const source = new YamlSource(text, name);
   const attributed = (problem: Problem): Problem => {
     const origin = origins.find(({ path }) => source.place(path).line === problem.line);

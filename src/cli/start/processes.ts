@@ -27,10 +27,11 @@ export function processStarts(
   count: number,
   name: string,
   configFile: string,
+  env: NodeJS.ProcessEnv,
 ): (() => PeerProcess)[] {
   return Array.from({ length: count }, (_, at) => {
     const options = ['--processes', String(count), '--process', String(at + 1)];
-    return () => new PeerProcess(processName(name, at + 1), configFile, options);
+    return () => new PeerProcess(processName(name, at + 1), configFile, options, env);
   });
 }
 

@@ -13,6 +13,7 @@ import { tryPort } from '../local-cluster/free-ports.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { watchFiles } from './file-watch.ts';
 import { configFromOptions, type ServerOptions } from './options-config.ts';
+import { openPeerData, withPeerData, workerEnvironment, type PeerData } from './peer-data.ts';
 import { bufferProcessOutput, exitProcess } from './process-output.ts';
 import { supportsProcesses, processCount, Processes, processStarts } from './processes.ts';
 import { openRecordOutputs } from './record-outputs.ts';
@@ -68,12 +69,20 @@ export async function start(options: StartOptions, out: CliOutput): Promise<numb
   const { config, source } = first;
   const { process: number } = options;
   const count = processCount(config, options.processes);
-  if (number === undefined && count > 1 && typeof source === 'string') {
-    return runAll(count, config, { ...options, config: source }, { signal, reload, out });
-  }
-  const asProcess = (whole: Config): Config =>
-    number === undefined ? whole : processConfig(whole, number, count);
-  return runOne(config, asProcess, options, { source, signal, reload, out, counters, ...streams });
+  const data = await openPeerData(config, options.config, number !== undefined, (text) =>
+    printWarning(out, text),
+  ).catch((error: unknown) => printError(out, describeStartFailure(error, config, source)));
+  if (data === undefined) return 1;
+  const run = { signal, reload, out, data };
+  const asProcess = (whole: Config): Config => {
+    const complete = withPeerData(whole, data);
+    return number === undefined ? complete : processConfig(complete, number, count);
+  };
+  const exitCode = await (number === undefined && count > 1 && typeof source === 'string'
+    ? runAll(count, config, { ...options, config: source }, run)
+    : runOne(config, asProcess, options, { ...run, source, counters, ...streams }));
+  await data.release();
+  return exitCode;
 }
 
 /** Reads the configuration from the file or the options. On failure it prints the errors and returns undefined. */
@@ -88,13 +97,17 @@ async function readFirst(
         : { load: options.config, warnings: [] };
     const config = await readConfig(source, out);
     if (config === undefined) return undefined;
-    for (const text of warnings) out.err(`sailring: warning: ${text}\n`);
+    for (const text of warnings) printWarning(out, text);
     return { config, source };
   } catch (error) {
     if (!(error instanceof OptionError)) throw error;
     printError(out, error.message);
     return undefined;
   }
+}
+
+function printWarning(out: CliOutput, text: string): void {
+  out.err(`sailring: warning: ${text}\n`);
 }
 
 /** Several worker processes need a file, because each of them reads the configuration itself. */
@@ -105,6 +118,7 @@ interface Run {
   readonly signal: Promise<StopSignal>;
   readonly reload: DeferredReload;
   readonly out: CliOutput;
+  readonly data: PeerData;
 }
 
 interface PeerRun extends Run {
@@ -118,7 +132,7 @@ async function runAll(
   count: number,
   config: Config,
   options: FileOptions,
-  { signal, reload, out }: Run,
+  { signal, reload, out, data }: Run,
 ): Promise<number> {
   const report = (message: string): void => printError(out, message);
   if (!supportsProcesses(count, config, options.config, out)) return 1;
@@ -129,7 +143,7 @@ async function runAll(
     return 1;
   }
   const processes = new Processes(
-    processStarts(count, config.name, resolve(options.config)),
+    processStarts(count, config.name, resolve(options.config), workerEnvironment(data)),
     report,
   );
   try {

@@ -12,7 +12,6 @@ export interface AttemptParts {
   readonly self: string;
   readonly settings: {
     readonly directory: string;
-    readonly keyType: KeyType;
     readonly email?: string;
   };
   readonly store: AcmeStore;
@@ -25,9 +24,13 @@ export interface AttemptParts {
 }
 
 /** A certificate that a listener needs. */
-export interface Wanted {
-  readonly id: string;
+export interface CertificateSpec {
   readonly names: readonly string[];
+  readonly keyType: KeyType;
+}
+
+export interface Wanted extends CertificateSpec {
+  readonly id: string;
 }
 
 /**
@@ -76,11 +79,8 @@ export async function attempt(
   }
 }
 
-async function order(
-  { id, names }: Wanted,
-  accountKey: KeyObject,
-  parts: AttemptParts,
-): Promise<Issued> {
+async function order(wanted: Wanted, accountKey: KeyObject, parts: AttemptParts): Promise<Issued> {
+  const { id, names } = wanted;
   const { settings, store, clock, connect } = parts;
   const transport = connect();
   const session = new Session(
@@ -89,8 +89,7 @@ async function order(
     accountKey,
   );
   await session.logIn(settings.email);
-  const { url, key } =
-    (await resumed(id, session, store)) ?? (await begun({ id, names }, session, parts));
+  const { url, key } = (await resumed(id, session, store)) ?? (await begun(wanted, session, parts));
   const issued = store.readIssued(await chainOf(session, url, names, key), key);
   const isUsable =
     issued !== undefined &&
@@ -133,15 +132,15 @@ async function resumed(
 }
 
 async function begun(
-  { id, names }: Wanted,
+  { id, names, keyType }: Wanted,
   session: Session,
-  { store, settings }: AttemptParts,
+  { store }: AttemptParts,
 ): Promise<OpenOrder> {
   // A CA may fail only the orders that name the former certificate, so every second attempt is a plain order.
   const isPlain = store.attempts(id).count % 2 === 0;
   const former = isPlain ? undefined : store.issued(id)?.certificate;
   const url = await validatedOrder(session, names, former && renewalIdOf(former));
-  const key = await newKey(settings.keyType);
+  const key = await newKey(keyType);
   await store.changeAttempts(id, { order: { url, key: store.seal(key) } });
   return { url, key };
 }

@@ -1,6 +1,12 @@
 import { hostOf } from '../../protocol/dcr/http-target.ts';
 import type { Notice } from '../../observability/status/notice.ts';
-import { attempt, errorText, type AttemptParts, type Wanted } from './attempt.ts';
+import {
+  attempt,
+  errorText,
+  type AttemptParts,
+  type CertificateSpec,
+  type Wanted,
+} from './attempt.ts';
 import { isoText } from '../../base/time-text.ts';
 import { acmeLimits } from './limits.ts';
 import { newKey } from './order.ts';
@@ -17,8 +23,7 @@ import { shortHash, type Issued } from './store.ts';
  */
 
 export interface CertificatesParts extends AttemptParts {
-  /** The names of each certificate. */
-  readonly lists: readonly (readonly string[])[];
+  readonly specs: readonly CertificateSpec[];
   /** Returns the live peers with this one, but without further worker processes. */
   readonly peers: () => readonly string[];
   /** Whether all live peers have the same cluster state. */
@@ -43,13 +48,14 @@ export class Certificates {
 
   constructor(parts: CertificatesParts) {
     this.#parts = parts;
-    this.#watched = parts.lists.map((names) => ({ id: this.#idOf(names), names }));
+    this.#watched = parts.specs.map((spec) => ({ ...spec, id: this.#idOf(spec) }));
   }
 
   /** Returns the certificate that a listener with these names presents, if there is one. */
   issuedFor(names: readonly string[]): Issued | undefined {
     const { store, clock } = this.#parts;
-    return store.issued(this.#idOf(names)) ?? store.closestTo(names, clock.unixMs());
+    const own = this.#watched.find(({ id, keyType }) => id === this.#idOf({ names, keyType }));
+    return (own && store.issued(own.id)) ?? store.closestTo(names, clock.unixMs());
   }
 
   /** Returns the body of the response if a request is the CA's challenge for one of the names. */
@@ -82,11 +88,12 @@ export class Certificates {
 
   notices(): Notice[] {
     const { store, clock } = this.#parts;
-    return this.#watched.flatMap(({ id, names, renewal }): Notice[] => {
+    return this.#watched.flatMap((watched): Notice[] => {
+      const { id, names, renewal } = watched;
       const { error = this.#fault?.error } = store.attempts(id);
       const which = `the certificate for ${names[0]!}${names.length > 1 ? ` and ${names.length - 1} more` : ''}`;
       const notice = (severity: Notice['severity'], text: string): Notice[] => [
-        { severity, kind: 'certificate', text, advice: this.#outlook(id) },
+        { severity, kind: 'certificate', text, advice: this.#outlook(watched) },
       ];
       if (store.issued(id) === undefined)
         return error === undefined
@@ -99,18 +106,18 @@ export class Certificates {
     });
   }
 
-  #outlook(id: string): string {
+  #outlook(wanted: Wanted): string {
     const { store, clock } = this.#parts;
-    const awaited = this.#awaitedPeers(id).join(', ');
+    const awaited = this.#awaitedPeers(wanted).join(', ');
     if (awaited !== '')
       return `The order waits until you restart ${awaited} with the same acme settings and names, for up to ${acmeLimits.rolloutMs / 60_000} minutes.`;
-    const { nextUnixMs, peer } = store.attempts(id);
+    const { nextUnixMs, peer } = store.attempts(wanted.id);
     const isWaiting = peer === undefined && nextUnixMs > clock.unixMs();
     return `The next attempt is ${isWaiting ? `at ${isoText(nextUnixMs)}` : 'due or under way'}.`;
   }
 
-  #idOf(names: readonly string[]): string {
-    const { directory, keyType } = this.#parts.settings;
+  #idOf({ names, keyType }: CertificateSpec): string {
+    const { directory } = this.#parts.settings;
     return shortHash([directory, keyType, ...names.toSorted()].join(' '));
   }
 
@@ -141,14 +148,15 @@ export class Certificates {
       counters.count('acme', 'no-renewal-info');
   }
 
-  #isDue({ id, renewal }: Watched): boolean {
+  #isDue(watched: Watched): boolean {
+    const { id, renewal } = watched;
     const { store, clock } = this.#parts;
     const unixMs = clock.unixMs();
     // Another peer may have renewed the certificate while this one asked for advice.
     if (renewal?.certificate !== store.issued(id)?.certificate) return false;
     return (
       unixMs >= (renewal?.dueUnixMs ?? 0) &&
-      this.#awaitedPeers(id).length === 0 &&
+      this.#awaitedPeers(watched).length === 0 &&
       this.#mayAttempt(id)
     );
   }
@@ -165,11 +173,15 @@ export class Certificates {
   }
 
   /** Returns the peers that would not respond to the challenge, because they have not been restarted with new names yet. */
-  #awaitedPeers(id: string): readonly string[] {
+  #awaitedPeers({ id, names }: Wanted): readonly string[] {
     const { self, store, clock, peers, startedMs } = this.#parts;
     if (store.issued(id) !== undefined || clock.now() - startedMs >= acmeLimits.rolloutMs)
       return [];
-    return peers().filter((peer) => peer !== self && !store.idsOf(peer).includes(id));
+    // The challenge does not depend on the key type.
+    const ids = (['ecdsa', 'rsa'] as const).map((keyType) => this.#idOf({ names, keyType }));
+    return peers().filter(
+      (peer) => peer !== self && !store.idsOf(peer).some((it) => ids.includes(it)),
+    );
   }
 
   /** Each attempt passes the first turn on, because one peer may have no route to the CA. */

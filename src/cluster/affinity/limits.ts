@@ -73,6 +73,8 @@ export const connectionLimits = {
   drainSpreadMs: 20_000,
   /** The default of `drainStreamsMs`. It equals the time that a server has for its response by default. */
   drainStreamsMs: 60_000,
+  /** The age from which a browser's event stream counts as a subscription, for which a shutdown does not wait by default. */
+  browserStreamMs: 300_000,
   /** The time over which the rooms of a disabled or dead instance are closed. */
   disabledSpreadMs: 2_000,
   /** The shortest time over which rooms are closed. */

@@ -17,7 +17,8 @@ export interface Connection {
   readonly isSessionBound: boolean;
   /** Whether the connection may deliver the result of running work, which a reconnect would lose. */
   readonly mayCarryResult?: boolean;
-  readonly isEventStream?: boolean;
+  /** The age from which the connection probably never ends, and its client loses nothing by reconnecting. */
+  readonly endlessAfterMs?: number | undefined;
   /** Set for long polls, whose clients do not notice {@link close}. */
   readonly isPolled?: true;
   /** The instance that was tried first and did not accept the connection, if any. */
@@ -313,7 +314,8 @@ export class OpenConnections {
   }
 
   /** Returns the time that a room gets to finish its work. It is bounded, because an endless stream looks the same. */
-  #finishMs({ instance, digest, connections }: Room, cause: ExitCause): number {
+  #finishMs(room: Room, cause: ExitCause): number {
+    const { instance, digest, connections } = room;
     const { config, isRetiring } = this.#parts;
     const all = [...connections];
     if (!all.every(({ mayCarryResult }) => mayCarryResult === true)) return 0;
@@ -325,15 +327,17 @@ export class OpenConnections {
     // The last room must still close in good order before a shutdown times out.
     const { drainDelayMs, closeMs } = connectionLimits;
     const spareMs = config.drainTimeoutMs - drainDelayMs - this.#spreadMs('drain') - closeMs;
-    return Math.min(config.drainStreamsMs ?? this.#defaultFinishMs(instance, cause, all), spareMs);
+    return Math.min(config.drainStreamsMs ?? this.#defaultFinishMs(room, cause), spareMs);
   }
 
-  /** Most event streams never end, and a supervisor may kill a peer whose shutdown waits for them. */
-  #defaultFinishMs(instance: string, cause: ExitCause, connections: readonly Connection[]): number {
-    const { isShuttingDown, isRetiring } = this.#parts;
+  /** A shutdown does not wait for an endless stream, which would only delay it. */
+  #defaultFinishMs({ instance, connections, sinceMs }: Room, cause: ExitCause): number {
+    const { isShuttingDown, isRetiring, clock } = this.#parts;
     const delaysShutdown =
       cause === 'shutdown' || isShuttingDown() || isRetiring?.(instance) === true;
-    const isEndless = connections.some(({ isEventStream }) => isEventStream === true);
+    const isEndless = [...connections].every(
+      ({ endlessAfterMs = Infinity }) => clock.now() - sinceMs >= endlessAfterMs,
+    );
     return delaysShutdown && isEndless ? 0 : connectionLimits.drainStreamsMs;
   }
 

@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { env } from 'node:process';
 import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
-import { acmeWarnings, keyTypeWarnings } from './sections/acme.ts';
+import { acmeWarnings } from './sections/acme.ts';
 import { missingNumberKeys } from './missing-number-keys.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigError, Problem } from './problem.ts';
@@ -107,12 +107,7 @@ export function parseConfig(
   const config = resolveSettings(shape.settings, resolver);
   const errors = [...checkRelations({ ...shape.settings, name: config.name }), ...resolver.errors];
   if (errors.length > 0) return rejected(locate(errors));
-  const warnings = [
-    ...values.warnings,
-    ...acmeWarnings(config),
-    ...keyTypeWarnings(config, values.content),
-    ...missingNumberKeys(config),
-  ];
+  const warnings = [...values.warnings, ...acmeWarnings(config), ...missingNumberKeys(config)];
   return { ok: true, config, warnings: source.problems(warnings), locate };
 }
 

@@ -71,10 +71,6 @@ export function processConfig(config: Config, number: number, count: number): Co
 export function processErrors(config: Config, count: number): string[] {
   if (count === 1) return [];
   const errors: string[] = [];
-  if (config.stamps.isRandom === true)
-    errors.push(
-      `${count} processes need a shared key to verify each other's stamps: add stamps.keys: [{id, secret}]`,
-    );
   const first = listenAddresses(processConfig(config, 1, count));
   for (let number = 2; number <= count; number++) {
     const process = processConfig(config, number, count);

@@ -113,6 +113,8 @@ export type ResolvedSettings = Resolved<
     name: string;
     /** Set if the file has no `name`, so that the peer is named after its host. */
     hasDerivedName?: true;
+    /** Set if the file has no `dataDir`, and `sailring start` has filled in the default folder. */
+    hasDefaultDataDir?: true;
     gossip: GossipConfig;
     stamps: StampConfig;
     sip: SipConfig;

@@ -9,7 +9,12 @@ import { httpLimits } from '../../protocol/http/limits.ts';
 /** Matches the names of keys whose values are masked. */
 const secretKeys = /(?:secret|password|token)$/iu;
 /** The properties that `processConfig` adds for a worker process, which are not keys of the configuration file. */
-const processMembers: ReadonlySet<string> = new Set(['instance', 'others', 'isShared']);
+const processMembers: ReadonlySet<string> = new Set([
+  'instance',
+  'others',
+  'isShared',
+  'hasDefaultDataDir',
+]);
 /** Matches a value that begins with an authentication scheme (RFC 9110 section 11.4), whatever its header is called. */
 const credentials = /^\s*(?:api-?key|basic|bearer|digest|negotiate|token) /iu;
 

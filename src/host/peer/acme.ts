@@ -4,7 +4,7 @@ import { Certificates } from '../../cluster/acme/certificates.ts';
 import { acmeLimits } from '../../cluster/acme/limits.ts';
 import type { CaTransport } from '../../cluster/acme/session.ts';
 import { AcmeStore } from '../../cluster/acme/store.ts';
-import { acmeNamesOf, type AcmeConfig } from '../config/sections/acme.ts';
+import { certificatesOf, type AcmeConfig } from '../config/sections/acme.ts';
 import type { Core } from '../core/core.ts';
 import { livingPeers } from '../../cluster/view/index.ts';
 import { peerNames } from '../../observability/status/peer-names.ts';
@@ -44,7 +44,7 @@ export class PeerAcme {
     this.certificates = new Certificates({
       ...{ self: config.name, settings, clock, counters, log, store: this.#store },
       startedMs: clock.now(),
-      lists: acmeNamesOf(config),
+      specs: certificatesOf(config),
       peers: () => {
         const members = membership.members();
         const peerOf = peerNames(members);
@@ -59,7 +59,7 @@ export class PeerAcme {
     const { config, life, membership } = this.#core;
     this.#store.refresh();
     // A further worker process has no disk on which an attempt would outlast a restart.
-    if (config.dataDir === undefined) return;
+    if (config.others?.some(({ name }) => config.name.startsWith(`${name}.`)) === true) return;
     this.#timer = setInterval(() => {
       // A peer with wrong stamp keys would store private keys that the other peers cannot decrypt.
       if (membership.differences.isHarmful) return;

@@ -148,7 +148,7 @@ class Peer implements RunningPeer, World {
     createApplication: ApplicationFactory,
   ) {
     const { counters, records } = (this.#outputs = outputs);
-    const { name, dataDir: folder, link } = config;
+    const { name, dataDir: folder, hasDefaultDataDir: allowsRename = false, link } = config;
     const cluster = config.cluster.name;
     const descriptors = (this.#descriptors = new DescriptorBudget({ counters, log }));
     const buffers = new BufferCollector();
@@ -158,7 +158,7 @@ class Peer implements RunningPeer, World {
     this.stateStore =
       folder === undefined
         ? undefined
-        : new StateFolder({ folder, peer: name, cluster, counters, log });
+        : new StateFolder({ folder, peer: name, cluster, allowsRename, counters, log });
     this.newTraceIds = config.http.traceparent ? randomTraceIds() : undefined;
     const core = (this.core = new Core(config, this));
     const { membership } = core;
@@ -256,6 +256,12 @@ class Peer implements RunningPeer, World {
     await this.rules.start();
     await this.reloader.readModule();
     await run(state, ...(await this.#loadAcme()), ...this.#loginFile(), this.application);
+    // Whoever restarts a peer after editing its file expects the file to apply.
+    if (state.rules !== undefined && config.rules.file !== undefined)
+      this.log.warn(
+        { file: config.rules.file },
+        'the stored rules of "sailring rules set" take precedence over rules.file; run "sailring rules clear" to use the file',
+      );
     await abortable(this.#sipIo.resolveSources(), signal);
     // The kernel sends traffic to a process as soon as it binds a shared port, so such ports are bound after the join.
     const bindsLate = sharesPorts(config);

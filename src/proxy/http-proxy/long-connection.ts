@@ -20,10 +20,7 @@ import {
 export type ConnectionKind = 'websocket' | 'tunnel' | 'events' | 'grpc';
 
 /** The routing facts of a connection. */
-export type ConnectionPlace = Omit<
-  Connection,
-  'close' | 'cut' | 'mayCarryResult' | 'isEventStream'
->;
+export type ConnectionPlace = Omit<Connection, 'close' | 'cut' | 'mayCarryResult'>;
 
 /** The response to the client of a connection. */
 export interface ConnectionClient {
@@ -71,12 +68,24 @@ export function kindOpenedBy(
   return namesEventStream(headers.get('content-type')) ? 'events' : undefined;
 }
 
+/**
+ * Returns the age from which a connection counts as endless, if there is one. A browser's EventSource reconnects by
+ * itself, and one that sends Last-Event-ID has already resumed once. Other clients may get the result of new work on an
+ * old stream, as with MCP's older transport.
+ */
+export function endlessAfterMs(kind: ConnectionKind, { headers }: RequestHead): number | undefined {
+  if (kind !== 'events' || headers.get('user-agent')?.startsWith('Mozilla/') !== true)
+    return undefined;
+  return headers.has('last-event-id') ? 0 : connectionLimits.browserStreamMs;
+}
+
 /** Passes the response of a long-lived connection to its client, and can end it between two messages. */
 export class LongConnection implements Connection {
   readonly instance: string;
   readonly digest: KeyDigest;
   readonly isSessionBound: boolean;
   readonly failedOverFrom: string | undefined;
+  readonly endlessAfterMs: number | undefined;
   readonly #kind: ConnectionKind;
   readonly #client: ConnectionClient;
   readonly #connections: OpenConnections;
@@ -94,13 +103,10 @@ export class LongConnection implements Connection {
     this.digest = place.digest;
     this.isSessionBound = place.isSessionBound;
     this.failedOverFrom = place.failedOverFrom;
+    this.endlessAfterMs = place.endlessAfterMs;
     this.#kind = kind;
     this.#client = client;
     this.#connections = connections;
-  }
-
-  get isEventStream(): boolean {
-    return this.#kind === 'events';
   }
 
   /** A stream whose request has a routing key is the member of a room, once its server has responded. */

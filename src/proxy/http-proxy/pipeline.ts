@@ -19,6 +19,7 @@ import type { OpenConnections } from '../../cluster/affinity/open-connections.ts
 import type { Poll, PolledRooms } from './polled-rooms.ts';
 import {
   asksForConnection,
+  endlessAfterMs,
   isGrpc,
   type ConnectionClient,
   type ConnectionKind,
@@ -447,11 +448,17 @@ export class HttpPipeline {
    * Returns the Set-Cookie headers for the final response; see {@link SessionStamps}.
    *
    * @param instance the instance that responded
+   * @param returned the response after the configured changes of its headers
    */
-  responseCookies(route: HttpRoute, instance: string, response: ResponseHead): HeaderBlock {
+  responseCookies(
+    route: HttpRoute,
+    instance: string,
+    response: ResponseHead,
+    returned: ResponseHead = response,
+  ): HeaderBlock {
     if (route.remote.internal !== undefined) return HeaderBlock.empty;
     const { stamps } = this.#routers.of(route.pool);
-    return stamps.of(route, instance, response, this.#parts.epochSeconds);
+    return stamps.of(route, instance, response, this.#parts.epochSeconds, returned);
   }
 
   /** Creates the long-lived connection of a request that was sent to `instance`. The caller must open it. */
@@ -464,7 +471,11 @@ export class HttpPipeline {
     const { connections } = this.#parts;
     if (connections === undefined) return undefined;
     const { chooser } = this.#routers.of(route.pool);
-    return new LongConnection(kind, chooser.keys.placeOf(route, instance), client, connections);
+    const place = {
+      ...chooser.keys.placeOf(route, instance),
+      endlessAfterMs: endlessAfterMs(kind, route.head),
+    };
+    return new LongConnection(kind, place, client, connections);
   }
 
   /**

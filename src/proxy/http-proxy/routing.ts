@@ -26,8 +26,11 @@ export interface HttpRouting extends StampCookieNames, SessionCookieNames {
   readonly attemptsMax: number;
   /** The statuses after which an idempotent request without affinity is retried. */
   readonly retryStatuses: readonly number[];
-  /** With `session`, stamps are set when a response starts a session; with `always`, on any response. */
-  readonly stampMode: 'session' | 'always';
+  /**
+   * With `session`, stamps are set when a response starts a session; with `auto`, also for a session that has none;
+   * with `always`, on any response.
+   */
+  readonly stampMode: 'auto' | 'session' | 'always';
   /** With `reject`, a request with a forged stamp gets 403. */
   readonly onInvalidStamp: 'ignore' | 'reject';
   /** The pseudonym in the Via header that applications receive. If it is empty, no Via is added. */
@@ -48,7 +51,7 @@ export const defaultHttpRouting: HttpRouting = {
   viaName: '',
   attemptsMax: httpDefaults.attemptsMax,
   retryStatuses: [],
-  stampMode: 'session',
+  stampMode: 'auto',
   sessionCookies: undefined,
   onInvalidStamp: 'ignore',
 };

@@ -17,7 +17,8 @@ import type { HttpRouting } from './routing.ts';
 import { type CandidateCookie, SessionCookies } from './session-cookies.ts';
 import { type SessionId, sessionIdSetBy } from './session-id.ts';
 import { visitorFor } from './session-selection.ts';
-import type { StampCookies } from './stamp-cookies.ts';
+import { noCookies, type StampCookies } from './stamp-cookies.ts';
+import { adoptsSession } from './unstamped-sessions.ts';
 import type { HttpRoute } from './route.ts';
 
 /** The facts about the client's session that a response reveals. */
@@ -38,6 +39,7 @@ interface ResponseSession {
  * Decides which stamp cookies a response carries. Peers keep no session table, so only the client stores the location.
  */
 export class SessionStamps {
+  readonly #routing: HttpRouting;
   readonly #isAlways: boolean;
   readonly #stamps: StampCookies;
   readonly #cookies: SessionCookies;
@@ -45,6 +47,7 @@ export class SessionStamps {
 
   constructor(routing: HttpRouting, stamps: StampCookies, newVisitor: () => string | undefined) {
     this.#newVisitor = newVisitor;
+    this.#routing = routing;
     this.#isAlways = routing.stampMode === 'always';
     this.#stamps = stamps;
     this.#cookies = new SessionCookies(routing);
@@ -56,20 +59,22 @@ export class SessionStamps {
    *
    * @param answering the instance that responded
    * @param epochSeconds returns the seconds since 1970
+   * @param returned the response after the configured changes of its headers
    */
   of(
     route: HttpRoute,
     answering: string,
     { headers }: ResponseHead,
     epochSeconds: () => number,
+    returned: ResponseHead,
   ): HeaderBlock {
-    if (!headers.has('set-cookie') && !this.#isDueAnyway(route, answering))
-      return HeaderBlock.empty;
+    const isDueAnyway = this.#isDueAnyway(route, answering, returned);
+    if (!isDueAnyway && !headers.has('set-cookie')) return HeaderBlock.empty;
     const now = epochSeconds();
     const session = sessionIn(this.#cookies.setBy(headers, now), answering, route);
     if (isLeftAlone(session, route)) return HeaderBlock.empty;
     const isRight = holdsRight(session, answering, route);
-    const isDue = session.cookies.length > 0 || (!isRight && this.#isDueAnyway(route, answering));
+    const isDue = session.cookies.length > 0 || (!isRight && isDueAnyway);
     return isDue ? this.#written(session, isRight, route, now) : HeaderBlock.empty;
   }
 
@@ -107,9 +112,12 @@ export class SessionStamps {
    * Whether the stamp cookies may have to be set even on a response in which the application sets no cookie. Most
    * responses set none.
    */
-  #isDueAnyway({ held, isRestamped }: HttpRoute, answering: string): boolean {
-    const isHalf = held.beroute === answering && held.bekey === undefined;
-    return this.#isAlways || isRestamped || isHalf;
+  #isDueAnyway(route: HttpRoute, answering: string, returned: ResponseHead): boolean {
+    const { held, isRestamped } = route;
+    if (this.#isAlways || isRestamped) return true;
+    if (held === noCookies || held.bekey !== undefined) return false;
+    if (held.beroute !== undefined) return held.beroute === answering;
+    return this.#routing.stampMode === 'auto' && adoptsSession(route, returned, this.#routing);
   }
 }
 

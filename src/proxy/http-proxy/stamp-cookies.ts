@@ -72,7 +72,8 @@ export interface HeldStamps {
   readonly cookies?: readonly string[];
 }
 
-const noStamps: HeldStamps = {
+/** The stamps of every request without a Cookie header. */
+export const noCookies: HeldStamps = {
   bekey: undefined,
   beroute: undefined,
   reach: '',
@@ -146,7 +147,7 @@ export class StampCookies {
    * @param cookies the values of the Cookie headers
    */
   read(cookies: readonly string[]): HeldStamps {
-    if (cookies.length === 0) return noStamps;
+    if (cookies.length === 0) return noCookies;
     const bekey = this.#first(cookies, 'bekey', this.#names.bekeyCookie);
     const beroute = this.#first(cookies, 'beroute', this.#names.berouteCookie);
     const { digest, visitor, reach } = partsOfKey(bekey.value ?? '');

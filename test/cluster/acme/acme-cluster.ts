@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { Certificates } from '../../../src/cluster/acme/certificates.ts';
+import type { KeyType } from '../../../src/cluster/acme/order.ts';
 import type { CaRequest } from '../../../src/cluster/acme/session.ts';
 import { AcmeStore } from '../../../src/cluster/acme/store.ts';
 import { Counters } from '../../../src/base/counters.ts';
@@ -13,6 +14,7 @@ const defaults = {
   skewMs: 0,
   hasDisk: true,
   email: 'a@example.com',
+  keyType: 'ecdsa' as KeyType,
 };
 
 interface Peer {
@@ -66,7 +68,7 @@ export class AcmeCluster {
 
   /** Starts or restarts a peer. */
   start(self: string, options: Partial<typeof defaults> = {}): void {
-    const { names, secrets, skewMs, hasDisk, email } = { ...defaults, ...options };
+    const { names, secrets, skewMs, hasDisk, email, keyType } = { ...defaults, ...options };
     const state = new ClusterState(self);
     state.receive(this.disks.get(self) ?? state.bytes);
     const mustRun = () => {
@@ -89,8 +91,15 @@ export class AcmeCluster {
     );
     const clock = { now: () => this.unixMs, unixMs: () => this.unixMs + skewMs };
     const certificates = new Certificates({
-      ...{ self, store, clock, counters: this.counters, startedMs: this.unixMs, lists: [names] },
-      settings: { directory: 'directory', keyType: 'ecdsa', email },
+      ...{
+        self,
+        store,
+        clock,
+        counters: this.counters,
+        startedMs: this.unixMs,
+        specs: [{ names, keyType }],
+      },
+      settings: { directory: 'directory', email },
       log: { info: () => undefined, warn: () => undefined },
       peers: () => this.#sideOf(self),
       isSpread: () => true,

@@ -143,6 +143,20 @@ describe('an order', () => {
     assertServes(cluster, 1);
   });
 
+  it('is made once for another key type, while the other peers keep their certificate', async () => {
+    const cluster = await issuedCluster();
+    cluster.start('p1', { keyType: 'rsa' });
+    assert.deepEqual(cluster.served, cluster.ca.issued);
+    await cluster.run(5_000, 1_000);
+    const { certificates, names } = cluster.peers.get('p1')!;
+    assert.equal(certificates.issuedFor(names)?.key.asymmetricKeyType, 'rsa');
+    await cluster.run(dayMs);
+    assert.deepEqual(cluster.served, cluster.ca.issued.toReversed());
+    for (const name of all) cluster.start(name, { keyType: 'rsa' });
+    await cluster.run(dayMs);
+    assertServes(cluster, 2);
+  });
+
   it('follows the last restart of a slow rollout at once', async () => {
     const cluster = await issuedCluster();
     for (const name of all) {

@@ -126,9 +126,11 @@ export class FakeCa {
   }
 
   #issue(order: Order, csr: Buffer): void {
-    const start = csr.indexOf('30593013', 'hex');
+    // The public key is that of P-256 or of 2048-bit RSA.
+    const rsaStart = csr.indexOf('30820122300d', 'hex');
+    const [start, length] = rsaStart < 0 ? [csr.indexOf('30593013', 'hex'), 91] : [rsaStart, 294];
     const publicKey = createPublicKey({
-      key: csr.subarray(start, start + 91),
+      key: csr.subarray(start, start + length),
       type: 'spki',
       format: 'der',
     });

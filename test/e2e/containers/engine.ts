@@ -135,6 +135,8 @@ export class Engine {
       env: {
         PATH: `${this.#image}/usr/local/bin:${dirname(process.execPath)}:/usr/bin:/bin`,
         NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+        // The container shares the host's file system, so its home folder must not be the user's.
+        XDG_STATE_HOME: this.pathIn(name, 'state'),
         ...given,
       },
     };

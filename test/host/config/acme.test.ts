@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { acmeLimits } from '../../../src/cluster/acme/limits.ts';
 import { parseConfig } from '../../../src/host/config/parse.ts';
-import { acmeNamesOf } from '../../../src/host/config/sections/acme.ts';
+import { acmeNamesOf, certificatesOf } from '../../../src/host/config/sections/acme.ts';
 
 const withNames = (...lists: string[][]) => ({
   http: {
@@ -18,7 +18,6 @@ function parse(keys: object) {
   const valid = {
     ...withNames(['example.com']),
     acme: { agreeToTerms: true },
-    dataDir: 'data',
     stamps: { keys: [{ id: 'a', secret: 'a secret of this test alone' }] },
     instances: { list: [{ name: 'web', http: '127.0.0.1:3000' }] },
   };
@@ -53,7 +52,6 @@ for (const name of [
 
 for (const [keys, text] of [
   [{ acme: undefined }, 'needs your consent'],
-  [{ dataDir: undefined }, 'add dataDir'],
   [{ stamps: undefined }, 'encrypts the private keys'],
   [{ acme: { agreeToTerms: true, directory: 'http://ca.example' } }, 'is not an https URL'],
   [{ http: { listeners: [{ tls: { acme: names(1) } }] } }, 'needs an HTTP listener without TLS'],
@@ -65,16 +63,15 @@ for (const [keys, text] of [
     assert.match(JSON.stringify(parse(keys)), new RegExp(text, 'u'));
   });
 
-it('warns of the default key type only for SIP, and keeps that default', () => {
-  const sip = { listeners: [{ transport: 'tls', tls: { acme: names(1) } }] };
+it('defaults to RSA for the certificates that serve SIP, and obeys a key type', () => {
+  const sip = { listeners: [{ transport: 'tls', tls: { acme: names(2) } }] };
   const instances = { list: [{ name: 'pbx', sip: '127.0.0.1:5080', http: '127.0.0.1:3000' }] };
-  const outcome = (keys: object, keyType?: string) => {
-    const result = parse({ ...keys, acme: { agreeToTerms: true, keyType } });
+  const web = withNames(names(2).reverse(), ['example.com']);
+  const keyTypes = (keyType?: string) => {
+    const result = parse({ sip, instances, ...web, acme: { agreeToTerms: true, keyType } });
     assert.ok(result.ok);
-    return [result.config.acme?.keyType, JSON.stringify(result.warnings).includes('only RSA')];
+    return certificatesOf(result.config).map((it) => it.keyType);
   };
-  assert.deepEqual(outcome({}), ['ecdsa', false]);
-  assert.deepEqual(outcome({ sip, instances }), ['ecdsa', true]);
-  for (const keyType of ['rsa', 'ecdsa'])
-    assert.deepEqual(outcome({ sip, instances }, keyType), [keyType, false]);
+  assert.deepEqual(keyTypes(), ['rsa', 'ecdsa']);
+  for (const keyType of ['rsa', 'ecdsa']) assert.deepEqual(keyTypes(keyType), [keyType, keyType]);
 });

@@ -189,6 +189,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Absent peers that are remembered', count(tableLimits.absentPeersMax), 'The peer that has been absent longest may revive ended calls.', 'shared_tables{absences-full}'],
     ['Deleted entries that are remembered for absent peers', 'the size limit of each table', 'A returning peer may revive the oldest ones.', 'shared_tables{tombstones-full}'],
     ['Wait of a new or returning peer for the shared tables', time(tableLimits.copyMsMax), 'The peer becomes ready, and may split conferences until the rest has arrived.', 'shared_tables{copy-timeout}'],
+    ["Age of a browser's event stream for which a shutdown waits by default", time(connectionLimits.browserStreamMs), 'The stream is closed without a wait.', 'drainStreamsMs http_reconnects{shutdown}'],
     ['Finishing a gRPC call or event stream in a drain', time(connectionLimits.drainStreamsMs), 'The stream is closed.', 'drainStreamsMs http_reconnects{unfinished}'],
     ['Closing a WebSocket or stream that has to move', time(connectionLimits.closeMs), 'The connection is reset.', 'http_reconnects{cut}'],
     ['Rooms of long-polling clients at one peer', count(pollLimits.roomsMax), 'Further rooms have only an affinity lease, so a drain may split them.', 'http_overlooked{polled-room}'],
@@ -219,6 +220,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   ],
   'http-backends': [
     ['Pools with stamp cookies in one browser, besides the default pool', count(poolCookieLimits.poolsMax), 'The oldest stamps are deleted.', 'http_overlooked{pool-stamps}'],
+    ['Such pools that leave room for stamps without a new session', count(poolCookieLimits.adoptedPoolsMax), 'Only a response that sets a cookie gets stamps.', 'http.cookies.issue'],
     ['Requests whose clients leave while the queue of a server grows', `${queueGrowthLimits.lossesMin} to ${queueGrowthLimits.evidenceMin - queueGrowthLimits.stepsMin}`, 'The concurrency is limited, and further requests wait.', 'http.overload.enabled http_upstream{overload-limited} http_spills{full}'],
     ['Wait for that limit', time(backend.timeouts.responseMs * concurrencyLimits.waitShare), 'The request gets 504. The wait is half of `timeouts.responseMs`, or a longer `timeouts.queueMs`. Beyond `connectionsMax` plus `queueMax`, the oldest request gets 503.', 'http_overload_rejections{all-full} http_overload_rejections{owner-full}'],
     ['Connections to an upstream server', count(httpLimits.upstreamConnectionsMax), 'Further requests wait in a queue.', 'application.http.connectionsMax'],

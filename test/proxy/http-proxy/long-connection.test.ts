@@ -9,6 +9,7 @@ import {
 import { Counters } from '../../../src/base/counters.ts';
 import {
   asksForConnection,
+  endlessAfterMs,
   LongConnection,
   type ConnectionKind,
   type ConnectionPlace,
@@ -155,6 +156,11 @@ describe('running work', () => {
   const unset = { config: { drainQuietMs: 32_000, drainTimeoutMs: 600_000 } };
   const room = { digest: digestOf('room') };
   const session = { isSessionBound: true };
+  const placeOf = (headers: string) => ({
+    endlessAfterMs: endlessAfterMs('events', httpRequest('/', headers)),
+  });
+  const browser = placeOf('User-Agent: Mozilla/5.0\r\n');
+  const resumed = placeOf('User-Agent: Mozilla/5.0\r\nLast-Event-ID: 7\r\n');
 
   for (const [name, kind, setup, mayFinish] of [
     ['a gRPC call in a drain', 'grpc', drain, true],
@@ -169,13 +175,26 @@ describe('running work', () => {
     ['a gRPC call at a sidecar that shuts down', 'grpc', retiring, true],
     ['by default, an event stream in a drain', 'events', { ...drain, ...unset }, true],
     ['by default, a gRPC call in a shutdown', 'grpc', { ...shutdown, ...unset }, true],
-    ['by default, an event stream in a shutdown', 'events', { ...shutdown, ...unset }, false],
+    ['by default, an event stream in a shutdown', 'events', { ...shutdown, ...unset }, true],
     [
       'by default, an event stream at a sidecar that stops',
       'events',
       { ...retiring, ...drain, ...unset },
+      true,
+    ],
+    [
+      "by default, a browser's new stream in a shutdown",
+      'events',
+      { ...shutdown, ...unset, place: browser },
+      true,
+    ],
+    [
+      'by default, a resumed stream in a shutdown',
+      'events',
+      { ...shutdown, ...unset, place: resumed },
       false,
     ],
+    ['a resumed stream in a shutdown', 'events', { ...shutdown, place: resumed }, true],
     ['a WebSocket', 'websocket', drain, false],
     ['the stream of a room', 'grpc', { ...drain, place: room }, false],
     ['the stream of a session that has moved', 'events', { ...retiring, place: session }, false],
@@ -188,6 +207,20 @@ describe('running work', () => {
       clock.run(25_000);
       assert.notEqual(received(), '');
       assert.equal(counters.get('http_reconnects', 'unfinished'), Number(mayFinish));
+    });
+
+  for (const [client, place, mayFinish] of [
+    ['a browser', browser, false],
+    ['another client', placeOf('User-Agent: python-httpx\r\nLast-Event-ID: 7\r\n'), true],
+  ] as const)
+    it(`${mayFinish ? 'gets' : 'gets no'} time to finish on an old event stream of ${client}`, () => {
+      let isStopping = false;
+      const setup = { ...shutdown, ...unset, place, isShuttingDown: () => isStopping };
+      const { clock, received } = opened('events', setup);
+      clock.run(connectionLimits.browserStreamMs);
+      isStopping = true;
+      clock.run(config.drainQuietMs);
+      assert.equal(received() === '', mayFinish);
     });
 
   it('is closed before a shutdown times out', () => {

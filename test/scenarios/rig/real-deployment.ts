@@ -20,6 +20,7 @@ import { AccountCarrier } from '../../sim/site/account-carrier.ts';
 import { listenerPorts } from '../../sim/site/peer-sockets.ts';
 import { StrictAgent } from '../../sim/site/strict-agent.ts';
 import { makeCertificate } from '../../support/certificate.ts';
+import '../../support/state-home.ts';
 import { stop } from '../../support/cluster.ts';
 import { DnsServer } from '../../support/dns-server.ts';
 import {

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { CertificateSpec } from '../../../cluster/acme/attempt.ts';
 import { valueError, type ConfigError } from '../problem.ts';
 import type { Resolver } from '../resolve.ts';
 import { filePath, pattern, text, type Parsed } from '../values.ts';
@@ -29,9 +30,9 @@ export const acme = z.strictObject({
     ),
   keyType: z
     .enum(['ecdsa', 'rsa'])
-    .default('ecdsa')
+    .exactOptional()
     .describe(
-      "Type of the certificates' private keys: P-256 or 2048-bit RSA. Choose `rsa` for SIP, because some carriers and phones lack ECDSA.",
+      "Type of the certificates' private keys: P-256 or 2048-bit RSA. Defaults to `rsa` for a certificate that a SIP listener uses, because some carriers and phones lack ECDSA, and to `ecdsa` for the others.",
     ),
 });
 
@@ -46,7 +47,6 @@ type WithListeners = Readonly<
 
 interface Related extends WithListeners {
   readonly acme?: AcmeConfig;
-  readonly dataDir?: string;
   readonly stamps: { readonly keys: readonly unknown[] };
 }
 
@@ -55,7 +55,20 @@ export function acmeNamesOf({ sip, http }: WithListeners): (readonly string[])[]
   const lists = [...sip.listeners, ...http.listeners].flatMap(({ tls }) =>
     tls?.acme ? [tls.acme] : [],
   );
-  return [...new Map(lists.map((names) => [names.toSorted().join(), names])).values()];
+  return [...new Map(lists.map((names) => [identityOf(names), names])).values()];
+}
+
+/** Returns the certificates to order. Some carriers and phones lack ECDSA, so those of SIP listeners default to RSA. */
+export function certificatesOf(settings: Omit<Related, 'stamps'>): CertificateSpec[] {
+  const ofSip = acmeNamesOf({ sip: settings.sip, http: { listeners: [] } }).map(identityOf);
+  return acmeNamesOf(settings).map((names) => ({
+    names,
+    keyType: settings.acme?.keyType ?? (ofSip.includes(identityOf(names)) ? 'rsa' : 'ecdsa'),
+  }));
+}
+
+function identityOf(names: readonly string[]): string {
+  return names.toSorted().join();
 }
 
 export function acmeErrors(settings: Related): ConfigError[] {
@@ -65,11 +78,6 @@ export function acmeErrors(settings: Related): ConfigError[] {
       settings.acme?.agreeToTerms === true,
       "tls.acme needs your consent to the CA's terms of service",
       'add acme: { email: ADDRESS, agreeToTerms: true }',
-    ],
-    [
-      settings.dataDir !== undefined,
-      'tls.acme needs a folder in which the certificates outlast a restart',
-      'add dataDir: FOLDER',
     ],
     [
       settings.stamps.keys.length > 0,
@@ -102,22 +110,6 @@ export function acmeWarnings(settings: Related): ConfigError[] {
   const message =
     "the CA's challenge cannot reach an HTTP listener on loopback, unless a sprayer runs on this host";
   return [valueError(['acme'], message, 'add address: 0.0.0.0 to the listeners')];
-}
-
-/**
- * Warns if SIP clients get an ECDSA certificate that the operator has not chosen.
- * @param content the valid content of the file, which has no defaults
- */
-export function keyTypeWarnings({ sip }: WithListeners, content: unknown): ConfigError[] {
-  const written = (content as { acme?: Partial<AcmeConfig> }).acme;
-  if (written?.keyType !== undefined || !sip.listeners.some(({ tls }) => tls?.acme)) return [];
-  return [
-    valueError(
-      ['acme'],
-      'acme.keyType defaults to ecdsa, so carriers and phones that support only RSA cannot connect',
-      'add keyType: rsa to acme on all peers, or keyType: ecdsa if all SIP clients support it',
-    ),
-  ];
 }
 
 export function resolveAcme({ ca, ...rest }: AcmeConfig, resolver: Resolver): AcmeConfig {

@@ -105,10 +105,10 @@ const cookies = z.strictObject({
     .exactOptional(z.int().min(1).max(34_560_000))
     .describe("Max-Age attribute. Defaults to the lifetime of the application's session cookie."),
   issue: z
-    .enum(['session', 'always'])
-    .default('session')
+    .enum(['auto', 'session', 'always'])
+    .default('auto')
     .describe(
-      '`session` sets the cookies when a response starts a session; `always` sets them on every response.',
+      '`session` sets the cookies when a response starts a session; `auto` also sets them for a client that has other cookies, unless a shared cache may store the response; `always` sets them on every response.',
     ),
   sessionCookies: z
     .array(literal(cookieName))

@@ -104,7 +104,7 @@ export const peerKeys = {
   dataDir: filePath
     .exactOptional()
     .describe(
-      'Directory in which this peer stores runtime overrides, rotated gossip keys, and the logins that bans spare. Each peer needs its own. Without it, they are kept only in memory.',
+      'Directory in which this peer stores runtime overrides, certificates, generated and rotated keys, and the logins that bans spare. Each peer needs its own. Defaults to the `StateDirectory` of a systemd unit, or else to a folder in `~/.local/state/sailring`.',
     ),
 };
 
@@ -132,7 +132,7 @@ export const drainKeys = {
     .max(86_400_000)
     .exactOptional()
     .describe(
-      'Additional time that a drain or shutdown gives gRPC calls and event streams outside rooms to finish, before it closes them. It ends before `drainTimeoutMs`. Defaults to 1m, except that the shutdown of a peer does not wait for event streams.',
+      'Additional time that a drain or shutdown gives gRPC calls and event streams outside rooms to finish, before it closes them. It ends before `drainTimeoutMs`. Defaults to 1m, except that a shutdown does not wait for an event stream that a browser has resumed or has held for 5m.',
     )
     .meta({ reloadable: true }),
   shutdown: z

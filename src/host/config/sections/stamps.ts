@@ -20,7 +20,7 @@ export const stamps = z.strictObject({
     .max(8)
     .default([])
     .describe(
-      'Signing keys, the same on all peers. The first signs, and all verify. Without keys, a single peer on loopback uses a random one.',
+      'Signing keys, the same on all peers. The first signs, and all verify. Without keys, a single peer on loopback generates one and keeps it in its data folder.',
     ),
   onInvalid: z
     .enum(['ignore', 'reject'])
@@ -35,7 +35,7 @@ type StampSettings = Parsed<typeof stamps>;
 export interface StampConfig extends Omit<StampSettings, 'keys'> {
   /** The secret keys that sign stamps. The list is never empty: a random key is generated if the file has none. */
   readonly keys: readonly StampSecret[];
-  /** Set when the signing key was generated at random, and so differs each time that the configuration file is read. */
+  /** Set when the file has no signing key. `sailring start` then replaces the random key with the one that it has stored. */
   readonly isRandom?: true;
 }
 
@@ -77,10 +77,14 @@ export function stampErrors(
   return errors;
 }
 
+export function generatedStampKeys(secret: Uint8Array): StampSecret[] {
+  return [{ id: 'random', secret }];
+}
+
 export function resolveStamps(stamps: StampSettings, resolver: Resolver): StampConfig {
   // A peer that runs alone need not share its stamp signing key with other peers, so a random secret is enough.
   if (stamps.keys.length === 0)
-    return { ...stamps, keys: [{ id: 'random', secret: randomBytes(32) }], isRandom: true };
+    return { ...stamps, keys: generatedStampKeys(randomBytes(32)), isRandom: true };
   const keys = stamps.keys.map(({ id, secret }, at) => {
     const path = ['stamps', 'keys', at, 'secret'];
     const bytes = resolver.secret(path, secret, 'bytes');

@@ -118,9 +118,11 @@ export class EmbeddedWeb {
     });
   }
 
+  /** An event stream without a routing key may carry a result, so its ingress peer decides when it ends. */
   endConnections(isSelected: (key: KeyDigest) => boolean): void {
     for (const [exchange, scope] of this.#exchanges) {
-      if (scope !== undefined && isSelected(scope.key)) exchange.leave();
+      if (scope === undefined || !isSelected(scope.key)) continue;
+      if (scope.key !== '' || exchange.tunnel !== undefined) exchange.leave();
     }
   }
 

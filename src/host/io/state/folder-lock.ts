@@ -101,7 +101,7 @@ export async function unlockFolder(file: string): Promise<void> {
 }
 
 /** Returns the content of a file, or undefined if the file does not exist. */
-async function textOf(file: string): Promise<string | undefined> {
+export async function textOf(file: string): Promise<string | undefined> {
   try {
     return await readFile(file, 'utf8');
   } catch (error) {

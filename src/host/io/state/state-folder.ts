@@ -11,6 +11,8 @@ import { parseStateFile, serializeStateFile, type StateOwner } from './state-fil
 export interface StateFolderOptions extends StateOwner {
   /** The absolute path of the folder, which is created if it does not exist. */
   readonly folder: string;
+  /** Whether the folder is known to be this peer's, even if the peer had another name when it wrote the state. */
+  readonly allowsRename?: boolean;
   readonly counters: Counters;
   readonly log: Log<'warn' | 'error'>;
 }
@@ -144,7 +146,7 @@ export class StateFolder {
   }
 
   async #load(): Promise<Uint8Array | undefined> {
-    const { folder, cluster, peer } = this.#options;
+    const { folder, cluster, peer, allowsRename = false } = this.#options;
     const bytes = await this.#file.read();
     if (bytes === undefined) return undefined;
     const read = parseStateFile(bytes);
@@ -152,7 +154,7 @@ export class StateFolder {
       await this.#file.setAside(read.fault);
       return undefined;
     }
-    if (read.owner.peer !== peer || read.owner.cluster !== cluster) {
+    if ((read.owner.peer !== peer && !allowsRename) || read.owner.cluster !== cluster) {
       throw new Error(
         `dataDir ${folder} belongs to peer ${read.owner.peer} of cluster ${read.owner.cluster}; ` +
           `give each peer a folder of its own, or remove ${this.#file.path} if the peer was renamed`,

@@ -251,13 +251,14 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     if (head.status >= 400) this.#delivery.poll?.ended(false);
     this.#decidePersistence(asksForConnectionLogin(head.status, head.headers));
     const { attempts } = this.#delivery;
+    const returned = returnHead(head, this.request, this.#remote, attempts?.route);
     let cookies = HeaderBlock.empty;
     if (attempts !== undefined) {
       const { route, instance } = attempts;
-      cookies = pipeline.responseCookies(route, instance, head);
+      cookies = pipeline.responseCookies(route, instance, head, returned);
       this.#idReaders = pipeline.issuedIds.readers(instance, this.request, head, route.pool);
     }
-    this.#writer.head(returnHead(head, this.request, this.#remote, attempts?.route), cookies, date);
+    this.#writer.head(returned, cookies, date);
     this.#observer.responseSent(head.status);
   }
 

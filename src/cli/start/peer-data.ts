@@ -1,0 +1,117 @@
+import { randomBytes } from 'node:crypto';
+import { homedir } from 'node:os';
+import { resolve } from 'node:path';
+import { formatHostPort } from '../../base/network.ts';
+import type { Config } from '../../host/config/index.ts';
+import { generatedStampKeys } from '../../host/config/sections/stamps.ts';
+import { AlreadyRunning, openDefaultFolder } from '../../host/io/state/default-folder.ts';
+import type { DefaultFolder, FolderUser } from '../../host/io/state/default-folder.ts';
+import { stateFolderLimits } from '../../host/io/state/limits.ts';
+import { storedStampSecret } from '../../host/io/state/stamp-key-file.ts';
+import { stateHome } from '../../host/io/state/state-home.ts';
+
+/**
+ * The data folder and the stamp key that a peer uses if its configuration names none. Only `sailring start` adds them to
+ * a configuration, so no other command creates a file. Afterwards `config.dataDir` is the peer's folder. It is undefined
+ * only in further worker processes, and if no folder can be created.
+ */
+export interface PeerData {
+  readonly defaultFolder?: string;
+  /** The secret of the generated stamp key, in base64url. */
+  readonly secret: string;
+}
+
+export interface OpenPeerData extends PeerData, Pick<DefaultFolder, 'release'> {}
+
+/** A supervisor passes its data to its worker processes in this variable, so they share one key even without a disk. */
+const variable = 'SAILRING_PEER_DATA';
+
+export function workerEnvironment({ defaultFolder, secret }: PeerData): NodeJS.ProcessEnv {
+  return { [variable]: JSON.stringify({ defaultFolder, secret }) };
+}
+
+export function withPeerData(config: Config, { defaultFolder, secret }: PeerData): Config {
+  const { dataDir, stamps } = config;
+  return {
+    ...config,
+    ...(dataDir === undefined &&
+      defaultFolder !== undefined && { dataDir: defaultFolder, hasDefaultDataDir: true }),
+    ...(stamps.isRandom && {
+      stamps: { ...stamps, keys: generatedStampKeys(Buffer.from(secret, 'base64url')) },
+    }),
+  };
+}
+
+/**
+ * Finds a starting peer's data. If the disk fails, it warns once, and the peer runs without what is missing.
+ *
+ * @param file the configuration file, unless the peer is configured by options
+ * @throws AlreadyRunning
+ */
+export async function openPeerData(
+  config: Config,
+  file: string | undefined,
+  isWorker: boolean,
+  warn: (text: string) => void,
+): Promise<OpenPeerData> {
+  let folder: DefaultFolder | undefined;
+  let secret = randomBytes(32).toString('base64url');
+  const release = async (): Promise<void> => {
+    await withinTimeout(folder?.release()).catch(() => undefined);
+  };
+  if (isWorker) {
+    const inherited = JSON.parse(process.env[variable] ?? '{}') as Partial<PeerData>;
+    // A program that a module starts must not inherit the secret.
+    Reflect.deleteProperty(process.env, variable);
+    return { secret, ...inherited, release };
+  }
+  try {
+    if (config.dataDir === undefined) {
+      const home = stateHome(process.env, process.platform, homedir);
+      folder = await withinTimeout(openDefaultFolder(home, userOf(config, file)));
+    }
+    const damaged = (path: string): void =>
+      warn(`${path} was damaged and has a new key, so earlier stamps are invalid`);
+    if (config.stamps.isRandom)
+      secret = await withinTimeout(
+        storedStampSecret(config.dataDir ?? folder!.path, secret, damaged),
+      );
+  } catch (error) {
+    if (error instanceof AlreadyRunning) throw error;
+    warn(lossText(config, (config.dataDir ?? folder) !== undefined, error as Error));
+  }
+  return { ...(folder && { defaultFolder: folder.path }), secret, release };
+}
+
+function userOf(config: Config, file: string | undefined): FolderUser {
+  const { name, cluster, admin, instances, rules } = config;
+  const { address, port } = admin.listen;
+  const servers = file === undefined ? instances.list : [];
+  return {
+    peer: name,
+    cluster: cluster.name,
+    admin: port === 0 ? '' : formatHostPort(address, port),
+    file: file && resolve(file),
+    // The options name each server after its address.
+    marks: servers.map((server) => `server ${server.name} ${rules.file ?? ''}`),
+  };
+}
+
+function lossText({ stamps }: Config, hasFolder: boolean, { message }: Error): string {
+  const sessions = 'the affinity of calls and HTTP sessions';
+  if (hasFolder)
+    return `cannot store the stamp key (${message}), so a restart loses ${sessions}; set stamps.keys, or set dataDir to a writable folder`;
+  return `cannot create a data folder (${message}), so a restart of all peers loses runtime overrides and other stored data${stamps.isRandom ? `, and ${sessions}` : ''}; set dataDir to a writable folder`;
+}
+
+/** A home folder on a network disk can hang. The operation itself cannot be cancelled. */
+async function withinTimeout<Result>(operation: Result): Promise<Awaited<Result>> {
+  const { promise, reject } = Promise.withResolvers<never>();
+  const fail = (): void => reject(new Error('the disk does not respond'));
+  const timer = setTimeout(fail, stateFolderLimits.diskTimeoutMs);
+  try {
+    return await Promise.race([operation, promise]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
