@@ -17,7 +17,9 @@ const module = `export const createApplication = ({ instance }) => ({
 
 function site(t: TestContext, more: object = {}) {
   const root = mkdtempSync(join(tmpdir(), 'sailring-default-'));
-  t.after(() => rmSync(root, { recursive: true, force: true, maxRetries: 3 }));
+  t.after(() => {
+    rmSync(root, { recursive: true, force: true, maxRetries: 3 });
+  });
   const file = join(root, 'peer.yaml');
   writeFileSync(join(root, 'app.mjs'), module);
   const write = (keys: object): void => {
@@ -95,7 +97,9 @@ describe('A peer without stamps.keys', () => {
     const loaded = (await configFromOptions({ httpServer: ['127.0.0.1:3001'] })).load();
     assert.ok(loaded.ok);
     t.mock.property(process, 'env', { XDG_STATE_HOME: join(root, 'state') });
-    const { secret } = await openPeerData(loaded.config, undefined, false, assert.fail);
+    const { secret } = await openPeerData(loaded.config, undefined, false, (text) =>
+      assert.fail(text),
+    );
     assert.equal(secret, 'I-fVkTW9w3MdGNPb1sqz1HgrlfqmEtp4bwia7CO5aBU');
   });
 

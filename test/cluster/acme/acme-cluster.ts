@@ -90,6 +90,7 @@ export class AcmeCluster {
       () => undefined,
     );
     const clock = { now: () => this.unixMs, unixMs: () => this.unixMs + skewMs };
+    const settings = { directory: 'directory', keyType, email };
     const certificates = new Certificates({
       ...{
         self,
@@ -99,7 +100,7 @@ export class AcmeCluster {
         startedMs: this.unixMs,
         specs: [{ names, keyType }],
       },
-      settings: { directory: 'directory', email },
+      settings,
       log: { info: () => undefined, warn: () => undefined },
       peers: () => this.#sideOf(self),
       isSpread: () => true,

@@ -86,7 +86,7 @@ describe('a configuration with little in it', () => {
           beroute: 'BEROUTE',
           path: '/',
           secure: false,
-          issue: 'session',
+          issue: 'auto',
         },
         affinityKeys: [],
         sessionIds: [],

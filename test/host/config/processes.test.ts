@@ -142,13 +142,4 @@ describe('several processes', () => {
       for (const [at, pattern] of expected.entries()) assert.match(found[at]!, pattern);
       assert.deepEqual(processErrors(configOf(more), 1), []);
     });
-
-  it('need the same stamp keys', () => {
-    const result = parseConfig(
-      'application: { kind: embedded, module: demo }\nhttp: { listeners: [{}] }',
-      'a',
-    );
-    assert.ok(result.ok);
-    assert.match(processErrors(result.config, 2).join(), /add stamps\.keys/u);
-  });
 });

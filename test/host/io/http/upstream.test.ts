@@ -90,7 +90,7 @@ describe('requests to an upstream server', () => {
     );
     await client.until(/ok$/);
     client.send('POST /c HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n');
-    await client.until(/ok[^]+ok$/);
+    await client.until(/\nok[^]+ok$/);
     assert.equal(
       seen[0],
       'GET /a?b HTTP/1.1\r\nHost: shop:81\r\nCookie: foreign=1\r\nX-Forwarded-For: 127.0.0.1\r\n' +

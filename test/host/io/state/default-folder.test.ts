@@ -13,7 +13,9 @@ import { stateHome } from '../../../../src/host/io/state/state-home.ts';
 
 function machine(t: TestContext, isOfUnit = false) {
   const root = fs.mkdtempSync(join(tmpdir(), 'sailring-default-'));
-  t.after(() => fs.rmSync(root, { recursive: true }));
+  t.after(() => {
+    fs.rmSync(root, { recursive: true });
+  });
   const home = { folder: join(root, 'state'), isOfUnit };
   let modifiedSeconds = 1_000;
   const path = (name: string): string => join(root, name);
