@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { configFromOptions } from '../../src/cli/start/options-config.ts';
-import { openPeerData } from '../../src/cli/start/peer-data.ts';
+import { openPeerData } from '../../src/host/peer/peer-data.ts';
 import { Child } from '../cli/child.ts';
 import { run } from '../cli/recorded-output.ts';
 import { freeSipPorts } from '../support/free-port.ts';

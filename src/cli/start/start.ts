@@ -13,7 +13,12 @@ import { tryPort } from '../local-cluster/free-ports.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { watchFiles } from './file-watch.ts';
 import { configFromOptions, type ServerOptions } from './options-config.ts';
-import { openPeerData, withPeerData, workerEnvironment, type PeerData } from './peer-data.ts';
+import {
+  openPeerData,
+  withPeerData,
+  workerEnvironment,
+  type PeerData,
+} from '../../host/peer/peer-data.ts';
 import { bufferProcessOutput, exitProcess } from './process-output.ts';
 import { supportsProcesses, processCount, Processes, processStarts } from './processes.ts';
 import { openRecordOutputs } from './record-outputs.ts';

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import type { CertificateSpec } from '../../../cluster/acme/attempt.ts';
 import { valueError, type ConfigError } from '../problem.ts';
 import type { Resolver } from '../resolve.ts';
 import { filePath, pattern, text, type Parsed } from '../values.ts';
@@ -59,7 +58,9 @@ export function acmeNamesOf({ sip, http }: WithListeners): (readonly string[])[]
 }
 
 /** Returns the certificates to order. Some carriers and phones lack ECDSA, so those of SIP listeners default to RSA. */
-export function certificatesOf(settings: Omit<Related, 'stamps'>): CertificateSpec[] {
+export function certificatesOf(
+  settings: Omit<Related, 'stamps'>,
+): { names: readonly string[]; keyType: NonNullable<AcmeConfig['keyType']> }[] {
   const ofSip = acmeNamesOf({ sip: settings.sip, http: { listeners: [] } }).map(identityOf);
   return acmeNamesOf(settings).map((names) => ({
     names,

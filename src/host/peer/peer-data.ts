@@ -2,13 +2,13 @@ import { randomBytes } from 'node:crypto';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
-import type { Config } from '../../host/config/index.ts';
-import { generatedStampKeys } from '../../host/config/sections/stamps.ts';
-import { AlreadyRunning, openDefaultFolder } from '../../host/io/state/default-folder.ts';
-import type { DefaultFolder, FolderUser } from '../../host/io/state/default-folder.ts';
-import { stateFolderLimits } from '../../host/io/state/limits.ts';
-import { storedStampSecret } from '../../host/io/state/stamp-key-file.ts';
-import { stateHome } from '../../host/io/state/state-home.ts';
+import type { Config } from '../config/index.ts';
+import { generatedStampKeys } from '../config/sections/stamps.ts';
+import { AlreadyRunning, openDefaultFolder } from '../io/state/default-folder.ts';
+import type { DefaultFolder, FolderUser } from '../io/state/default-folder.ts';
+import { stateFolderLimits } from '../io/state/limits.ts';
+import { storedStampSecret } from '../io/state/stamp-key-file.ts';
+import { stateHome } from '../io/state/state-home.ts';
 
 /**
  * The data folder and the stamp key that a peer uses if its configuration names none. Only `sailring start` adds them to
