@@ -26,6 +26,9 @@ COPY proto proto
 COPY dcr-examples dcr-examples
 COPY deploy deploy
 RUN chmod +x /opt/sailring/dist/main.js && ln -s /opt/sailring/dist/main.js /usr/local/bin/sailring
+# A peer keeps its data folder here. Mount a volume to keep it when the container is replaced.
+RUN install -d -o node -g node /data
+ENV XDG_STATE_HOME=/data
 USER node
 # SIP, HTTP, gossip, link. By default, the admin server listens on the container's loopback.
 EXPOSE 5060/udp 5060/tcp 8080/tcp 7946/udp 7946/tcp 7947/tcp

@@ -30,8 +30,11 @@ x-peer: &peer
     - -c
     - |
       if grep -qx ' *module: demo[[:space:]]*' /etc/sailring/peer.yaml; then export DEMO_DRAIN_TIMEOUT=20s; fi
+      export XDG_STATE_HOME="$$XDG_STATE_HOME/$$PEER_NAME"
       head -c 24 /dev/urandom | base64 >/dev/shm/admin.token && exec sailring start -c /etc/sailring/peer.yaml
   volumes:
+    # Each peer keeps its runtime overrides in a folder of this volume.
+    - data:/data
     - ./deploy/compose-peer.yaml:/etc/sailring/peer.yaml:ro
     # To use your own XML rule file, set SAILRING_RULES to a path that begins with ./ or /.
     - ${SAILRING_RULES:-./dcr-examples/conference.xml}:/etc/sailring/rules.xml:ro
@@ -80,6 +83,9 @@ services:
     networks: [cluster]
     # It does not depend on the peers, because `run` would restart a peer that you have stopped.
     depends_on: [sprayer]
+
+volumes:
+  data:
 
 networks:
   cluster:

@@ -61,11 +61,13 @@ async function editedServices(t: TestContext): Promise<Readonly<Record<string, S
 }
 
 function mountedFiles({ volumes = [] }: Service): Record<string, string> {
-  const entries = volumes.map((volume): [string, string] => {
+  const entries = volumes.flatMap((volume): [string, string][] => {
     const [source = '', target = ''] =
       typeof volume === 'string' ? volume.split(':') : [volume.source, volume.target];
+    // The engine gives each container a folder in place of the volume.
+    if (source === 'data') return [];
     const text = readFileSync(source, 'utf8');
-    return [target, target.endsWith('/peer.yaml') ? forBusyMachine(text) : text];
+    return [[target, target.endsWith('/peer.yaml') ? forBusyMachine(text) : text]];
   });
   return Object.fromEntries(entries);
 }
@@ -81,7 +83,7 @@ it('docker-compose.yml serves a Docker Desktop host', async (t) => {
   const run = (name: string): Container =>
     engine.run({
       name,
-      entrypoint: services[name]!.entrypoint,
+      entrypoint: services[name]!.entrypoint?.map((word) => word.replaceAll('$$', '$')),
       args: services[name]!.command,
       env: services[name]!.environment ?? {},
       files: { ...mountedFiles(services[name]!), '/etc/hosts': hosts },
@@ -119,6 +121,10 @@ it('docker-compose.yml serves a Docker Desktop host', async (t) => {
         assert.equal((await browse('/', wrong)).status, 401);
     },
   );
+
+  await t.test('gives each peer a data folder of its own', async () => {
+    assert.match(await second.exec(['sailring', 'config']), /^dataDir: \S+\/state\/peer-2\//mu);
+  });
 
   await t.test('passes sailring doctor in a container', async () => {
     const findings = await second.exec(['sailring', 'doctor']);
