@@ -244,8 +244,9 @@ describe('a guesser', () => {
     }
   });
 
-  test('is only reported without sip.protection.ban, and banned once a reload adds it', () => {
-    let config: ConfigKeys = {};
+  test('is only reported with ban: false, and banned once a reload changes that', () => {
+    const off = { sip: { protection: { ban: false } } };
+    let config: ConfigKeys = off;
     const rig = new GuardedSite({ config: () => config });
     const phone = rig.phone(stranger);
     rig.repeat(phone, 40, 200, guess);
@@ -259,14 +260,107 @@ describe('a guesser', () => {
     rig.repeat(phone, 12, 200, guess);
     rig.assertBans([`automatic ${stranger} bruno`]);
     assert.equal(rig.status(phone, { user: 'bruno' }), 0);
-    reload({});
+    reload(off);
     assert.equal(rig.status(phone, { user: 'bruno' }), 200);
+    reload({});
+    rig.repeat(rig.phone(office), 12, 200, spray);
+    rig.assertBans([`automatic ${stranger} bruno`, `automatic ${office} *`]);
   });
 
   test('is not banned for failures that are further apart than withinMs', () => {
     const rig = new GuardedSite({}, { ban: { ...ban, withinMs: 10_000 } });
     rig.repeat(rig.phone(stranger), 30, 1_500, guess);
     rig.assertBans([]);
+  });
+});
+
+describe('a default ban', () => {
+  const siteOf = (options: Partial<SiteOptions> = {}): GuardedSite =>
+    new GuardedSite({ publicSpread: 'floating', ...options }, {});
+  const { pauseMsMax } = banLimits;
+
+  test('slows a guesser down to one password in each pause', () => {
+    const rig = siteOf();
+    const phone = rig.phone(stranger, 'TCP');
+    rig.repeat(phone, 60, 200, guess);
+    assert.equal(rig.check.wrongCount, 11);
+    rig.repeat(phone, 300, 1_000, guess);
+    const passed = 1 + 300_000 / pauseMsMax;
+    assert.equal(rig.check.wrongCount, 11 + passed - 1);
+    assert.equal(rig.count('sip_bans', 'attempt-passed'), passed);
+    rig.assertBans([`automatic ${stranger} bruno`]);
+  });
+
+  test('spares private addresses, unless the file has the group', () => {
+    for (const [protection, kind, checked] of [
+      [{}, 'reported', 30],
+      [{ ban: {} }, 'automatic', 10],
+    ] as const) {
+      const rig = new GuardedSite({ publicSpread: 'floating' }, protection);
+      rig.repeat(rig.phone('192.168.7.7'), 30, 200, guess);
+      assert.equal(rig.check.wrongCount, checked);
+      rig.assertBans([`${kind} 192.168.7.7 bruno`]);
+    }
+  });
+
+  for (const transport of ['UDP', 'TCP'] as const)
+    test(`lets a new office register over ${transport} soon after an outage of the registrar`, () => {
+      const rig = siteOf();
+      const phones = Array.from({ length: 6 }, () => rig.phone(office, transport));
+      rig.check.outage = { status: 401, isAfterChallenge: true };
+      for (let round = 0; round < 10; round++)
+        for (const [at, phone] of phones.entries())
+          rig.repeat(phone, 1, 5_000, () => ({ user: `u${at}` }));
+      rig.assertBans([`automatic ${office} *`]);
+      rig.check.outage = undefined;
+      rig.run(pauseMsMax);
+      rig.assertWorking(phones, { nonce: 'outdated' });
+      rig.assertBans([]);
+    });
+
+  test('lets a phone register once its password is corrected, and never stops its neighbours', () => {
+    const rig = siteOf();
+    const phones = rig.office(20);
+    const phone = rig.phone(office, 'TCP');
+    rig.repeat(phone, 100, 1_000, () => ({ user: 'typo', password: 'wrong' }));
+    rig.assertWorking(phones);
+    rig.office(25);
+    rig.run(pauseMsMax);
+    for (let login = 0; login < 5; login++) assert.equal(rig.status(phone, { user: 'typo' }), 200);
+  });
+
+  test('lets an emergency call pass at once, but gives a guesser few further tries', () => {
+    const rig = siteOf();
+    const phone = rig.phone(office, 'TCP');
+    const emergency = { method: 'INVITE', callee: '112' };
+    for (const source of [phone, rig.phone(stranger, 'TCP')]) rig.repeat(source, 100, 200, guess);
+    assert.equal(rig.status(phone, { user: 'bruno' }), 0);
+    assert.equal(rig.status(phone, { user: 'bruno', ...emergency }), 200);
+    rig.check.wrongCount = 0;
+    rig.repeat(rig.phone(stranger, 'TCP'), 100, 200, (at) => ({ ...guess(at), ...emergency }));
+    assert.equal(rig.check.wrongCount, 1);
+  });
+
+  test('drops no call without credentials, such as that of a carrier behind the same address', () => {
+    const rig = siteOf();
+    rig.repeat(rig.phone(stranger), 30, 200, spray);
+    rig.assertBans([`automatic ${stranger} *`]);
+    for (const server of rig.site.servers.values()) server.behaviour = () => ({ ringMs: 10 });
+    const calls = [1, 2, 3].map(() => rig.phone(stranger).agent.call('sip:100@a.example'));
+    rig.run(400);
+    assert.deepEqual(new Set(calls.map(({ status }) => status)), new Set([200]));
+    rig.assertBans([]);
+  });
+
+  test('leaves the clients behind a sprayer that hides them alone, although one is a guesser', () => {
+    const rig = siteOf();
+    const phones = rig.office(3);
+    const guesser = rig.phone(office);
+    rig.repeat(guesser, 40, 100, spray);
+    rig.repeat(guesser, 40, 100, (at) => ({ ...guess(at), user: 'u0' }));
+    rig.assertBans([`automatic ${office} u0`]);
+    rig.assertWorking(phones);
+    assert.equal(rig.status(rig.phone(office), { user: 'new' }), 200);
   });
 });
 

@@ -6,7 +6,9 @@ import { banLimits } from '../../proxy/sip-proxy/bans/limits.ts';
 import { json, type AdminRequest, type Answer, type AuditLog, type Route } from './route.ts';
 import { objectOf } from './state-change.ts';
 
-export interface BansSource extends BanScreen {
+export interface BansSource extends Pick<BanScreen, 'isExempt'> {
+  /** Whether `sip.protection.ban` is not `false`. */
+  isAutomatic(): boolean;
   readonly list: BanList;
 }
 

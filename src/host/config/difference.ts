@@ -89,8 +89,9 @@ function withKey([name = '', ...rest]: readonly string[], from: Section, to: Sec
   const { [name]: before, ...others } = to;
   if (!(name in from)) return others;
   const value = from[name];
-  if (rest.length === 0) return { ...others, [name]: value };
-  return { ...others, [name]: withKey(rest, value as Section, (before ?? {}) as Section) };
+  // A group may have been replaced by `false`.
+  if (rest.length === 0 || !isRecord(value)) return { ...others, [name]: value };
+  return { ...others, [name]: withKey(rest, value, isRecord(before) ? before : {}) };
 }
 
 function valuesOf({ stamps: { isRandom, ...stamps }, ...config }: Config): Map<string, unknown> {

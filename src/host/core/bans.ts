@@ -8,6 +8,7 @@ import { BanList, type Ban, type BanScreen } from '../../proxy/sip-proxy/bans/ba
 import { Evidence } from '../../proxy/sip-proxy/bans/evidence.ts';
 import { Logins } from '../../proxy/sip-proxy/bans/logins.ts';
 import type { BanParts } from '../../proxy/sip-proxy/bans/parts.ts';
+import { scopeOf } from '../../proxy/sip-proxy/flows/hidden-client.ts';
 import type { StageServices } from '../../proxy/sip-proxy/ports.ts';
 import { gatewayNames, sourceNetworks, type Trunks } from '../../proxy/sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
@@ -34,7 +35,8 @@ export class Bans implements BanScreen, SipFeature {
     this.#log = new LimitedLog(world.log, clock.now);
     const parts: BanParts = {
       ...{ tables, clock, counters },
-      settings: () => config.sip.protection.ban,
+      settings: () => (config.sip.protection.ban === false ? undefined : config.sip.protection.ban),
+      isEnforcedAt: (source) => this.isEnforcedAt(source),
       isExempt: (address) => this.isExempt(address),
     };
     const logins = new Logins(parts, (source, account) => this.list.review(source, account));
@@ -45,7 +47,16 @@ export class Bans implements BanScreen, SipFeature {
   }
 
   isAutomatic(): boolean {
-    return this.#node.config.sip.protection.ban !== undefined;
+    return this.#node.config.sip.protection.ban !== false;
+  }
+
+  isStrict(): boolean {
+    return typeof this.#node.config.sip.protection.ban === 'object';
+  }
+
+  /** By default a private address is not banned, because it may be a sprayer that hides all clients. */
+  isEnforcedAt(source: string): boolean {
+    return this.isStrict() || (this.isAutomatic() && scopeOf(source.split('/')[0]!) === 'public');
   }
 
   /** Whether an address or a whole network is never banned. */

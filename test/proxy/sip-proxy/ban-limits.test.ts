@@ -54,6 +54,7 @@ class LonePeer {
     const parts: BanParts = {
       ...{ tables, clock, counters, level: () => ownLevel, isExempt: () => false },
       settings: () => this.settings,
+      isEnforcedAt: () => this.settings !== undefined,
     };
     const logins = new Logins(parts, (source, account) => this.list.review(source, account));
     this.logins = logins;
@@ -243,7 +244,7 @@ describe('the exception for the dialogs of a banned source', () => {
   /** Bans a source during its call, and returns whether its next request is dropped. */
   function isDropped(next: (routes: readonly string[]) => RequestOptions): boolean {
     const { list } = new LonePeer();
-    const bans = { list, isAutomatic: () => true, isExempt: () => false };
+    const bans = { list, isEnforcedAt: () => true, isStrict: () => true, isExempt: () => false };
     const peer = new PipelinePeer('a', clusterView('a', { a: 'ready' }), { bans });
     const arrival = arrivalOf({ address: office });
     peer.route({}, arrival);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { sip as sipSection } from '../../../src/host/config/sections/sip.ts';
 import { clusterView, configWith } from '../../support/pipeline-parts.ts';
 import { callOf, PipelinePeer, roomRules, routesOf } from '../../support/pipeline-peer.ts';
 
@@ -7,10 +8,13 @@ const ready = { p1: 'ready', p2: 'ready' } as const;
 const [moved, stayed] = [`X-Room: ${callOf('p2', ready)}`, `X-Room: ${callOf('p1', ready)}`];
 const lamp = 'Event: dialog';
 
+const { resubscribeEvents } = sipSection.parse({});
+
 const cases = [
   { of: 'a moved routing key', first: [moved, lamp], rejections: 1 },
   { of: 'an event in the compact form', first: [moved, 'o: dialog ;id=1'], rejections: 1 },
-  { of: 'a site without the setting', first: [moved, lamp], sip: {} },
+  { of: 'a presence subscription', first: [moved, 'Event: presence'], rejections: 1 },
+  { of: 'a site with an empty list', first: [moved, lamp], sip: { resubscribeEvents: [] } },
   { of: 'a routing key that has stayed', first: [stayed, lamp] },
   { of: 'another event', first: [moved, 'Event: message-summary'] },
   { of: 'a subscription without a rule', first: [lamp] },
@@ -21,7 +25,7 @@ const cases = [
 
 for (const { of, first, refresh = first, sip, unavailable = [], rejections = 0 } of cases)
   it(`${rejections > 0 ? 'rejects' : 'forwards'} the refresh of ${of} after a drain`, () => {
-    const config = configWith(sip ?? { resubscribeEvents: ['dialog'] });
+    const config = configWith(sip ?? { resubscribeEvents });
     const peer = new PipelinePeer('p1', clusterView('p1', { ...ready, p2: 'draining' }), {
       config,
     });

@@ -47,8 +47,8 @@ export const sipCounters: CounterTexts = {
     waited full`,
   sip_auth_failures: `Requests with credentials that a server challenged again without stale=true, or rejected with 403.
     challenged forbidden`,
-  sip_bans: `Bans that this peer has issued, guessers that it has only reported, and limits of the ban tables that were reached.
-    account source manual reported attempts-full evidence-full bans-full
+  sip_bans: `Bans that this peer has issued, guessers that it has only reported, attempts that it has let pass a ban, and limits of the ban tables that were reached.
+    account source manual reported attempt-passed attempts-full evidence-full bans-full
     manual-full logins-full phones-full long-account`,
   sip_retries_withheld: `Rejected calls that were not offered to another instance: other servers reject the callee too, or the retry budget is used up.
     callee budget`,

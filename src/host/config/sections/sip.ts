@@ -198,10 +198,12 @@ const protection = z
       .default([])
       .describe('Addresses and networks that are exempt from the limits and from bans.'),
     ban: z
-      .exactOptional(ban)
+      .union([z.literal(false), ban])
+      .exactOptional()
       .describe(
-        'Bans sources that guess passwords, on all peers. Without this key they are only logged. Use the same values on all peers.',
-      ),
+        'Bans sources that guess passwords, on all peers. By default, only public addresses are banned, and they may still try a password every 30 s. With a group, even `{}`, bans allow no attempts and apply to private addresses too. With `false`, guessers are only logged. Use the same values on all peers.',
+      )
+      .meta({ reloadable: true }),
     droppedUserAgents: z
       .array(literal(userAgentStart))
       .max(64)
@@ -294,9 +296,9 @@ export const sip = z.strictObject({
     ),
   resubscribeEvents: z
     .array(pattern(/^[\w.+-]+$/u, 'is not an event package; write for example dialog'))
-    .exactOptional()
+    .default(['dialog', 'presence'])
     .describe(
-      'Event packages, such as `[dialog, presence]`, whose subscriptions follow their routing key. If it has moved to another instance, a refresh gets 481, so that the phone subscribes anew. Set it on all peers.',
+      'Event packages whose subscriptions follow their routing key. If it has moved to another instance, a refresh gets 481, so that the phone subscribes anew. `[]` turns this off. Use the same value on all peers.',
     )
     .meta({ reloadable: true }),
   aliases: z

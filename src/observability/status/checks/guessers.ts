@@ -24,7 +24,7 @@ function guesserNotes(bans: readonly Ban[]): Note[] {
     }[group];
     const remedy =
       group === 'reported'
-        ? 'Set sip.protection.ban to ban such sources.'
+        ? 'Set sip.protection.ban to {} to ban such sources, also at private addresses.'
         : 'If one is yours, correct the password in its phone; "sailring ban remove ADDRESS" ends a ban.';
     return { text, advice: `"sailring ban list" shows the accounts. ${remedy}` };
   });

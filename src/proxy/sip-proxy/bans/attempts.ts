@@ -80,9 +80,9 @@ export class Attempts implements Partial<SipEvents> {
   responded(response: SipMessage, sender: Via, flow: FlowId): void {
     const { status } = response;
     const isFailure = isChallenge(status) || status === 403;
-    // Without bans, a success without credentials spares nobody, so a site without passwords records nothing.
-    const hasBans = this.#parts.settings() !== undefined;
-    const isOfUse = isFailure || ((hasBans || this.#attempts.size > 0) && isSuccess(response));
+    // Only a strict ban drops requests without credentials, so a site without passwords otherwise records nothing.
+    const mayMatter = this.#attempts.size > 0 || this.#parts.settings() !== undefined;
+    const isOfUse = isFailure || (mayMatter && isSuccess(response));
     const source = isOfUse && this.#sourceOf(response, sender, flow);
     if (source === false) return;
     const attempt = this.#attempts.get(transactionOf(source, response));
@@ -90,7 +90,7 @@ export class Attempts implements Partial<SipEvents> {
     if (attempt?.isOpen === true && attempt.isLogin) {
       attempt.isOpen = false;
       this.#parts.logins.add(source, attempt.account, loginOf(attempt));
-    } else if (hasBans) this.#parts.logins.add(source);
+    } else if (this.#parts.isEnforcedAt(source)) this.#parts.logins.add(source);
   }
 
   /** The pipeline has verified the signature of our Via, which names the address of a UDP client. */

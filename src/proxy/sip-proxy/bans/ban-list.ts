@@ -1,9 +1,11 @@
 import { NetworkMap, networksOverlap } from '../../../base/network.ts';
 import { globalShard, type SharedTable } from '../../../cluster/tables/index.ts';
+import type { SipMessage } from '../../../protocol/sip/index.ts';
 import { isAmong, keyOf, sourceIn, type Identity } from './identity.ts';
 import { banDefaults, banLimits } from './limits.ts';
 import type { Logins } from './logins.ts';
 import type { BanParts } from './parts.ts';
+import { Trickle } from './trickle.ts';
 
 /** A ban, or a source that guesses passwords but is not banned. */
 export interface Ban {
@@ -11,7 +13,7 @@ export interface Ban {
   readonly address: string;
   /** Set if only this account is affected. The sender chose the text, so it must be escaped wherever it is shown. */
   readonly account?: string;
-  /** `reported` means that nothing is dropped, because automatic bans are off. */
+  /** `reported` means that nothing is dropped, because automatic bans are off or do not apply to the address. */
   readonly kind: 'manual' | 'automatic' | 'reported';
   /** The number of failures that led to the entry; 0 for a manual ban. */
   readonly failures: number;
@@ -51,9 +53,11 @@ interface BanListParts extends BanParts {
 
 /** What the pipeline reads to enforce bans. */
 export interface BanScreen {
-  readonly list: Pick<BanList, 'isEmpty' | 'covering' | 'manualAround'>;
-  /** Whether `sip.protection.ban` is set. */
-  isAutomatic(): boolean;
+  readonly list: Pick<BanList, 'isEmpty' | 'covering' | 'manualAround' | 'letsTry'>;
+  /** Whether a guesser at an address is banned, and not only reported. */
+  isEnforcedAt(address: string): boolean;
+  /** Whether the file has the group `sip.protection.ban`, so that a ban lets nothing pass. */
+  isStrict(): boolean;
   isExempt(address: string): boolean;
 }
 
@@ -63,6 +67,7 @@ export class BanList {
   readonly #automatic: SharedTable<Listed>;
   readonly #manual: SharedTable<Manual>;
   readonly #networks = new NetworkMap<string>();
+  readonly #trickle: Trickle;
   /** Derived on first use after a change. */
   #all: readonly Ban[] | undefined;
 
@@ -70,6 +75,7 @@ export class BanList {
     const { tables, counters } = parts;
     const onEvicted = (): void => counters.count('sip_bans', 'bans-full');
     this.#parts = parts;
+    this.#trickle = new Trickle(parts.clock.now);
     this.#automatic = tables.define<Listed>({
       name: 'bans',
       entriesMax: banLimits.automaticMax,
@@ -94,12 +100,6 @@ export class BanList {
     return this.#manual.sizeOf(globalShard) === 0 && this.#automatic.sizeOf(globalShard) === 0;
   }
 
-  /** Whether a guesser is banned, and not only reported. */
-  get isEnforcing(): boolean {
-    const { settings } = this.#parts;
-    return settings() !== undefined;
-  }
-
   /** Lists all entries, the newest first. The result is cached until the list changes. */
   all(): readonly Ban[] {
     return (this.#all ??= [
@@ -118,9 +118,24 @@ export class BanList {
     return own?.isEnforced === isEnforced && !isAmong(own.spared, identity) ? own : undefined;
   }
 
+  /**
+   * Returns whether a request may try its password in spite of a default ban. Emergency calls have their own turns, so
+   * that a phone's REGISTERs cannot use them up.
+   */
+  letsTry(source: string, ban: Listed, request: SipMessage, isEmergency: boolean): boolean {
+    const key = keyOf(source, ban.account);
+    // `review` rewrites an entry with its remaining duration.
+    const remainingMs = ban.forMs - this.#automatic.ageMs(globalShard, key);
+    const ageMs = ban.untilUnixMs - ban.sinceUnixMs - remainingMs;
+    if (!isEmergency && ageMs < banLimits.firstPauseMs) return false;
+    const isAdmitted = this.#trickle.admits(`${Number(isEmergency)} ${key}`, ageMs, request);
+    if (isAdmitted) this.#parts.counters.count('sip_bans', 'attempt-passed');
+    return isAdmitted;
+  }
+
   /** Whether a further failure would add nothing, because it falls under a ban or under a recent report. */
   hasFound(source: string, identity: Identity): boolean {
-    const found = this.covering(source, identity, this.isEnforcing);
+    const found = this.covering(source, identity, this.#parts.isEnforcedAt(source));
     if (found === undefined) return false;
     const ageMs = this.#automatic.ageMs(globalShard, keyOf(source, found.account));
     return found.isEnforced || ageMs < banLimits.reportMs;
@@ -134,7 +149,7 @@ export class BanList {
   /** Publishes a ban or a report. A report is renewed while the guessing goes on. */
   record(source: string, account: string | undefined, failures: number): void {
     const { settings, logins, clock, counters } = this.#parts;
-    const isEnforced = this.isEnforcing;
+    const isEnforced = this.#parts.isEnforcedAt(source);
     const forMs = (settings() ?? banDefaults)[isEnforced ? 'forMs' : 'withinMs'];
     const nowUnixMs = Math.round(clock.unixMs());
     const renewed = isEnforced ? undefined : this.#get(source, account);

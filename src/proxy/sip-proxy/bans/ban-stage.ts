@@ -1,4 +1,9 @@
-import { claimsOf, type Claims, type Rejection } from '../../../protocol/sip/index.ts';
+import {
+  claimsOf,
+  hasCredentials,
+  type Claims,
+  type Rejection,
+} from '../../../protocol/sip/index.ts';
 import { followsAnother } from '../classify.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
 import type { SipRequest } from '../request.ts';
@@ -15,7 +20,8 @@ import { banLimits } from './limits.ts';
  * 1. The ingress peer matches each request that has credentials with its response (attempts.ts).
  * 2. It writes failures (evidence.ts) and successes (logins.ts) into the shared tables, where those of one source meet.
  * 3. The owner of that shard counts the failures, and publishes a ban to all peers (ban-list.ts).
- * 4. This stage drops the requests that a ban covers.
+ * 4. This stage drops the requests that a ban covers. A default ban covers only requests that try a password, and lets
+ *    a few of those pass (trickle.ts).
  *
  * Anybody can forge an address over UDP, so a failure needs proof that its sender receives at that address. An office
  * shares one address, so a source with successes gets only bans of single accounts, which spare the registered phones.
@@ -32,10 +38,11 @@ export function banStage(bans?: BanScreen): SipStage | undefined {
   return {
     name: 'bans',
     request: (request) => {
-      const claims = bans.isAutomatic() ? claimsOf(request.message) : undefined;
-      const identity = claims && !bans.list.isEmpty ? identityOf(request, claims.users) : undefined;
-      const reason = bans.list.isEmpty ? undefined : banOf(request, identity, bans);
-      if ((reason === undefined && isCountable(claims)) || isSpared(request, bans)) return request;
+      const isRead = hasCredentials(request.message) && bans.isEnforcedAt(request.arrival.address);
+      const claims = isRead ? claimsOf(request.message) : undefined;
+      if ((bans.list.isEmpty && isCountable(claims)) || isSpared(request, bans)) return request;
+      const reason = banOf(request, claims && identityOf(request, claims.users), bans);
+      if (reason === undefined && isCountable(claims)) return request;
       if (request.message.method === 'BYE' && isInDialog(request))
         return { ...request, isBanned: true };
       return reason === undefined
@@ -65,13 +72,18 @@ function banOf(
   identity: Identity | undefined,
   bans: BanScreen,
 ): string | undefined {
-  const { arrival } = request;
+  const { arrival, message } = request;
   if (!isInDialog(request) && bans.list.manualAround(arrival.address).length > 0)
     return 'banned-manually';
-  if (!bans.isAutomatic()) return undefined;
-  if (identity === undefined && (isInDialog(request) || isEmergencyCall(request))) return undefined;
-  const ban = bans.list.covering(sourceText(arrival.address), identity);
-  return ban && (ban.account === undefined ? 'banned-source' : 'banned-account');
+  const isStrict = bans.isStrict();
+  if (identity === undefined && (!isStrict || isInDialog(request) || isEmergencyCall(request)))
+    return undefined;
+  const source = sourceText(arrival.address);
+  const ban = bans.list.covering(source, identity);
+  if (ban === undefined || !bans.isEnforcedAt(source)) return undefined;
+  if (!isStrict && bans.list.letsTry(source, ban, message, isEmergencyCall(request)))
+    return undefined;
+  return ban.account === undefined ? 'banned-source' : 'banned-account';
 }
 
 /** A REGISTER belongs to no dialog, whatever its To tag says. */

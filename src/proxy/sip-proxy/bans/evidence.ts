@@ -72,7 +72,8 @@ export class Evidence {
 
   challenged(source: string, nonce: string): void {
     this.#ownNonces.set(keyOf(source, nonce), true);
-    if (!this.#sharesNonces) return;
+    // A source that cannot be banned does not cost a table entry for each challenge.
+    if (!this.#parts.isEnforcedAt(source)) return;
     const nowUnixMs = Math.round(this.#parts.clock.unixMs());
     this.#nonces.merge(hashedShardOf(source), keyOf(source, nonce), nowUnixMs, false);
   }
@@ -80,10 +81,10 @@ export class Evidence {
   /** @param isVerified whether the nonce is one that the cluster has signed for this source */
   failed(attempt: Attempt, isVerified = false): void {
     const { source, id, account, phone, nonces, isRegister, isConnected } = attempt;
-    const { list } = this.#parts;
+    const { list, isEnforcedAt } = this.#parts;
     const isAnswer =
       isVerified || nonces.some((nonce) => this.#ownNonces.get(keyOf(source, nonce)));
-    const isProvable = isConnected || this.#sharesNonces;
+    const isProvable = isConnected || isEnforcedAt(source);
     if (!(isAnswer || isProvable) || list.hasFound(source, attempt)) return;
     this.#failures.merge(hashedShardOf(source), keyOf(source, id), {
       ...{ account, phone, isRegister, isAnswer, kind: isRegister ? 'challenge' : 'forbidden' },
@@ -93,11 +94,6 @@ export class Evidence {
 
   stop(): void {
     this.#timer.stop();
-  }
-
-  /** A site without automatic bans does not pay for a table entry for each challenge. */
-  get #sharesNonces(): boolean {
-    return this.#parts.list.isEnforcing;
   }
 
   #hasSentNonce(source: string, { nonces = [] }: Failure): boolean {

@@ -32,7 +32,13 @@ export const banLimits = {
   waitMs: 2_000,
   /** The shortest interval between two log lines about the same guesser. */
   reportMs: 60_000,
+  /** The age of a default ban at which the first attempt passes it. */
+  firstPauseMs: 2_000,
+  /** The pause after an attempt, as a multiple of the ban's age. */
+  pauseGrowth: 4,
+  /** The longest pause. A client retransmits its request for 32 s (RFC 3261 section 17.1.2.2), and so meets a turn. */
+  pauseMsMax: 30_000,
 } as const;
 
-/** The defaults of `sip.protection.ban`. Without that key, `failures` and `withinMs` select the sources that are logged. */
+/** The defaults of `sip.protection.ban`. Where nothing is banned, `failures` and `withinMs` select the sources that are logged. */
 export const banDefaults = { failures: 10, withinMs: 600_000, forMs: 3_600_000 } as const;

@@ -7,7 +7,9 @@ export interface BanParts {
   readonly tables: SharedTables;
   readonly clock: Clock & { readonly unixMs: () => number };
   readonly counters: Counters;
-  /** Returns `sip.protection.ban`, or undefined if guessers are only reported. */
+  /** Returns the group `sip.protection.ban`, or undefined if the file has none. */
   readonly settings: () => Readonly<Record<'failures' | 'withinMs' | 'forMs', number>> | undefined;
+  /** Whether a guesser at an address or source is banned, and not only reported. */
+  readonly isEnforcedAt: (source: string) => boolean;
   readonly isExempt: (address: string) => boolean;
 }
