@@ -151,7 +151,7 @@ describe('a call whose BYE was lost', () => {
     }
   });
 
-  it('stays counted by default', () => {
+  it('stays counted by default if the server is no Asterisk', () => {
     const site = new CallSite(byDefault);
     vanish(site.place(2));
     site.drain('s1');

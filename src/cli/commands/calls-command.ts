@@ -28,7 +28,7 @@ export function addCalls(program: Command, out: CliOutput, done: Done): void {
     .command('calls')
     .summary('list, check and forget the calls that the cluster counts')
     .description(
-      'Lists the oldest of the calls that drains wait for and that limits count. "check" first asks the servers whether they still have the calls, which needs health.probeCalls. "forget" stops counting them without asking, and needs a filter. No action ends a call, but no drain waits for a forgotten one, and its routing key may move.',
+      'Lists the oldest of the calls that drains wait for and that limits count. "check" first asks the servers whether they still have the calls, if they get probes (health.probeCalls). "forget" stops counting them without asking, and needs a filter. No action ends a call, but no drain waits for a forgotten one, and its routing key may move.',
     )
     .addArgument(action.default('list'))
     .option('--instance <name>', 'only the calls of this instance')
@@ -78,7 +78,7 @@ async function check(client: AdminClient, query: string, out: CliOutput): Promis
     if (open.length === 0) return 0;
     const cause = isWaiting
       ? 'does not respond with 481 or 500'
-      : 'cannot be asked (health.probeCalls is off, or it is a proxy)';
+      : 'cannot be asked (see health.probeCalls)';
     printError(
       out,
       `${counted(open.length, 'answered call')} could not be checked, because the server ${cause}; look at the server, and use "sailring calls forget" for the calls that are over`,

@@ -9,13 +9,14 @@ import { healthLimits } from './limits.ts';
  * return 503 for one URL. A series of failures therefore only makes the server suspect, and a probe decides. No probe
  * is needed if the server refuses connections, or if it fails many different clients and serves none.
  *
- * With `probeUp` and `path`, a server that is up is probed too (an active check). All times are monotonic, in ms.
+ * With a `path`, a server that is up is probed too (an active check). That path may be mistyped or need a login, which
+ * must not eject healthy servers. So a 4xx fails only once the page has been seen to work. All times are monotonic, in ms.
  */
 
 /** The keys of the `health` section that apply to HTTP servers. */
 export interface HttpHealthRules {
   readonly probeMs: number;
-  readonly probeUp: boolean;
+  readonly probeUp?: boolean;
   readonly path?: string;
   readonly host?: string;
   readonly port?: number;
@@ -36,8 +37,7 @@ function includes(ranges: StatusRanges, status: number): boolean {
 
 /** The active and passive health check of one HTTP server. It drives the server's {@link Ejection}. */
 export class HttpHealth {
-  /** A reload replaces the rules and keeps the state. */
-  rules: HttpHealthRules;
+  #rules: HttpHealthRules;
   readonly #ejection: Ejection;
   /** The clients whose requests have failed since the last good response. */
   readonly #failedClients = new Set<string>();
@@ -53,6 +53,8 @@ export class HttpHealth {
   /** The number of consecutive probes that have passed during the current ejection. */
   #passedProbes = 0;
   #hasEverPassed = false;
+  /** The lowest status with which the probed page has responded. */
+  #bestStatus = Infinity;
   /** The status of the latest probe that passed. A failed probe does not end a drain. */
   #passedStatus = 0;
   #servedAtMs = -Infinity;
@@ -61,19 +63,37 @@ export class HttpHealth {
   #isProbeMisleading = false;
 
   constructor(rules: HttpHealthRules, ejection: Ejection) {
-    this.rules = rules;
+    this.#rules = rules;
     this.#ejection = ejection;
+  }
+
+  get rules(): HttpHealthRules {
+    return this.#rules;
+  }
+
+  /** A reload replaces the rules and keeps the state, except for what is known about a page that is no longer probed. */
+  set rules(rules: HttpHealthRules) {
+    const pageKeys = ['path', 'host', 'port'] as const;
+    if (pageKeys.some((key) => rules[key] !== this.#rules[key])) this.#bestStatus = Infinity;
+    this.#rules = rules;
+  }
+
+  /** Whether a `path` alone turns the active check on. */
+  get #isImplied(): boolean {
+    return this.rules.path !== undefined && this.rules.probeUp === undefined;
   }
 
   /**
    * SIP shares `probeUp`, so it applies to HTTP only together with a key that describes an HTTP probe. Otherwise a
    * configuration that was written for SIP would judge its HTTP servers by a page that nobody chose. `drainStatuses`
-   * needs no `probeUp`, because only an active check can find a drain.
+   * needs no `probeUp`, because only an active check can find a drain. An implied check takes effect with the page's
+   * first response, because a server may close the connection for an unknown path, and `port` may be wrong.
    */
   get #isActive(): boolean {
     const { probeUp, path, host, port, expectedStatuses, drainStatuses } = this.rules;
     if ([drainStatuses ?? []].flat().length > 0) return true;
-    return probeUp && (path ?? host ?? port ?? expectedStatuses) !== undefined;
+    if (this.#isImplied) return this.#bestStatus < Infinity;
+    return probeUp === true && (path ?? host ?? port ?? expectedStatuses) !== undefined;
   }
 
   /**
@@ -95,6 +115,12 @@ export class HttpHealth {
     return drainStatuses !== undefined && includes(drainStatuses, status);
   }
 
+  /** Whether the server serves its clients, while the page of an implied check has never responded. */
+  get lacksPage(): boolean {
+    const isServing = this.#servedAtMs > -Infinity && !this.#ejection.isEjected;
+    return this.#isImplied && !this.#isActive && isServing;
+  }
+
   /** Whether the operator has described the probe, but left open which statuses it may get. */
   get lacksExpectedStatuses(): boolean {
     const { path, host, port, expectedStatuses } = this.rules;
@@ -104,15 +130,21 @@ export class HttpHealth {
   /**
    * Judges the status of a response. SIP shares `statuses`, and its 404 or 480 says nothing about an HTTP server, so a
    * status below 500 counts only in the response to a probe of a configured `path`. For a probe, `expectedStatuses`
-   * replaces `statuses`.
+   * replaces `statuses` and the default for a configured `path`.
    */
   verdictOf(status: number, isProbe: boolean): Verdict {
     const { path, statuses, expectedStatuses } = this.rules;
     if (isProbe && this.meansDrain(status)) return 'answered';
     if (isProbe && expectedStatuses !== undefined)
       return includes(expectedStatuses, status) ? 'answered' : 'status';
-    const counts = status >= 500 || (isProbe && path !== undefined);
-    return counts && statuses.includes(status) ? 'status' : 'answered';
+    const isOfPage = isProbe && path !== undefined;
+    if (isOfPage && this.#failsByDefault(status)) return 'status';
+    return (status >= 500 || isOfPage) && statuses.includes(status) ? 'status' : 'answered';
+  }
+
+  /** A gRPC server without the health service responds with 501, which is as much a mistake of the probe as a 404. */
+  #failsByDefault(status: number): boolean {
+    return (status >= 500 && status !== 501) || (status >= 400 && this.#bestStatus < 400);
   }
 
   /**
@@ -163,6 +195,7 @@ export class HttpHealth {
   probed(admission: Admission, verdict: Verdict, nowMs: number, status = 0): void {
     const ejection = this.#ejection;
     if (verdict === 'unjudged') return ejection.unjudged(admission);
+    if (status > 0) this.#bestStatus = Math.min(this.#bestStatus, status);
     if (verdict === 'answered') return this.#passed(admission, nowMs, status);
     const hasHung = verdict === 'silent' && this.#servedAtMs < this.#probedAtMs;
     this.#hungProbes = hasHung ? this.#hungProbes + 1 : 0;
@@ -200,8 +233,10 @@ export class HttpHealth {
   #isProbeDue(nowMs: number): boolean {
     const ejection = this.#ejection;
     const sinceMs = nowMs - this.#probedAtMs;
-    if (!ejection.isEjected)
-      return sinceMs >= this.rules.probeMs && (this.#isActive || this.#isSuspect(nowMs));
+    if (!ejection.isEjected) {
+      const isWanted = this.#isImplied || this.#isActive || this.#isSuspect(nowMs);
+      return isWanted && sinceMs >= this.rules.probeMs;
+    }
     // Client requests serve as the trials instead. An ejected server may get none, so a probe follows eventually.
     if (this.#isProbeMisleading && nowMs - ejection.sinceMs < healthLimits.statusPauseMsMax)
       return false;

@@ -3,7 +3,7 @@ import { PeerRequest } from '../messages/index.ts';
 import { callName } from './call-names.ts';
 import { at, type Call } from './call-state.ts';
 import type { Dialogs, ListedCall } from './dialogs.ts';
-import { probesOf, type InstanceAudit } from './instance-audit.ts';
+import type { InstanceAudit } from './instance-audit.ts';
 import { callQueryLimits } from './limits.ts';
 import { channelsOf } from './trunk-calls.ts';
 import { splitChannel } from './trunk-legs.ts';
@@ -47,7 +47,7 @@ export function applyQuery(query: CallQuery, dialogs: Dialogs, audit: InstanceAu
   const oldest = dialogs.oldest(callQueryLimits.listedMax, found).map(([name, call]) => ({
     ...dialogs.listed([name, call]),
     instance,
-    canBeAsked: audit.isEnabled && probesOf(call).size > 0,
+    canBeAsked: audit.isEnabled && audit.allowedProbesOf(call).size > 0,
     trunks: trunksOf(call),
   }));
   for (const [name] of found) {

@@ -5,6 +5,7 @@ import type { SharedTable, SharedTables, TableChange } from '../tables/index.ts'
 import { at, hasTrunk, isAnswered, lifeMsOf, mergeCalls, type Call } from './call-state.ts';
 import { Dialogs, type Coverage, type DialogsParts } from './dialogs.ts';
 import { dialogLimits } from './limits.ts';
+import { ProbeSafety } from './probe-safety.ts';
 import { RecentNames } from './recent-names.ts';
 import { ServerHistory } from './server-history.ts';
 
@@ -46,6 +47,7 @@ export class CallTracker {
   /** The calls of the local instance. */
   readonly own: Dialogs;
   readonly history: ServerHistory;
+  readonly probeSafety: ProbeSafety;
   readonly #parts: CallTrackerParts;
   readonly #calls: SharedTable<Call>;
   readonly #dialogsParts: DialogsParts;
@@ -82,6 +84,7 @@ export class CallTracker {
         parts.onRestart(server);
       },
     });
+    this.probeSafety = new ProbeSafety(tables, counters);
     const rung = new RecentNames(dialogLimits.ringingMax, dialogLimits.ringingRefreshMs);
     this.#dialogsParts = {
       calls: this.#calls,

@@ -11,8 +11,10 @@ import { dialogLimits, probeLimits } from './limits.ts';
 import type { TrunkCalls } from './trunk-calls.ts';
 
 export interface InstanceAuditParts {
-  /** Whether `health.probeCalls` is set for an instance. */
+  /** Whether the server of an instance gets probes. */
   readonly isEnabled: (instance: string) => boolean;
+  /** Whether such a server may get a certain probe about one of its calls. */
+  readonly isHarmless: (instance: string, call: Call, probe: ProbedDialog) => boolean;
   readonly clock: Clock;
   readonly probes: DialogProbes;
   readonly tracker: CallTracker;
@@ -25,7 +27,7 @@ export type UnconfirmedCalls = readonly [trunk: string, calls: number];
 
 /** The state of an instance and of the cluster at one step of an audit. */
 export interface Circumstances {
-  /** Whether this peer can send to the server, and `health.probeCalls` allows it. */
+  /** Whether this peer can send to the server, and that server gets probes. */
   readonly canProbe: boolean;
   /** Whether a drain waits for the calls, or the instance has reached `callsMax`. */
   readonly matters: boolean;
@@ -96,6 +98,12 @@ export class InstanceAudit {
     this.#open.clear();
   }
 
+  /** Returns those probes about a call that the server may get, by their dialog. */
+  allowedProbesOf(call: Call): Map<string, ProbedDialog> {
+    const { isHarmless } = this.#parts;
+    return new Map([...probesOf(call)].filter(([, it]) => isHarmless(this.#instance, call, it)));
+  }
+
   check(name: string): void {
     this.#requested.add(name);
     this.#open.delete(name);
@@ -148,16 +156,17 @@ export class InstanceAudit {
   /** Returns the number of requests that it has caused. */
   #visit([name, call]: NamedCall, circumstances: Circumstances, isEnabled: boolean): number {
     if (!isAnswered(call)) return 0;
-    const isAskable = isEnabled && serverRoleOf(call[at.lease]) === 'user-agent';
+    // Most visits do not need the result, which takes parsing.
+    const isAskable = (): boolean => isEnabled && this.allowedProbesOf(call).size > 0;
     const evidence = this.#evidenceOfEnd([name, call], circumstances, isAskable);
     if (evidence !== undefined) {
       this.end(name, evidence);
       return 0;
     }
     // A server that has really missed the ACK sends a BYE (RFC 3261 section 13.3.1.4).
-    if (circumstances.mayMissAcks && lacksAck(call)) this.#dialogs.renew(name);
+    if (circumstances.mayMissAcks && lacksAck(call) && !isAskable()) this.#dialogs.renew(name);
     const silentMs = this.#dialogs.silentMs(name);
-    if (isAskable && silentMs > this.#parts.tracker.history.sinceReturnMs(this.#instance))
+    if (silentMs > this.#parts.tracker.history.sinceReturnMs(this.#instance) && isAskable())
       this.#roundReturn = undefined;
     if (silentMs > probeLimits.unconfirmedMs) this.#countUnconfirmed(call, circumstances);
     return circumstances.canProbe && this.#isDue(name, call, silentMs) ? this.#ask(name, call) : 0;
@@ -183,12 +192,12 @@ export class InstanceAudit {
   #evidenceOfEnd(
     [name, call]: NamedCall,
     { isInformed, isStopped, recordedMs }: Circumstances,
-    isAskable: boolean,
+    isAskable: () => boolean,
   ): Evidence | undefined {
     const [lease, silentMs] = [call[at.lease], Math.min(this.#dialogs.silentMs(name), recordedMs)];
+    const isLost = this.#parts.tracker.isLost(this.#instance, name, call);
     // A probe is better evidence than a closed port, and the calls of a proxy outlive its restart.
-    const mayWait = isAskable || serverRoleOf(lease) === 'proxy';
-    if ((isStopped || !mayWait) && this.#parts.tracker.isLost(this.#instance, name, call))
+    if (isLost && (isStopped || !(isAskable() || serverRoleOf(lease) === 'proxy')))
       return 'port-closed';
     const isExpired = lease && silentMs > sessionMsOf(lease) + probeLimits.refreshGraceMs;
     return isExpired === true && isInformed ? 'session-expired' : undefined;
@@ -203,7 +212,7 @@ export class InstanceAudit {
 
   #ask(name: string, call: Call): number {
     const { clock, probes } = this.#parts;
-    const dialogs = probesOf(call);
+    const dialogs = this.allowedProbesOf(call);
     if (dialogs.size === 0) return 0;
     const isFirst = !this.#open.has(name);
     const question = { askedAtMs: clock.now(), isInconclusive: false };

@@ -74,6 +74,10 @@ export const probeLimits = {
   /** The time for which the port of a remote server, or of a peer's own, must stay closed before its calls end. */
   portClosedMs: 90_000,
   ownPortClosedMs: 5_000,
+  /** The time for which the name of a server and the CSeq numbers of a trunk are remembered. */
+  factMs: 2_592_000_000,
+  /** The shortest time between two changes of a server's name. */
+  factChangeMs: 10_000,
   /** The time between two steps that shows that this process was paused. */
   stalledMs: 5_000,
   /** The silence after which `sailring status` warns of a call that fills a limit or holds up a drain. */

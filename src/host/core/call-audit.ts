@@ -1,4 +1,5 @@
 import type { Affinity } from '../../cluster/affinity/affinity.ts';
+import { parseAddress } from '../../base/network.ts';
 import { Timer } from '../../base/timer.ts';
 import type { CallLimits } from '../../cluster/calls/call-limits.ts';
 import {
@@ -18,7 +19,8 @@ import type { TrunkCalls } from '../../cluster/calls/trunk-calls.ts';
 import type { MessageDispatcher } from '../../cluster/messages/index.ts';
 import { isLoopback, parseHostPort } from '../config/address.ts';
 import { poolHealth, type Config } from '../config/index.ts';
-import { hash64 } from '../../protocol/sip/index.ts';
+import { hash64, readUri } from '../../protocol/sip/index.ts';
+import { addressOf } from '../../proxy/sip-proxy/addressed.ts';
 import type { TrackingNode } from './call-tracking.ts';
 
 /** The parts of a peer that {@link CallAudit} uses. Some of them are built after it. */
@@ -33,8 +35,8 @@ interface Node extends TrackingNode {
 /*
  * Compares the tracked calls with their servers, because a peer may miss the BYE of a call, or the restart of a server.
  *
- * An answered call is a lease, which each successful request in its dialog renews. With `health.probeCalls`, the owner of an
- * instance's shard sends the server a probe (`sip/dialog-probe.ts`) for each call that is in doubt: while a drain or a limit
+ * An answered call is a lease, which each successful request in its dialog renews. The owner of an
+ * instance's shard sends a server that tolerates it a probe (`sip/dialog-probe.ts`) for each call that is in doubt: while a drain or a limit
  * depends on it, after the server or a peer has been away, and after a long silence. A probe only corrects the table.
  *
  * This class decides which instances are audited, and when. `calls/instance-audit.ts` decides about each call.
@@ -66,7 +68,10 @@ export class CallAudit {
     });
     this.#parts = {
       ...{ clock, counters, tracker, trunkCalls, probes: this.probes },
-      isEnabled: (name) => poolHealth(config, node.view().instances.get(name)?.pool).probeCalls,
+      isEnabled: (name) => this.#settingOf(name) ?? tracker.probeSafety.isAsterisk(name),
+      isHarmless: (name, call, { uri, isCaller }) =>
+        this.#settingOf(name) ??
+        ((!isCaller || tracker.probeSafety.sparesCallee(call)) && this.#mayBeOwnContact(name, uri)),
     };
     node.dispatcher.serve(callsRequest, this.apply);
     this.#steppedAtMs = this.#awayAtMs = this.#startedAtMs = clock.now();
@@ -130,6 +135,27 @@ export class CallAudit {
     this.#timer.stop();
   }
 
+  /** Returns `health.probeCalls` for an instance. */
+  #settingOf(instance: string): boolean | undefined {
+    const { config, view } = this.#node;
+    return poolHealth(config, view().instances.get(instance)?.pool).probeCalls;
+  }
+
+  /**
+   * A stateless proxy forwards even the 100 of an Asterisk, but the Contact then shows another address. Only the port can
+   * be compared if the server is configured by a name or on loopback.
+   */
+  #mayBeOwnContact(instance: string, uri: string): boolean {
+    const target = readUri(uri);
+    const contact = target && parseHostPort(addressOf(target));
+    const { applications = [] } = this.#node.view().instances.get(instance) ?? {};
+    return applications.some((address) => {
+      const { host = '', port } = parseHostPort(address) ?? {};
+      const isComparable = parseAddress(host) !== undefined && !isLoopback(host);
+      return port === contact?.port && (!isComparable || host === contact?.host);
+    });
+  }
+
   /** Such a server is also away whenever its peer is, so its return is no sign that it has lost its calls. */
   #isOnLoopback(instance: string): boolean {
     const [address = ''] = this.#node.view().instances.get(instance)?.applications ?? [];
@@ -170,11 +196,10 @@ export class CallAudit {
     if (isAway || tracker.history.wasJustAdopted(own)) this.#bypassedAtMs = nowMs;
   }
 
-  /** With probes, the server is asked about such calls instead. */
   #mayMissAcks(instance: string): boolean {
     const { instance: own, config, world } = this.#node;
     if (instance !== own || config.application.kind !== 'upstream') return false;
-    if (this.#parts.isEnabled(instance) || this.#isOnLoopback(instance)) return false;
+    if (this.#isOnLoopback(instance)) return false;
     return world.clock.now() - this.#bypassedAtMs < probeLimits.doubtMs;
   }
 

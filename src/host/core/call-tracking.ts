@@ -56,10 +56,9 @@ export class CallTracking {
     const { instance: own, tracker } = this.#node;
     // The re-INVITE of a repair may overtake the call's first 2xx, so only the repair can judge its 481.
     if (message.status === 481 && isOfStandIn(message)) return;
-    if (instance === own) {
-      return tracker.own.observe(message, direction, envelope);
-    }
-    tracker.of(instance).observe(message, direction, envelope);
+    const dialogs = instance === own ? tracker.own : tracker.of(instance);
+    tracker.probeSafety.observe(dialogs, message, direction);
+    dialogs.observe(message, direction, envelope);
   }
 
   /** Observes that a request could not be delivered to an instance after all. */

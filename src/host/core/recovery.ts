@@ -274,7 +274,7 @@ export class Recovery implements SipFeature {
       presence,
       results: this.#results,
       probesCalls: (instance) =>
-        poolHealth(config, view().instances.get(instance)?.pool).probeCalls,
+        poolHealth(config, view().instances.get(instance)?.pool).probeCalls === true,
       onDefect: (err) => {
         world.counters.count('sip_drops', 'defect');
         log.error({ err }, 'internal error while repairing a lost call; the call is left as it is');

@@ -10,7 +10,7 @@ import { nextDigestOf } from './resume-points.ts';
 import { readKey, type Call } from './saved-calls.ts';
 
 export interface InstanceWatchParts extends PollParts, RepairQueueParts, DenialsParts, MediaParts {
-  /** Whether `health.probeCalls` is set for an instance. */
+  /** Whether `health.probeCalls` is `true` for an instance. A repair needs probes about all calls. */
   readonly probesCalls: (instance: string) => boolean;
   readonly tracker: Pick<CallTracker, 'of' | 'history'>;
   /** Called when calls of an instance have been found lost. */

@@ -236,6 +236,19 @@ function trunks(seed: number, watch: Watch): void {
   rig.run(120_000);
 }
 
+/** An Asterisk calls a carrier, whose callees number their requests in both ways, and is then replaced. */
+function probeSafety(seed: number, watch: Watch): void {
+  const rig = new TrunkSite({ seed, remoteServers: 1 });
+  watch(rig.site.cluster);
+  rig.servers[0]!.imitateAsterisk();
+  for (const sequence of [0, 1]) {
+    for (const gateway of rig.gateways) gateway.firstCalleeSequence = sequence;
+    rig.establish(rig.callOut(0, '+442079460123', ['User-Agent: Asterisk']))[1].hangUp();
+  }
+  rig.servers[0]!.tryingHeaders = [];
+  rig.establish(rig.gateways[0]!.call('sip:100@example.com'));
+}
+
 function web(seed: number, watch: Watch): void {
   const site = new WebSite({ seed });
   watch(site.cluster);
@@ -342,6 +355,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     displacedKeys,
     bans,
     trunks,
+    probeSafety,
     web,
     rampUp,
     unlistedServers,

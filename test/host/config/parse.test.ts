@@ -113,7 +113,6 @@ describe('a configuration with little in it', () => {
         pauseMs: 32_000,
         silentMs: 750,
         statuses: [503],
-        probeUp: false,
         timeoutMs: 5_000,
         rise: 1,
       },

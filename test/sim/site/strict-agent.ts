@@ -155,6 +155,12 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   #serial = 0;
   /** The CSeq number of each new call. */
   firstSequence = 1;
+  /** The CSeq number of the first request in a call that this user agent has received. */
+  firstCalleeSequence = 2;
+  /** Further header lines of each 100 Trying. */
+  tryingHeaders: readonly string[] = [];
+  /** Replaces the user agent's own address in its Contact. */
+  contactAddress: string | undefined;
   /** These replace the address and the protocol in each SDP. */
   mediaAddress: string | undefined;
   mediaProtocol: string | undefined;
@@ -178,6 +184,12 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const { transport, address, wire } = this.#options;
     this.isRunning = true;
     if (transport !== 'WS') wire.listen(transport, address, () => this);
+  }
+
+  /** Makes each 100 Trying name Asterisk, and each branch begin like those of PJSIP. */
+  imitateAsterisk(): void {
+    this.tryingHeaders = ['Server: Asterisk PBX 22.10.1'];
+    this.transactions.branchStart = 'z9hG4bKPj';
   }
 
   /** Makes each 100 Trying lack all Vias but the first, and makes the user agent call from a second port. */
@@ -334,7 +346,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   }
 
   get #contact(): string {
-    return this.#contactAt(this.address);
+    return this.#contactAt(this.contactAddress);
   }
 
   /** Returns the address that knows a dialog. The Call-ID of an own call contains the local tag. */
@@ -421,8 +433,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     if (repeated !== undefined) return transactions.resend(repeated);
     const transaction = transactions.accept(request, channel);
     if (method === 'CANCEL') return this.#cancelled(transaction);
-    // A CSeq of 0 is lower than any that these user agents send (RFC 3261 section 12.2.2).
-    if (request.cseq === 0 && known !== undefined)
+    // The CSeq of a probe is lower than any that these user agents have received (RFC 3261 section 12.2.2).
+    if (request.cseq === 0 && method === 'OPTIONS' && known !== undefined)
       return transactions.respond(transaction, known.dialog.state === 'ended' ? 481 : 500, '');
     if (request.tag('to') !== undefined && known === undefined)
       return transactions.respond(transaction, 481, this.#newTag());
@@ -491,7 +503,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     }
     this.#origins.set(origin, invite);
     const local = `${request.first('to')};tag=${tag}`;
-    const bye = inDialog(request, local, request.first('from'), request.all('record-route'));
+    const routed = inDialog(request, local, request.first('from'), request.all('record-route'));
+    const bye = { ...routed, cseq: this.firstCalleeSequence };
     const toProxy = { ...bye, destination: [this.#options.transport, this.proxy] as const };
     const dialog = this.#createDialog(callId, this.usesOutboundProxy ? toProxy : bye);
     dialog.localSdp = this.#newSdp(protocolOf(request.body));
@@ -506,7 +519,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       firstInvite: invite,
     });
     const behaviour = this.behaviour(callId, request);
-    if (behaviour.omitsTrying !== true) transactions.respond(invite, 100, tag);
+    if (behaviour.omitsTrying !== true) transactions.respond(invite, 100, tag, this.tryingHeaders);
     transactions.after(behaviour.delayMs ?? 0, () => this.#ring(invite, behaviour));
   }
 

@@ -85,8 +85,10 @@ export class StrictTransactions {
     this.#servers.clear();
   }
 
+  branchStart = 'z9hG4bK';
+
   newBranch(): string {
-    return `z9hG4bK-${this.#owner.name}-${++this.#branchCount}`;
+    return `${this.branchStart}-${this.#owner.name}-${++this.#branchCount}`;
   }
 
   /** Sends a request once, without a transaction. */

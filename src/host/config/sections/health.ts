@@ -35,7 +35,7 @@ export const health = z.strictObject({
   probeMs: milliseconds(250, 3_600_000)
     .default(1_000)
     .describe(
-      'Interval between probes of a server that is down or suspect, or with `probeUp` of every server: OPTIONS for SIP, a request for `path` for HTTP.',
+      'Interval between probes of a server that is down or suspect, or with active checks of every server: OPTIONS for SIP, a request for `path` for HTTP.',
     ),
   silentRequests: z
     .int()
@@ -62,21 +62,21 @@ export const health = z.strictObject({
     ),
   probeUp: z
     .boolean()
-    .default(false)
+    .exactOptional()
     .describe(
-      'Active health checks: also probes servers that are up. SIP servers get OPTIONS. HTTP servers are probed only if `path`, `host`, `port` or `expectedStatuses` is set too.',
+      'Active health checks: also probes servers that are up. SIP servers get OPTIONS. HTTP servers are probed only if `path`, `host`, `port` or `expectedStatuses` is set too. By default, only a configured `path` is probed in this way.',
     ),
   probeCalls: z
     .boolean()
-    .default(false)
+    .exactOptional()
     .describe(
-      'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. Set it only for Asterisk and FreeSWITCH. Without it, a call whose BYE is lost counts until its session timer expires, or for 24 hours. It must be the same on all peers.',
+      'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. By default, only a server that names itself Asterisk is asked, and only where that cannot disturb the call. `true` asks about all calls, also for `sip.lostCalls`, and suits only Asterisk and FreeSWITCH. Without probes, a call whose BYE is lost counts until its session timer expires, or for 24 hours. It must be the same on all peers.',
     ),
   // Parsing does not fill in this default, because only a path that the file sets allows active checks.
   path: absolutePath
     .exactOptional()
     .describe(
-      'Path that a probe requests from an HTTP server. Set it together with `probeUp` for active checks. `/grpc.health.v1.Health/Check` sends the standard gRPC health call to an HTTP/2 server.',
+      'Path that a probe requests from an HTTP server. Setting it turns active checks on, unless `probeUp` is `false`. `/grpc.health.v1.Health/Check` sends the standard gRPC health call to an HTTP/2 server.',
     )
     .meta({ default: defaultProbePath }),
   host: hostOrHostPort
@@ -97,7 +97,7 @@ export const health = z.strictObject({
     )
     .exactOptional()
     .describe(
-      'Statuses with which an HTTP probe passes: `200`, `200-399`, `2xx`, or a list of these. By default, any status outside `statuses` passes.',
+      'Statuses with which an HTTP probe passes: `200`, `200-399`, `2xx`, or a list of these. By default, a configured `path` must respond with 200 to 399, but a 4xx passes with a warning until it has done so once. Without `path`, any status outside `statuses` passes.',
     ),
   drainStatuses: statusRanges
     .exactOptional()

@@ -31,7 +31,7 @@ export interface UpstreamHttpProbeOptions {
 }
 
 const errorPassesMessage =
-  'Upstream HTTP server responds to its health check with an error, which passes because health.expectedStatuses is not set';
+  'Upstream HTTP server responds to its health check with an error, which passes because the probe may miss the health page';
 
 const drainMessage =
   'Upstream HTTP server responds to its health check with one of health.drainStatuses, so it gets no new sessions';
@@ -61,9 +61,11 @@ export class UpstreamHttpProbe {
     this.#limitWarning = new LimitWarning(options.log, () => this.#nowMs);
   }
 
-  /** A sentence for the operator while the latest response to a probe is an error that has passed. */
+  /** A sentence for the operator while the probes seem to miss the health page. */
   get warning(): string | undefined {
-    return this.#warning;
+    const { health, instance, config } = this.#options;
+    if (this.last === undefined || !health.lacksPage) return this.#warning;
+    return `the health check of ${instance ?? config.host} gets no response, although the server works; correct health.path or health.port`;
   }
 
   /** Discards the running probe and the warning, because they belong to settings that a reload has replaced. */
@@ -205,6 +207,6 @@ function remedyFor(status: number, isGrpc: boolean): string {
     return 'let the server offer the gRPC health service without credentials, or correct the service name in health.path';
   if (status === 415) return `for a gRPC server, set health.path to ${grpcHealthPath}`;
   return status >= 500
-    ? 'set health.expectedStatuses, for example to 200-399, so that this status ejects the server'
-    : 'set health.host to a name that the server accepts, or correct health.path or health.port, and list the healthy statuses in health.expectedStatuses';
+    ? 'set health.path to a page that responds with 200, so that this status ejects the server'
+    : 'correct health.path or health.port, let that page be read without a login, or set health.host to a name that the server accepts';
 }

@@ -80,7 +80,7 @@ function unconfirmedProblems({ view }: LocalKnowledge, reports: Reports): Proble
         kind: 'limit',
         subject: trunk || name,
         text: `${situation}, and nothing has confirmed ${calls} of its calls${place} for an hour`,
-        advice: `Compare "sailring calls --instance ${name}" with the server, and remove each call that has ended with "sailring calls forget --call-id ID". To prevent this, enable session timers on the server, or set health.probeCalls if it is Asterisk or FreeSWITCH.`,
+        advice: `Compare "sailring calls --instance ${name}" with the server, and remove each call that has ended with "sailring calls forget --call-id ID". To prevent this, enable session timers on the server, or set health.probeCalls to true if it is Asterisk or FreeSWITCH.`,
       };
     }),
   );

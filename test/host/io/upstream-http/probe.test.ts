@@ -89,7 +89,7 @@ describe('The active check of an HTTP server', () => {
     pool.pass(probeMs);
     pool.health.served('last', pool.nowMs);
     assert.deepEqual([pool.ejection.cause, pool.ejection.sinceMs], ['status', 3_250]);
-    pool.reaction = 404;
+    pool.reaction = 302;
     pool.pass(probeMs);
     assert.deepEqual([pool.ejection.cause, pool.ejection.sinceMs], [undefined, 4_250]);
     assert.ok(
@@ -179,7 +179,8 @@ describe('The active check of an HTTP server', () => {
   for (const [status, key] of [
     [400, 'health.host'],
     [404, 'health.port'],
-    [500, 'health.expectedStatuses'],
+    [401, 'login'],
+    [501, 'health.path'],
   ] as const) {
     it(`lets ${status} pass, but warns and names ${key}`, () => {
       const pool = new Pool(active);
@@ -215,6 +216,49 @@ describe('The active check of an HTTP server', () => {
     pool.fail('broken');
     pool.pass(probeMs);
     assert.deepEqual([pool.probes.length, pool.changes], [1, []]);
+  });
+});
+
+describe('A path without further keys', () => {
+  const path = '/healthz';
+  const statesAfter = (pool: Pool, reactions: readonly Pool['reaction'][]): string =>
+    reactions
+      .map((reaction) => {
+        pool.reaction = reaction;
+        pool.pass(5 * probeMs);
+        return pool.ejection.isEjected ? '-' : '+';
+      })
+      .join('');
+
+  for (const [situation, rules, reactions, states] of [
+    ['must give 200 to 399 once it has worked', {}, [200, 500, 399, 404, 200, 'broken'], '+-+-+-'],
+    ['ejects a server that fails from the start', {}, [500, 200], '-+'],
+    ['ejects only for an outage if it is mistyped', {}, [404, 500, 404, 'broken', 404], '+-+-+'],
+    ['ejects nobody if it needs a login', {}, [401, 403], '++'],
+    ['ejects nobody if the server closes the connection for it', {}, ['broken'], '+'],
+    ['is not probed with probeUp: false', { probeUp: false }, [200, 500, 'broken'], '+++'],
+    ['follows expectedStatuses from the start', { expectedStatuses: 200 }, [404, 200, 302], '-+-'],
+  ] as const)
+    it(situation, () => assert.equal(statesAfter(new Pool({ path, ...rules }), reactions), states));
+
+  it('causes a warning while only the probes get no response', () => {
+    const pool = new Pool({ path });
+    statesAfter(pool, ['broken']);
+    const warnings = [pool.probe.warning];
+    pool.health.served('normal', pool.nowMs);
+    warnings.push(pool.probe.warning);
+    statesAfter(pool, [200]);
+    assert.deepEqual([warnings[0], pool.probe.warning], [undefined, undefined]);
+    assert.match(warnings[1]!, /of a gets no response.*health\.path/u);
+  });
+
+  it('may be replaced by a mistyped one in a reload', () => {
+    const pool = new Pool({ path });
+    pool.pass(probeMs);
+    pool.health.rules = { ...pool.health.rules, path: '/helthz' };
+    assert.equal(statesAfter(pool, [404, 200]), '++');
+    pool.health.rules = { ...pool.health.rules, rise: 2 };
+    assert.equal(statesAfter(pool, [404]), '-');
   });
 });
 
