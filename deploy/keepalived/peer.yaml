@@ -14,15 +14,10 @@ sip:
   floating:
     public: [192.0.2.10]
     internal: 192.0.2.20:5070 # the outbound proxy of all SIP servers
-    sendFromInternal: true # ringing calls outlive a peer; the servers must admit that address
   listeners: # the wildcard address lets a peer start while another host holds the floating addresses
     - { transport: udp, address: 0.0.0.0 }
     - { transport: tcp, address: 0.0.0.0 }
   internal: { address: 0.0.0.0, advertise: '192.0.2.11:5070' } # this machine
-  protection:
-    ban: {} # bans sources that guess passwords
-  failover:
-    failFast: true # new calls and REGISTERs leave a silent server within seconds, although it may only be paused
 application:
   kind: upstream
   sip: { host: 192.0.2.11, port: 5062 } # this machine

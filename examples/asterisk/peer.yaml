@@ -4,10 +4,6 @@
 sip:
   sourceHeader: X-Real-IP # marks each request from outside, and gives its source address
   lostCalls: recover # offers the calls of a dead Asterisk to another one
-  resubscribeEvents: [dialog, presence] # busy lamps follow a user to another Asterisk
-  failover: { failFast: true } # new calls and REGISTERs leave a silent Asterisk within seconds
-  protection:
-    ban: { failures: 10, withinMs: 10m, forMs: 1h } # stops password guessing, in place of fail2ban
 trunks:
   - name: acme
     sources: [198.51.100.0/24]
@@ -15,6 +11,5 @@ trunks:
     credentials: { user: account, password: secret-of-account } # for the peers' own BYEs and re-INVITEs
 rules: { file: rules.xml }
 health:
-  pauseMs: 15s # calls wait this long for a silent Asterisk or its peer
   probeUp: true # Asterisk announces `core stop gracefully` in its response to OPTIONS
-  probeCalls: true # asks Asterisk about calls whose BYE may be lost; needs res_pjsip_dlg_options
+  probeCalls: true # lostCalls asks Asterisk which calls it still has; needs res_pjsip_dlg_options

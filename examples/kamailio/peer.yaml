@@ -15,15 +15,12 @@ sip:
   floating:
     public: [192.0.2.10]
     internal: 192.0.2.20:5070 # Kamailio's outbound proxy
-    sendFromInternal: true # ringing calls outlive a peer; the servers must admit that address
   listeners:
     - { transport: udp, address: 0.0.0.0 }
     - { transport: tcp, address: 0.0.0.0 }
     - { transport: tls, address: 0.0.0.0, tls: { certificate: cert.pem, key: key.pem } }
     - { transport: wss, address: 0.0.0.0, port: 8443, tls: { certificate: cert.pem, key: key.pem } }
   internal: { address: 0.0.0.0, advertise: '192.0.2.11:5070' } # this machine
-  protection:
-    ban: { failures: 10, withinMs: 10m, forMs: 1h } # stops password guessing, in place of fail2ban
 trunks:
   - name: acme
     sources: [198.51.100.0/24]

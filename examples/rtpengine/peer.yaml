@@ -11,11 +11,9 @@ stamps:
   keys: [{ id: k1, secret: { file: stamp.key } }]
 sip:
   publicAddress: sip.example.com:5060
-  floating: { internal: '192.0.2.20:5070', sendFromInternal: true }
+  floating: { internal: '192.0.2.20:5070' }
   sourceHeader: X-Real-IP # marks each request from outside, and gives its source address
   lostCalls: recover # offers the calls of a dead Asterisk to another one
-  protection:
-    ban: { failures: 10, withinMs: 10m, forMs: 1h } # stops password guessing, in place of fail2ban
   listeners:
     - { transport: udp, address: 0.0.0.0 }
     - { transport: tcp, address: 0.0.0.0 }
@@ -31,7 +29,6 @@ media:
     - { name: rtp-1, address: '192.0.2.41:2223' }
     - { name: rtp-2, address: '192.0.2.42:2223' }
   interfaces: { outside: public, inside: private }
-  recover: true # moves the audio of a dead engine to the other one
 trunks:
   - name: acme
     sources: [198.51.100.0/24]
@@ -40,7 +37,7 @@ trunks:
 rules: { file: rules.xml }
 health:
   probeUp: true # Asterisk announces `core stop gracefully` in its response to OPTIONS
-  probeCalls: true # asks Asterisk about calls whose BYE may be lost; needs res_pjsip_dlg_options
+  probeCalls: true # lostCalls asks Asterisk which calls it still has; needs res_pjsip_dlg_options
 instances:
   list:
     - { name: pbx-1, sip: '192.0.2.21:5060' }

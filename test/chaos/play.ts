@@ -186,6 +186,8 @@ export async function simulate(history: History): Promise<ServerOutcome> {
   const plan = planOf(row, { ...simulatedPremises, hostCount, isLoopback, serverTransport });
   // The guarantees about calls whose end no peer has seen need probes.
   plan.config['health'] = history.isUnprobed ? {} : { probeCalls: true };
+  // Half of the histories with a guesser use the default bans.
+  if (seed % 4 === 0) delete plan.config.sip['protection'];
   if (history.isPatient) turnOffFailFast(plan);
   trunkLimitsOf(plan).callDurationMs &&= chaosDurationMs;
   // With the default quiet period, every shutdown would end with the second signal.

@@ -198,12 +198,11 @@ describe('Listeners in the --settings of sailring init', () => {
 });
 
 describe('Other generated keys in the --settings of sailring init', () => {
-  it('turn bans on behind a front end', async () => {
-    const site = await siteOf(
-      `${sprayed} --front-end haproxy`,
-      'sip: { protection: { ban: { failures: 5 } } }',
-    );
-    assert.equal(site.config().sip.protection.ban.failures, 5);
+  it('add sendFromInternal to the floating addresses, but no address', async () => {
+    const floating = 'sip: { floating: { sendFromInternal: false, public: [192.0.2.99] } }';
+    const site = await siteOf(`${sprayed} --sprayer-internal 192.0.2.20`, floating);
+    const expected = { public: [], internal: '192.0.2.20:5070', sendFromInternal: false };
+    assert.deepEqual(site.config().sip.floating, expected);
   });
 
   it('add the keys of an alias to a generated group', async () => {

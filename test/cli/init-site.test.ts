@@ -164,33 +164,24 @@ async function withSettings(
   return [output, await output.init(`${line} --settings ${output.folder}.yaml`, err)];
 }
 
-describe('Bans in the configuration that sailring init generates', () => {
-  const banOf = (output: Output, host = 'peer-1'): unknown =>
-    (parse(output.read(`${host}/peer.yaml`)) as { sip: { protection?: { ban: unknown } } }).sip
-      .protection?.ban;
+describe('The configuration that sailring init generates', () => {
+  const keysOf = (output: Output, host: string): string =>
+    JSON.stringify(parse(output.read(`${host}/peer.yaml`)));
+  const safeByDefault = /ban|failFast|pauseMs|sendFromInternal|keyType/u;
 
-  it('are on in a new site and in its later hosts, with the limits of --settings', async () => {
-    assert.deepEqual(banOf(await generated(`${hosts} ${floating}`)), {});
-    const settings = 'sip:\n  protection:\n    ban:\n      failures: 5 # strict\n';
-    const [output] = await withSettings(settings, `${hosts} ${floating}`);
-    await output.init('peer-4=192.0.2.14');
-    assert.deepEqual(banOf(output, 'peer-4'), { failures: 5 });
-  });
-
-  it('are off behind a front end that hides the addresses of clients', async () => {
-    for (const frontEnd of ['haproxy', 'nginx'])
-      assert.equal(banOf(await generated(`${hosts} ${behind} ${frontEnd}`)), undefined);
-  });
-
-  it('stay off in a site of an earlier release', async () => {
+  it('has no key for what is safe by default, although the stored site has chosen some', async () => {
     const output = await generated(`${hosts} ${floating}`);
+    assert.doesNotMatch(keysOf(output, 'peer-1'), safeByDefault);
     const saved = JSON.parse(output.read('authority/cluster.json')) as SetUp;
-    writeFileSync(
-      output.path('authority/cluster.json'),
-      JSON.stringify({ ...saved, hasBans: undefined }),
-    );
-    await output.init('peer-4=192.0.2.14 --overwrite');
-    for (const host of ['peer-1', 'peer-4']) assert.equal(banOf(output, host), undefined);
+    const choices = {
+      hasBans: true,
+      sendsFromInternal: true,
+      hasShortWaits: true,
+      prefersRsa: true,
+    };
+    writeFileSync(output.path('authority/cluster.json'), JSON.stringify({ ...saved, ...choices }));
+    await output.init('peer-4=192.0.2.14');
+    assert.doesNotMatch(keysOf(output, 'peer-4'), safeByDefault);
   });
 });
 

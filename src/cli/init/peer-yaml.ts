@@ -141,17 +141,7 @@ function sipLines(
     ...plain,
     ...secure,
     ...internalLines(host, setUp, listen, ports),
-    ...banLines(setUp),
-    line`# Set health.probeCalls if the SIP server is FreeSWITCH; see docs/reference/calls.md.`,
-  ];
-}
-
-/** Behind these front ends, a ban would hit the front end's address and so affect all clients. */
-function banLines({ frontEnd, hasBans }: SetUp): Line[] {
-  if (hasBans ?? (frontEnd !== 'haproxy' && frontEnd !== 'nginx')) return [];
-  return [
-    line`  protection:`,
-    line`    ban: false # a ban needs the addresses of the clients, which a sprayer may hide`,
+    line`# Set health.probeCalls: true if the SIP server is FreeSWITCH; see docs/reference/calls.md.`,
   ];
 }
 

@@ -67,8 +67,6 @@ export interface SetUp extends SiteOptions {
    * adding or removing a host does not change it. A stored site that lacks it uses loopback.
    */
   readonly isAdminOpen?: boolean | undefined;
-  /** Whether the peers ban sources that guess passwords. By default they do, unless the front end hides those sources. */
-  readonly hasBans?: boolean | undefined;
   /** The keys of the generated lists that `--settings` changes, such as `sip.listeners`. */
   readonly appliedSettings?: readonly string[] | undefined;
 }
@@ -109,7 +107,6 @@ const setUp: z.ZodType<SetUp> = z.object({
   ),
   hasEngines: z.boolean().optional(),
   isAdminOpen: z.boolean().optional(),
-  hasBans: z.boolean().optional(),
   appliedSettings: z.array(z.string()).optional(),
 });
 
@@ -196,7 +193,7 @@ export function extendSetUp(
   const hosts = mergedHosts(known?.hosts ?? [], requested);
   const isAdminOpen =
     needsOpenAdmin(options) || (known === undefined ? hosts.length > 1 : known.isAdminOpen);
-  const extended: SetUp = { ...options, servers, hosts, isAdminOpen, hasBans: known?.hasBans };
+  const extended: SetUp = { ...options, servers, hosts, isAdminOpen };
   requirePublicAddress(extended);
   if (known !== undefined && !isOverwriting) rejectChanges(known, extended);
   rejectDuplicates(hosts);

@@ -23,9 +23,6 @@ const generatedOnly = new Set([
   'sip.floating.internal',
 ]);
 
-/** This generated value is only a default, which `--settings` replaces. */
-const replaceable = 'sip.protection.ban';
-
 /** @throws if the text is not a YAML map */
 export function parseSettings(settings: string): YAMLMap {
   const added = parseDocument(settings);
@@ -40,7 +37,7 @@ export function parseSettings(settings: string): YAMLMap {
   return added.contents;
 }
 
-/** Adds the keys of `settings` that the configuration lacks. Generated values other than defaults take precedence. */
+/** Adds the keys of `settings` that the configuration lacks. Generated values take precedence. */
 export function withSettings(
   configuration: string,
   settings: string,
@@ -86,7 +83,6 @@ function addMissing(target: YAMLMap, source: YAMLMap, prefix: string, settings: 
     if (present === undefined && generatedOnly.has(prefix + key)) continue;
     const value = isAlias(pair.value) ? pair.value.resolve(settings)?.clone() : pair.value;
     if (present === undefined) target.add(pair);
-    else if (prefix + key === replaceable) target.set(key, pair.value);
     // A map with `file` or `env` is a single value.
     else if (isMap(present) && isMap(value) && !present.has('file') && !present.has('env'))
       addMissing(present, value, `${prefix}${key}.`, settings);

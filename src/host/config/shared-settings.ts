@@ -71,7 +71,7 @@ const hostMembers: ReadonlySet<string> = new Set(['ca', 'certificate', 'key', 'a
 export function sharedDigests(shownConfig: object): SharedDigests {
   const shown = shownConfig as Shown;
   const values = [
-    ...sharedKeys.map((key) => [key, valueAt(key, shown) ?? false] as const),
+    ...sharedKeys.map((key) => [key, valueAt(key, shown) ?? null] as const),
     ...Object.entries({ ...sharedParts, ...ringParts }).map(
       ([key, read]) => [key, read(shown).sort()] as const,
     ),
