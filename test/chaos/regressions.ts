@@ -125,8 +125,8 @@ const table: readonly Regression[] = [
     faults: [
       ['bad-frames', 3055, 11741, 0, 2],
       ['power-cut', 4502, 9700, 1, 2],
-      ['kill', 6493, 691, 2, 1],
-      ['kill', 12000, 3828, 0, 1],
+      ['kill', 6400, 691, 2, 1],
+      ['kill', 14000, 3828, 0, 1],
     ],
   },
   {

@@ -56,7 +56,7 @@ const repairing = (lostCalls: Plan['lostCalls']): Value => ({
     plan.lostCalls = plan.config.sip['lostCalls'] = lostCalls;
     // The Asterisk example has both. With `hang-up`, the repairs must work without probes.
     if (lostCalls === 'recover') plan.config['health'] = { probeCalls: true };
-    if (plan.engineCount > 0)
+    if (lostCalls === 'recover' && plan.engineCount > 0)
       plan.config['media'] = { ...mediaKeys(plan.engineCount), recover: true };
   },
   invariants: [risingSequences],

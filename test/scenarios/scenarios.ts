@@ -633,13 +633,7 @@ scenario('engine-dies', async (rig) => {
   await converse(rig, conversations);
   await rig.expectCallCounts(conversations);
   await rig.hangUp(conversations);
-}).without(
-  ...similar,
-  { media: 'direct' },
-  { lostCalls: 'ignore' },
-  { attempt: 'rejected' },
-  { attempt: 'stalled' },
-);
+}).without(...similar, { media: 'direct' }, { attempt: 'rejected' }, { attempt: 'stalled' });
 
 scenario('frozen-server', async (rig) => {
   const frozenMs = 8_000;

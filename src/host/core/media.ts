@@ -12,6 +12,7 @@ import { Anchoring } from '../../proxy/sip-proxy/media/anchoring.ts';
 import { keysOf } from '../../proxy/sip-proxy/media/plan.ts';
 import type { Pipeline } from '../../proxy/sip-proxy/pipeline.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { hostProbeOf } from './host-probe.ts';
 import type { SipFeature } from './sip-feature.ts';
 
 export interface MediaStatus {
@@ -41,6 +42,7 @@ export class MediaService implements SipFeature {
     this.engines = new Engines({
       ...{ clock, counters, tables, log: this.#log, guard: this.#guard },
       send: (address, datagram) => world.sip.sendToEngine?.(address, datagram),
+      probeHost: hostProbeOf(world),
       newCookie: () => this.#newCookie(),
       published: () => this.#startAnchoring(),
     });

@@ -27,6 +27,7 @@ import { StandIn } from '../../sessions/recovery/stand-in.ts';
 import { Translations } from '../../sessions/recovery/translations.ts';
 import { UnansweredCalls } from '../../sessions/recovery/unanswered-calls.ts';
 import { testimonyRequest, Witness, type Senses } from '../../sessions/recovery/witness.ts';
+import type { Engine } from '../../proxy/media/engine.ts';
 import type { SipEvents } from '../../proxy/sip-proxy/events.ts';
 import type { Pipeline } from '../../proxy/sip-proxy/pipeline.ts';
 import type { StageServices } from '../../proxy/sip-proxy/ports.ts';
@@ -92,7 +93,7 @@ export class Recovery implements SipFeature {
       acceptedByes: new AcceptedByes(tables, counters),
       translations: new Translations(tables, counters, () => this.#run()),
       modeOf: (pool) => poolSettings(config, pool)?.lostCalls ?? config.sip.lostCalls,
-      movesMedia: () => config.media?.recover === true,
+      movesMedia: () => config.media?.recover ?? (config.media?.engines.length ?? 0) > 0,
     };
     this.#senses = this.#createSenses();
     this.#results = new ProbeResults(node.tables, node.world.counters);
@@ -175,6 +176,10 @@ export class Recovery implements SipFeature {
     const repair = { atMs: clock.unixMs(), outcome, instance, newInstance, status };
     this.#node.sipLogs?.observer.repaired(readKey(key).name, repair);
   };
+
+  /** A move takes the audio from a party that rejects it, so by default a call stays at an engine that may still relay it. */
+  readonly #isEngineLost = ({ state, isDead }: Engine): boolean =>
+    this.#node.config.media?.recover === true ? state === 'down' : isDead;
 
   #run(): void {
     const pipeline = this.#pipeline;
@@ -260,7 +265,14 @@ export class Recovery implements SipFeature {
     const log = new LimitedLog(world.log, world.clock.now);
     const loggedAtMs = new Map<Loss, number>();
     const { engines, changes } = this.#media;
-    const parts = { ...this.#parts, tracker, stamper, engines, changes };
+    const parts = {
+      ...this.#parts,
+      tracker,
+      stamper,
+      engines,
+      changes,
+      isEngineLost: this.#isEngineLost,
+    };
     return {
       ...{ ...parts, probes: audit.probes, wake: this.#wake },
       ...{ senses: this.#senses, witness: this.#witness },
@@ -310,8 +322,7 @@ export class Recovery implements SipFeature {
       },
       declareDown: (instance) => world.sipServers?.declareDown(instance),
       ownerOf: (instance) => tables.ownersOf(instance)[0],
-      downEngines: () =>
-        this.#media.engines.all.flatMap(({ name, state }) => (state === 'down' ? name : [])),
+      downEngines: () => this.#media.engines.all.filter(this.#isEngineLost).map(({ name }) => name),
     };
   }
 }

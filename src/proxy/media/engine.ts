@@ -9,6 +9,8 @@ export interface EngineParts extends NgClientParts {
   readonly log: Log<'info' | 'warn'>;
   /** Returns a cookie that no peer has used. */
   readonly newCookie: () => string;
+  /** Connects to the host of an address. Even a refusal shows that it runs. */
+  readonly probeHost: (address: string, done: (isUp: boolean | undefined) => void) => void;
 }
 
 /** What an engine reports about itself. */
@@ -27,6 +29,11 @@ export class Engine {
   /** An engine is down after a failed ping or offer, and up again after the next ping that it answers in time. */
   state: 'unknown' | 'up' | 'down' = 'unknown';
   cause: string | undefined;
+  /**
+   * Whether the engine is down, and its port has been closed or its host is silent too. Any other engine that is down may
+   * only be paused or out of reach, and may still have its calls.
+   */
+  isDead = false;
   statistics: EngineStatistics | undefined;
   /** The reason for which the engine has rejected the latest trial call. It still serves the calls that it has. */
   rejection: string | undefined;
@@ -65,9 +72,13 @@ export class Engine {
     // An engine that is too slow for new calls must not return to them.
     const timeoutMs = this.state === 'down' ? mediaLimits.nextEngineMs : mediaLimits.pingMs;
     this.send({ command: 'ping' }, timeoutMs, (result) => {
-      if (typeof result === 'string') return this.failed(result);
+      if (typeof result === 'string') {
+        this.failed(result);
+        return this.#probeHost();
+      }
       if (this.state !== 'up') this.#parts.log.info({ engine, address }, 'a media engine is up');
       this.state = 'up';
+      this.isDead = false;
       this.cause = undefined;
       this.#queryStatistics();
       if (trial !== undefined) this.#makeTrialCall(trial);
@@ -88,11 +99,19 @@ export class Engine {
         'a media engine is down; check that rtpengine runs, its listen-ng address, and your firewall',
       );
     this.state = 'down';
+    this.isDead ||= failure === 'refused';
     this.statistics = undefined;
     // It may return with another configuration or version.
     this.rejection = this.canBundle = undefined;
     this.#trialDueMs = -Infinity;
     if (!this.losesFragments) this.#lostStatistics = 0;
+  }
+
+  #probeHost(): void {
+    if (this.isDead) return;
+    this.#parts.probeHost(this.address, (isUp) => {
+      this.isDead ||= isUp !== true && this.state === 'down';
+    });
   }
 
   #makeTrialCall(settings: MediaSettings): void {

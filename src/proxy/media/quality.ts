@@ -73,6 +73,14 @@ export function packetsFrom(state: SessionState, side: Side): number {
   );
 }
 
+/** Returns the number of RTP packets that the engine has received from both sides, or 0 if the call is on hold. */
+export function twoWayPackets(state: SessionState): number {
+  const audio = sides.flatMap((side) => audioOf(state, side));
+  if (!audio.every(isTwoWay)) return 0;
+  const stats = audio.map((media) => dictionaryOf(streamsOf(media)[0]?.['stats']));
+  return stats.reduce((sum, { packets }) => sum + (numberOf(packets) ?? 0), 0);
+}
+
 /** Lists the sides whose audio has not passed the engine, although both have agreed to send and have had the time. */
 function silentSides(state: SessionState, unixMs: number): Side[] {
   const audio = sides.flatMap((side) => audioOf(state, side));

@@ -72,12 +72,12 @@ function deleteIfDue(found: Found, { callId }: Search, release: Release): void {
   release.released?.(found);
 }
 
-function deleteAt(
+export function deleteAt(
   engine: Engine,
   callId: string,
   session: Session,
   side: Side,
-  { lingers = false }: Release,
+  { lingers = false }: Pick<Release, 'lingers'>,
 ): void {
   const command = {
     command: 'delete',

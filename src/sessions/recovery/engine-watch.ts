@@ -1,6 +1,7 @@
 import type { Engine } from '../../proxy/media/engine.ts';
 import { packetsFrom } from '../../proxy/media/quality.ts';
 import { findAt, type Found } from '../../proxy/media/queries.ts';
+import { deleteIfStalled } from '../../proxy/media/stalled-session.ts';
 import { recoveryLimits } from './limits.ts';
 import { sessionOf, type Anchored, type MediaParts } from './media-session.ts';
 import type { Poll } from './poll.ts';
@@ -9,7 +10,7 @@ import type { Call } from './saved-calls.ts';
 /**
  * Finds the calls of one instance whose media engine has lost their session. It queries each engine about one call at
  * each check, which also reveals a quick restart, and about each call now and then. A lost session leads to a round
- * through all calls of its engine.
+ * through all calls of its engine. So does the end of an engine's silence, which may have been a pause.
  */
 export class EngineWatch {
   /** The latest time at which an engine was still receiving audio from the server, which is then alive whatever the peers find. */
@@ -20,6 +21,9 @@ export class EngineWatch {
   /** One call at each engine, and the number of packets that its server had sent at the latest query. */
   readonly #samples = new Map<Engine, { readonly key: string; serverPackets?: number }>();
   readonly #rounds = new Map<Engine, Iterator<Call, undefined>>();
+  /** The engines that were down at the latest check, and the rounds through the calls of those that have returned. */
+  #down: readonly Engine[] = [];
+  readonly #stallRounds = new Map<Engine, Iterator<Call, undefined>>();
   readonly #queried = new Set<string>();
   /** The time of each call's next query. */
   readonly #dueMs = new Map<string, number>();
@@ -34,7 +38,8 @@ export class EngineWatch {
 
   /** Whether the peers must be polled, and the watch needs its steps. */
   get isBusy(): boolean {
-    return this.#rounds.size > 0 || [...this.#samples.keys()].some(({ state }) => state === 'down');
+    const hasRounds = this.#rounds.size + this.#stallRounds.size > 0;
+    return hasRounds || [...this.#samples.keys()].some(({ state }) => state === 'down');
   }
 
   /** Takes a call as the sample of its engine if that has none, or else queries it if that is due. */
@@ -65,7 +70,11 @@ export class EngineWatch {
   }
 
   check(): void {
-    const { calls, clock } = this.#parts;
+    const { calls, clock, engines, movesMedia } = this.#parts;
+    for (const engine of this.#down)
+      if (engine.state === 'up' && movesMedia())
+        this.#stallRounds.set(engine, calls.of(this.#instance));
+    this.#down = engines.all.filter(({ state }) => state === 'down');
     for (const [key, atMs] of this.#movedAtMs)
       if (clock.now() - atMs > recoveryLimits.moveAgainMs) this.#movedAtMs.delete(key);
     for (const [engine, { key }] of this.#samples) {
@@ -77,13 +86,27 @@ export class EngineWatch {
   }
 
   step(): void {
-    for (const [engine, round] of this.#rounds) {
+    this.#advance(this.#rounds, (call, anchored) => this.#query(call, anchored));
+    this.#advance(this.#stallRounds, (call, anchored) => {
+      const { engine, callId, session } = anchored;
+      const deleted = (): void => void this.#query(call, anchored);
+      deleteIfStalled(engine, { callId, session }, this.#parts.clock, deleted);
+      return true;
+    });
+  }
+
+  /** @param query returns whether it has sent a query */
+  #advance(
+    rounds: Map<Engine, Iterator<Call, undefined>>,
+    query: (call: Call, anchored: Anchored) => boolean,
+  ): void {
+    for (const [engine, round] of rounds) {
       for (let sent = 0, seen = 0; sent < recoveryLimits.probesPerStep; seen++) {
         const call = seen < recoveryLimits.callsPerCheck ? round.next().value : null;
-        if (call === undefined) this.#rounds.delete(engine);
+        if (call === undefined) rounds.delete(engine);
         if (!call) break;
         const anchored = this.#anchoredOf(call);
-        if (anchored?.engine === engine && this.#query(call, anchored)) sent++;
+        if (anchored?.engine === engine && query(call, anchored)) sent++;
       }
     }
   }
@@ -121,13 +144,16 @@ export class EngineWatch {
       this.#queried.delete(key);
       if (typeof found !== 'string') return this.#countPackets(key, found);
       // A silent engine may only be out of this peer's reach.
-      const isDown = engine.state === 'down' && this.#poll.isEngineDown(engine.name);
+      const isDown = this.#parts.isEngineLost(engine) && this.#poll.isEngineDown(engine.name);
       if (!movesMedia() || (found !== 'absent' && !isDown)) return;
       if (engines.ranked(callId).every(({ state }) => state === 'down')) return;
+      const dueMs = this.#dueMs.get(key);
       // The session of a call that has just ended is absent too.
       clock.schedule(clock.now() + (isDown ? 0 : recoveryLimits.deniedMs), () => {
         const call = calls.get(this.#instance, key);
         if (call === undefined || this.#anchoredOf(call)?.engine !== engine) return;
+        // Another query has moved the call meanwhile, or is about to.
+        if (dueMs !== undefined && dueMs !== this.#dueMs.get(key)) return;
         if (!this.#rounds.has(engine)) this.#rounds.set(engine, calls.of(this.#instance));
         this.#movedAtMs.set(`${key} ${engine.name}`, clock.now());
         // The next query must find that pause over.

@@ -10,6 +10,8 @@ import type { Call } from './saved-calls.ts';
 export interface MediaParts extends RecoveryParts {
   readonly engines: Pick<Engines, 'named' | 'ranked' | 'all'>;
   readonly changes: Pick<SessionChanges, 'of'>;
+  /** Whether this peer finds that an engine's calls must leave it. */
+  readonly isEngineLost: (engine: Engine) => boolean;
   readonly stamper: Stamper;
 }
 

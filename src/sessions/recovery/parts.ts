@@ -36,6 +36,6 @@ export interface RecoveryParts {
   readonly translations: Translations;
   /** Returns the `lostCalls` setting that applies to a pool. */
   readonly modeOf: (pool: string | undefined) => LostCallMode;
-  /** Whether `media.recover` is set. */
+  /** Whether the audio of a dead engine is moved, as `media.recover` says. */
   readonly movesMedia: () => boolean;
 }

@@ -372,6 +372,12 @@ export class SimulatedDeployment implements Deployment {
       const host = isFloating
         ? this.site.reached[0]!
         : address.replace(loopback, name).replace('10.0.1.', 'p').replace('10.0.2.', 's');
+      const engine = this.engines.find((it) => it.address === `${address}:${port}`);
+      if (engine !== undefined) {
+        if (engine.isHostUp) clock.after(1, () => done('connection refused'));
+        else clock.after(pathLimits.timeoutMs, () => done('no response'));
+        return;
+      }
       // The probe of a host goes to a server's port, or to the link port of a peer.
       if (role === 'server' && transport === 'tcp') {
         const isOpen =

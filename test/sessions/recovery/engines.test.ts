@@ -8,7 +8,7 @@ import { relayedTo } from '../../sim/site/simulated-engine.ts';
 import type { Call } from '../../sim/site/strict-agent.ts';
 import { RecoverySite } from './recovery-site.ts';
 
-function anchoredSite(movesMedia = true, lostCalls = 'ignore') {
+function anchoredSite(movesMedia: boolean | 'absent' = 'absent', lostCalls = 'ignore') {
   const rig = new RecoverySite({ lostCalls, isAnchored: true, movesMedia });
   const calls = rig.conference(6);
   const engine = rig.site.engines.find(({ sessions }) => sessions.length > 1)!;
@@ -58,6 +58,7 @@ describe('media.recover', () => {
       const { rig, calls, engine, struck, spared } = anchoredSite();
       rig.request(rig.legOf(struck[0]!).dialog, 'INFO');
       engine.crash(fault === 'host' ? 'host' : 'process');
+      if (fault === 'host') rig.offHosts.add(engine.address.split(':')[0]!);
       if (fault === 'restart') engine.start();
       assert.ok(!rig.hasAudio(struck[0]!));
       t.diagnostic(`${rig.untilAudio(calls, limitMs)} ms`);
@@ -179,7 +180,46 @@ describe('media.recover', () => {
     rig.untilAudio(calls, 10_000);
   });
 
-  it('is off by default', () => {
+  for (const [movesMedia, offers] of [
+    ['absent', 0],
+    [true, 1],
+  ] as const)
+    it(`makes ${offers} offers in the calls of a paused engine if the key is ${movesMedia}`, () => {
+      const { rig, engine, struck, calls } = anchoredSite(movesMedia);
+      engine.freeze(20_000);
+      rig.run(30_000);
+      for (const { callId } of struck)
+        assert.equal(rig.requestsAt('party', callId, 'INVITE').length, offers);
+      assert.ok(calls.every((call) => rig.hasAudio(call)));
+    });
+
+  for (const [audio, flags, packetsPerMs, offers] of [
+    ['flows', ['send', 'recv'], 0.05, 0],
+    ['is on hold', [], 0, 0],
+    ['has stopped', ['send', 'recv'], 0, 1],
+  ] as const)
+    it(`makes ${offers} offers in a call whose audio ${audio} after a silence of its engine`, () => {
+      const { rig, engine, struck, calls } = anchoredSite();
+      const packets = () => 100 + Math.floor(rig.site.cluster.clock.nowMs * packetsPerMs);
+      engine.report = {
+        flags: [...flags],
+        stream: () => ({ 'local port': 30_000, stats: { packets: packets() } }),
+      };
+      engine.freeze(10_000);
+      rig.run(30_000);
+      for (const { callId } of struck)
+        assert.equal(rig.requestsAt('party', callId, 'INVITE').length, offers);
+      assert.ok(calls.every((call) => rig.hasAudio(call)));
+    });
+
+  it('saves no calls in a site without engines', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore' });
+    rig.conference();
+    for (const { core } of rig.site.cluster.running)
+      assert.equal(core.sip.recovery.running, undefined);
+  });
+
+  it('can be turned off', () => {
     const { rig, engine, struck } = anchoredSite(false, 'recover');
     engine.crash();
     rig.run(10_000);

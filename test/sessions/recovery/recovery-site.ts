@@ -16,7 +16,8 @@ export interface RecoverySiteOptions extends Partial<Omit<SiteOptions, 'config'>
   readonly keys?: ConfigKeys;
   readonly lostCalls?: string;
   readonly isAnchored?: boolean;
-  readonly movesMedia?: boolean;
+  /** The value of `media.recover`. */
+  readonly movesMedia?: boolean | 'absent';
 }
 
 /** Three peers and three servers whose user agents all send SDP. */
@@ -32,7 +33,8 @@ export class RecoverySite {
 
   constructor(options: RecoverySiteOptions = {}) {
     const { keys = {}, lostCalls = 'recover', isAnchored, movesMedia = false, ...rest } = options;
-    const media = isAnchored ? { ...mediaKeys(2), recover: movesMedia } : undefined;
+    const recover = movesMedia === 'absent' ? {} : { recover: movesMedia };
+    const media = isAnchored ? { ...mediaKeys(2), ...recover } : undefined;
     this.keys = { media, health: { probeCalls: true }, ...keys, sip: { lostCalls, ...keys.sip } };
     this.site = new Site({
       ...{ seed: 1, peers: 3, remoteServers: 3, engines: 2, serverTransport: 'UDP', rules },

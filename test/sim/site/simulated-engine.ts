@@ -68,7 +68,7 @@ export class SimulatedEngine extends SimulatedProcess {
   /** The commands that the engine has executed for calls. */
   readonly commands: Dictionary[] = [];
   /** Further members of the reply to a `query`, such as quality reports, and of each stream in it. */
-  report: { call?: Dictionary; stream?: (tag: string) => Dictionary } = {};
+  report: { flags?: string[]; call?: Dictionary; stream?: (tag: string) => Dictionary } = {};
   readonly #environment: Pick<Environment, 'clock' | 'random'>;
   readonly #live = new Set<EngineSession>();
   readonly #replies = new Map<string, { readonly datagram: Buffer; readonly atMs: number }>();
@@ -94,6 +94,10 @@ export class SimulatedEngine extends SimulatedProcess {
     this.goOn();
     this.#replies.clear();
     for (const session of this.#live) this.#end(session);
+  }
+
+  get isHostUp(): boolean {
+    return this.#death !== 'host';
   }
 
   start(): void {
@@ -247,6 +251,7 @@ export class SimulatedEngine extends SimulatedProcess {
     const tagged = sessions.flatMap(({ legs }) => legs).filter(({ tag }) => tag !== '');
     const tags = tagged.map(({ tag, label, protocol, endpoints }) => {
       const flags = protocol.includes('TLS') ? ['DTLS-SRTP', 'ICE', 'rtcp-mux'] : [];
+      flags.push(...(this.report.flags ?? []));
       const advertised = { 'advertised endpoint': { port: endpoints.length } };
       const streams = [
         { family: 'IPv4', flags: ['RTP'], ...advertised, ...this.report.stream?.(tag) },

@@ -53,9 +53,9 @@ export const media = z
       .meta({ reloadable: true }),
     recover: z
       .boolean()
-      .default(false)
+      .exactOptional()
       .describe(
-        'Whether the audio of a dead engine moves to another one, by a re-INVITE to both parties of each call. It must be the same on all peers.',
+        'Whether the audio of a dead engine moves to another one, by a re-INVITE to both parties of each call. By default it does. With `true`, so does that of an engine that is silent while its host runs. It must be the same on all peers.',
       )
       .meta({ reloadable: true }),
   })
