@@ -9,7 +9,7 @@ import { dnsNamesOf, noInstances } from '../host/config/sections/instances.ts';
 
 /** @param written the content of the file without defaults, in which an explicit `false` declines the advice */
 export function failureWarnings(config: Config, written: unknown): string[] {
-  return [...sourceWarnings(config), ...probeWarnings(config, written)];
+  return probeWarnings(config, written);
 }
 
 /** Whether the peers of a cluster send to remote servers without an address that outlives a host. */
@@ -30,17 +30,6 @@ function hasRemoteUdp({ sip, instances }: Config): boolean {
   );
   const mayRegister = !isDeepStrictEqual(instances.register, noInstances.register);
   return sip.listeners.length > 0 && (isListed || isDiscovered || mayRegister);
-}
-
-function sourceWarnings(config: Config): string[] {
-  const { application, sip } = config;
-  const { internal, sendFromInternal } = sip.floating ?? {};
-  if (internal === undefined || sendFromInternal !== undefined) return [];
-  const hasSidecar = application.kind === 'upstream' && application.sip?.transport === 'udp';
-  if (!hasSidecar && !hasRemoteUdp(config)) return [];
-  return [
-    `if this peer dies, the calls that ring through it are lost, because servers respond to its own address; let the servers admit requests from ${internal}, and set sip.floating.sendFromInternal: true (false hides this warning)`,
-  ];
 }
 
 function probeWarnings(config: Config, written: unknown): string[] {

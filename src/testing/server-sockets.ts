@@ -11,10 +11,12 @@ export interface ServerNetwork {
   /**
    * Sends a request or a response. Returns false if it fails at once.
    * @param refused called later if the message has caused a transport error
+   * @param isShared whether it is to leave from the address that the peers share, if that is possible
    */
-  send(server: SipServer, message: Buffer, refused: () => void): boolean;
+  send(server: SipServer, message: Buffer, refused: () => void, isShared?: boolean): boolean;
   /** Sends an OPTIONS probe. */
-  probe(server: SipServer, probe: Buffer, refused: () => void): void;
+  probe(server: SipServer, probe: Buffer, refused: () => void, isShared?: boolean): void;
+  hasSharedAddress?(server: SipServer): boolean;
   /** Whether the server's port is closed, which a keep-alive reveals. */
   isRefusing(server: SipServer): boolean;
   connectionCount?(server: SipServer): number;
@@ -50,10 +52,10 @@ export class SimulatedServerSockets implements SipServerSockets {
     const peer = this.#peer;
     const network = this.#network;
     const { clock } = peer.core.world;
-    const deliver = (message: Buffer): boolean => {
+    const deliver = (message: Buffer, isShared?: boolean): boolean => {
       if (monitor.isRefusing) return false;
       const refused = (): void => peer.run(() => this.refused(message, server.instance));
-      if (network.send(server, message, refused)) return true;
+      if (network.send(server, message, refused, isShared)) return true;
       // Real sockets report an error after the pipeline has returned.
       clock.schedule(clock.now(), () => monitor.refused(reason));
       return false;
@@ -65,7 +67,9 @@ export class SimulatedServerSockets implements SipServerSockets {
       connectionCount: () => network.connectionCount?.(server) ?? 0,
       // The keep-alive also stands in for the DNS refresh of real sockets, which has the same interval.
       keepAlive: () => (network.isRefusing(server) ? monitor.refused(reason) : monitor.resolved()),
-      probe: (probe) => network.probe(server, probe, () => peer.run(() => monitor.refused(reason))),
+      hasSharedAddress: () => network.hasSharedAddress?.(server) === true,
+      probe: (probe, isShared) =>
+        network.probe(server, probe, () => peer.run(() => monitor.refused(reason)), isShared),
       stop: () => undefined,
     };
   }

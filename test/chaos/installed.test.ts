@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { SourceChoice } from '../../src/cluster/availability/shared-source/source-choice.ts';
 import { rowNamed } from '../scenarios/options.ts';
 import { seedsBySuite } from '../support/suite.ts';
 import type { History } from './history.ts';
@@ -66,6 +67,7 @@ describe('a host that stays without power', () => {
 
   for (const [layout, excuses] of [
     ['floating', []],
+    ['floating-0.6.0', []],
     ['inner', []],
     ['sprayer', ['no-inner-address']],
   ] as const)
@@ -75,7 +77,8 @@ describe('a host that stays without power', () => {
       assert.deepEqual(reasonsOf(outcome), excuses);
     });
 
-  it('fails the checks if the peers do not send from their floating address', async () => {
+  it('fails the checks if the peers do not send from their floating address', async (t) => {
+    t.mock.method(SourceChoice.prototype, 'tick', () => undefined);
     const { violations } = await outcomeOf(historyIn('floating-0.6.0'));
     assert.ok(violations.some(({ kind }) => kind === 'request-fails'));
   });

@@ -12,7 +12,6 @@ after(() => {
 
 const internal = '192.0.2.20:5070';
 const server = { name: 'pbx', sip: '192.0.2.21:5080' };
-const overTcp = { ...server, transport: 'tcp' };
 const trunks = [{ name: 'acme', gateways: ['198.51.100.1'], limits: { total: { callsMax: 4 } } }];
 const nothing = /^: ok\n$/u;
 
@@ -20,9 +19,8 @@ describe('sailring check says what a failure would lose', () => {
   for (const [name, sip, keys, expected] of [
     ['a single peer', {}, {}, nothing],
     ['no shared address', {}, { gossip: { seeds: ['127.0.0.2:7946'] } }, /note: .* BYEs/u],
-    ['an unused shared address', { floating: { internal } }, {}, /warning: .*sendFromInternal/u],
+    ['a shared address', { floating: { internal } }, {}, nothing],
     ['a declined shared address', { floating: { internal, sendFromInternal: false } }, {}, nothing],
-    ['servers on TCP', { floating: { internal } }, { instances: { list: [overTcp] } }, nothing],
     ["a trunk's callsMax", {}, { trunks }, /warning: .*probeCalls.*callsMax/u],
     [
       "a server's callsMax",

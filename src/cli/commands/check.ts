@@ -51,7 +51,7 @@ function printFailureAdvice(file: string, config: Config, out: CliOutput): void 
   // Some networks allow no shared address, and `doctor` would repeat a warning there for ever.
   if (lacksSharedAddress(config))
     out.out(
-      `${file}: note: ${lossWithoutSharedAddress}; to keep them, set sip.floating.internal and sip.floating.sendFromInternal, as docs/reference/cluster.md describes\n`,
+      `${file}: note: ${lossWithoutSharedAddress}; to keep them, set sip.floating.internal, as docs/reference/cluster.md describes\n`,
     );
 }
 

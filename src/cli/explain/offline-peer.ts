@@ -101,6 +101,7 @@ export async function createOfflinePeer(
       closedPortOf: ignore,
       signsOfLife: ignore,
       respondedElsewhere: ignore,
+      takesRelayed: () => false,
       acceptsSentBy: () => true,
       healthOf: () => 'up',
     },

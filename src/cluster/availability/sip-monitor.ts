@@ -12,6 +12,11 @@ import {
 } from '../../protocol/sip/index.ts';
 import { healthLimits } from './limits.ts';
 import { ServerHealth, type HealthCause, type HealthRules } from './server-health.ts';
+import {
+  SourceChoice,
+  type SourceChoiceOptions,
+  type SourceSockets,
+} from './shared-source/source-choice.ts';
 import { SipProbe, type SipProbeOptions } from './sip-probe.ts';
 
 /** The properties of a SIP server that its health checks need. */
@@ -22,9 +27,7 @@ export interface MonitoredServer extends NonNullable<Server['sip']> {
 }
 
 /** Sends messages to one server, over UDP, TCP or TLS. */
-export interface SipServerTransport {
-  /** Sends a request. Returns false if it was not sent. */
-  deliver(message: Buffer): boolean;
+export interface SipServerTransport extends SourceSockets {
   /** Sends a response. Returns false if it was not sent. */
   deliverResponse(message: Buffer): boolean;
   /** Records that the requests so far have arrived, so that a later transport error does not make them fail over. */
@@ -33,8 +36,6 @@ export interface SipServerTransport {
   connectionCount?(): number;
   /** Checks at the transport level that the server is listening, without requiring a SIP response. */
   keepAlive(): void;
-  /** Sends an OPTIONS probe if that is possible immediately, even to a server that was found unreachable. */
-  probe(options: Buffer): void;
   stop(): void;
 }
 
@@ -53,6 +54,8 @@ export interface SipMonitorOptions extends Omit<SipProbeOptions, 'transport'> {
   readonly probeHost?: (responded: () => void) => void;
   /** Queries one peer, or else all, and calls `passed` if {@link SipMonitor.hasPassed} is true there. */
   readonly queryPeers: (test: string, passed: () => void, peer?: string) => void;
+  /** Without this, requests leave from the shared address whenever the transport has it. */
+  readonly sourceChoice?: Pick<SourceChoiceOptions, 'peer' | 'hasJoined' | 'forward'> | undefined;
 }
 
 export type SignsOfLife = Pick<SipMonitor, 'ping' | 'responses'>;
@@ -92,6 +95,7 @@ export class SipMonitor {
   readonly #health: ServerHealth;
   readonly #probe: SipProbe;
   readonly #ping: SipProbe;
+  readonly #source: SourceChoice | undefined;
   #onPingResponse: (() => void) | undefined;
   /**
    * The time until which each response from the server is checked to see whether it belongs to an OPTIONS probe; 0 if
@@ -114,7 +118,10 @@ export class SipMonitor {
     this.#health = new ServerHealth(
       options.health,
       now(),
-      (health, cause) => this.#changed(health, cause),
+      (health, cause) => {
+        if (health === 'gone') this.#source?.forget();
+        this.#changed(health, cause);
+      },
       server.isUnproven,
     );
     this.#probe = new SipProbe({ ...options, transport: this.transport });
@@ -125,6 +132,13 @@ export class SipMonitor {
     });
     this.#keptAliveMs = now();
     this.sender = options.open(this);
+    this.#source =
+      this.transport === 'UDP' && options.sourceChoice !== undefined
+        ? new SourceChoice({
+            ...{ ...options, ...options.sourceChoice, token: `${options.token}s` },
+            ...{ transport: this.transport, instance: server.instance, sockets: this.sender },
+          })
+        : undefined;
   }
 
   get instance(): string {
@@ -188,7 +202,8 @@ export class SipMonitor {
       this.#health.asked();
       this.#requestedAtMs = this.#options.now();
     }
-    return this.sender.deliver(message);
+    if (this.#source === undefined || this.isRefusing) return this.sender.deliver(message, true);
+    return this.#source.deliver(message);
   }
 
   /** Sends an OPTIONS whose status does not affect the server's health. `responded` replaces an earlier callback. */
@@ -216,7 +231,7 @@ export class SipMonitor {
 
   /**
    * Records a response from the server. Only its configured transport affects its health.
-   * @returns true if the response belongs to a probe and must not be forwarded
+   * @returns true if the response must not be forwarded, as that to a probe
    */
   responded(message: Buffer, transport: string): boolean {
     if (transport !== this.transport) return false;
@@ -235,6 +250,7 @@ export class SipMonitor {
       this.#onPingResponse();
       return true;
     }
+    if (this.#source?.takes(message, status) === true) return true;
     if (status >= 200 && this.#health.needsStatus(status)) this.#judgeFinal(message);
     return false;
   }
@@ -248,6 +264,11 @@ export class SipMonitor {
     if (this.health === 'up') this.responded(message, 'UDP');
   }
 
+  /** Returns true if a response that another peer has relayed belongs to a test of the shared address, and must not be forwarded. */
+  takesRelayed(message: Buffer): boolean {
+    return this.#source?.takesOwn(message, statusOf(message)) === true;
+  }
+
   /** Sends a probe or a keep-alive if one is due. Call it every `healthLimits.tickMs`. */
   tick(nowMs: number): void {
     if (nowMs >= this.#probedUntilMs) this.#probedUntilMs = 0;
@@ -256,6 +277,7 @@ export class SipMonitor {
       if (this.health === 'up') this.#repeatSentByProbes();
       this.learnSentBys();
     }
+    this.#source?.tick(nowMs, this.health === 'up');
     if (this.#health.tick(nowMs)) {
       this.#probedAtMs = Math.min(this.#probedAtMs, nowMs);
       this.#health.asked();

@@ -8,6 +8,8 @@ export interface SipProbeOptions {
   readonly transport: 'UDP' | 'TCP' | 'TLS' | 'WS' | 'WSS';
   /** Returns the `host:port` at which the server reaches this peer. */
   readonly localAddress: () => string;
+  /** Further parameters of the Via, each with its semicolon. */
+  readonly viaParameters?: string;
 }
 
 /** Builds the OPTIONS health probes for one SIP server and recognises their responses. */
@@ -28,13 +30,13 @@ export class SipProbe {
    * @param sentBy the address in the Via, if the probe tests that address instead of the server's health
    */
   next(sentBy?: string): Buffer {
-    const { hostPort, transport, localAddress } = this.#options;
+    const { hostPort, transport, localAddress, viaParameters = '' } = this.#options;
     const id = `${this.#markFor(sentBy)}${++this.#count}`;
     const own = localAddress();
     const alias = transport === 'TLS' ? ';alias' : '';
     return buildProbe({
       uri: `sip:${hostPort}`,
-      via: `SIP/2.0/${transport} ${sentBy ?? own};branch=z9hG4bK${id};rport${alias}`,
+      via: `SIP/2.0/${transport} ${sentBy ?? own};branch=z9hG4bK${id};rport${alias}${viaParameters}`,
       from: `<sip:${own}>;tag=${this.#count}`,
       maxForwards: 0,
       callId: id,

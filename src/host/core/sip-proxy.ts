@@ -5,6 +5,7 @@ import { dialogLimits } from '../../cluster/calls/limits.ts';
 import type { Direction } from '../../cluster/calls/dialogs.ts';
 import { isAlone, livingPeers, processesOf, type ClusterView } from '../../cluster/view/index.ts';
 import { applicationSources, poolHealth } from '../config/index.ts';
+import { maySendFromInternal } from '../config/sections/floating.ts';
 import { SipTraceBuffer } from '../../observability/diagnostics/trace/index.ts';
 import { StoredValueMessages } from '../../sessions/replication/stored-value-messages.ts';
 import { returnedEnvelope, type Envelope } from '../../cluster/routing/envelope.ts';
@@ -319,7 +320,8 @@ export class SipProxy implements ApplicationOutlet {
 
   /** Receives a response from another peer. Behind an inner sprayer, all responses of a server may arrive this way. */
   receiveRelayedResponse(message: Buffer): void {
-    if (this.#node.config.sip.floating?.sendFromInternal === true) {
+    if (maySendFromInternal(this.#node.config.sip.floating)) {
+      if (this.#world.sipServers?.takesRelayed(message) === true) return;
       const parsed = parseSipMessage(message);
       const instance = parsed.ok ? this.windows?.responderOf(parsed.message) : undefined;
       if (instance !== undefined) this.#world.sipServers?.respondedElsewhere(instance, message);

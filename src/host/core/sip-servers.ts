@@ -1,5 +1,6 @@
 import { healthLimits } from '../../cluster/availability/limits.ts';
 import { SipMonitor, type SipServerTransport } from '../../cluster/availability/sip-monitor.ts';
+import type { SourceChoiceOptions } from '../../cluster/availability/shared-source/source-choice.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { Health, Unavailability } from '../../base/health.ts';
@@ -19,6 +20,7 @@ import type { ClusterNode } from './cluster-node.ts';
 import type { ProbeHost } from '../../cluster/presence/index.ts';
 import { hostProbeOf } from './host-probe.ts';
 import { ServerPorts } from './server-ports.ts';
+import type { SipProxy } from './sip-proxy.ts';
 import type { SipServers } from './world.ts';
 import { probeUri } from '../../protocol/sip/index.ts';
 
@@ -53,6 +55,12 @@ export interface SipServersOptions {
   /** Queries one peer, or else all, for the result of a sent-by test. Without it, each server's own responses decide. */
   readonly queryPeers?: (query: SentByQuery, passed: () => void, peer?: string) => void;
   readonly probeHost?: ProbeHost;
+  /** Set if each server gets the shared source address only once it is seen to accept it. */
+  readonly sourceChoice?:
+    | (Pick<SourceChoiceOptions, 'peer' | 'hasJoined'> & {
+        readonly forward: (response: Buffer, instance: string) => void;
+      })
+    | undefined;
   /** Returns a new token for the probes of a server. A client that could guess it could forge their responses. */
   readonly newToken: () => string;
   readonly clock: Clock;
@@ -67,12 +75,17 @@ function hasDefaultTimings({ silentMs, silentRequests }: HealthConfig): boolean 
 
 /** Returns the options that real and simulated peers have in common. */
 export function sipServerOptionsOf(
-  node: ClusterNode,
+  node: ClusterNode & { readonly sip: Pick<SipProxy, 'serverResponse'> },
 ): Omit<SipServersOptions, 'sockets' | 'newToken'> {
   const { config, instance } = node;
   const { clock, counters, log } = node.world;
   const own = config.application.kind === 'upstream' ? config.application.sip : undefined;
+  const { internal, sendFromInternal } = config.sip.floating ?? {};
+  const forward = (response: Buffer, name: string): void => node.sip.serverResponse(response, name);
+  const hasJoined = (): boolean => node.life.hasJoined;
+  const isChosen = internal !== undefined && sendFromInternal === undefined;
   return {
+    sourceChoice: isChosen ? { peer: config.name, hasJoined, forward } : undefined,
     own: own && { instance, ...own },
     withSettings: (server) => {
       const isAdopted = server.isUnproven === true;
@@ -158,6 +171,11 @@ export class MonitoredSipServers implements SipServers {
 
   respondedElsewhere(instance: string, response: Buffer): void {
     this.#monitors.get(instance)?.respondedElsewhere(response);
+  }
+
+  takesRelayed(response: Buffer): boolean {
+    for (const monitor of this.#servers.keys()) if (monitor.takesRelayed(response)) return true;
+    return false;
   }
 
   testPort(instance: string): void {
@@ -287,6 +305,7 @@ export class MonitoredSipServers implements SipServers {
   #create(server: SipServer): SipMonitor {
     const { sockets, health, healthChanged, newToken, clock, counters, log } = this.#options;
     const { instance, host, port } = server;
+    const { sourceChoice } = this.#options;
     const created: SipMonitor = new SipMonitor({
       server,
       health: server.health ?? health,
@@ -296,6 +315,10 @@ export class MonitoredSipServers implements SipServers {
       counters,
       now: clock.now,
       log,
+      sourceChoice: sourceChoice && {
+        ...sourceChoice,
+        forward: (response) => sourceChoice.forward(response, instance),
+      },
       open: (monitor) => sockets.open(server, monitor),
       resolve: () => sockets.resolve(created),
       probeHost: (responded) => {

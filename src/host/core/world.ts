@@ -172,6 +172,8 @@ export interface SipServers {
   connectionCountOf(instance: string): number;
   /** Passes a server's response that has reached another peer to the health checks. */
   respondedElsewhere(instance: string, response: Buffer): void;
+  /** Returns true if such a response belongs to a test of the shared address, and must not be forwarded. */
+  takesRelayed(response: Buffer): boolean;
   /** Sends a keep-alive to a server now, which fails if its port is closed. */
   testPort(instance: string): void;
   /** Takes a server for down until it responds again, because its host does not respond. */

@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import { formatHostPort } from '../../base/network.ts';
 import { Backlog } from '../../proxy/overload/backlog.ts';
 import { hasSipServers } from '../config/index.ts';
+import { maySendFromInternal } from '../config/sections/floating.ts';
 import type { Core } from '../core/core.ts';
 import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';
 import type { SipSockets } from '../core/world.ts';
@@ -97,7 +98,7 @@ export class SipIo {
       floating: floating && {
         check: () => {
           if (floating.check()) listeners.addressesChanged();
-          if (sip.floating?.sendFromInternal === true) void serverSockets?.followSharedAddress();
+          if (maySendFromInternal(sip.floating)) void serverSockets?.followSharedAddress();
           return floating.isHeld;
         },
         presence: () => floating.presence(),

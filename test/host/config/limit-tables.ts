@@ -9,6 +9,7 @@ import { admissionQueueLimits, windowLimits } from '../../../src/proxy/overload/
 import { accountLimits } from '../../../src/proxy/sip-proxy/trunks/account/limits.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { callQueryLimits, dialogLimits, probeLimits } from '../../../src/cluster/calls/limits.ts';
+import { sharedSourceLimits } from '../../../src/cluster/availability/shared-source/limits.ts';
 import { linkLimits } from '../../../src/cluster/limits.ts';
 import { clusterLimits, serverLimits } from '../../../src/cluster/state/limits.ts';
 import { configLimits, processLimits } from '../../../src/host/config/limits.ts';
@@ -166,6 +167,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Calls tracked at one peer, for all instances', count(dialogLimits.callsMax), 'The oldest call of the busiest instance is no longer counted, and a drain does not wait for it.', 'dialogs_forgotten{calls-full}'],
     ['Ringing call without a final response', time(dialogLimits.earlyMs), 'The call is no longer counted.'],
     ['Answered call that no request or probe renews', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],
+    ['Requests that are kept for a retry while a server is tried with the shared address', count(sharedSourceLimits.trialsMax), 'Further ones leave from the peer’s own address.', 'sip_shared_source{trials-full}'],
     ['Probes about calls, for one server', `${count((1_000 * probeLimits.probesPerStep) / probeLimits.stepMs)} per second`, 'The other calls are asked about later.', 'call_probes{sent}'],
     ['Tags, Contact and route set of a call', bytes(dialogLimits.pathCharactersMax), 'The call gets no probes, and `sailring calls` says so.'],
     ['Calls saved for `lostCalls` or `media.recover` at one peer, and repaired calls in the cluster', `${count(recoveryLimits.callsMax)}, for ${time(recoveryLimits.answeredMs)}`, 'The oldest saved call is not repaired, and the requests of the oldest repaired one fail.', 'recovery_limits{calls-full} recovery_limits{recovered-full}'],

@@ -1,8 +1,8 @@
 import { viaTransports } from '../../../src/base/server.ts';
 import type { Config } from '../../../src/host/config/index.ts';
+import { maySendFromInternal } from '../../../src/host/config/sections/floating.ts';
 import type { FloatingSockets, World } from '../../../src/host/core/world.ts';
 import type { SipServer } from '../../../src/host/io/upstream-sip/server.ts';
-import { hasStatusLine } from '../../../src/protocol/sip/index.ts';
 import type { ListenerNames, SipTransport } from '../../../src/proxy/sip-proxy/arrival.ts';
 import {
   applicationTcpFlow,
@@ -106,14 +106,17 @@ export class PeerSockets {
   }
 
   io(defaults: World): SipIo {
-    const send: ServerNetwork['send'] = ({ host, port, transport }, message, refused) => {
-      this.#innerPool.to(viaTransports[transport], `${host}:${port}`).send(message, refused);
+    const send: ServerNetwork['send'] = (server, message, refused, isShared) => {
+      const { host, port, transport } = server;
+      if (isShared === true && this.#hasSharedAddress(server))
+        this.#sendFromShared(`${host}:${port}`, message, refused);
+      else this.#innerPool.to(viaTransports[transport], `${host}:${port}`).send(message, refused);
       return true;
     };
     const servers: ServerNetwork = {
-      send: (server, message, refused) =>
-        this.#sendFromShared(server, message, refused) || send(server, message, refused),
+      send,
       probe: send,
+      hasSharedAddress: (server) => this.#hasSharedAddress(server),
       connectionCount: ({ host, port, transport }) =>
         this.#innerPool.openedCount(viaTransports[transport], `${host}:${port}`),
       isRefusing: ({ host, port, transport }) =>
@@ -128,21 +131,20 @@ export class PeerSockets {
     return { listeners: this.#listeners, sip: this.#sip(defaults), servers };
   }
 
-  /** Returns false unless `sip.floating.sendFromInternal` applies, which it does not to the adopted server of an absent peer. */
-  #sendFromShared(
-    { host, port, transport, isUnproven }: SipServer,
-    message: Buffer,
-    refused: () => void,
-  ): boolean {
-    const { wire, floating, hasSharedAddresses } = this.#options;
-    if (floating?.sendFromInternal !== true || !hasSharedAddresses()) return false;
-    if (transport !== 'udp' || isUnproven === true || hasStatusLine(message)) return false;
-    const [shared, server] = [floating.internal!, `${host}:${port}`];
+  /** The adopted server of an absent peer never gets requests from the shared address. */
+  #hasSharedAddress({ transport, isUnproven }: SipServer): boolean {
+    const { floating, hasSharedAddresses } = this.#options;
+    const isSuitable = transport === 'udp' && isUnproven !== true;
+    return isSuitable && maySendFromInternal(floating) && hasSharedAddresses();
+  }
+
+  #sendFromShared(server: string, message: Buffer, refused: () => void): void {
+    const { wire, floating } = this.#options;
+    const shared = floating!.internal!;
     wire.open(this.inner, 'UDP', shared, server).send(message, () => {
       // An ICMP error goes to the source address too, so a sprayer may give it to another host.
       if (wire.receiverAt(shared, server, this.inner) === this.inner) refused();
     });
-    return true;
   }
 
   get #canSendFromPublic(): boolean {

@@ -127,9 +127,11 @@ export class Site {
         listeners: sip.listeners,
         floating: sip.floating,
         isSprayed: options.publicSpread !== 'floating',
-        // Behind a sprayer, every host has the shared addresses.
+        // Behind a sprayer, every host has the shared addresses, but they lead nowhere until the cluster has settled.
         hasSharedAddresses: () =>
-          options.publicSpread !== 'floating' || this.reached[0] === peerOf(peer.name),
+          options.publicSpread === 'floating'
+            ? this.reached[0] === peerOf(peer.name)
+            : this.#reached.length > 0,
         engines: this.engines,
         servers: addresses,
         dns: this.#dns,

@@ -143,6 +143,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   intercepts: ((message: TextMessage, channel: Channel) => boolean) | undefined;
   /** Without a capacity, the user agent serves each request at once. */
   capacity: Capacity | undefined;
+  /** The time for which another copy of an INVITE gets 482. By default that lasts as long as its transaction. */
+  mergesForMs: number | undefined;
   /** The address from which the user agent calls, and which alone knows the dialogs of those calls. */
   #callingAddress: string;
   readonly #options: StrictAgentOptions;
@@ -490,6 +492,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       return transactions.respond(invite, 482, tag);
     }
     this.#origins.set(origin, invite);
+    if (this.mergesForMs !== undefined)
+      transactions.after(this.mergesForMs, () => this.#origins.delete(origin));
     const local = `${request.first('to')};tag=${tag}`;
     const bye = inDialog(request, local, request.first('from'), request.all('record-route'));
     const toProxy = { ...bye, destination: [this.#options.transport, this.proxy] as const };

@@ -105,6 +105,8 @@ export const sipCounters: CounterTexts = {
     bound closed limit unknown`,
   sip_upstream: `Health check events of upstream SIP servers: probes, failures (refused, silent, status) and recoveries (returned).
     probe refused silent silent-for-long status returned`,
+  sip_shared_source: `Changes of whether a server gets requests from sip.floating.internal (accepted) or why it does not, and requests that were sent again from the peer's own address (retried).
+    accepted silent unanswered different challenged rejected merged retried trials-full`,
   trunk_logins: `Challenges of trunks that the peer answered or could not answer, and limits that logins and registrations have reached.
     answered rejected unsupported invites-full reinvites-full bindings-full too-many-redirects route-too-long`,
   trunk_registrations: `Results of the attempts of this process to register at a trunk.

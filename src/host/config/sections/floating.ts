@@ -17,15 +17,18 @@ export const floating = z.strictObject({
     .describe(
       'Floating `host:port` that your SIP servers use as their outbound proxy. The inner Record-Route names it instead of one peer.',
     ),
-  // Parsing does not fill in this default, because `sailring check` advises only a file that omits the key.
   sendFromInternal: z
     .boolean()
     .exactOptional()
     .describe(
-      'Sends UDP requests to your SIP servers from the address in `internal` while this host has it, so that ringing calls survive the loss of the host. The servers must admit that address. Probes keep the address of the peer.',
-    )
-    .meta({ default: false }),
+      'Whether UDP requests to your SIP servers leave from the address in `internal` while this host has it, so that ringing calls survive the loss of the host. By default, they do for each server that is seen to accept that address. With `true`, every server must admit it.',
+    ),
 });
+
+/** Whether any request to a server can leave from the address that the peers share. */
+export function maySendFromInternal(settings: Parsed<typeof floating> | undefined): boolean {
+  return settings?.internal !== undefined && settings.sendFromInternal !== false;
+}
 
 interface FloatingSettings {
   readonly floating?: Parsed<typeof floating>;

@@ -14,7 +14,7 @@ export class FloatingAddresses {
   readonly #watched: readonly string[];
   /** The public addresses and the internal one, unless that is a host name. */
   readonly #all: readonly string[];
-  /** The internal address, if requests to servers leave from it. */
+  /** The internal address, if requests to servers may leave from it. */
   readonly #source: string | undefined;
   /**
    * That address while it is on the loopback interface, where every host has it for a sprayer with direct server return.
@@ -35,7 +35,7 @@ export class FloatingAddresses {
       ...new Set([...this.public, ...(isIP(inner) === 0 ? [] : [canonicalHost(inner)])]),
     ];
     this.#watched = addresses.length > 0 || inner === '' ? this.public : [canonicalHost(inner)];
-    this.#source = sendFromInternal === true ? canonicalHost(inner) : undefined;
+    this.#source = sendFromInternal === false ? undefined : canonicalHost(inner);
   }
 
   /** Whether this host had the addresses at the last {@link check}. */

@@ -49,11 +49,15 @@ export class SharedSource {
     else void traffic?.close();
   }
 
-  /** Returns false if the socket is not open. */
-  send(request: Buffer): boolean {
+  get isOpen(): boolean {
+    return this.#traffic !== undefined;
+  }
+
+  /** Returns false if the socket is not open. A probe tests this address, so it must not leave from another one instead. */
+  send(request: Buffer, isProbe = false): boolean {
     if (this.#traffic === undefined) return false;
     this.#options.mirror.copy?.(request, 'udp', ...this.#ends!);
-    this.#traffic.send(request, (error) => error && this.#failed(request));
+    this.#traffic.send(request, (error) => error && this.#failed(isProbe ? undefined : request));
     return true;
   }
 

@@ -111,12 +111,16 @@ export class UpstreamSipUdp implements SipServerTransport {
     if (this.#isStopped) this.stop();
   }
 
-  deliver(message: Buffer): boolean {
+  hasSharedAddress(): boolean {
+    return this.#shared.isOpen;
+  }
+
+  deliver(message: Buffer, isShared = false): boolean {
     if (this.#isTooLarge(message)) {
       this.#options.refused(message);
       return true;
     }
-    if (!this.#send(message, this.#shared)) return false;
+    if (!this.#send(message, isShared ? this.#shared : undefined)) return false;
     this.#requests[this.#sent++ % upstreamLimits.unheardRequestsMax] = message;
     this.#unconfirmed++;
     return true;
@@ -134,8 +138,9 @@ export class UpstreamSipUdp implements SipServerTransport {
     this.#traffic?.send(keepAlive, this.#failed);
   }
 
-  probe(options: Buffer): void {
-    if (this.#traffic === undefined) void this.connectSocket();
+  probe(options: Buffer, isShared = false): void {
+    if (isShared) this.#shared.send(options, true);
+    else if (this.#traffic === undefined) void this.connectSocket();
     else this.#put(this.#traffic, options);
   }
 
