@@ -21,13 +21,7 @@ describe('sailring check says what a failure would lose', () => {
     ['no shared address', {}, { gossip: { seeds: ['127.0.0.2:7946'] } }, /note: .* BYEs/u],
     ['a shared address', { floating: { internal } }, {}, nothing],
     ['a declined shared address', { floating: { internal, sendFromInternal: false } }, {}, nothing],
-    ["a trunk's callsMax", {}, { trunks }, /warning: .*probeCalls.*callsMax/u],
-    [
-      "a server's callsMax",
-      {},
-      { instances: { list: [{ ...server, callsMax: 4 }] } },
-      /probeCalls/u,
-    ],
+    ["a trunk's callsMax", {}, { trunks }, nothing],
     ['lostCalls', { lostCalls: 'hang-up' }, {}, /warning: .*probeCalls.*lostCalls/u],
     ['declined probes', { lostCalls: 'hang-up' }, { health: { probeCalls: false } }, nothing],
   ] as const)

@@ -404,8 +404,7 @@ describe('sailring init --rtpengine', () => {
     const conf = withoutComments(output.read('rtp-1/rtpengine.conf'));
     assert.equal(conf, withoutComments(shippedFile('examples/rtpengine/rtpengine.conf')));
     const example = parse(shippedFile('examples/rtpengine/peer.yaml')) as { media: object };
-    // Only the example turns the recovery on.
-    assert.deepEqual({ ...(mediaOf(output, 'rtp-2') as object), recover: true }, example.media);
+    assert.deepEqual(mediaOf(output, 'rtp-2'), example.media);
     const range = conf.match(/(?<=port-m.. = )\d+/gu)!.join('-');
     assert.match(printed, new RegExp(`rtpengine-daemon.*2223/udp only.*${range}/udp`, 'su'));
     assert.match(printed, /warning: .*--rtpengine-public rtp-2=ADDRESS/u);

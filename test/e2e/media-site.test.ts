@@ -229,7 +229,7 @@ async function hangUp(office: Office, parties: readonly Party[]): Promise<void> 
  */
 async function drainOnly({ site }: Office, engine: string | undefined): Promise<void> {
   for (const host of balancers) {
-    const config = peerConfig(host).replace('recover: true', 'recover: false');
+    const config = peerConfig(host).replace(/^media:$/mu, '$&\n  recover: false');
     site.write(host, 'peer.yaml', config.replace(`name: ${engine},`, '$& weight: 0,'));
     assert.notEqual(await site.admin(host, '/reload', 'POST'), undefined);
   }

@@ -18,8 +18,6 @@ import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
 export interface Scenario {
   readonly name: string;
   readonly without: readonly Partial<Row>[];
-  /** Whether the peers have `sip.failover.failFast` in the rows with routing keys. */
-  readonly needsFailFast: boolean;
   play(rig: Rig): Promise<void>;
 }
 
@@ -27,14 +25,13 @@ export const scenarios: Scenario[] = [];
 
 /** In all other scenarios no call is lost, so to save time `lostCalls=recover` stands for `hang-up`, which does less. */
 const withLostCalls = ['server-dies', 'peer-dies', 'lost-calls', 'lost-ringing-calls'];
-const withFailFast = ['frozen-home', 'full-server'];
 
 function scenario(
   name: string,
   play: Scenario['play'],
 ): { without(...values: Partial<Row>[]): void } {
   const without: Partial<Row>[] = withLostCalls.includes(name) ? [] : [{ lostCalls: 'hang-up' }];
-  scenarios.push({ name, play, without, needsFailFast: withFailFast.includes(name) });
+  scenarios.push({ name, play, without });
   return { without: (...values) => void without.push(...values) };
 }
 

@@ -5,17 +5,11 @@ import {
   processConfig,
   type Config,
 } from '../../host/config/index.ts';
-import { machine, readConfigText } from '../../host/config/parse.ts';
 import { formatRuleWarning } from '../../protocol/dcr/index.ts';
 import { loadPrefixes } from '../../host/io/rules/index.ts';
 import { emergencySummary } from '../emergency-summary.ts';
-import {
-  failureWarnings,
-  lacksSharedAddress,
-  lossWithoutSharedAddress,
-} from '../failure-advice.ts';
+import { probeWarnings, lacksSharedAddress, lossWithoutSharedAddress } from '../failure-advice.ts';
 import { outdatedFiles } from '../init/outdated-files.ts';
-import { contentOf } from '../init/settings-ports.ts';
 import { checkModule } from '../module-check/module-check.ts';
 import type { CliOutput } from '../output.ts';
 import { readConfigWithTls } from '../read-config.ts';
@@ -45,9 +39,7 @@ function configuredModule({ application }: Config): string | undefined {
 }
 
 function printFailureAdvice(file: string, config: Config, out: CliOutput): void {
-  const read = readConfigText(file, machine);
-  for (const text of failureWarnings(config, read.ok ? contentOf(read.text) : undefined))
-    out.err(`${file}: warning: ${text}\n`);
+  for (const text of probeWarnings(config)) out.err(`${file}: warning: ${text}\n`);
   // Some networks allow no shared address, and `doctor` would repeat a warning there for ever.
   if (lacksSharedAddress(config))
     out.out(

@@ -1,3 +1,4 @@
+import { maySendFromInternal } from '../../host/config/sections/floating.ts';
 import { join } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
 import { isWildcard } from '../../host/config/address.ts';
@@ -67,7 +68,7 @@ export function stepsToOpenPorts({ site, added, printed }: Outcome): string[] {
 
 function sharedSource({ hosts, setUp }: Site): string[] {
   const address = sharedInternal(setUp);
-  const isSource = hosts[0]!.config.sip.floating?.sendFromInternal !== false;
+  const isSource = maySendFromInternal(hosts[0]!.config.sip.floating);
   return isSource && address !== undefined ? [address] : [];
 }
 

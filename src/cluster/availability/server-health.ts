@@ -16,7 +16,7 @@ export interface HealthRules {
   /** The final statuses with which the server signals that it wants no new calls. */
   readonly statuses: readonly number[];
   /** Whether the server is also probed while it is up. */
-  readonly probeUp: boolean;
+  readonly probeUp?: boolean;
 }
 
 /** The reason why a server is not up: a transport error, no response, or a status in `health.statuses`. */
@@ -219,7 +219,7 @@ export class ServerHealth {
     if (isSuspect && silentMs > 0 && this.#confirmingSinceMs === Infinity) return true;
     // At low traffic, the probes have to supply most of the unanswered requests.
     if (silentMs >= probeMs) return sinceMs >= probeMs / 2;
-    return (this.#needsProbe || probeUp) && sinceMs >= probeMs;
+    return (this.#needsProbe || probeUp === true) && sinceMs >= probeMs;
   }
 
   get #hasManyUnanswered(): boolean {
