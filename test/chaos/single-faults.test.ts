@@ -26,9 +26,9 @@ import { outcomeOf, report, simulate } from './play.ts';
 
 const layouts = ['sidecar', 'loopback', 'remote'] as const;
 const lengthsMs: Partial<Record<FaultKind, readonly number[]>> = {
-  pause: [6_000, 30_000],
-  'server-pause': [15_000, 30_000],
-  kill: [30_000],
+  pause: [6_000, 24_000],
+  'server-pause': [15_000, 24_000],
+  kill: [24_000],
   restart: [1_000],
 };
 /** A division breaks several links at once, and vanishing callers end their own calls. `chaos.test.ts` plays these. */

@@ -200,8 +200,8 @@ describe('Listeners in the --settings of sailring init', () => {
 describe('Other generated keys in the --settings of sailring init', () => {
   it('add sendFromInternal to the floating addresses, but no address', async () => {
     const floating = 'sip: { floating: { sendFromInternal: false, public: [192.0.2.99] } }';
-    const site = await siteOf(`${sprayed} --sprayer-internal 192.0.2.20`, floating);
-    const expected = { public: [], internal: '192.0.2.20:5070', sendFromInternal: false };
+    const site = await siteOf(`${hosts} --floating 192.0.2.10/24 ${servers}`, floating);
+    const expected = { public: ['192.0.2.10'], sendFromInternal: false };
     assert.deepEqual(site.config().sip.floating, expected);
   });
 

@@ -384,7 +384,7 @@ log: { calls: /srv/cdr/calls.log, access: /var/log/sailring/access.log }
     });
     assert.match(
       await output.init('peer-4=192.0.2.14'),
-      /edits that peer-4 did not get: admin\.listen\.port, processes, drainTimeoutMs/u,
+      /keys that peer-4 did not get: admin\.listen\.port, processes, drainTimeoutMs/u,
     );
     assert.match(output.read('peer-1/keepalived.conf'), /:9000\/readyz.*192\.0\.2\.14/su);
   });

@@ -15,7 +15,7 @@ stamps:
   keys: [{ id: k1, secret: { file: stamp.key } }]
 sip:
   publicAddress: sip.example.com:5060
-  floating: { public: [192.0.2.10], internal: '192.0.2.20:5070', sendFromInternal: true }
+  floating: { public: [192.0.2.10], internal: '192.0.2.20:5070' }
   listeners:
     - { transport: udp, address: 0.0.0.0 }
     - { transport: tcp, address: 0.0.0.0 }
