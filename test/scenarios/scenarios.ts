@@ -850,6 +850,15 @@ scenario('cookie-session', (rig) => drainSessions(rig, (server) => rig.drain(ser
   ...sipOnly,
 );
 
+scenario('earlier-login', async (rig) => {
+  for (let count = 0; count < several; count++) {
+    const browser = rig.browser(new Map([['sessionid', `sessionid=earlier${count}`]]));
+    const instances = new Set<string | undefined>();
+    for (let page = 0; page < 4; page++) instances.add(await browser.visit('/page'));
+    rig.expect(instances.size === 1, `a login has wandered over ${[...instances].join(' and ')}`);
+  }
+}).without(...sipOnly);
+
 scenario('health-page-drain', (rig) =>
   drainSessions(rig, async (server) => {
     rig.journal.unhealthy.add(server);

@@ -309,8 +309,7 @@ export class Rig {
 
   // --- HTTP
 
-  browser(): Browser {
-    const cookies = new Map<string, string>();
+  browser(cookies = new Map<string, string>()): Browser {
     const visit: Browser['visit'] = async (below, query = '') => {
       const path = `${below}/${++this.#pageCount}${query}`;
       const cookie = cookies.size === 0 ? {} : { Cookie: [...cookies.values()].join('; ') };
