@@ -197,7 +197,7 @@ const rareMoments: readonly (readonly [name: string, History])[] = [
   ],
   [
     'the CANCEL of a waiting call enters at a restarted peer',
-    historyWith({ kind: 'kill', forMs: 30_000 }, 'loopback', 'caller=account', 13),
+    historyWith({ kind: 'kill', forMs: 24_000 }, 'loopback', 'caller=account', 13),
   ],
   [
     'a server calls a phone through a peer that is still joining',
@@ -205,16 +205,16 @@ const rareMoments: readonly (readonly [name: string, History])[] = [
   ],
   [
     'a conference begins elsewhere while an INVITE waits',
-    historyWith({ kind: 'kill', forMs: 30_000 }, 'loopback', 'caller=account', 30),
+    historyWith({ kind: 'kill', forMs: 24_000 }, 'loopback', 'caller=account', 30),
   ],
   [
     'a WebSocket takes the routing key of a waiting INVITE',
-    historyWith({ kind: 'pause', forMs: 30_000 }, 'loopback', 'caller=account', 13),
+    historyWith({ kind: 'pause', forMs: 24_000 }, 'loopback', 'caller=account', 13),
   ],
 ];
 
 function longPause(seed: number): History {
-  return historyWith({ kind: 'pause', forMs: 30_000 }, 'loopback', 'transport=ws', seed);
+  return historyWith({ kind: 'pause', forMs: 24_000 }, 'loopback', 'transport=ws', seed);
 }
 
 for (const [name, history] of rareMoments)

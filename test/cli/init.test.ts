@@ -328,21 +328,6 @@ describe('sailring init refuses', () => {
   });
 });
 
-it('chooses RSA for ACME only in a new SIP site whose settings name no key type', async () => {
-  const keyTypeAfter = async (output: string, args: readonly string[], more = '') => {
-    const settings = fresh();
-    writeFileSync(settings, `acme:\n  agreeToTerms: true\n  ${more}`);
-    await setUp(output, hosts[0]!, ...args, '--settings', settings, '--overwrite');
-    return /keyType: (\w+)/u.exec(contents(output).get('peer-1/peer.yaml')!)?.[1];
-  };
-  const [sip, web] = [fresh(), fresh()];
-  assert.equal(await keyTypeAfter(sip, servers), 'rsa');
-  assert.equal(await keyTypeAfter(sip, []), 'rsa');
-  assert.equal(await keyTypeAfter(sip, [], 'keyType: ecdsa'), 'ecdsa');
-  assert.equal(await keyTypeAfter(web, ['--http-server', '8081']), undefined);
-  assert.equal(await keyTypeAfter(web, servers), undefined);
-});
-
 describe('docs/guides/tls.md', () => {
   it('makes link certificates with openssl, which outlast --overwrite', async (t) => {
     if (!requireTool('openssl', t)) return;

@@ -43,6 +43,10 @@ export const corrections: readonly (readonly [breaks: RegExp, reason: string])[]
     /^lost (metric sailring_(census|media_unrelayed|sip_bans)_total: has label reason="(malformed|older-peer|source-rate|spared-full|grace-full)"|schema Overview\.problems\[\]\.kind: .*"guessing")$/u,
     'Only peers of 0.6.0 or older caused these values.',
   ],
+  [
+    /^lost config \.(acme\.keyType|health\.(pauseMs|probeCalls|probeUp)|http\.cookies\.issue|media\.recover|sip\.failover\.(budget|failFast)|sip\.floating\.sendFromInternal): (defaults to|with a minimal file is) /u,
+    'The former default caused a wrong result or a loss.',
+  ],
   ...Object.entries(stubMembers).map(
     ([type, members]) =>
       [

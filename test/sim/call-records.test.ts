@@ -140,16 +140,11 @@ describe('call records', () => {
   });
 
   it('cover the calls that get no response', () => {
-    for (const [failFast, record] of [
-      [false, { status: undefined, end: 'timeout' }],
-      [true, { status: 500, end: 'rejected' }],
-    ] as const) {
-      const simulation = cluster({ ...remote, sip: { failover: { failFast } } });
-      for (const { name } of list) simulation.servers.agentOf(name).stop();
-      const calls = place(simulation, 'answer', 5);
-      simulation.clock.run(100_000);
-      assertOneRecordEach(simulation, calls, record);
-    }
+    const simulation = cluster(remote);
+    for (const { name } of list) simulation.servers.agentOf(name).stop();
+    const calls = place(simulation, 'answer', 5);
+    simulation.clock.run(100_000);
+    assertOneRecordEach(simulation, calls, { status: undefined, end: 'timeout' });
   });
 
   it('follow a peer that joins and one that stops', () => {

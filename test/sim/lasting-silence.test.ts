@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { featureLevels } from '../../src/cluster/features.ts';
+import { announceLevel } from './announce-level.ts';
 import { rulesOf, section } from '../protocol/dcr/request.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, StrictAgent } from './site/strict-agent.ts';
@@ -210,6 +212,47 @@ for (const transport of ['UDP', 'TCP'] as const) {
         assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
       });
 
+    for (const isChallenged of [false, true])
+      for (const afterMs of [0, 5_000])
+        it(`${isChallenged ? 'a challenged' : 'an'} emergency call of its phone waits for it after a refusal, ${afterMs} ms later`, () => {
+          const { run, servers, home, ann, bob, dial, serversOf, register } = scene(transport, {
+            publicSpread: 'floating',
+          });
+          register();
+          run(1_000);
+          let challengesLeft = Number(isChallenged);
+          for (const server of servers)
+            if (server !== home)
+              server.behaviour = () => ({ rejection: challengesLeft-- > 0 ? 401 : 403 });
+          home.standStill();
+          bob.send('OPTIONS', 'sip:ann@example.com', {}, () => undefined);
+          run(afterMs);
+          let call = dial(ann, '112');
+          run(4_000);
+          if (isChallenged) call = ann.call('sip:112@example.com', call.response);
+          run(8_000);
+          assert.equal(call.status, undefined);
+          home.goOn();
+          run(5_000);
+          assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
+        });
+
+    for (const [behaviour, early, late] of [
+      [{ rejection: 404 }, undefined, 200],
+      [{ rejection: 486 }, 486, 486],
+    ] as const)
+      it(`a call that the next server rejects with ${behaviour.rejection} gets ${late}`, () => {
+        const { run, servers, home, bob, dial } = scene(transport);
+        for (const server of servers) if (server !== home) server.behaviour = () => behaviour;
+        home.standStill();
+        const call = dial(bob, 'ann');
+        run(8_000);
+        assert.equal(call.status, early);
+        home.goOn();
+        run(5_000);
+        assert.equal(call.status, late);
+      });
+
     it('the callers of a room meet if it resumes just before it is declared down', () => {
       const options = { ...withoutFailFast, publicSpread: 'floating' } as const;
       const { site, run, home, dial, serversOf } = scene(transport, options);
@@ -266,6 +309,15 @@ for (const transport of ['UDP', 'TCP'] as const) {
   describe(`when a server rejects a call with a routing key, over ${transport}`, () => {
     it('without failFast, the caller gets the rejection', () => {
       const { run, home, bob, dial } = scene(transport, withoutFailFast);
+      home.behaviour = () => ({ rejection: 503 });
+      const call = dial(bob, 'ann');
+      run(100);
+      assert.equal(call.status, 503);
+    });
+
+    it('the call stays by default while a peer of an older level runs', () => {
+      const { site, run, home, bob, dial } = scene(transport);
+      announceLevel(site.cluster, 'p3', featureLevels.failFast - 1);
       home.behaviour = () => ({ rejection: 503 });
       const call = dial(bob, 'ann');
       run(100);

@@ -372,7 +372,7 @@ describe('the status of a site', () => {
   });
 
   it('only notes a guesser that is not banned', async () => {
-    const rig = new WatchedSite({});
+    const rig = new WatchedSite({ config: { sip: { protection: { ban: false } } } });
     rig.register(100, guess);
     assert.match(await rig.problems(), /^NOTE: password guessing from 203\.0\.113\.66: .*no ban$/u);
     assert.doesNotMatch(overviewMetrics(await rig.look()) + rig.warningsAt('p2'), /guessing/u);

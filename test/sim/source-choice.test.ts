@@ -193,6 +193,28 @@ describe('The source address of the requests to a server', () => {
     }
   });
 
+  it("is the peer's own for an emergency call until the server has accepted a call", () => {
+    const rig = new SourceSite().settled();
+    rig.phone.call('sip:112@example.com');
+    rig.run(1_000);
+    const invites = [...rig.sources.values()].filter(({ request }) => request.method === 'INVITE');
+    assert.deepEqual(
+      invites.map(({ isShared }) => isShared),
+      [false],
+    );
+  });
+
+  it('lets the caller get a rejection although the server challenges the retry', () => {
+    const rig = new SourceSite().settled();
+    rig.server.mergesForMs = 0;
+    rig.behaviour = { rejection: 401 };
+    const { response } = rig.call();
+    rig.fromShared = { rejection: 404 };
+    const call = rig.phone.call('sip:callee@example.com', response);
+    rig.run(8_000);
+    assert.equal(call.status, 404);
+  });
+
   it('changes from the second call if the server begins to reject it', () => {
     const rig = new SourceSite().settled();
     assert.equal(rig.outcome(), '200 shared');

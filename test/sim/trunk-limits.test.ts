@@ -459,7 +459,7 @@ describe('the limits of a trunk', () => {
     ];
     const outbound = [{ trunks: ['acme', 'globex'] }];
     const rig = new Trunked(undefined, {
-      config: () => ({ health: { probeUp: true }, trunks, outbound }),
+      config: () => ({ health: { probeUp: true }, trunks, outbound, sip: { country: 'GB' } }),
     });
     const { core } = rig.site.cluster.running.find(({ name }) => name === rig.coordinator)!;
     const explain = async (): Promise<string> => {

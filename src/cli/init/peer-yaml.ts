@@ -183,11 +183,7 @@ function httpLines(setUp: SetUp, listen: string): Line[] {
     line`  listeners: [{ address: ${listen} }]`,
   ];
   if (!isDemo(setUp)) return lines;
-  return [
-    ...lines,
-    line`  contextRoots: [{ path: /, kind: converged }]`,
-    line`  cookies: { sessionCookies: [CONFSESSION] }`,
-  ];
+  return [...lines, line`  cookies: { sessionCookies: [CONFSESSION] }`];
 }
 
 function applicationLines(own: Host, setUp: SetUp, inputs: Inputs, ports: Ports): Line[] {

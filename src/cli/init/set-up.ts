@@ -84,8 +84,7 @@ export interface RequestedSetUp extends SiteOptions {
   readonly mediaAddresses: ReadonlyMap<string, MediaAddress>;
 }
 
-/** A stored site may have further members, which no longer affect its files. */
-const setUp: z.ZodType<SetUp> = z.object({
+const setUp: z.ZodType<SetUp> = z.strictObject({
   publicAddress: hostPort.optional(),
   floating: network.optional(),
   floatingInternal: network.optional(),
@@ -110,9 +109,15 @@ const setUp: z.ZodType<SetUp> = z.object({
   appliedSettings: z.array(z.string()).optional(),
 });
 
+/** A stored site may have these members, whose choices are the peers' defaults. */
+const ignoredMembers = new Set(['hasBans', 'hasShortWaits', 'sendsFromInternal', 'prefersRsa']);
+
 /** Parses the output of {@link serializeSetUp}, and throws on any other text. */
 export function parseSetUp(text: string): SetUp {
-  const { data, error } = setUp.safeParse(JSON.parse(text.trimStart()));
+  const stored: unknown = JSON.parse(text.trimStart(), (name, value: unknown) =>
+    ignoredMembers.has(name) ? undefined : value,
+  );
+  const { data, error } = setUp.safeParse(stored);
   if (error === undefined) return data;
   throw new Error(
     error.issues.map(({ path, message }) => [...path, message].join(': ')).join(', '),

@@ -166,6 +166,13 @@ export class OpenConnections {
     if (room !== undefined && !this.#mustStay(room)) this.#close(room, digest, 'drain');
   }
 
+  /** Returns a function that counts how many of the present rooms are still open and may deliver a result. */
+  watchResults(): () => number {
+    const all = (): Room[] => [...this.#instances.values()].flatMap((it) => [...it.rooms.values()]);
+    const awaited = new Set(all().filter((room) => this.#finishMs(room, 'shutdown') > 0));
+    return () => all().filter((room) => awaited.has(room)).length;
+  }
+
   stop(): void {
     this.#timer.stop();
   }

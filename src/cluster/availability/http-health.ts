@@ -10,7 +10,7 @@ import { healthLimits } from './limits.ts';
  * is needed if the server refuses connections, or if it fails many different clients and serves none.
  *
  * With a `path`, a server that is up is probed too (an active check). That path may be mistyped or need a login, which
- * must not eject healthy servers. So a 4xx fails only once the page has been seen to work. All times are monotonic, in ms.
+ * must not eject healthy servers. So a 4xx fails only once the page has been seen to work at a server of the pool. All times are monotonic, in ms.
  */
 
 /** The keys of the `health` section that apply to HTTP servers. */
@@ -37,7 +37,9 @@ function includes(ranges: StatusRanges, status: number): boolean {
 
 /** The active and passive health check of one HTTP server. It drives the server's {@link Ejection}. */
 export class HttpHealth {
-  #rules: HttpHealthRules;
+  /** A reload replaces the rules and keeps the state. */
+  rules: HttpHealthRules;
+  readonly #foundPages: () => Set<string>;
   readonly #ejection: Ejection;
   /** The clients whose requests have failed since the last good response. */
   readonly #failedClients = new Set<string>();
@@ -53,8 +55,8 @@ export class HttpHealth {
   /** The number of consecutive probes that have passed during the current ejection. */
   #passedProbes = 0;
   #hasEverPassed = false;
-  /** The lowest status with which the probed page has responded. */
-  #bestStatus = Infinity;
+  /** Whether the latest probe has had a response. */
+  #hasPageResponded = false;
   /** The status of the latest probe that passed. A failed probe does not end a drain. */
   #passedStatus = 0;
   #servedAtMs = -Infinity;
@@ -62,20 +64,17 @@ export class HttpHealth {
   /** Whether a probe ended the last ejection and the server then failed its clients again, without serving any. */
   #isProbeMisleading = false;
 
-  constructor(rules: HttpHealthRules, ejection: Ejection) {
-    this.#rules = rules;
+  /** @param foundPages returns the pages that have worked, which the servers of a pool share */
+  constructor(rules: HttpHealthRules, ejection: Ejection, foundPages?: () => Set<string>) {
+    const own = new Set<string>();
+    this.rules = rules;
     this.#ejection = ejection;
+    this.#foundPages = foundPages ?? (() => own);
   }
 
-  get rules(): HttpHealthRules {
-    return this.#rules;
-  }
-
-  /** A reload replaces the rules and keeps the state, except for what is known about a page that is no longer probed. */
-  set rules(rules: HttpHealthRules) {
-    const pageKeys = ['path', 'host', 'port'] as const;
-    if (pageKeys.some((key) => rules[key] !== this.#rules[key])) this.#bestStatus = Infinity;
-    this.#rules = rules;
+  get #page(): string {
+    const { host, port, path } = this.rules;
+    return [host, port, path].join(' ');
   }
 
   /** Whether a `path` alone turns the active check on. */
@@ -86,13 +85,13 @@ export class HttpHealth {
   /**
    * SIP shares `probeUp`, so it applies to HTTP only together with a key that describes an HTTP probe. Otherwise a
    * configuration that was written for SIP would judge its HTTP servers by a page that nobody chose. `drainStatuses`
-   * needs no `probeUp`, because only an active check can find a drain. An implied check takes effect with the page's
-   * first response, because a server may close the connection for an unknown path, and `port` may be wrong.
+   * needs no `probeUp`, because only an active check can find a drain. An implied check judges only the page's
+   * statuses, because the page alone may be slow, a server may close the connection for an unknown path, and `port` may be wrong.
    */
   get #isActive(): boolean {
     const { probeUp, path, host, port, expectedStatuses, drainStatuses } = this.rules;
     if ([drainStatuses ?? []].flat().length > 0) return true;
-    if (this.#isImplied) return this.#bestStatus < Infinity;
+    if (this.#isImplied) return this.#hasPageResponded;
     return probeUp === true && (path ?? host ?? port ?? expectedStatuses) !== undefined;
   }
 
@@ -115,7 +114,7 @@ export class HttpHealth {
     return drainStatuses !== undefined && includes(drainStatuses, status);
   }
 
-  /** Whether the server serves its clients, while the page of an implied check has never responded. */
+  /** Whether the server serves its clients, while the page of an implied check does not respond. */
   get lacksPage(): boolean {
     const isServing = this.#servedAtMs > -Infinity && !this.#ejection.isEjected;
     return this.#isImplied && !this.#isActive && isServing;
@@ -144,7 +143,9 @@ export class HttpHealth {
 
   /** A gRPC server without the health service responds with 501, which is as much a mistake of the probe as a 404. */
   #failsByDefault(status: number): boolean {
-    return (status >= 500 && status !== 501) || (status >= 400 && this.#bestStatus < 400);
+    return (
+      (status >= 500 && status !== 501) || (status >= 400 && this.#foundPages().has(this.#page))
+    );
   }
 
   /**
@@ -195,7 +196,8 @@ export class HttpHealth {
   probed(admission: Admission, verdict: Verdict, nowMs: number, status = 0): void {
     const ejection = this.#ejection;
     if (verdict === 'unjudged') return ejection.unjudged(admission);
-    if (status > 0) this.#bestStatus = Math.min(this.#bestStatus, status);
+    this.#hasPageResponded = status > 0;
+    if (status > 0 && status < 400) this.#foundPages().add(this.#page);
     if (verdict === 'answered') return this.#passed(admission, nowMs, status);
     const hasHung = verdict === 'silent' && this.#servedAtMs < this.#probedAtMs;
     this.#hungProbes = hasHung ? this.#hungProbes + 1 : 0;

@@ -55,7 +55,9 @@ export interface SipMonitorOptions extends Omit<SipProbeOptions, 'transport'> {
   /** Queries one peer, or else all, and calls `passed` if {@link SipMonitor.hasPassed} is true there. */
   readonly queryPeers: (test: string, passed: () => void, peer?: string) => void;
   /** Without this, requests leave from the shared address whenever the transport has it. */
-  readonly sourceChoice?: Pick<SourceChoiceOptions, 'peer' | 'hasJoined' | 'forward'> | undefined;
+  readonly sourceChoice?:
+    | Pick<SourceChoiceOptions, 'peer' | 'hasJoined' | 'isEmergency' | 'forward'>
+    | undefined;
 }
 
 export type SignsOfLife = Pick<SipMonitor, 'ping' | 'responses'>;

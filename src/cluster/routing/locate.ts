@@ -34,6 +34,8 @@ export interface Located {
   readonly disputedUntilMs: number;
   /** The instance that would have got the new session if its overload window had had room. */
   readonly spilledFrom?: string;
+  /** The instance of an emergency call's routing key, which that call has avoided. It goes there if the others refuse it. */
+  readonly leftHome?: string | undefined;
 }
 
 /**

@@ -11,7 +11,7 @@ export function missingRouteKeys({ sip, trunks, outbound = [] }: EmergencySite):
   if (routed.length === 0) return [];
   const countries = new Set(routed.map(({ numbers }) => numbers?.country));
   if (sip.country !== undefined || (countries.size === 1 && !countries.has(undefined)))
-    return unknownEmergencyNumbers({ sip, trunks });
+    return unknownEmergencyNumbers({ sip, trunks }, routed);
   return [
     valueError(
       ['outbound'],
@@ -35,7 +35,7 @@ export function missingNumberKeys({ sip, trunks }: Config): ConfigError[] {
   return [...warnings, ...unknownEmergencyNumbers({ sip, trunks })];
 }
 /** Returns a problem if the built-in list lacks the site's country. Without `sip.country`, that may be any trunk's country. */
-function unknownEmergencyNumbers({ sip, trunks }: EmergencySite): ConfigError[] {
+function unknownEmergencyNumbers({ sip, trunks }: EmergencySite, relevant = trunks): ConfigError[] {
   if (sip.emergencyNumbers !== undefined) return [];
   const check = (path: (string | number)[], country: string | undefined): ConfigError[] => {
     if (country === undefined || emergencyNumbersIn(country).length > 0) return [];
@@ -43,7 +43,7 @@ function unknownEmergencyNumbers({ sip, trunks }: EmergencySite): ConfigError[] 
     return [valueError(path, text, 'list those that your phones dial in sip.emergencyNumbers')];
   };
   if (sip.country !== undefined) return check(['sip', 'country'], sip.country);
-  return trunks.flatMap(({ numbers }, at) =>
-    check(['trunks', at, 'numbers', 'country'], numbers?.country),
+  return relevant.flatMap((trunk) =>
+    check(['trunks', trunks.indexOf(trunk), 'numbers', 'country'], trunk.numbers?.country),
   );
 }

@@ -19,6 +19,8 @@ export const peerLimits = {
   linkStopMs: 2_000,
   /** The interval at which a stopping peer checks whether its last SIP requests have received their responses. */
   answersPollMs: 10,
+  /** The interval at which a single stopping peer checks whether its streams have finished. */
+  streamsPollMs: 250,
 } as const;
 
 export const floatingLimits = {

@@ -22,7 +22,9 @@ import { hostProbeOf } from './host-probe.ts';
 import { ServerPorts } from './server-ports.ts';
 import type { SipProxy } from './sip-proxy.ts';
 import type { SipServers } from './world.ts';
-import { probeUri } from '../../protocol/sip/index.ts';
+import { probeUri, type SipMessage } from '../../protocol/sip/index.ts';
+import { emergencyNumbersOf } from '../../base/emergency-numbers.ts';
+import { dialsEmergency } from '../../proxy/sip-proxy/emergency-call.ts';
 
 /** The sockets that face SIP servers; see `io/upstream-sip/upstream-sip.ts` and `testing/server-sockets.ts`. */
 export interface SipServerSockets extends Pick<
@@ -57,7 +59,7 @@ export interface SipServersOptions {
   readonly probeHost?: ProbeHost;
   /** Set if each server gets the shared source address only once it is seen to accept it. */
   readonly sourceChoice?:
-    | (Pick<SourceChoiceOptions, 'peer' | 'hasJoined'> & {
+    | (Pick<SourceChoiceOptions, 'peer' | 'hasJoined' | 'isEmergency'> & {
         readonly forward: (response: Buffer, instance: string) => void;
       })
     | undefined;
@@ -83,9 +85,16 @@ export function sipServerOptionsOf(
   const { internal, sendFromInternal } = config.sip.floating ?? {};
   const forward = (response: Buffer, name: string): void => node.sip.serverResponse(response, name);
   const hasJoined = (): boolean => node.life.hasJoined;
+  const isEmergency = (message: SipMessage): boolean => {
+    const { emergencyNumbers, country } = config.sip;
+    return dialsEmergency({
+      message,
+      emergencyNumbers: emergencyNumbersOf(config.trunks, emergencyNumbers, country),
+    });
+  };
   const isChosen = internal !== undefined && sendFromInternal === undefined;
   return {
-    sourceChoice: isChosen ? { peer: config.name, hasJoined, forward } : undefined,
+    sourceChoice: isChosen ? { peer: config.name, hasJoined, isEmergency, forward } : undefined,
     own: own && { instance, ...own },
     withSettings: (server) => {
       const isAdopted = server.isUnproven === true;

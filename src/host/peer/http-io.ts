@@ -68,6 +68,8 @@ export class HttpIo implements HttpServers {
   readonly #fallback: UpstreamHttpPool | undefined;
   /** The connection pools of the remote servers, by instance. */
   readonly #servers = new Map<string, { settings: ServerSettings; pool: UpstreamHttpPool }>();
+  /** The health pages that have worked, by pool. */
+  readonly #foundPages = new Map<string, Set<string>>();
   readonly #sharedQueue = new SharedQueue((instance) => this.#servers.get(instance)?.pool);
   /** The connection pools of the other sidecar peers' web servers, by address. */
   readonly #adoptedPools = new Map<string, UpstreamHttpPool>();
@@ -253,7 +255,12 @@ export class HttpIo implements HttpServers {
       this.#createPool({ ...current, port }, instance);
     const isKeyActive: UpstreamHttpOptions['isKeyActive'] = (digest) =>
       this.#core.affinity.shared.stateAt(instance, digest) === 'active';
-    const checks = { health, healthChanged, hasAlternative, isKeyActive, createPoolAt };
+    const foundPages = (): Set<string> => {
+      const { pool = defaultPool } = membership.view.instances.get(instance) ?? {};
+      if (!this.#foundPages.has(pool)) this.#foundPages.set(pool, new Set());
+      return this.#foundPages.get(pool)!;
+    };
+    const checks = { health, foundPages, healthChanged, hasAlternative, isKeyActive, createPoolAt };
     const limitsOverload = peer.http.overload.enabled;
     return createUpstreamHttp({ ...options, ...checks, contextRoots, limitsOverload, sharedQueue });
   }

@@ -69,6 +69,10 @@ export async function openPeerData(
     if (config.dataDir === undefined) {
       const home = stateHome(process.env, process.platform, homedir);
       folder = await withinTimeout(openDefaultFolder(home, userOf(config, file)));
+      if (folder.orphan !== undefined)
+        warn(
+          `this peer begins with an empty data folder; if it ran with the same file at another path before, stop it and set dataDir: ${folder.orphan}`,
+        );
     }
     const damaged = (path: string): void =>
       warn(`${path} was damaged and has a new key, so earlier stamps are invalid`);

@@ -2,6 +2,7 @@ import { isIPv6 } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { Counters } from '../../base/counters.ts';
+import { livingPeers } from '../../cluster/view/index.ts';
 import { formatHostPort } from '../../base/network.ts';
 import { sharesPorts, type Config, type SipListenerConfig } from '../config/index.ts';
 import { dnsNamesOf } from '../config/sections/instances.ts';
@@ -304,10 +305,24 @@ class Peer implements RunningPeer, World {
     if (core.isReplaceable) stopAccepting();
     await core.life.drained();
     if (core.life.leftMs > 0) await core.floating?.released();
+    await this.#serveWhileStreaming();
     // HTTP exchanges that this peer relays get the rest of the drain timeout. SIP is still relayed meanwhile.
     await this.httpServers.stop(core.life.leftMs);
     stopAccepting();
     await core.finishRelaying();
+  }
+
+  /** No other host takes the new requests of a single one, so its listeners stay open while streams finish. */
+  async #serveWhileStreaming(): Promise<void> {
+    const { affinity, life, membership } = this.core;
+    if (livingPeers(membership.members()).length > membership.otherWorkers.length + 1) return;
+    const count = affinity.connections.watchResults();
+    if (count() === 0 || life.leftMs === 0) return;
+    this.log.info(
+      { streams: count() },
+      'waiting for streams to finish, for at most drainStreamsMs',
+    );
+    while (count() > 0 && life.leftMs > 0) await sleep(peerLimits.streamsPollMs);
   }
 
   async stop(): Promise<void> {

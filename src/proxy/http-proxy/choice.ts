@@ -21,6 +21,8 @@ export type HttpBasis =
   | 'affinity-key'
   /** The routing key only keeps a cache warm, and the instance is the first on the ring that is below its bound. */
   | 'bounded-load'
+  /** The client has no stamps, and its hint cookie names the instance. */
+  | 'hint'
   | 'rule'
   | 'plugin'
   /** An affinity lease or a pin holds the routing key at an instance other than its owner. */
@@ -57,6 +59,8 @@ export function routingReasonOf(basis: HttpBasis): RoutingReason {
       return 'least-calls';
     case 'session-id':
       return 'fallback';
+    case 'hint':
+      return 'round-robin';
     default:
       return basis;
   }

@@ -1,7 +1,7 @@
 import type { Counters } from '../../base/counters.ts';
 import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import type { ReceivedRequest } from '../../protocol/http/index.ts';
-import { sessionKeeperIn, type ClusterView } from '../../cluster/view/index.ts';
+import { acceptsNewSessions, sessionKeeperIn, type ClusterView } from '../../cluster/view/index.ts';
 import { type KeyOverrides, ownerOf } from '../../cluster/affinity/key-overrides.ts';
 import type { PendingKey } from '../../cluster/routing/routing-key.ts';
 import { Candidates, servesItsSessions, type Turn } from '../../cluster/routing/candidates.ts';
@@ -29,6 +29,13 @@ import {
   type RequestCookies,
   type RequestSession,
 } from './request-sessions.ts';
+
+const freeBases: ReadonlySet<HttpBasis> = new Set([
+  'round-robin',
+  'least-connections',
+  'bounded-load',
+  'hint',
+]);
 
 /**
  * Chooses the candidate instances for an HTTP request. All peers with the same view make the same choice, except when
@@ -176,7 +183,7 @@ export class HttpChooser {
    */
   isMovable(basis: HttpBasis, root: ContextRoot): boolean {
     if (basis === 'fallback') return this.keys.overridden(root.balance) !== 'client-address';
-    return basis === 'round-robin' || basis === 'least-connections' || basis === 'bounded-load';
+    return freeBases.has(basis);
   }
 
   #decide(
@@ -356,7 +363,7 @@ export class HttpChooser {
   #withoutSession(
     fallback: OwnKey | undefined,
     { login }: HttpRemote,
-    { id, isStamped: isRestamped }: RequestSession,
+    { id, hint, isStamped: isRestamped }: RequestSession,
     view: ClusterView,
     balance: ContextRoot['balance'],
   ): HttpChoice {
@@ -364,6 +371,11 @@ export class HttpChooser {
       return this.#sticky('session-id', view, undefined, this.#sessions.digestOfId(id), true);
     }
     const home = undefined;
+    const isFree = login?.instance === undefined && balance !== 'client-address';
+    if (hint !== undefined && isFree && takesHint(hint, view)) {
+      const candidates = this.#candidates.sticky(view, hint, noDigest, this.#turn.next);
+      return { basis: 'hint', keyDigest: noDigest, candidates, isRestamped, home };
+    }
     if (fallback !== undefined) {
       const { basis, digest: keyDigest } = fallback;
       const candidates = this.#candidates.byKey(view, keyDigest);
@@ -405,6 +417,12 @@ export class HttpChooser {
     const candidates = this.#candidates.sticky(view, first, keyDigest, next);
     return { basis, keyDigest, candidates, isRestamped, home };
   }
+}
+
+/** A hint binds no session, so it does not keep a client at an instance that drains or fails. */
+function takesHint(instance: string, view: ClusterView): boolean {
+  const isReady = view.instances.get(instance)?.status === 'ready';
+  return isReady && servesItsSessions(view, instance) && acceptsNewSessions(view, instance);
 }
 
 /** Returns the instance of the view at which a client connection has authenticated most recently. */

@@ -15,8 +15,8 @@ export const poolCookieLimits = {
    * bytes to the Cookie header, and many servers reject a header line above 8 KiB.
    */
   poolsMax: 32,
-  /** The number of such pools from which a browser gets further stamps only with a response that starts a session. */
-  adoptedPoolsMax: 8,
+  /** The number of pools for which a browser gets a hint cookie. */
+  hintsMax: 8,
   /** The number of pools whose stamps one response deletes. */
   evictionsMax: 4,
 } as const;

@@ -30,6 +30,8 @@ export interface RequestSession {
    */
   readonly id: SessionId | undefined;
   readonly home: SessionHome | undefined;
+  /** The instance named in the hint cookie. */
+  readonly hint?: string | undefined;
 }
 
 export const noSession: RequestSession = {
@@ -60,7 +62,7 @@ export class RequestSessions {
 
   sessionOf(
     { target }: ReceivedRequest,
-    { cookies, held: { beroute, bekey } }: RequestCookies,
+    { cookies, held: { beroute, bekey, hint } }: RequestCookies,
     view: ClusterView,
   ): RequestSession {
     const stamped = beroute !== undefined && servesItsSessions(view, beroute) ? beroute : undefined;
@@ -72,7 +74,7 @@ export class RequestSessions {
         : this.sessionIds.of(target, cookies);
     const named = ids.length === 0 ? undefined : firstUsable(ids, view);
     const id = named ?? ids[0];
-    return { stamped, bekey, isStamped, id, home: this.#homeOf(named, stamped, id, view) };
+    return { stamped, bekey, isStamped, id, hint, home: this.#homeOf(named, stamped, id, view) };
   }
 
   #homeOf(

@@ -27,7 +27,7 @@ export interface HttpRouting extends StampCookieNames, SessionCookieNames {
   /** The statuses after which an idempotent request without affinity is retried. */
   readonly retryStatuses: readonly number[];
   /**
-   * With `session`, stamps are set when a response starts a session; with `auto`, also for a session that has none;
+   * With `session`, stamps are set when a response starts a session; with `auto`, a session that has none gets a hint;
    * with `always`, on any response.
    */
   readonly stampMode: 'auto' | 'session' | 'always';

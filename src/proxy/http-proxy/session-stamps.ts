@@ -18,7 +18,7 @@ import { type CandidateCookie, SessionCookies } from './session-cookies.ts';
 import { type SessionId, sessionIdSetBy } from './session-id.ts';
 import { visitorFor } from './session-selection.ts';
 import { noCookies, type StampCookies } from './stamp-cookies.ts';
-import { adoptsSession } from './unstamped-sessions.ts';
+import { needsHint } from './unstamped-sessions.ts';
 import type { HttpRoute } from './route.ts';
 
 /** The facts about the client's session that a response reveals. */
@@ -68,8 +68,11 @@ export class SessionStamps {
     epochSeconds: () => number,
     returned: ResponseHead,
   ): HeaderBlock {
-    const isDueAnyway = this.#isDueAnyway(route, answering, returned);
-    if (!isDueAnyway && !headers.has('set-cookie')) return HeaderBlock.empty;
+    const isDueAnyway = this.#isDueAnyway(route, answering);
+    if (!isDueAnyway && !headers.has('set-cookie'))
+      return this.#isHintDue(route, answering, returned)
+        ? this.#stamps.writeHint(answering, speaksHttps(route), epochSeconds())
+        : HeaderBlock.empty;
     const now = epochSeconds();
     const session = sessionIn(this.#cookies.setBy(headers, now), answering, route);
     if (isLeftAlone(session, route)) return HeaderBlock.empty;
@@ -112,12 +115,16 @@ export class SessionStamps {
    * Whether the stamp cookies may have to be set even on a response in which the application sets no cookie. Most
    * responses set none.
    */
-  #isDueAnyway(route: HttpRoute, answering: string, returned: ResponseHead): boolean {
-    const { held, isRestamped } = route;
-    if (this.#isAlways || isRestamped) return true;
-    if (held === noCookies || held.bekey !== undefined) return false;
-    if (held.beroute !== undefined) return held.beroute === answering;
-    return this.#routing.stampMode === 'auto' && adoptsSession(route, returned, this.#routing);
+  #isDueAnyway({ held, isRestamped }: HttpRoute, answering: string): boolean {
+    const isHalf = held.beroute === answering && held.bekey === undefined;
+    return this.#isAlways || isRestamped || isHalf;
+  }
+
+  #isHintDue(route: HttpRoute, answering: string, returned: ResponseHead): boolean {
+    const { held } = route;
+    if (held === noCookies || (held.beroute ?? held.bekey) !== undefined) return false;
+    if (held.hint === answering || this.#routing.stampMode !== 'auto') return false;
+    return needsHint(route, returned, this.#routing);
   }
 }
 

@@ -61,6 +61,8 @@ export interface HeldStamps {
   readonly visitor?: string | undefined;
   /** The name of the session's instance, from the `BEROUTE` cookie. */
   readonly beroute: string | undefined;
+  /** The instance that a client without stamps has used before; see `unstamped-sessions.ts`. */
+  readonly hint?: string | undefined;
   /**
    * The attributes with which the stamp cookies were set, encoded by {@link reachText}; empty if the cookies do not
    * record them.
@@ -79,6 +81,9 @@ export const noCookies: HeldStamps = {
   reach: '',
   isForged: false,
 };
+
+/** The name of the hint cookie is that of `BEROUTE` with this suffix. */
+export const hintSuffix = '_HINT';
 
 /** The length of a key digest in characters. */
 const digestLength = 22;
@@ -156,10 +161,28 @@ export class StampCookies {
       bekey: digest !== '' && tagOfDigest(digest) === this.#tag ? digest : undefined,
       visitor,
       beroute: beroute.value && this.#stamper.opaqueNames.reveal(beroute.value),
+      hint: (beroute.value ?? bekey.value) === undefined ? this.#hintIn(cookies) : undefined,
       reach,
       isForged: bekey.isForged || beroute.isForged,
     };
     return this.#tag === '' ? held : { ...held, cookies };
+  }
+
+  /** An invalid hint is not counted, because another site on the same host may have set it. */
+  #hintIn(cookies: readonly string[]): string | undefined {
+    const [text] = cookieValues(cookies, this.#names.berouteCookie + hintSuffix, 1);
+    const value = text && this.#verified('beroute', text);
+    return value && this.#stamper.opaqueNames.reveal(value);
+  }
+
+  /** @param now seconds since 1970 */
+  writeHint(instance: string, isHttps: boolean, now: number): HeaderBlock {
+    const { berouteCookie, stampCookies } = this.#names;
+    const value = this.#signed('beroute', this.#stamper.opaqueNames.conceal(instance));
+    const attributes = cookieAttributes(stampCookies, ownReach(isHttps), now);
+    return HeaderBlock.of([
+      ['Set-Cookie', `${berouteCookie}${hintSuffix}=${value}; ${attributes}`],
+    ]);
   }
 
   /**

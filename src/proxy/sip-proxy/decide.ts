@@ -574,6 +574,7 @@ function escapeOf(request: SipRequest, home: Located, view: ClusterView): Locate
   return {
     ...locateNew({ kind: 'key', digest, reason: 'fallback' }, view),
     disputedUntilMs: Infinity,
+    leftHome: home.instance,
   };
 }
 

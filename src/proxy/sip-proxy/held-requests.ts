@@ -4,6 +4,7 @@ import { slowLinkLimits } from './limits.ts';
 import type { PipelineOptions } from './ports.ts';
 import { detached, type SipRequest } from './request.ts';
 import type { Waiting, WaitKind, WaitQueue } from './waiting.ts';
+import { failsFast } from './failover/fail-fast.ts';
 
 /** The response has no Retry-After, which would make a trunk avoid the whole cluster (RFC 3261 section 21.5.4). */
 const notReached: Rejection = {
@@ -69,7 +70,7 @@ export class HeldRequests {
   #overflow(request: SipRequest): void {
     const { message, cannotWait } = request;
     const isInitial = message.toTag === undefined && !followsAnother(message);
-    if (isInitial && cannotWait === undefined && this.#options.config.sip.failover.failFast)
+    if (isInitial && cannotWait === undefined && failsFast(this.#options))
       this.#host.route({ ...request, cannotWait: true });
     else this.#host.reject(request, notReached);
   }

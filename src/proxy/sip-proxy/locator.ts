@@ -133,7 +133,9 @@ export class Locator {
     const view = this.#options.view();
     if (challenger === undefined || challenger.keyDigest !== soleDigest(message, digest, view))
       return undefined;
-    return locateKnown(challenger, view);
+    const registrar = this.#options.keyOverrides.registrations.find(digest, view)?.instance;
+    const leftHome = registrar === challenger.instance ? undefined : registrar;
+    return { ...locateKnown(challenger, view), leftHome };
   }
 
   /** Each pool has its own position, because two pools that get calls alternately would each skip every other turn. */

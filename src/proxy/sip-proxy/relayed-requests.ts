@@ -12,6 +12,7 @@ import { isRetransmitted, readReturnPath } from './rewrite/return-path.ts';
 import type { SipTarget } from './sip-target.ts';
 import type { StageParts } from './stages.ts';
 import { withRestoredVias } from './trunks/border/restore.ts';
+import { failsFast } from './failover/fail-fast.ts';
 
 /** The entry points of the pipeline that {@link RelayedRequests} calls. None of them throws. */
 export interface RelayHost {
@@ -153,9 +154,9 @@ export class RelayedRequests {
     const { instance, instances } = this.#options.view();
     const { applications = [], sipTransport } = instances.get(instance) ?? {};
     if (method !== 'INVITE' || applications.length === 0) return false;
-    const { config, peer } = this.#options;
+    const { peer } = this.#options;
     const isExpired =
-      config.sip.failover.failFast && peer.isResumingInCluster(transactionLimits.timeoutMs);
+      failsFast(this.#options) && peer.isResumingInCluster(transactionLimits.timeoutMs);
     return sipTransport === 'UDP' || isExpired;
   }
 

@@ -61,5 +61,5 @@ export interface OutboundRoute {
 interface FailoverSettings extends Required<Omit<FailoverPolicy, 'responseMs'>> {
   readonly responseMs?: number;
   readonly budget?: boolean;
-  readonly failFast: boolean;
+  readonly failFast?: boolean;
 }

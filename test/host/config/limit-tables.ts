@@ -223,7 +223,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   ],
   'http-backends': [
     ['Pools with stamp cookies in one browser, besides the default pool', count(poolCookieLimits.poolsMax), 'The oldest stamps are deleted.', 'http_overlooked{pool-stamps}'],
-    ['Such pools that leave room for stamps without a new session', count(poolCookieLimits.adoptedPoolsMax), 'Only a response that sets a cookie gets stamps.', 'http.cookies.issue'],
+    ['Pools for which a browser has a hint cookie', count(poolCookieLimits.hintsMax), 'In further pools, only a new session makes it sticky.', 'http.cookies.issue'],
     ['Requests whose clients leave while the queue of a server grows', `${queueGrowthLimits.lossesMin} to ${queueGrowthLimits.evidenceMin - queueGrowthLimits.stepsMin}`, 'The concurrency is limited, and further requests wait.', 'http.overload.enabled http_upstream{overload-limited} http_spills{full}'],
     ['Wait for that limit', time(backend.timeouts.responseMs * concurrencyLimits.waitShare), 'The request gets 504. The wait is half of `timeouts.responseMs`, or a longer `timeouts.queueMs`. Beyond `connectionsMax` plus `queueMax`, the oldest request gets 503.', 'http_overload_rejections{all-full} http_overload_rejections{owner-full}'],
     ['Connections to an upstream server', count(httpLimits.upstreamConnectionsMax), 'Further requests wait in a queue.', 'application.http.connectionsMax'],

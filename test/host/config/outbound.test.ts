@@ -50,6 +50,17 @@ describe('the routes and accounts of trunks', () => {
       { sip: { listeners: [{ transport: 'udp' }] }, outbound: [{ prefixes: ['020'], trunks: [] }] },
       /^$/u,
     ],
+    [
+      {
+        sip: { listeners: [{ transport: 'udp' }] },
+        trunks: [
+          { ...a, numbers: { country: 'GB' } },
+          { ...b, numbers: { country: 'OM' } },
+        ],
+        outbound: [{ trunks: ['a'] }],
+      },
+      /^$/u,
+    ],
     [{ outbound: [{ trunks: ['c'] }] }, /no trunk is named "c".*a, b/u],
     [{ outbound: [{ trunks: ['a', 'a'] }] }, /twice/u],
     [{ outbound: [{ trunks: ['a'] }, { trunks: ['b'] }] }, /two routes for all other numbers/u],

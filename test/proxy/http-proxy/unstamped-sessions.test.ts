@@ -51,15 +51,12 @@ describe('A shared cache', () => {
 describe('A client that has cookies but no stamps', () => {
   const view = viewWithRoutes({ p1: ['ready', 'r1'], p2: ['ready', 'r2'] });
   const [login, theme] = ['Cookie: a=1; sessionid=1\r\n', 'Cookie: sidebar=1; theme=session\r\n'];
-  const ofPage = 'Sec-Fetch-Dest: empty\r\n';
   const named = { sessionCookies: ['theme'] };
   const plain = httpResponse();
   const rows: [string, boolean, string, string, Partial<HttpRouting>?, ResponseHead?][] = [
     ['by default', true, '/', theme],
     ['with an invalid stamp', true, '/', 'Cookie: BEROUTE=p1.old.mac\r\n'],
-    ["by a page's request with a login", true, '/', login + ofPage],
-    ['with a configured session cookie', true, '/', theme + ofPage, named],
-    ["by a page's request that may race with a new session", false, '/', theme + ofPage],
+    ['with a configured session cookie', true, '/', theme, named],
     ['without a configured session cookie', false, '/', login, named],
     ['without cookies', false, '/', ''],
     ['a second time', false, '/', login + stampLine('a'.repeat(22), 'p1')],
@@ -69,10 +66,10 @@ describe('A client that has cookies but no stamps', () => {
     ['by a failing server', false, '/', login, {}, response({}, 500)],
   ];
   for (const [name, isStamped, target, headers, routing = {}, head = plain] of rows)
-    it(`gets ${isStamped ? 'them' : 'none'} ${name}`, () => {
+    it(`gets ${isStamped ? 'a hint' : 'no hint'} ${name}`, () => {
       const { pipeline } = journeyOf({ view, routing });
       const route = routed(pipeline, target, headers);
-      assert.equal(stampsOf(pipeline, route, 'p1', head).length, isStamped ? 2 : 0);
+      assert.deepEqual(stampsOf(pipeline, route, 'p1', head), isStamped ? ['BEROUTE_HINT=p1'] : []);
     });
 
   it('gets none if the peer itself makes the response cacheable', () => {
@@ -82,14 +79,27 @@ describe('A client that has cookies but no stamps', () => {
     assert.deepEqual(cookies.list(), []);
   });
 
-  it('gets none that could displace the stamps of other pools', () => {
+  it('follows its hint, unless that instance drains or a session has begun meanwhile', () => {
     const { pipeline } = journeyOf({ view });
-    const route = routed(pipeline, '/', login);
+    const [line] = pipeline
+      .responseCookies(routed(pipeline, '/', login), 'p2', plain)
+      .all('set-cookie');
+    const hinted = `${login}Cookie: ${line.split(';')[0]}\r\n`;
+    const firstOf = (headers: string, at = pipeline) => routed(at, '/', headers).candidates[0];
+    assert.deepEqual([firstOf(hinted), firstOf(hinted)], ['p2', 'p2']);
+    assert.deepEqual(stampsOf(pipeline, routed(pipeline, '/', hinted), 'p2'), []);
+    assert.equal(firstOf(hinted + stampLine('a'.repeat(22), 'p1')), 'p1');
+    const draining = viewWithRoutes({ p1: ['ready', 'r1'], p2: ['draining', 'r2'] });
+    assert.equal(firstOf(hinted, journeyOf({ view: draining }).pipeline), 'p1');
+  });
+
+  it('gets hints for a limited number of pools', () => {
+    const { pipeline } = journeyOf({ view });
     const countWith = (poolCount: number): number => {
-      const held = { ...route.held, cookies: ['BEKEY_a=1; '.repeat(poolCount)] };
-      return stampsOf(pipeline, { ...route, held }, 'p1').length;
+      const hints = `Cookie: ${'BEROUTE_a_HINT=1; '.repeat(poolCount)}a=1\r\n`;
+      return stampsOf(pipeline, routed(pipeline, '/', hints), 'p1').length;
     };
-    const { adoptedPoolsMax } = poolCookieLimits;
-    assert.deepEqual([countWith(adoptedPoolsMax - 1), countWith(adoptedPoolsMax)], [2, 0]);
+    const { hintsMax } = poolCookieLimits;
+    assert.deepEqual([countWith(hintsMax - 1), countWith(hintsMax)], [1, 0]);
   });
 });

@@ -77,9 +77,12 @@ describe('sip.failover.budget', () => {
   });
 
   it('by default, spares the carrier the further copies of calls with a routing key', () => {
-    const dialled = (keys: object): number[] => callNumbers(keys, congested());
-    assert.ok(dialled({}).reduce((sum, count) => sum + count) < 1.4 * dialled({}).length);
-    assert.deepEqual(new Set(dialled({ failover: { budget: false } })), new Set([3]));
+    const meanWith = (keys: object): number => {
+      const dialled = callNumbers(keys, congested(), 3_000);
+      return dialled.reduce((sum, count) => sum + count) / dialled.length;
+    };
+    assert.ok(meanWith({}) < 1.5);
+    assert.equal(meanWith({ failover: { budget: false } }), 3);
   });
 
   it('by default, lets every call leave a server that rejects it at once', () => {

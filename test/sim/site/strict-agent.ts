@@ -436,7 +436,11 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     const transaction = transactions.accept(request, channel);
     if (method === 'CANCEL') return this.#cancelled(transaction);
     // The CSeq of a probe is lower than any that these user agents have received (RFC 3261 section 12.2.2).
-    if (request.cseq === 0 && method === 'OPTIONS' && known !== undefined)
+    if (
+      request.cseq === 0 &&
+      known !== undefined &&
+      (method === 'OPTIONS' || this.received.includes(known.dialog))
+    )
       return transactions.respond(transaction, known.dialog.state === 'ended' ? 481 : 500, '');
     if (request.tag('to') !== undefined && known === undefined)
       return transactions.respond(transaction, 481, this.#newTag());

@@ -34,6 +34,8 @@ export interface SourceChoiceOptions extends SipProbeOptions, Pick<TrialPorts, '
   readonly peer: string;
   /** Whether this peer is in the cluster. Before that, no other peer could relay the response to a probe. */
   readonly hasJoined: () => boolean;
+  /** Whether a request is an emergency call, which a retry must not delay. */
+  readonly isEmergency: (request: SipMessage) => boolean;
   readonly instance: string;
   readonly sockets: SourceSockets;
   readonly counters: Counters;
@@ -179,7 +181,7 @@ export class SourceChoice {
     const { method, toTag } = request;
     // Only the retry of an INVITE can outwait a 482, so the other methods wait until the server has accepted a call.
     if (toTag !== undefined || (method !== 'INVITE' && !this.#methods.has('INVITE'))) return false;
-    if (this.#nowMs < this.#postponedUntilMs) return false;
+    if (this.#nowMs < this.#postponedUntilMs || this.#options.isEmergency(request)) return false;
     if (this.#trials.size >= sharedSourceLimits.trialsMax) {
       this.#options.counters.count('sip_shared_source', 'trials-full');
       return false;

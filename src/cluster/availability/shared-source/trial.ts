@@ -1,4 +1,10 @@
-import { buildRequest, messageOf, type SipMessage } from '../../../protocol/sip/index.ts';
+import {
+  buildRequest,
+  hasCredentials,
+  isChallenge,
+  messageOf,
+  type SipMessage,
+} from '../../../protocol/sip/index.ts';
 import { sipTimers, transactionLimits } from '../../../protocol/sip/limits.ts';
 import { sharedSourceLimits } from './limits.ts';
 
@@ -36,6 +42,7 @@ export class Trial {
   readonly #request: Buffer;
   readonly #method: string;
   readonly #branch: string;
+  readonly #hasCredentials: boolean;
   readonly #ports: TrialPorts;
   /** The statuses that still cause a retry. */
   #statuses: readonly number[];
@@ -53,6 +60,7 @@ export class Trial {
     this.#request = Buffer.from(request.bytes);
     this.#method = request.method;
     this.#branch = firstBranchOf(request);
+    this.#hasCredentials = hasCredentials(request);
     this.#statuses = statuses;
     this.#ports = ports;
     this.endAtMs = ports.now() + transactionLimits.timeoutMs;
@@ -130,9 +138,10 @@ export class Trial {
       this.#rejection = undefined;
       this.#ports.report('rejected', this.#method);
     }
-    return (
-      this.#rejection === undefined || ![this.#rejection.status, loopDetected].includes(status)
-    );
+    if (this.#rejection === undefined) return true;
+    // A server may bind its nonce to the shared address, so it challenges the retry only because of its other source.
+    if (this.#hasCredentials && isChallenge(status)) return false;
+    return status !== this.#rejection.status && status !== loopDetected;
   }
 
   /** A server rejects the retry with 482 for as long as it keeps the first transaction (RFC 3261 section 8.2.2.2). */

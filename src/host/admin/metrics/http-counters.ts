@@ -59,7 +59,7 @@ export const httpCounters: CounterTexts = {
   http_retry_budget: `HTTP requests that were not retried because the retry budget was exhausted, or their response was too large to hold back.
     exhausted response-size`,
   http_routed: `HTTP requests routed to an instance, by routing reason.
-    jvm-route issuer affinity-key rule plugin claim stamp stamp-key session-id fallback login round-robin least-connections bounded-load`,
+    jvm-route issuer affinity-key rule plugin claim stamp stamp-key session-id fallback login hint round-robin least-connections bounded-load`,
   http_spills: `New HTTP sessions that went to another instance because the chosen one was slow, at its concurrency limit or above its bounded load.
     slow full bounded-load`,
   http_timeouts: `HTTP connections and requests that timed out, by phase.

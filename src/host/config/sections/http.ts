@@ -108,7 +108,7 @@ const cookies = z.strictObject({
     .enum(['auto', 'session', 'always'])
     .default('auto')
     .describe(
-      '`session` sets the cookies when a response starts a session; `auto` also sets them for a client that has other cookies, unless a shared cache may store the response; `always` sets them on every response.',
+      '`session` sets the cookies when a response starts a session; `auto` also sets a hint cookie for a client that has other cookies, unless a shared cache may store the response; `always` sets them on every response.',
     ),
   sessionCookies: z
     .array(literal(cookieName))

@@ -4,7 +4,14 @@ import { mkdir, readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { replaceFile } from './atomic-file.ts';
-import { lockFolder, lockHolder, lockName, textOf, unlockFolder } from './folder-lock.ts';
+import {
+  foreignHolder,
+  lockFolder,
+  lockHolder,
+  lockName,
+  textOf,
+  unlockFolder,
+} from './folder-lock.ts';
 import { parseStateFile, type StateOwner } from './state-file.ts';
 import type { StateHome } from './state-home.ts';
 
@@ -32,6 +39,8 @@ export interface FolderUser extends StateOwner {
 
 export interface DefaultFolder {
   readonly path: string;
+  /** If the folder is new, one of the same peer whose configuration file is gone. The file may have been moved and edited. */
+  readonly orphan?: string | undefined;
   /** Records the present state of the configuration file, and unlocks the folder. It never rejects. */
   release(): Promise<void>;
 }
@@ -73,18 +82,34 @@ export async function openDefaultFolder(home: StateHome, user: FolderUser): Prom
     if (await isOfAnother(folder, own, home)) continue;
     await mkdir(folder, { recursive: true, mode: 0o700 });
     const taken = await take(folder, own);
-    if (taken !== undefined) return taken;
+    if (taken !== undefined) return { ...taken, orphan: await orphanOf(home, own) };
   }
+}
+
+async function orphanOf(home: StateHome, own: Origin): Promise<string | undefined> {
+  const isOrphan = ({ cluster, peer, admin, file }: Origin): boolean =>
+    [cluster, peer, admin].join() === [own.cluster, own.peer, own.admin].join() &&
+    file !== undefined &&
+    !existsSync(file);
+  return (await foldersIn(home)).find(({ origin }) => isOrphan(origin))?.folder;
+}
+
+async function foldersIn(home: StateHome): Promise<{ folder: string; origin: Origin }[]> {
+  const names = await readdir(home.folder).catch(() => []);
+  const found = [];
+  for (const name of ['', ...names.sort()]) {
+    const folder = join(home.folder, name);
+    const origin = await originOf(folder);
+    if (origin !== undefined) found.push({ folder, origin });
+  }
+  return found;
 }
 
 /** Returns the folders with which a peer may continue, the most likely one first. */
 async function earlierFolders(home: StateHome, own: Origin): Promise<string[]> {
-  const names = await readdir(home.folder).catch(() => []);
   const found: { folder: string; rank: number }[] = [];
-  for (const name of ['', ...names.sort()]) {
-    const folder = join(home.folder, name);
-    const origin = await originOf(folder);
-    if (origin === undefined || !continues(own, origin, home)) continue;
+  for (const { folder, origin } of await foldersIn(home)) {
+    if (!continues(own, origin, home)) continue;
     const matches = (['peer', 'admin', 'file'] as const).map((key) => origin[key] === own[key]);
     found.push({ folder, rank: matches.reduce((rank, isSame) => 2 * rank + Number(isSame), 0) });
   }
@@ -145,6 +170,7 @@ async function originOf(folder: string): Promise<Origin | undefined> {
 async function take(folder: string, own: Origin): Promise<DefaultFolder | undefined> {
   const lock = join(folder, inUseName);
   const label = `${own.peer} at ${own.admin}`;
+  if (((await foreignHolder(lock))?.peer ?? label) !== label) return undefined;
   if ((await lockFolder(lock, label)) !== undefined) {
     const holder = await lockHolder(lock);
     // With a new folder, this start could succeed just after the running peer has stopped, and would lack its data.

@@ -1,6 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
 
 /** The process that holds the lock, as recorded in the lock file. */
 interface LockHolder {
@@ -8,6 +9,8 @@ interface LockHolder {
   readonly pid: number;
   /** The start time of the process from /proc. It distinguishes the holder from a later process with the same pid. */
   readonly started: string;
+  /** The host and the PID namespace in which `pid` is valid. */
+  readonly place?: string | undefined;
 }
 
 /** The name of the lock file in `dataDir`. */
@@ -24,7 +27,12 @@ const attempts = 3;
  * @throws the system error if the file cannot be written
  */
 export async function lockFolder(file: string, peer: string): Promise<string | undefined> {
-  const own: LockHolder = { peer, pid: process.pid, started: startOf(process.pid) ?? '' };
+  const own: LockHolder = {
+    peer,
+    pid: process.pid,
+    started: startOf(process.pid) ?? '',
+    place: ownPlace(),
+  };
   const draft = `${file}.${randomUUID()}`;
   try {
     await writeFile(draft, `${JSON.stringify(own)}\n`, { mode: 0o600 });
@@ -48,6 +56,17 @@ export async function lockFolder(file: string, peer: string): Promise<string | u
 export async function lockHolder(file: string): Promise<LockHolder | undefined> {
   const holder = readHolder((await textOf(file).catch(() => undefined)) ?? '');
   return holder !== undefined && isRunning(holder) ? holder : undefined;
+}
+
+/** Returns the holder of a lock if it is on another host or in another container, where it may still run. */
+export async function foreignHolder(file: string): Promise<LockHolder | undefined> {
+  const holder = readHolder((await textOf(file)) ?? '');
+  return holder?.place === ownPlace() ? undefined : holder;
+}
+
+function ownPlace(): string {
+  const namespace = statSync('/proc/self/ns/pid', { throwIfNoEntry: false });
+  return `${hostname()} ${namespace?.ino ?? ''}`;
 }
 
 export function describeHolder({ pid, peer }: LockHolder): string {
@@ -113,9 +132,9 @@ export async function textOf(file: string): Promise<string | undefined> {
 /** Parses a lock file. Returns undefined if it is malformed, for example after a crash. */
 function readHolder(text: string): LockHolder | undefined {
   try {
-    const { peer, pid, started } = JSON.parse(text) as Partial<LockHolder>;
+    const { peer, pid, started, place } = JSON.parse(text) as Partial<LockHolder>;
     if (typeof pid !== 'number' || !Number.isSafeInteger(pid) || pid <= 0) return undefined;
-    return { peer: String(peer), pid, started: String(started) };
+    return { peer: String(peer), pid, started: String(started), place };
   } catch {
     return undefined;
   }

@@ -80,6 +80,8 @@ export interface UpstreamHttpOptions {
    * whether it has recovered.
    */
   readonly health?: HealthConfig;
+  /** Returns the health pages that have worked at any server of the same pool of instances. */
+  readonly foundPages?: () => Set<string>;
   /** Creates a pool without health checks for another port of the server, which `health.port` needs. */
   readonly createPoolAt?: (port: number, config: UpstreamHttpConfig) => UpstreamHttpPool;
   /** Returns whether another instance is available. The last one gets its requests whatever statuses it returns. */
@@ -199,7 +201,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     );
     this.#overload = options.limitsOverload === true ? this.#createOverloadQueue() : undefined;
     this.#ejection = new Ejection(options.config.ejection, reportEjection(options), this.#nowMs);
-    this.#check = options.health && new HttpHealth(options.health, this.#ejection);
+    this.#check =
+      options.health && new HttpHealth(options.health, this.#ejection, options.foundPages);
     this.#timeoutsOf = timeoutsByRoot(options.contextRoots ?? [], options.config.timeouts);
     this.#probe = this.#createProbe();
     this.#sweeper = setInterval(

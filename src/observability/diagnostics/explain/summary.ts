@@ -134,6 +134,7 @@ const reasons: Readonly<Record<string, Clause>> = {
   'less-loaded': () => ', because the instance that was chosen first is slow or overloaded',
   'jvm-route': () => ', which matches the jvmRoute in its session id',
   issuer: () => ', which issued the session id in the request',
+  hint: () => ', which its hint cookie names',
   login: () => ', where its connection was authenticated',
 };
 

@@ -34,8 +34,8 @@ export interface InstanceTools {
 }
 
 const none: readonly never[] = [];
-/** A call returns to its silent server after this status, with which a server can refuse a phone that has registered at another one. */
-const forbidden = 403;
+/** A server refuses a caller or callee that has registered elsewhere with these statuses, so a call then returns to its silent server. */
+const refusals: readonly number[] = [403, 404, 480, 604];
 
 /**
  * Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. By
@@ -65,6 +65,8 @@ export interface InstanceAttempt {
   readonly hasKey: boolean;
   /** Whether that applied to this or an earlier attempt. An emergency call leaves its routing key behind. */
   readonly hadKey: boolean;
+  /** The instance that an emergency call has avoided, and to which it goes if the others refuse it. */
+  readonly leftHome: string | undefined;
   /** The instances that have rejected or ignored the call in earlier attempts. */
   readonly rejectedBy: readonly string[];
   /** Whether the attempt follows a rejection, so that its result counts for the retry budget. */
@@ -85,6 +87,7 @@ export class InstanceDestination implements Destination {
   readonly rejectedBy: readonly string[];
   readonly isRetry: boolean;
   readonly hadKey: boolean;
+  readonly leftHome: string | undefined;
   readonly needsResend: Destination['needsResend'];
   readonly #instance: string;
   readonly #failover: FailoverPolicy;
@@ -96,6 +99,7 @@ export class InstanceDestination implements Destination {
   readonly #isExtraChance: boolean;
   #isSettled = false;
   #hasSoughtDetour = false;
+  #hasRung = false;
   #tryingAtMs: number | undefined;
   /** Whether the instance has probably passed its rejection on from a callee. It is undefined until a rejection arrives. */
   #isPassedOn: boolean | undefined;
@@ -114,6 +118,7 @@ export class InstanceDestination implements Destination {
     this.rejectedBy = rejectedBy;
     this.isRetry = attempt.isRetry;
     this.hadKey = attempt.hadKey;
+    this.leftHome = attempt.leftHome;
     this.needsResend = attempt.needsResend;
     this.#instance = instance;
     this.#route = route;
@@ -121,7 +126,16 @@ export class InstanceDestination implements Destination {
   }
 
   get isBound(): boolean {
-    return this.#bond !== undefined && this.#bond.release === undefined;
+    return this.#isAtLeftHome || (this.#bond !== undefined && this.#bond.release === undefined);
+  }
+
+  get #isAtLeftHome(): boolean {
+    return this.#instance === this.leftHome;
+  }
+
+  /** Whether a refusal may send the call back to a silent instance. */
+  get #mayReturn(): boolean {
+    return this.hadKey && !this.#hasRung;
   }
 
   /** The first entry of `rejectedBy` is the instance of the first attempt. */
@@ -136,7 +150,7 @@ export class InstanceDestination implements Destination {
 
   get failoverStatuses(): readonly number[] {
     if (this.isBound) return none;
-    return this.hadKey ? [...this.#failover.statuses, forbidden] : this.#failover.statuses;
+    return this.#mayReturn ? [...this.#failover.statuses, ...refusals] : this.#failover.statuses;
   }
 
   send(request: SipRequest): void {
@@ -147,6 +161,7 @@ export class InstanceDestination implements Destination {
   responded(response: SipMessage): void {
     const { status } = response;
     if (status === 100) return void (this.#tryingAtMs ??= this.#tools.options.now());
+    this.#hasRung ||= status < 200;
     const { keyMoves, transactions } = this.#tools;
     if (status < 300 && this.#bond !== undefined)
       keyMoves.rang(
@@ -187,7 +202,7 @@ export class InstanceDestination implements Destination {
    */
   isHopeless(): boolean {
     const silence = this.#tools.options.presence.silenceOf(this.#instance);
-    if (this.isReturn) return silence === 'down';
+    if (this.isReturn || this.#isAtLeftHome) return silence === 'down';
     if (!this.#isExtraChance || silence === 'none') return false;
     return this.#isLastAttempt || this.#candidates('silence').length === 0;
   }
@@ -204,7 +219,7 @@ export class InstanceDestination implements Destination {
   ): boolean {
     const isRejected = typeof cause === 'number';
     const mayGoOn = !isRejected || this.#failover.statuses.includes(cause);
-    if (!mayGoOn && cause !== forbidden) return false;
+    if (!mayGoOn && !(this.#mayReturn && refusals.includes(cause))) return false;
     const { now } = this.#tools.options;
     const candidates = (): readonly string[] => {
       if (this.#isLastAttempt || !mayGoOn) return none;
@@ -299,7 +314,8 @@ export class InstanceDestination implements Destination {
     const first = transactions.of(request)?.returnTarget;
     if (first instanceof InstanceDestination)
       return options.presence.silenceOf(first.#instance) === 'down' ? undefined : first.#instance;
-    const origin = keyMoves.silentOriginOf(this.#route.located.keyDigest);
+    const origin = this.leftHome ?? keyMoves.silentOriginOf(this.#route.located.keyDigest);
+    if (origin === undefined || options.presence.silenceOf(origin) === 'down') return undefined;
     return [...this.rejectedBy, this.#instance].some((it) => it === origin) ? undefined : origin;
   }
 
@@ -331,7 +347,7 @@ export class InstanceDestination implements Destination {
       ? withoutKey(request.message, moved, this.#tools.options.view())
       : moved;
     // Only a request that is bound to its instance takes a detour.
-    const reason = takesDetour ? 'memory' : located.reason;
+    const reason = takesDetour || instance === this.leftHome ? 'memory' : located.reason;
     const route = { ...this.#route, located: { ...located, reason } };
     const { keyDigest } = located;
     const rejectedBy = [...this.rejectedBy, this.#instance];
@@ -342,6 +358,7 @@ export class InstanceDestination implements Destination {
       failover: this.#failover,
       hasKey: this.#keepsKey || isReturn,
       hadKey: this.hadKey,
+      leftHome: this.leftHome,
       rejectedBy,
       isRetry,
       needsResend: watchLink(request, instance, options, true),

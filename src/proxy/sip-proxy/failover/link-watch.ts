@@ -2,6 +2,7 @@ import { hostOf } from '../../../cluster/tables/index.ts';
 import { sipTimers } from '../../../protocol/sip/limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
+import { failsFast } from './fail-fast.ts';
 
 /** A server on a connection could act twice on any other method (RFC 3261 timer J). */
 const repeatable = new Set(['INVITE', 'BYE', 'UPDATE', 'REGISTER', 'OPTIONS']);
@@ -32,7 +33,7 @@ export function watchLink(
   const end = target.isServer === true || instance === view().instance ? 'server' : 'peer';
   const isReInvite = message.method === 'INVITE' && message.toTag !== undefined;
   const mayBypassPeer = (): boolean =>
-    config.sip.failover.failFast ||
+    failsFast({ config, view }) ||
     message.method !== 'INVITE' ||
     isReInvite ||
     presence.hiddenPeers().every((peer) => hostOf(peer) !== instance);
@@ -49,6 +50,6 @@ export function watchLink(
     }
     const isAdopted = end === 'peer' && view().instances.get(instance)?.isServer === true;
     if (isAdopted) return silence === 'none' && mayBypassPeer();
-    return silence === 'down' && isReInvite && config.sip.failover.failFast;
+    return silence === 'down' && isReInvite && failsFast({ config, view });
   };
 }

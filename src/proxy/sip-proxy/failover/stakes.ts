@@ -11,6 +11,7 @@ import type { Assignment, SipMessage } from '../../../protocol/sip/index.ts';
 import { followsAnother } from '../classify.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
+import { failsFast } from './fail-fast.ts';
 
 /*
  * A silent instance may only be paused, so a request waits for it if another instance might not serve it correctly.
@@ -33,7 +34,7 @@ export function isRepeatable(
   { instance = '', keyDigest }: Located,
   options: PipelineOptions,
 ): boolean {
-  if (!options.config.sip.failover.failFast) return false;
+  if (!failsFast(options)) return false;
   if (nonIdempotentMethods.has(request.method) || request.toTag !== undefined) return false;
   const at = { instance, keyDigest };
   return !followsAnother(request) && !isPinned(at, options) && !strandsOthers(request, at, options);

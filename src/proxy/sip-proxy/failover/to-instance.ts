@@ -20,6 +20,7 @@ import {
   type InstanceAttempt,
   type InstanceTools,
 } from './instance-destination.ts';
+import { failsFast } from './fail-fast.ts';
 
 const none: readonly never[] = [];
 const noFailover: FailoverPolicy = { statuses: none, responseMs: 0, progressMs: 0, attemptsMax: 1 };
@@ -55,7 +56,9 @@ export function trackDelivery(
   const { failover, hasKey } = policyOf(request, route, isServer, options);
   const running = laterAttemptOf(request, transactions);
   const rejectedBy = running?.rejectedBy ?? none;
-  const hadKey = hasKey || running?.hadKey === true;
+  // The route of a retransmission comes from the directory, which does not record the instance that a call has avoided.
+  const leftHome = route.located.leftHome ?? running?.leftHome;
+  const hadKey = hasKey || running?.hadKey === true || leftHome !== undefined;
   const isRetry =
     running?.isRetry ?? budgetOf(route, hadKey, tools)?.continuesRetry(request.message);
   const attempt = {
@@ -65,6 +68,7 @@ export function trackDelivery(
     failover,
     hasKey,
     hadKey,
+    leftHome,
     rejectedBy,
     isRetry: isRetry === true,
     needsResend: watchLink(request, instance, options, rejectedBy.length > 0),
@@ -81,7 +85,7 @@ function watchUnrepeated(
 ): void {
   const { message, isStandIn } = request;
   if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return;
-  const { failFast } = options.config.sip.failover;
+  const failFast = failsFast(options);
   const hasNewLink = watchLink(request, instance, options);
   if (hasNewLink === undefined && !failFast) return;
   const ends = isRepeatable(message, located, options) ? ['long', 'down'] : ['down'];
@@ -144,7 +148,7 @@ function policyOf(
   if (statuses.length + responseMs + progressMs === 0) return fixed;
   if (mayFailOver(request, route, options)) return { failover, hasKey: false };
   // A module's session is a use of the routing key that the peers do not track.
-  if (isServer && options.config.sip.failover.failFast && followsOnlyKey(request, route, options))
+  if (isServer && failsFast(options) && followsOnlyKey(request, route, options))
     return { failover, hasKey: true };
   return progressMs === 0 ? fixed : { failover: { ...noFailover, progressMs }, hasKey: false };
 }

@@ -18,6 +18,7 @@ import { branchOf } from '../rewrite/branch.ts';
 import type { Outcome, StageWaitKind } from '../stage.ts';
 import { facts, type InviteHistory } from './history.ts';
 import type { PeerQueries } from './peers/queries.ts';
+import { failsFast } from '../failover/fail-fast.ts';
 
 /*
  * Sends 100 Trying for a new call that has had no response for a second, because carriers give up a silent destination.
@@ -111,7 +112,7 @@ export class SilentCalls {
 
   routed(name: string, located: Located, isHeld: boolean): void {
     const call = this.#calls.get(name);
-    if (call === undefined || !this.#options.config.sip.failover.failFast) return;
+    if (call === undefined || !failsFast(this.#options)) return;
     call.located = located;
     call.heldIn = isHeld ? this.#silenceOf(call) : undefined;
   }

@@ -152,3 +152,20 @@ describe('The generated stamp key', () => {
     assert.equal(await storedStampSecret(folder, one, fail), other);
   });
 });
+
+it('A new default folder names the former one if the file was moved and replaced', async (t) => {
+  const host = machine(t);
+  const first = await host.run('a');
+  move(host);
+  host.write('b');
+  assert.equal((await host.start('b')).orphan, first);
+});
+
+it('A default folder that a peer on another host has locked serves only that peer', async (t) => {
+  const { run } = machine(t);
+  const first = await run('a');
+  const holder = { peer: 'host at 127.0.0.1:7948', pid: 2 ** 30, started: '', place: 'other 1' };
+  fs.writeFileSync(join(first, 'in-use'), JSON.stringify(holder));
+  assert.notEqual(await run('a', { peer: 'second' }), first);
+  assert.equal(await run('a'), first);
+});

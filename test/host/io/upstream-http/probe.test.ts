@@ -32,13 +32,13 @@ class Pool {
   reaction: number | 'broken' | 'hangs' = 200;
   nowMs = 0;
 
-  constructor(rules: Partial<HttpHealthRules> = {}) {
+  constructor(rules: Partial<HttpHealthRules> = {}, foundPages?: () => Set<string>) {
     this.ejection = new Ejection(config, {
       ejected: (pauseMs) => this.changes.push(`ejected ${pauseMs}`),
       trial: () => this.changes.push('trial'),
       returned: () => this.changes.push('returned'),
     });
-    this.health = new HttpHealth({ ...healthDefaults, ...rules }, this.ejection);
+    this.health = new HttpHealth({ ...healthDefaults, ...rules }, this.ejection, foundPages);
     this.probe = new UpstreamHttpProbe({
       config: { ...upstreamConfig(8_080), host: '::1' },
       instance: 'a',
@@ -231,9 +231,10 @@ describe('A path without further keys', () => {
       .join('');
 
   for (const [situation, rules, reactions, states] of [
-    ['must give 200 to 399 once it has worked', {}, [200, 500, 399, 404, 200, 'broken'], '+-+-+-'],
+    ['must give 200 to 399 once it has worked', {}, [200, 500, 399, 404, 200, 'broken'], '+-+-++'],
     ['ejects a server that fails from the start', {}, [500, 200], '-+'],
-    ['ejects only for an outage if it is mistyped', {}, [404, 500, 404, 'broken', 404], '+-+-+'],
+    ['ejects only for an outage if it is mistyped', {}, [404, 500, 404], '+-+'],
+    ['ejects nobody if only that page has become slow', {}, [200, 'silent'], '++'],
     ['ejects nobody if it needs a login', {}, [401, 403], '++'],
     ['ejects nobody if the server closes the connection for it', {}, ['broken'], '+'],
     ['is not probed with probeUp: false', { probeUp: false }, [200, 500, 'broken'], '+++'],
@@ -250,6 +251,15 @@ describe('A path without further keys', () => {
     statesAfter(pool, [200]);
     assert.deepEqual([warnings[0], pool.probe.warning], [undefined, undefined]);
     assert.match(warnings[1]!, /of a gets no response.*health\.path/u);
+  });
+
+  it('ejects for a 404 if another server of the pool has the page', () => {
+    const foundPages = new Set<string>();
+    const [first, second] = [1, 2].map(() => new Pool({ path }, () => foundPages));
+    assert.equal(
+      statesAfter(first, [404]) + statesAfter(second, [200]) + statesAfter(first, [404]),
+      '++-',
+    );
   });
 
   it('may be replaced by a mistyped one in a reload', () => {
