@@ -1,3 +1,4 @@
+import { ownerOf } from '../../cluster/affinity/key-overrides.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { Assignment, SipMessage } from '../../protocol/sip/index.ts';
@@ -80,7 +81,7 @@ export class Locator {
     const chosen =
       key.reason === 'fallback'
         ? this.#choose(key, message, view)
-        : this.#followParted(key, message);
+        : this.#followParted(key, request);
     return chosen ?? this.#atHome(request, key, view);
   }
 
@@ -128,13 +129,14 @@ export class Locator {
   }
 
   /** Routes the answer to a challenge whose call has failed over without its routing key. */
-  #followParted({ digest }: Key, message: SipMessage): Located | undefined {
+  #followParted({ digest }: Key, request: SipRequest): Located | undefined {
+    const { message } = request;
     const challenger = this.#directory.challengerOf(message);
     const view = this.#options.view();
     if (challenger === undefined || challenger.keyDigest !== soleDigest(message, digest, view))
       return undefined;
-    const registrar = this.#options.keyOverrides.registrations.find(digest, view)?.instance;
-    const leftHome = registrar === challenger.instance ? undefined : registrar;
+    const home = this.homeFor(request, digest) ?? ownerOf(digest, view);
+    const leftHome = home === challenger.instance ? undefined : home;
     return { ...locateKnown(challenger, view), leftHome };
   }
 
