@@ -850,6 +850,7 @@ scenario('cookie-session', (rig) => drainSessions(rig, (server) => rig.drain(ser
   ...sipOnly,
 );
 
+// In the rows with `web=rules`, each page has a routing key, which takes precedence over a hint.
 scenario('earlier-login', async (rig) => {
   for (let count = 0; count < several; count++) {
     const browser = rig.browser(new Map([['sessionid', `sessionid=earlier${count}`]]));
@@ -857,7 +858,7 @@ scenario('earlier-login', async (rig) => {
     for (let page = 0; page < 4; page++) instances.add(await browser.visit('/page'));
     rig.expect(instances.size === 1, `a login has wandered over ${[...instances].join(' and ')}`);
   }
-}).without(...sipOnly);
+}).without(...sipOnly, { web: 'rules' });
 
 scenario('health-page-drain', (rig) =>
   drainSessions(rig, async (server) => {

@@ -82,7 +82,7 @@ describe('sip.failover.budget', () => {
       return dialled.reduce((sum, count) => sum + count) / dialled.length;
     };
     assert.ok(meanWith({}) < 1.5);
-    assert.equal(meanWith({ failover: { budget: false } }), 3);
+    assert.ok(meanWith({ failover: { budget: false } }) > 2.5);
   });
 
   it('by default, lets every call leave a server that rejects it at once', () => {

@@ -55,25 +55,34 @@ export function trackDelivery(
   const isServer = isSipServer(instance, options);
   const { failover, hasKey } = policyOf(request, route, isServer, options);
   const running = laterAttemptOf(request, transactions);
-  const rejectedBy = running?.rejectedBy ?? none;
-  // The route of a retransmission comes from the directory, which does not record the instance that a call has avoided.
-  const leftHome = route.located.leftHome ?? running?.leftHome;
-  const hadKey = hasKey || running?.hadKey === true || leftHome !== undefined;
-  const isRetry =
-    running?.isRetry ?? budgetOf(route, hadKey, tools)?.continuesRetry(request.message);
+  const history = running ?? firstHistoryOf(request, route, hasKey, tools);
+  const { rejectedBy, leftHome, isRetry } = history;
   const attempt = {
     instance,
     isReliable,
     isServer,
     failover,
     hasKey,
-    hadKey,
+    hadKey: hasKey || history.hadKey,
     leftHome,
     rejectedBy,
-    isRetry: isRetry === true,
+    isRetry,
     needsResend: watchLink(request, instance, options, rejectedBy.length > 0),
   };
   transactions.track(request, new InstanceDestination(attempt, route, tools));
+}
+
+/** Returns the facts that the later attempts of a request take over from its first one. */
+function firstHistoryOf(
+  { message }: SipRequest,
+  route: SipRoute,
+  hasKey: boolean,
+  tools: InstanceTools,
+): Pick<InstanceAttempt, 'rejectedBy' | 'leftHome' | 'hadKey' | 'isRetry'> {
+  const { leftHome } = route.located;
+  const hadKey = hasKey || leftHome !== undefined;
+  const isRetry = budgetOf(route, hadKey, tools)?.continuesRetry(message) === true;
+  return { rejectedBy: none, leftHome, hadKey, isRetry };
 }
 
 /** Nobody retransmits between two connections (RFC 3261 section 17.1), so the peer routes a request again on a new link, or when `failFast` ends its wait. */

@@ -119,8 +119,7 @@ function byNumber(
     routes.flatMap((it) => it.trunks).flatMap((name) => trunks.named(name) ?? []);
   const general = trunksOf(outbound.filter(({ prefixes }) => prefixes === undefined));
   const used = [...general, ...trunksOf(outbound)];
-  // Without `sip.country`, the configuration is valid only if all these trunks have the same country.
-  const country = sip.country ?? used[0]?.numbers?.country;
+  const country = sip.country ?? sharedCountryOf(used);
   const [prefix, listed] = longestMatch(request, options, country);
   if (used.length === 0 || listed?.trunks.length === 0) return undefined;
   if (listed === undefined ? isLocalEmergency(request, options) : dialsEmergency(request)) {
@@ -130,6 +129,11 @@ function byNumber(
   if (listed === undefined || selectsPool(request, options)) return undefined;
   const reason = prefix === '' ? 'all other numbers' : `the prefix ${prefix}`;
   return routeThrough(listed.trunks, reason, trunks, country);
+}
+
+/** Without `sip.country`, a configuration is valid only if all trunks of the routes have the same country. */
+function sharedCountryOf([first]: readonly Trunk[]): TrunkRoute['country'] {
+  return first?.numbers?.country;
 }
 
 /** Returns a rank that grows with the length of a prefix, or -Infinity if it does not match the dialled number. */
