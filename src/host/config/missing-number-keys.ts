@@ -1,12 +1,26 @@
 import { emergencyNumbersIn } from '../../base/emergency-numbers.ts';
-import type { EmergencySite } from '../../proxy/sip-proxy/trunks/emergency-routes.ts';
-import type { Config } from './config.ts';
 import { valueError, type ConfigError } from './problem.ts';
 
 /* Finds the keys about telephone numbers that a site lacks, and for which no default can be right. */
 
+/** The keys that say how a site writes and routes telephone numbers. */
+export interface NumberKeys {
+  readonly sip: { readonly country?: string; readonly emergencyNumbers?: readonly string[] };
+  readonly outbound?: readonly { readonly trunks: readonly string[] }[] | undefined;
+  readonly trunks: readonly {
+    readonly name: string;
+    readonly sources: readonly unknown[];
+    readonly register?: unknown;
+    readonly numbers?: {
+      readonly country: string;
+      readonly prefix?: string;
+      readonly incomingPrefix?: string;
+    };
+  }[];
+}
+
 /** Returns an error for each missing key without which an outbound call may reach the wrong party. */
-export function missingRouteKeys({ sip, trunks, outbound = [] }: EmergencySite): ConfigError[] {
+export function missingRouteKeys({ sip, trunks, outbound = [] }: NumberKeys): ConfigError[] {
   const routed = trunks.filter(({ name }) => outbound.some((it) => it.trunks.includes(name)));
   if (routed.length === 0) return [];
   const countries = new Set(routed.map(({ numbers }) => numbers?.country));
@@ -22,7 +36,7 @@ export function missingRouteKeys({ sip, trunks, outbound = [] }: EmergencySite):
 }
 
 /** Returns a warning for each missing key that affects no route. */
-export function missingNumberKeys({ sip, trunks }: Config): ConfigError[] {
+export function missingNumberKeys({ sip, trunks }: NumberKeys): ConfigError[] {
   const warnings = trunks.flatMap(({ name, numbers, sources, register }, at) => {
     if (numbers?.prefix === undefined || numbers.incomingPrefix !== undefined) return [];
     if (sources.length === 0 && register === undefined) return [];
@@ -35,7 +49,7 @@ export function missingNumberKeys({ sip, trunks }: Config): ConfigError[] {
   return [...warnings, ...unknownEmergencyNumbers({ sip, trunks })];
 }
 /** Returns a problem if the built-in list lacks the site's country. Without `sip.country`, that may be any trunk's country. */
-function unknownEmergencyNumbers({ sip, trunks }: EmergencySite, relevant = trunks): ConfigError[] {
+function unknownEmergencyNumbers({ sip, trunks }: NumberKeys, relevant = trunks): ConfigError[] {
   if (sip.emergencyNumbers !== undefined) return [];
   const check = (path: (string | number)[], country: string | undefined): ConfigError[] => {
     if (country === undefined || emergencyNumbersIn(country).length > 0) return [];

@@ -1,8 +1,7 @@
 import { z } from 'zod';
 import type { MediaKeys } from '../../../base/media-profile.ts';
-import type { EmergencySite } from '../../../proxy/sip-proxy/trunks/emergency-routes.ts';
 import { trunkConfigLimits } from '../limits.ts';
-import { missingRouteKeys } from '../missing-number-keys.ts';
+import { missingRouteKeys, type NumberKeys } from '../missing-number-keys.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { pattern, type Parsed } from '../values.ts';
 
@@ -45,7 +44,6 @@ interface NamedTrunk extends MediaKeys {
   readonly fallback?: readonly string[];
   readonly transport?: string;
   readonly listener?: string;
-  readonly numbers?: { readonly country: string } | undefined;
 }
 
 interface Listener extends MediaKeys {
@@ -58,12 +56,12 @@ interface Listener extends MediaKeys {
 interface Related {
   readonly outbound?: Parsed<typeof outbound>;
   readonly trunks: readonly NamedTrunk[];
-  readonly sip: EmergencySite['sip'] & { readonly listeners: readonly Listener[] };
+  readonly sip: { readonly listeners: readonly Listener[] };
   readonly media?: object | undefined;
 }
 
 /** Checks the routes, and the `fallback` of each trunk. */
-export function outboundErrors(settings: Related): ConfigError[] {
+export function outboundErrors(settings: Related & NumberKeys): ConfigError[] {
   const { outbound: routes = [], trunks } = settings;
   const entries = routes.flatMap(({ prefixes }, at) =>
     prefixes === undefined
