@@ -237,6 +237,37 @@ for (const transport of ['UDP', 'TCP'] as const) {
           assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
         });
 
+    it('an emergency call that one server refuses reaches the other one', () => {
+      for (const at of [0, 1]) {
+        const { run, servers, home, ann, dial, register } = scene(transport);
+        register();
+        run(1_000);
+        servers.filter((it) => it !== home)[at].behaviour = () => ({ rejection: 403 });
+        home.standStill();
+        const call = dial(ann, '112');
+        run(5_000);
+        assert.equal(call.status, 200);
+      }
+    });
+
+    it('a call that is challenged and then refused waits for it', () => {
+      const { run, servers, home, bob, dial } = scene(transport, { publicSpread: 'floating' });
+      for (const server of servers)
+        if (server !== home)
+          server.behaviour = (_, request) => ({
+            rejection: request.first('authorization') ? 403 : 401,
+          });
+      home.standStill();
+      const first = dial(bob, 'ann');
+      run(4_000);
+      const call = bob.call('sip:ann@example.com', first.response);
+      run(12_000);
+      assert.equal(call.status, undefined);
+      home.goOn();
+      run(5_000);
+      assert.equal(call.status, 200);
+    });
+
     for (const [behaviour, early, late] of [
       [{ rejection: 404 }, undefined, 200],
       [{ rejection: 486 }, 486, 486],

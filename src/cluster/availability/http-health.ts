@@ -10,7 +10,7 @@ import { healthLimits } from './limits.ts';
  * is needed if the server refuses connections, or if it fails many different clients and serves none.
  *
  * With a `path`, a server that is up is probed too (an active check). That path may be mistyped or need a login, which
- * must not eject healthy servers. So a 4xx fails only once the page has been seen to work at a server of the pool. All times are monotonic, in ms.
+ * must not eject healthy servers. So a 4xx fails only if the page is known to exist. All times are monotonic, in ms.
  */
 
 /** The keys of the `health` section that apply to HTTP servers. */
@@ -35,11 +35,18 @@ function includes(ranges: StatusRanges, status: number): boolean {
   return parseStatusRanges(ranges).some(([from, to]) => status >= from && status <= to);
 }
 
+/** A redirect does not show that a page exists, because a maintenance page may redirect every path. */
+function isSuccess(status: number): boolean {
+  return status >= 200 && status < 300;
+}
+
 /** The active and passive health check of one HTTP server. It drives the server's {@link Ejection}. */
 export class HttpHealth {
   /** A reload replaces the rules and keeps the state. */
   rules: HttpHealthRules;
-  readonly #foundPages: () => Set<string>;
+  readonly #others: () => readonly HttpHealth[];
+  /** The page that has last responded with 2xx. */
+  #foundPage: string | undefined;
   readonly #ejection: Ejection;
   /** The clients whose requests have failed since the last good response. */
   readonly #failedClients = new Set<string>();
@@ -55,8 +62,8 @@ export class HttpHealth {
   /** The number of consecutive probes that have passed during the current ejection. */
   #passedProbes = 0;
   #hasEverPassed = false;
-  /** Whether the latest probe has had a response. */
-  #hasPageResponded = false;
+  /** The status of the latest probe; 0 if it has had no response. */
+  #pageStatus = 0;
   /** The status of the latest probe that passed. A failed probe does not end a drain. */
   #passedStatus = 0;
   #servedAtMs = -Infinity;
@@ -64,12 +71,23 @@ export class HttpHealth {
   /** Whether a probe ended the last ejection and the server then failed its clients again, without serving any. */
   #isProbeMisleading = false;
 
-  /** @param foundPages returns the pages that have worked, which the servers of a pool share */
-  constructor(rules: HttpHealthRules, ejection: Ejection, foundPages?: () => Set<string>) {
-    const own = new Set<string>();
+  /** @param others returns the checks of the pool's other servers, as far as this peer probes them */
+  constructor(
+    rules: HttpHealthRules,
+    ejection: Ejection,
+    others: () => readonly HttpHealth[] = () => [],
+  ) {
     this.rules = rules;
     this.#ejection = ejection;
-    this.#foundPages = foundPages ?? (() => own);
+    this.#others = others;
+  }
+
+  /** Whether another server has the page now. Without another one, this server must once have had it. */
+  get #isPageKnown(): boolean {
+    const hasPage = (it: HttpHealth): boolean => it.#foundPage === this.#page;
+    const others = this.#others();
+    if (others.length === 0) return hasPage(this);
+    return others.some((it) => hasPage(it) && isSuccess(it.#pageStatus));
   }
 
   get #page(): string {
@@ -91,7 +109,7 @@ export class HttpHealth {
   get #isActive(): boolean {
     const { probeUp, path, host, port, expectedStatuses, drainStatuses } = this.rules;
     if ([drainStatuses ?? []].flat().length > 0) return true;
-    if (this.#isImplied) return this.#hasPageResponded;
+    if (this.#isImplied) return this.#pageStatus > 0;
     return probeUp === true && (path ?? host ?? port ?? expectedStatuses) !== undefined;
   }
 
@@ -143,9 +161,7 @@ export class HttpHealth {
 
   /** A gRPC server without the health service responds with 501, which is as much a mistake of the probe as a 404. */
   #failsByDefault(status: number): boolean {
-    return (
-      (status >= 500 && status !== 501) || (status >= 400 && this.#foundPages().has(this.#page))
-    );
+    return (status >= 500 && status !== 501) || (status >= 400 && this.#isPageKnown);
   }
 
   /**
@@ -196,8 +212,8 @@ export class HttpHealth {
   probed(admission: Admission, verdict: Verdict, nowMs: number, status = 0): void {
     const ejection = this.#ejection;
     if (verdict === 'unjudged') return ejection.unjudged(admission);
-    this.#hasPageResponded = status > 0;
-    if (status > 0 && status < 400) this.#foundPages().add(this.#page);
+    this.#pageStatus = status;
+    if (isSuccess(status)) this.#foundPage = this.#page;
     if (verdict === 'answered') return this.#passed(admission, nowMs, status);
     const hasHung = verdict === 'silent' && this.#servedAtMs < this.#probedAtMs;
     this.#hungProbes = hasHung ? this.#hungProbes + 1 : 0;

@@ -68,8 +68,6 @@ export class HttpIo implements HttpServers {
   readonly #fallback: UpstreamHttpPool | undefined;
   /** The connection pools of the remote servers, by instance. */
   readonly #servers = new Map<string, { settings: ServerSettings; pool: UpstreamHttpPool }>();
-  /** The health pages that have worked, by pool. */
-  readonly #foundPages = new Map<string, Set<string>>();
   readonly #sharedQueue = new SharedQueue((instance) => this.#servers.get(instance)?.pool);
   /** The connection pools of the other sidecar peers' web servers, by address. */
   readonly #adoptedPools = new Map<string, UpstreamHttpPool>();
@@ -255,12 +253,20 @@ export class HttpIo implements HttpServers {
       this.#createPool({ ...current, port }, instance);
     const isKeyActive: UpstreamHttpOptions['isKeyActive'] = (digest) =>
       this.#core.affinity.shared.stateAt(instance, digest) === 'active';
-    const foundPages = (): Set<string> => {
-      const { pool = defaultPool } = membership.view.instances.get(instance) ?? {};
-      if (!this.#foundPages.has(pool)) this.#foundPages.set(pool, new Set());
-      return this.#foundPages.get(pool)!;
+    const poolOf = (name: string): string =>
+      membership.view.instances.get(name)?.pool ?? defaultPool;
+    const otherServers = (): UpstreamHttpPool[] =>
+      [...this.#servers].flatMap(([name, { pool }]) =>
+        name !== instance && poolOf(name) === poolOf(instance) ? pool : [],
+      );
+    const checks = {
+      health,
+      otherServers,
+      healthChanged,
+      hasAlternative,
+      isKeyActive,
+      createPoolAt,
     };
-    const checks = { health, foundPages, healthChanged, hasAlternative, isKeyActive, createPoolAt };
     const limitsOverload = peer.http.overload.enabled;
     return createUpstreamHttp({ ...options, ...checks, contextRoots, limitsOverload, sharedQueue });
   }

@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 
@@ -9,7 +9,7 @@ interface LockHolder {
   readonly pid: number;
   /** The start time of the process from /proc. It distinguishes the holder from a later process with the same pid. */
   readonly started: string;
-  /** The host and the PID namespace in which `pid` is valid. */
+  /** Identifies the running kernel, which the containers of one host share. */
   readonly place?: string | undefined;
 }
 
@@ -58,15 +58,15 @@ export async function lockHolder(file: string): Promise<LockHolder | undefined> 
   return holder !== undefined && isRunning(holder) ? holder : undefined;
 }
 
-/** Returns the holder of a lock if it is on another host or in another container, where it may still run. */
+/** Returns the holder of a lock if it is on another host, where it may still run. */
 export async function foreignHolder(file: string): Promise<LockHolder | undefined> {
   const holder = readHolder((await textOf(file)) ?? '');
   return holder?.place === ownPlace() ? undefined : holder;
 }
 
 function ownPlace(): string {
-  const namespace = statSync('/proc/self/ns/pid', { throwIfNoEntry: false });
-  return `${hostname()} ${namespace?.ino ?? ''}`;
+  const bootId = '/proc/sys/kernel/random/boot_id';
+  return existsSync(bootId) ? readFileSync(bootId, 'utf8').trim() : hostname();
 }
 
 export function describeHolder({ pid, peer }: LockHolder): string {

@@ -80,8 +80,8 @@ export interface UpstreamHttpOptions {
    * whether it has recovered.
    */
   readonly health?: HealthConfig;
-  /** Returns the health pages that have worked at any server of the same pool of instances. */
-  readonly foundPages?: () => Set<string>;
+  /** Returns the connection pools of the other servers in the same pool of instances. */
+  readonly otherServers?: () => readonly UpstreamHttpPool[];
   /** Creates a pool without health checks for another port of the server, which `health.port` needs. */
   readonly createPoolAt?: (port: number, config: UpstreamHttpConfig) => UpstreamHttpPool;
   /** Returns whether another instance is available. The last one gets its requests whatever statuses it returns. */
@@ -201,8 +201,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     );
     this.#overload = options.limitsOverload === true ? this.#createOverloadQueue() : undefined;
     this.#ejection = new Ejection(options.config.ejection, reportEjection(options), this.#nowMs);
-    this.#check =
-      options.health && new HttpHealth(options.health, this.#ejection, options.foundPages);
+    this.#check = this.#createCheck();
     this.#timeoutsOf = timeoutsByRoot(options.contextRoots ?? [], options.config.timeouts);
     this.#probe = this.#createProbe();
     this.#sweeper = setInterval(
@@ -734,6 +733,12 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
     for (const held of this.#overload.all()) {
       if (!this.#mustStay(held.request, held.envelope)) held.giveUp('refused');
     }
+  }
+
+  #createCheck(): HttpHealth | undefined {
+    const { health, otherServers } = this.options;
+    const others = (): HttpHealth[] => otherServers?.().flatMap((it) => it.#check ?? []) ?? [];
+    return health && new HttpHealth(health, this.#ejection, others);
   }
 
   #createProbe(): UpstreamHttpProbe | undefined {

@@ -4,7 +4,12 @@ import { healthLimits } from '../../../cluster/availability/limits.ts';
 import { callName } from '../../../cluster/calls/call-names.ts';
 import { acceptsNewSessions } from '../../../cluster/view/index.ts';
 import { consistentHash, selectInstances } from '../../../cluster/routing/selection.ts';
-import { attemptParameter, isChallenge, type SipMessage } from '../../../protocol/sip/index.ts';
+import {
+  attemptParameter,
+  hasCredentials,
+  isChallenge,
+  type SipMessage,
+} from '../../../protocol/sip/index.ts';
 import { deliverTo } from '../deliver.ts';
 import type { Directory } from '../directory/directory.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
@@ -35,7 +40,7 @@ export interface InstanceTools {
 
 const none: readonly never[] = [];
 /** A server refuses a caller or callee that has registered elsewhere with these statuses, so a call then returns to its silent server. */
-const refusals: readonly number[] = [403, 404, 480, 604];
+const refusals: readonly number[] = [403, 404, 480, 603, 604];
 
 /**
  * Each pool has its own budget, so that the congested carrier of one tenant does not stop the retries of another. By
@@ -65,7 +70,7 @@ export interface InstanceAttempt {
   readonly hasKey: boolean;
   /** Whether that applied to this or an earlier attempt. An emergency call leaves its routing key behind. */
   readonly hadKey: boolean;
-  /** The instance that an emergency call has avoided, and to which it goes if the others refuse it. */
+  /** The silent instance to which the call goes if another one refuses it, and at which it then stays. */
   readonly leftHome: string | undefined;
   /** The instances that have rejected or ignored the call in earlier attempts. */
   readonly rejectedBy: readonly string[];
@@ -266,7 +271,7 @@ export class InstanceDestination implements Destination {
     if (this.#mustStay(request, cause)) return false;
     const home = rejection === undefined ? undefined : this.#silentHome(request);
     if (rejection !== undefined && !this.#failover.statuses.includes(rejection.status))
-      return this.#returnTo(home, request);
+      return home !== undefined && this.#afterRefusal(home, request);
     const mayGoOn = cause === 'key-moved' || !this.#isLastAttempt;
     const candidates = (mayGoOn ? this.#candidates(cause) : none).filter(
       (name) => name !== home && windows?.hasRoom(name, request) !== false,
@@ -277,6 +282,18 @@ export class InstanceDestination implements Destination {
       return true;
     }
     return this.#returnTo(home, request);
+  }
+
+  /**
+   * Sends a refused call to its silent home, where it stays. An emergency call first tries the remaining servers, unless it
+   * has credentials, because their challenges would keep it from ever getting there.
+   */
+  #afterRefusal(home: string, request: SipRequest): boolean {
+    const mayGoOn =
+      isEmergencyCall(request) && !hasCredentials(request.message) && !this.#isLastAttempt;
+    const others = mayGoOn ? this.#candidates('status').filter((name) => name !== home) : none;
+    const way = { isRetry: false, takesDetour: false, leftHome: home };
+    return this.#moveToAny(others, request) || this.#moveTo(home, request, way);
   }
 
   prepareReturn(request: SipRequest, done: () => void): boolean {
@@ -335,7 +352,14 @@ export class InstanceDestination implements Destination {
   #moveTo(
     instance: string,
     request: SipRequest,
-    { isRetry, takesDetour }: { readonly isRetry: boolean; readonly takesDetour: boolean },
+    {
+      isRetry,
+      takesDetour,
+      leftHome = this.leftHome,
+    }: Pick<InstanceAttempt, 'isRetry'> & {
+      readonly takesDetour: boolean;
+      readonly leftHome?: string | undefined;
+    },
   ): boolean {
     const { options, transactions, directory } = this.#tools;
     const first = transactions.of(request)?.returnTarget;
@@ -347,7 +371,7 @@ export class InstanceDestination implements Destination {
       ? withoutKey(request.message, moved, this.#tools.options.view())
       : moved;
     // Only a request that is bound to its instance takes a detour.
-    const reason = takesDetour || instance === this.leftHome ? 'memory' : located.reason;
+    const reason = takesDetour || instance === leftHome ? 'memory' : located.reason;
     const route = { ...this.#route, located: { ...located, reason } };
     const { keyDigest } = located;
     const rejectedBy = [...this.rejectedBy, this.#instance];
@@ -358,7 +382,7 @@ export class InstanceDestination implements Destination {
       failover: this.#failover,
       hasKey: this.#keepsKey || isReturn,
       hadKey: this.hadKey,
-      leftHome: this.leftHome,
+      leftHome,
       rejectedBy,
       isRetry,
       needsResend: watchLink(request, instance, options, true),

@@ -32,13 +32,13 @@ class Pool {
   reaction: number | 'broken' | 'hangs' = 200;
   nowMs = 0;
 
-  constructor(rules: Partial<HttpHealthRules> = {}, foundPages?: () => Set<string>) {
+  constructor(rules: Partial<HttpHealthRules> = {}, others?: () => HttpHealth[]) {
     this.ejection = new Ejection(config, {
       ejected: (pauseMs) => this.changes.push(`ejected ${pauseMs}`),
       trial: () => this.changes.push('trial'),
       returned: () => this.changes.push('returned'),
     });
-    this.health = new HttpHealth({ ...healthDefaults, ...rules }, this.ejection, foundPages);
+    this.health = new HttpHealth({ ...healthDefaults, ...rules }, this.ejection, others);
     this.probe = new UpstreamHttpProbe({
       config: { ...upstreamConfig(8_080), host: '::1' },
       instance: 'a',
@@ -253,13 +253,14 @@ describe('A path without further keys', () => {
     assert.match(warnings[1]!, /of a gets no response.*health\.path/u);
   });
 
-  it('ejects for a 404 if another server of the pool has the page', () => {
-    const foundPages = new Set<string>();
-    const [first, second] = [1, 2].map(() => new Pool({ path }, () => foundPages));
-    assert.equal(
-      statesAfter(first, [404]) + statesAfter(second, [200]) + statesAfter(first, [404]),
-      '++-',
-    );
+  it('ejects for a 404 only while another server of the pool has the page', () => {
+    const other = new Pool({ path });
+    const pool = new Pool({ path }, () => [other.health]);
+    const states = [404, 302, 200, 404].map((status) => {
+      statesAfter(other, [status]);
+      return statesAfter(pool, [404]);
+    });
+    assert.equal(states.join(''), '++-+');
   });
 
   it('may be replaced by a mistyped one in a reload', () => {
