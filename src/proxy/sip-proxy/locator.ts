@@ -135,7 +135,7 @@ export class Locator {
     const view = this.#options.view();
     if (challenger === undefined || challenger.keyDigest !== soleDigest(message, digest, view))
       return undefined;
-    const home = this.homeFor(request, digest) ?? ownerOf(digest, view);
+    const home = challenger.origin ?? this.homeFor(request, digest) ?? ownerOf(digest, view);
     const leftHome = home === challenger.instance ? undefined : home;
     return { ...locateKnown(challenger, view), leftHome };
   }

@@ -22,6 +22,11 @@ import { isRejectionEntry, mayHaveCopies, rejectionIn, rejectionName } from './r
 import type { Searcher } from './search.ts';
 import { isAlone, peersOf, type ClusterView } from '../../../cluster/view/index.ts';
 
+interface MovedCall extends Assignment {
+  /** The first instance that the call has left, if this peer knows it. */
+  readonly origin: string | undefined;
+}
+
 /*
  * The transaction directory records which instance has which SIP transaction.
  *
@@ -62,7 +67,7 @@ const instancePattern = /^[\w.-]{1,128}$/;
 export class Directory {
   readonly #options: PipelineOptions;
   readonly #searcher: Searcher;
-  #movedCalls: BoundedCache<Assignment> | undefined;
+  #movedCalls: BoundedCache<MovedCall> | undefined;
 
   constructor(options: PipelineOptions, searcher: Searcher) {
     this.#options = options;
@@ -315,12 +320,14 @@ export class Directory {
   }
 
   /** Records that a call has left the instance that its routing key selects. @param call its `callName` */
-  callMoved(call: string, assignment: Assignment): void {
-    (this.#movedCalls ??= new BoundedCache(forwardingLimits.callsRemembered)).set(call, assignment);
+  callMoved(call: string, assignment: Assignment, from: string | undefined): void {
+    const moved = (this.#movedCalls ??= new BoundedCache(forwardingLimits.callsRemembered));
+    const origin = moved.peek(call)?.origin ?? (from === assignment.instance ? undefined : from);
+    moved.set(call, { ...assignment, origin });
   }
 
   /** Returns where a moved call was challenged, if a request answers that challenge (RFC 3261 section 22.2). */
-  challengerOf(request: SipMessage): Assignment | undefined {
+  challengerOf(request: SipMessage): MovedCall | undefined {
     if (this.#movedCalls === undefined || !hasCredentials(request)) return undefined;
     return this.#movedCalls.get(callName(request.callId));
   }

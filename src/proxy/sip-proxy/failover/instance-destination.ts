@@ -222,6 +222,7 @@ export class InstanceDestination implements Destination {
     cause: number | FailoverCause,
     done: () => void,
   ): boolean {
+    if (this.#isAtLeftHome) return false;
     const isRejected = typeof cause === 'number';
     const mayGoOn = !isRejected || this.#failover.statuses.includes(cause);
     if (!mayGoOn && !(this.#mayReturn && refusals.includes(cause))) return false;
@@ -394,7 +395,7 @@ export class InstanceDestination implements Destination {
     directory.remember(request, route, instance);
     if (!next.#deliver(request, route) && !isReturn) return false;
     options.callCounts.assigned(instance);
-    transactions.moved(request.message, route.transaction, { instance, keyDigest });
+    transactions.moved(request.message, route.transaction, { instance, keyDigest }, this.#instance);
     return true;
   }
 

@@ -312,10 +312,13 @@ export class Transactions {
 
   // Other peers
 
-  /** Announces the new instance of an INVITE with `call-moved`, and cancels it if another peer has seen its CANCEL. */
-  moved(invite: SipMessage, transaction: string, assignment: Assignment): void {
+  /**
+   * Announces the new instance of an INVITE with `call-moved`, and cancels it if another peer has seen its CANCEL.
+   * @param from the instance that has had the INVITE before, if any
+   */
+  moved(invite: SipMessage, transaction: string, assignment: Assignment, from?: string): void {
     const branch = branchOf(invite);
-    this.#peers.moved(invite, transaction, assignment, (isCancelled) => {
+    this.#peers.moved(invite, transaction, assignment, from, (isCancelled) => {
       if (isCancelled) this.#store.named(branch)?.cancel();
     });
   }

@@ -90,17 +90,24 @@ export class PeerQueries {
   }
 
   /** Announces that an INVITE has failed over. `done` receives whether another peer has seen its CANCEL. */
-  moved(invite: SipMessage, transaction: string, assignment: Assignment, done: Replied): void {
+  moved(
+    invite: SipMessage,
+    transaction: string,
+    assignment: Assignment,
+    from: string | undefined,
+    done: Replied,
+  ): void {
     const call = callName(invite.callId);
-    this.#tools.directory.callMoved(call, assignment);
+    this.#tools.directory.callMoved(call, assignment, from);
     this.#query({ kind: 'call-moved', transaction, call, assignment }, done);
   }
 
   /** Handles that announcement of another peer. Returns whether this peer has seen a CANCEL. */
   movedElsewhere(query: Extract<ForwardingQuery, { kind: 'call-moved' }>): boolean {
     const { transaction, call, assignment } = query;
+    const from = this.#tools.directory.recall(transaction)?.instance;
     if (this.#tools.directory.store(transaction, assignment)) {
-      this.#tools.directory.callMoved(call, assignment);
+      this.#tools.directory.callMoved(call, assignment, from);
       this.#tools.searcher.callMoved(call, assignment.instance);
     }
     if (this.#invites.peek(transaction) === 'cancelled') return true;
