@@ -79,6 +79,13 @@ export interface InstanceAttempt {
   readonly needsResend: Destination['needsResend'];
 }
 
+/** The way in which a call goes to a further instance. */
+interface Move {
+  readonly isRetry: boolean;
+  readonly takesDetour: boolean;
+  readonly leftHome?: string | undefined;
+}
+
 /**
  * An instance as the destination of a request. All attempts have the same branch, so that a peer without the state can
  * still cancel the call at whichever instance the directory names. A Via parameter tells their responses apart.
@@ -293,7 +300,7 @@ export class InstanceDestination implements Destination {
     const mayGoOn =
       isEmergencyCall(request) && !hasCredentials(request.message) && !this.#isLastAttempt;
     const others = mayGoOn ? this.#candidates('status').filter((name) => name !== home) : none;
-    const way = { isRetry: false, takesDetour: false, leftHome: home };
+    const way = { isRetry: false, takesDetour: true, leftHome: home };
     return this.#moveToAny(others, request) || this.#moveTo(home, request, way);
   }
 
@@ -310,7 +317,8 @@ export class InstanceDestination implements Destination {
 
   #returnTo(home: string | undefined, request: SipRequest): boolean {
     return (
-      home !== undefined && this.#moveTo(home, request, { isRetry: false, takesDetour: false })
+      home !== undefined &&
+      this.#moveTo(home, request, { isRetry: false, takesDetour: home === this.leftHome })
     );
   }
 
@@ -353,14 +361,7 @@ export class InstanceDestination implements Destination {
   #moveTo(
     instance: string,
     request: SipRequest,
-    {
-      isRetry,
-      takesDetour,
-      leftHome = this.leftHome,
-    }: Pick<InstanceAttempt, 'isRetry'> & {
-      readonly takesDetour: boolean;
-      readonly leftHome?: string | undefined;
-    },
+    { isRetry, takesDetour, leftHome = this.leftHome }: Move,
   ): boolean {
     const { options, transactions, directory } = this.#tools;
     const first = transactions.of(request)?.returnTarget;
@@ -372,7 +373,7 @@ export class InstanceDestination implements Destination {
       ? withoutKey(request.message, moved, this.#tools.options.view())
       : moved;
     // Only a request that is bound to its instance takes a detour.
-    const reason = takesDetour || instance === leftHome ? 'memory' : located.reason;
+    const reason = takesDetour ? 'memory' : located.reason;
     const route = { ...this.#route, located: { ...located, reason } };
     const { keyDigest } = located;
     const rejectedBy = [...this.rejectedBy, this.#instance];
