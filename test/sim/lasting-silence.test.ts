@@ -485,6 +485,27 @@ for (const transport of ['UDP', 'TCP'] as const) {
     assert.equal(home.received.length, length);
   });
 
+  it(`a refused emergency call waits for the frozen host of its sidecar server, over ${transport}`, () => {
+    const options = { remoteServers: 0, publicSpread: 'floating' } as const;
+    const { site, run, servers, home, dial, serversOf, register } = scene(transport, options);
+    const peer = home.name.replace('-app', '');
+    if (site.reached[0] === peer) site.moveAddresses();
+    const phone = site.client('second', transport);
+    phone.user = 'ann';
+    register(phone);
+    run(1_000);
+    for (const server of servers)
+      if (server !== home) server.behaviour = () => ({ rejection: 403 });
+    site.pause(peer, 14_000);
+    home.standStill();
+    run(8_000);
+    const call = dial(phone, '112');
+    run(6_000);
+    home.goOn();
+    run(15_000);
+    assert.deepEqual([call.status, serversOf(call)], [200, [home]]);
+  });
+
   it(`without failFast, calls get 100 Trying and outlast a pause of the only server, over ${transport}`, () => {
     const { run, home, bob, dial } = scene(transport, { ...withoutFailFast, remoteServers: 1 });
     const tried = new Set<string>();

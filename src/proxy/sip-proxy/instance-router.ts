@@ -15,6 +15,7 @@ import type { SipResponse, Verdict } from './stage.ts';
 import { overtaken } from './transactions/index.ts';
 import {
   rejectersOf,
+  resendsToLeftHome,
   trackAvoidance,
   trackDelivery,
   trackSpillOver,
@@ -83,6 +84,7 @@ export class InstanceRouter {
     if (this.#queue.absorbs(request)) return;
     if (this.#held.isBehind(request)) return this.#held.hold(request);
     if (this.#tools.options.peer.isRelinking()) return this.#reject(request, waitForInstance);
+    if (resendsToLeftHome(request, this.#tools.transactions)) return;
     const decision = this.#decider.decide(request);
     if (decision.kind === 'handled') return;
     if (request.leaveIfUnknown !== undefined && !hasKnownInvite(decision))

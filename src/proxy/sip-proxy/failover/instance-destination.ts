@@ -138,10 +138,10 @@ export class InstanceDestination implements Destination {
   }
 
   get isBound(): boolean {
-    return this.#isAtLeftHome || (this.#bond !== undefined && this.#bond.release === undefined);
+    return this.isAtLeftHome || (this.#bond !== undefined && this.#bond.release === undefined);
   }
 
-  get #isAtLeftHome(): boolean {
+  get isAtLeftHome(): boolean {
     return this.#instance === this.leftHome;
   }
 
@@ -214,7 +214,7 @@ export class InstanceDestination implements Destination {
    */
   isHopeless(): boolean {
     const silence = this.#tools.options.presence.silenceOf(this.#instance);
-    if (this.isReturn || this.#isAtLeftHome) return silence === 'down';
+    if (this.isReturn || this.isAtLeftHome) return silence === 'down';
     if (!this.#isExtraChance || silence === 'none') return false;
     return this.#isLastAttempt || this.#candidates('silence').length === 0;
   }
@@ -229,7 +229,7 @@ export class InstanceDestination implements Destination {
     cause: number | FailoverCause,
     done: () => void,
   ): boolean {
-    if (this.#isAtLeftHome) return false;
+    if (this.isAtLeftHome) return false;
     const isRejected = typeof cause === 'number';
     const mayGoOn = !isRejected || this.#failover.statuses.includes(cause);
     if (!mayGoOn && !(this.#mayReturn && refusals.includes(cause))) return false;
@@ -394,7 +394,8 @@ export class InstanceDestination implements Destination {
     transactions.track(request, next);
     transactions.diverted.moved(request, instance);
     directory.remember(request, route, instance);
-    if (!next.#deliver(request, route) && !isReturn) return false;
+    // The peer of a silent home may have no link now, so a retransmission reaches it when it resumes.
+    if (!next.#deliver(request, route) && !isReturn && !next.isAtLeftHome) return false;
     options.callCounts.assigned(instance);
     transactions.moved(request.message, route.transaction, { instance, keyDigest }, this.#instance);
     return true;

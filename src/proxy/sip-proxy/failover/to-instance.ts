@@ -31,6 +31,17 @@ export function rejectersOf(request: SipRequest, transactions: Transactions): re
   return laterAttemptOf(request, transactions)?.otherRejecters ?? none;
 }
 
+/**
+ * Sends the retransmission of an INVITE to the silent home at which it stays, and returns false for any other request.
+ * Routing would lead it away from an instance whose peer has no link.
+ */
+export function resendsToLeftHome(request: SipRequest, transactions: Transactions): boolean {
+  const running = laterAttemptOf(request, transactions);
+  if (running?.isAtLeftHome !== true) return false;
+  running.send(request);
+  return true;
+}
+
 function laterAttemptOf(
   request: SipRequest,
   transactions: Transactions,
