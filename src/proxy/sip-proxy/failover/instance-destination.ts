@@ -394,11 +394,15 @@ export class InstanceDestination implements Destination {
     transactions.track(request, next);
     transactions.diverted.moved(request, instance);
     directory.remember(request, route, instance);
-    // The peer of a silent home may have no link now, so a retransmission reaches it when it resumes.
-    if (!next.#deliver(request, route) && !isReturn && !next.isAtLeftHome) return false;
+    if (!next.#deliver(request, route) && !next.#mayWaitUndelivered(isReturn)) return false;
     options.callCounts.assigned(instance);
     transactions.moved(request.message, route.transaction, { instance, keyDigest }, this.#instance);
     return true;
+  }
+
+  /** The peer of a silent home may have no link now, and gets a retransmission when it resumes. */
+  #mayWaitUndelivered(isReturn: boolean): boolean {
+    return isReturn || this.isAtLeftHome;
   }
 
   /**
