@@ -40,6 +40,8 @@ export function isFreeChoice(reason: RoutingReason): boolean {
 export interface Envelope {
   /** The 22-character digest of the routing key; empty for an HTTP request that needed none. */
   readonly keyDigest: KeyDigest;
+  /** The routing key itself, if a rule has returned it and the instance runs a module, which stores it as the session's name. */
+  readonly keyText?: string;
   /** The name of the instance that serves the message. */
   readonly instance: string;
   readonly reason: RoutingReason;

@@ -2,6 +2,7 @@ import type { RequestHead, RequestReceiver, ResponseReceiver } from '../../proto
 import type { Envelope } from '../../cluster/routing/envelope.ts';
 import type { DialogState, SipMessage } from '../../protocol/sip/index.ts';
 import type { ResponseTarget } from '../../proxy/sip-proxy/sip-target.ts';
+import type { SessionAccess } from '../../sessions/module/session-access.ts';
 
 /**
  * The application of the local instance: an embedded module, or upstream servers in sidecar mode. It receives messages
@@ -10,6 +11,8 @@ import type { ResponseTarget } from '../../proxy/sip-proxy/sip-target.ts';
 export interface Application {
   /** The number of active or queued HTTP exchanges and tunnels. A drain waits for them. */
   readonly exchanges: number;
+  /** The sessions of an embedded module; undefined for other applications. */
+  readonly sessions?: SessionAccess | undefined;
   /** Binds the sockets or loads the module. Rejects with a message for the operator if that fails. */
   start(): Promise<void>;
   /**

@@ -33,6 +33,7 @@ import { remoteSipSettings } from '../config/sections/remote-settings.ts';
 import { logReportsRequest, SipLogs } from '../../observability/diagnostics/logs/sip-logs.ts';
 import { replicationRequest } from '../../sessions/replication/index.ts';
 import { SessionRouter } from '../../sessions/replication/session-router.ts';
+import { SessionDatabase } from '../../sessions/store/session-database.ts';
 import { Detours } from '../../cluster/routing/detours.ts';
 import { isNamePrivate } from '../../cluster/routing/opaque-names.ts';
 import { Stamper } from '../../cluster/routing/stamp.ts';
@@ -88,6 +89,8 @@ export class ClusterNode {
    * session values in its peer.
    */
   readonly sessions: SessionRouter | undefined;
+  /** The values and alarms of a module's sessions; undefined if they stay in replicated memory. */
+  readonly database: SessionDatabase | undefined;
   readonly life: LifeCycle;
   readonly overload: OverloadWatch;
   /** Writes the call records and the SIP lines of the access log; undefined if both are off. */
@@ -327,6 +330,7 @@ export class ClusterNode {
       const options = { ...common, isUpstream, epoch, cluster: membership, keyOverrides, dialogs };
       this.sessions = new SessionRouter({ ...options, detours: this.detours });
     }
+    this.database = world.sessionStore && new SessionDatabase({ driver: world.sessionStore });
     this.life = new LifeCycle({
       ...common,
       dialogs,

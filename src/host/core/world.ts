@@ -18,6 +18,7 @@ import type { TraceIdSource } from '../../proxy/http-proxy/traceparent.ts';
 import type { Links } from '../io/link/link.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
 import type { SessionTime } from '../../sessions/replication/session-router.ts';
+import type { StoreDriver } from '../../sessions/store/driver.ts';
 import type { HttpLimit } from '../../proxy/overload/http-windows.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
 import type { KeyDeriver } from '../../cluster/routing/routing-key.ts';
@@ -52,6 +53,8 @@ export interface World {
   readonly counters: Counters;
   /** The file that persists the cluster state; undefined if the state is not persisted. */
   readonly stateStore: StateStore | undefined;
+  /** The database of a module's values and alarms; undefined if they stay in replicated memory. */
+  readonly sessionStore?: StoreDriver | undefined;
   /** The generator of trace IDs; undefined if the peer generates no `traceparent` headers. */
   readonly newTraceIds: TraceIdSource | undefined;
   /** The destinations of the access log and the call records, if any. */

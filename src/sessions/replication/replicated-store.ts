@@ -362,6 +362,10 @@ export class ReplicatedStore implements SessionStore {
     return mayBegin ? this.#ports.self : undefined;
   }
 
+  *held(): Generator<HeldSession> {
+    for (const { held } of this.#records.values()) if (held !== undefined) yield held;
+  }
+
   peek(key: KeyDigest): readonly string[] | undefined {
     return this.#records.get(key)?.entries.names();
   }

@@ -214,6 +214,22 @@ export class SessionRouter {
     this.#isStopped = true;
   }
 
+  /**
+   * Finds the instance that has a session, or else the one at which the session's next request would begin it.
+   * @param done gets undefined if no instance accepts sessions of that key
+   */
+  locate(key: KeyDigest, done: (instance: string | undefined) => void): void {
+    const known = this.store.whereIs(key);
+    if (known !== undefined) return done(known);
+    const found = (instance: string): boolean => {
+      done(instance);
+      return true;
+    };
+    this.#ask(key, found, () =>
+      done(this.store.whereIs(key) ?? this.#placement.of(key, [], [])[0]),
+    );
+  }
+
   /** Gives a request in a local dialog the key of that dialog's session. Without a stamp, the rules may have given it another. */
   withKeyOfDialog(envelope: Envelope, request: SipMessage): Envelope {
     const keyDigest = request.toTag && this.store.activity?.sessionOfDialog(request);

@@ -109,6 +109,8 @@ export interface SessionStore {
   takeBack(former: HeldSession): void;
   /** Asks for a session back, and calls `done` when it has come or the wait has timed out. */
   recall(key: KeyDigest, done: () => void): void;
+  /** Lists the sessions for which this instance is the primary. */
+  held(): Iterable<HeldSession>;
   /** Returns the entry names of a session or its replica, or undefined if this instance has no record of it. */
   peek(key: KeyDigest): readonly string[] | undefined;
   /**

@@ -145,6 +145,14 @@ export const application = z
       .strictObject({
         kind: z.literal('embedded').describe("Runs a module inside the peer's process."),
         module: filePath.describe('Path of the module, or `demo` for the built-in demo.'),
+        store: z
+          .exactOptional(z.string())
+          .describe(
+            "Where the module's values and alarms are stored: a PostgreSQL URL, the path of a SQLite file, or `memory`.",
+          ),
+        idleMs: z
+          .exactOptional(milliseconds(1_000, 3_650 * dayMs))
+          .describe('The time after which an unused session loses its values.'),
       })
       .describe('An embedded application.'),
     z

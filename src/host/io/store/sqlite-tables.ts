@@ -1,0 +1,157 @@
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import {
+  noVersion,
+  type Commit,
+  type DueSession,
+  type Load,
+  type Loaded,
+  type NamedSession,
+  type Snapshot,
+  type StoreDriver,
+} from '../../../sessions/store/driver.ts';
+
+/** The operations of a driver, as synchronous functions. */
+export type StoreOperations = {
+  [Name in Exclude<keyof StoreDriver, 'close'>]: (
+    ...parameters: Parameters<StoreDriver[Name]>
+  ) => Awaited<ReturnType<StoreDriver[Name]>>;
+};
+
+/** Names are stored as JSON, which escapes NUL and lone surrogates. A session without a name has an empty text. */
+const schema = `
+CREATE TABLE IF NOT EXISTS peers (name TEXT PRIMARY KEY, token TEXT NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS sessions (
+  key TEXT PRIMARY KEY, name TEXT NOT NULL, version TEXT NOT NULL, wake_at INTEGER, emptied_at INTEGER
+) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS sessions_due ON sessions (wake_at, key) WHERE wake_at IS NOT NULL;
+CREATE INDEX IF NOT EXISTS sessions_named ON sessions (name, key) WHERE emptied_at IS NULL;
+CREATE INDEX IF NOT EXISTS sessions_emptied ON sessions (emptied_at) WHERE emptied_at IS NOT NULL;
+CREATE TABLE IF NOT EXISTS entries (key TEXT, name TEXT, value TEXT NOT NULL, PRIMARY KEY (key, name)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS receipts (key TEXT, id TEXT, at INTEGER NOT NULL, PRIMARY KEY (key, id)) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS receipts_aged ON receipts (at)`;
+
+const statements = {
+  session: 'SELECT name, version FROM sessions WHERE key = ?',
+  entries: 'SELECT name, value FROM entries WHERE key = ?',
+  receipt: 'SELECT 1 FROM receipts WHERE key = ? AND id = ?',
+  putSession: 'INSERT OR REPLACE INTO sessions VALUES (?, ?, ?, ?, ?)',
+  putEntry: 'INSERT OR REPLACE INTO entries VALUES (?, ?, ?)',
+  deleteEntry: 'DELETE FROM entries WHERE key = ? AND name = ?',
+  putReceipt: 'INSERT OR IGNORE INTO receipts VALUES (?, ?, ?)',
+  due: `SELECT key, wake_at AS wakeUnixMs FROM sessions
+    WHERE wake_at <= ? AND (wake_at, key) > (?, ?) ORDER BY wake_at, key LIMIT ?`,
+  list: `SELECT key, name FROM sessions
+    WHERE emptied_at IS NULL AND (name, key) > (?, ?) AND name < ? ORDER BY name, key LIMIT ?`,
+  pruneSessions:
+    'DELETE FROM sessions WHERE key IN (SELECT key FROM sessions WHERE emptied_at < ? LIMIT ?)',
+  pruneReceipts:
+    'DELETE FROM receipts WHERE (key, id) IN (SELECT key, id FROM receipts WHERE at < ? LIMIT ?)',
+  putPeer: 'INSERT OR REPLACE INTO peers VALUES (?, ?)',
+  peers: 'SELECT name, token FROM peers',
+} as const;
+
+interface SessionRow {
+  readonly name: string;
+  readonly version: string;
+}
+
+/** The tables of the session store in SQLite. Each operation is one transaction, and blocks its thread. */
+export class SqliteTables implements StoreOperations {
+  readonly #database: DatabaseSync;
+  readonly #sql: Readonly<Record<keyof typeof statements, StatementSync>>;
+
+  constructor(database: DatabaseSync) {
+    database.exec(schema);
+    this.#database = database;
+    this.#sql = Object.fromEntries(
+      Object.entries(statements).map(([name, sql]) => [name, database.prepare(sql)]),
+    ) as Record<keyof typeof statements, StatementSync>;
+  }
+
+  load(batch: readonly Load[]): readonly Loaded[] {
+    return this.#transaction('DEFERRED', () =>
+      batch.map(({ key, known, receipts }) => {
+        const row = this.#rowOf(key);
+        return {
+          snapshot: row.version === known ? undefined : this.#snapshotOf(key, row),
+          receipts: receipts.filter((id) => this.#sql.receipt.get(key, JSON.stringify(id))),
+        };
+      }),
+    );
+  }
+
+  commit(batch: readonly Commit[]): readonly (Snapshot | undefined)[] {
+    return this.#transaction('IMMEDIATE', () => batch.map((commit) => this.#apply(commit)));
+  }
+
+  due(byUnixMs: number, after: DueSession | undefined, size: number): readonly DueSession[] {
+    const { wakeUnixMs = -1, key = '' } = after ?? {};
+    return this.#sql.due.all(byUnixMs, wakeUnixMs, key, size) as unknown as DueSession[];
+  }
+
+  list(prefix: string, after: NamedSession | undefined, size: number): readonly NamedSession[] {
+    const start = storedName(prefix).slice(0, -1);
+    const cursor = after === undefined ? [start, ''] : [storedName(after.name), after.key];
+    return this.#sql.list
+      .all(...cursor, `${start}\u{10FFFF}`, size)
+      .map(({ key, name }) => ({ key: key as KeyDigest, name: nameIn(name as string) }));
+  }
+
+  prune(beforeUnixMs: number, size: number): number {
+    const { pruneSessions, pruneReceipts } = this.#sql;
+    const deleted = (each: StatementSync): number => Number(each.run(beforeUnixMs, size).changes);
+    return this.#transaction('IMMEDIATE', () => deleted(pruneSessions) + deleted(pruneReceipts));
+  }
+
+  register(peer: string, token: string): ReadonlyMap<string, string> {
+    this.#sql.putPeer.run(peer, token);
+    return new Map(this.#sql.peers.all().map((row) => [String(row['name']), String(row['token'])]));
+  }
+
+  #apply(commit: Commit): Snapshot | undefined {
+    const { key, from, to, wakeUnixMs = null, isEmpty, atUnixMs } = commit;
+    const row = this.#rowOf(key);
+    if (row.version === to) return undefined;
+    if (row.version !== from) return this.#snapshotOf(key, row);
+    const name = commit.name === undefined ? row.name : storedName(commit.name);
+    this.#sql.putSession.run(key, name, to, wakeUnixMs, isEmpty ? atUnixMs : null);
+    for (const [entry, text] of commit.changes) {
+      if (text === null) this.#sql.deleteEntry.run(key, JSON.stringify(entry));
+      else this.#sql.putEntry.run(key, JSON.stringify(entry), text);
+    }
+    for (const id of commit.receipts) this.#sql.putReceipt.run(key, JSON.stringify(id), atUnixMs);
+    return undefined;
+  }
+
+  #rowOf(key: KeyDigest): SessionRow {
+    const row = this.#sql.session.get(key) as SessionRow | undefined;
+    return row ?? { name: '', version: noVersion };
+  }
+
+  #snapshotOf(key: KeyDigest, { name, version }: SessionRow): Snapshot {
+    const entries = this.#sql.entries
+      .all(key)
+      .map((row) => [JSON.parse(row['name'] as string) as string, row['value'] as string] as const);
+    return { version, name: nameIn(name), entries };
+  }
+
+  #transaction<Result>(mode: 'DEFERRED' | 'IMMEDIATE', work: () => Result): Result {
+    this.#database.exec(`BEGIN ${mode}`);
+    try {
+      const result = work();
+      this.#database.exec('COMMIT');
+      return result;
+    } finally {
+      if (this.#database.isTransaction) this.#database.exec('ROLLBACK');
+    }
+  }
+}
+
+function storedName(name: string | undefined): string {
+  return name === undefined || name === '' ? '' : JSON.stringify(name);
+}
+
+function nameIn(stored: string): string | undefined {
+  return stored === '' ? undefined : (JSON.parse(stored) as string);
+}

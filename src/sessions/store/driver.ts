@@ -1,0 +1,113 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+
+/*
+ * What the protocol in this folder needs from a database. A driver only moves rows. It never retries an operation, but it
+ * connects again when the next one begins, and it rejects an operation that gets no reply.
+ */
+
+/** A token that no other state of any session has had. A counter would repeat itself after a backup is restored. */
+export type Version = string;
+
+/** The version of a session that has no row. */
+export const noVersion: Version = '';
+
+/** A value, an alarm or an expiry time. The name may be any text, and the text is the output of `JSON.stringify`. */
+export type StoredEntry = readonly [name: string, text: string];
+
+/** A session as the database had it at one moment. */
+export interface Snapshot {
+  readonly version: Version;
+  /** The session's routing key, if a commit has carried it. */
+  readonly name: string | undefined;
+  readonly entries: readonly StoredEntry[];
+}
+
+export interface Load {
+  readonly key: KeyDigest;
+  /** The version that the caller has, if any. */
+  readonly known: Version | undefined;
+  /** The receipts to look for. */
+  readonly receipts: readonly string[];
+}
+
+export interface Loaded {
+  /** Undefined if the session still has the known version. */
+  readonly snapshot: Snapshot | undefined;
+  /** Those of the requested receipts that existed at the moment of the snapshot. */
+  readonly receipts: readonly string[];
+}
+
+/** One atomic change of a session. It succeeds if the row has the version `from` or `to`, so it can be sent again unchanged. */
+export interface Commit {
+  readonly key: KeyDigest;
+  /** Undefined keeps the stored name. */
+  readonly name: string | undefined;
+  readonly from: Version;
+  readonly to: Version;
+  /** A null text deletes the entry. */
+  readonly changes: readonly (readonly [name: string, text: string | null])[];
+  /** The receipts to store. A receipt proves that a step of a module has been committed. */
+  readonly receipts: readonly string[];
+  /** The time at which the session next has an alarm or an expiry. */
+  readonly wakeUnixMs: number | undefined;
+  /** Whether the session has no entry after this commit. */
+  readonly isEmpty: boolean;
+  /** The time from which the receipts and an emptied row age. */
+  readonly atUnixMs: number;
+}
+
+export interface DueSession {
+  readonly key: KeyDigest;
+  readonly wakeUnixMs: number;
+}
+
+export interface NamedSession {
+  readonly key: KeyDigest;
+  readonly name: string | undefined;
+}
+
+/** Each operation rejects with a {@link StoreFault}. */
+export interface StoreDriver {
+  /** Reads sessions without writing or locking anything. Returns one result for each load. */
+  load(batch: readonly Load[]): Promise<readonly Loaded[]>;
+  /**
+   * Applies commits durably. They are sorted by key, so that two batches cannot deadlock. Returns undefined for each commit
+   * that has succeeded, and the present state of the session for each one that has met another version.
+   */
+  commit(batch: readonly Commit[]): Promise<readonly (Snapshot | undefined)[]>;
+  /** Returns one page of the sessions that must wake by a time, ordered by their wake times and then by their keys. */
+  due(
+    byUnixMs: number,
+    after: DueSession | undefined,
+    size: number,
+  ): Promise<readonly DueSession[]>;
+  /** Returns one page of the sessions that have entries and whose names have a prefix, ordered by name and then by key. */
+  list(
+    prefix: string,
+    after: NamedSession | undefined,
+    size: number,
+  ): Promise<readonly NamedSession[]>;
+  /** Deletes up to `size` receipts and as many emptied rows from before a time, and returns how many it has deleted. */
+  prune(beforeUnixMs: number, size: number): Promise<number>;
+  /** Stores the token of this peer's process, and returns the tokens of all peers by name. */
+  register(peer: string, token: string): Promise<ReadonlyMap<string, string>>;
+  close(): Promise<void>;
+}
+
+/**
+ * - `unreachable`: the operation may have been applied or not, and may succeed if it is repeated.
+ * - `full`: the same, because the database has no room.
+ * - `unfit`: the database cannot be used until an operator acts. It has a newer format, for example, or is a standby.
+ * - `data`: the database has rejected something in the batch, and has applied none of it.
+ */
+export type StoreFaultKind = 'unreachable' | 'full' | 'unfit' | 'data';
+
+/** The failure of an operation. Its message is for operators, and never has a password or a module's data. */
+export class StoreFault extends Error {
+  readonly kind: StoreFaultKind;
+
+  constructor(kind: StoreFaultKind, message: string) {
+    super(message);
+    this.kind = kind;
+  }
+}
