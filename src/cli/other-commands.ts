@@ -24,6 +24,7 @@ import { addEngine } from './commands/engine-command.ts';
 import { addHandover } from './commands/handover-command.ts';
 import { addReload } from './commands/reload-command.ts';
 import { addRules } from './commands/rules-command.ts';
+import { addSessions } from './sessions/sessions-command.ts';
 import { addSpray } from './commands/spray-command.ts';
 import { addStatus } from './commands/status-command.ts';
 import { addTrace } from './commands/trace-command.ts';
@@ -56,6 +57,7 @@ export function addOtherCommands(program: Command, out: CliOutput, done: Done): 
   addPolicy(program, out, done);
   addPin(program, out, done);
   addCalls(program, out, done);
+  addSessions(program, out, done);
   addBan(program, out, done);
   addKeys(program, out, done);
   program.commandsGroup('Other:');

@@ -40,7 +40,7 @@ export class MessageDispatcher {
   /** @param handler undefined if this peer does not run the feature, so that the request gets 404 */
   serve<Content, Reply>(
     request: PeerRequest<Content, Reply>,
-    handler: ((content: Content) => Reply) | undefined,
+    handler: ((content: Content) => Reply | Promise<Reply>) | undefined,
   ): void {
     this.#servers.set(request.path, (head, response) =>
       handler === undefined ? rejectRequest(response) : request.serve(head, response, handler),

@@ -104,24 +104,31 @@ export class PeerRequest<Content, Reply> {
     return promise.finally(cancel);
   }
 
-  /** Serves a received request with `handle`. Content that is not JSON throws, which resets the exchange. */
+  /**
+   * Serves a received request with `handle`. Content that is not JSON throws, which resets the exchange. The handler of
+   * a `POST` may return a promise.
+   */
   serve(
     { target }: RequestHead,
     response: ResponseReceiver,
-    handle: (content: Content) => Reply,
+    handle: (content: Content) => Reply | Promise<Reply>,
   ): RequestReceiver {
-    const replyTo = (json: string): Buffer => {
-      const body = Buffer.from(JSON.stringify(handle(JSON.parse(json) as Content)));
+    const replyTo = (json: string): Reply | Promise<Reply> => handle(JSON.parse(json) as Content);
+    const begin = (reply: unknown): Buffer => {
+      const body = Buffer.from(JSON.stringify(reply));
       response.head(responseHead(200, body.length));
       return body;
     };
     if (this.#method === 'GET') {
-      response.data(replyTo(decodeURIComponent(target.slice(this.path.length + 1))));
+      response.data(begin(replyTo(decodeURIComponent(target.slice(this.path.length + 1)))));
       return endResponse(response);
     }
     const exchange: TextExchange = new TextExchange(this.#bytesMax, (text) => {
-      if (text === undefined) response.reset('limit');
-      else exchange.say(replyTo(text), response);
+      if (text === undefined) return response.reset('limit');
+      const reply = replyTo(text);
+      const say = (ready: Reply): void => exchange.say(begin(ready), response);
+      if (reply instanceof Promise) reply.then(say).catch(() => response.reset('broken'));
+      else say(reply);
     });
     return exchange;
   }

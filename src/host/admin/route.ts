@@ -31,7 +31,7 @@ export interface AdminRequest {
   /** The client address, for the audit log. */
   readonly by: string;
   /** Reads the whole body as text. Rejects with {@link BodyTooLarge} above the size limit. */
-  readonly body: () => Promise<string>;
+  readonly body: (bytesMax?: number) => Promise<string>;
 }
 
 /** The handler for one method and path of the admin server. */
@@ -76,16 +76,16 @@ export function adminRequest(
     rest: path.endsWith('/') ? percentDecoded(url.pathname.slice(path.length)) : '',
     ...rights,
     by: String(request.socket.remoteAddress),
-    body: () => (body ??= readBody(request)),
+    body: (bytesMax = adminLimits.bodyBytesMax) => (body ??= readBody(request, bytesMax)),
   };
 }
 
-async function readBody(request: IncomingMessage): Promise<string> {
+async function readBody(request: IncomingMessage, bytesMax: number): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > adminLimits.bodyBytesMax) throw new BodyTooLarge();
+    if (size > bytesMax) throw new BodyTooLarge(`the body is larger than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString('utf8');

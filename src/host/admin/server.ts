@@ -134,8 +134,7 @@ export class AdminServer {
   #failed(request: IncomingMessage, error: unknown): Answer {
     if (error instanceof BodyTooLarge) {
       this.#source.counters.count('admin_requests', 'refused_413');
-      const message = `the body is larger than ${adminLimits.bodyBytesMax} bytes`;
-      return { ...json(413, { error: message }), headers: { connection: 'close' } };
+      return { ...json(413, { error: error.message }), headers: { connection: 'close' } };
     }
     this.#source.counters.count('admin_requests', 'defect');
     this.#audit(`admin: ${String(request.url)} failed: ${String(error)}`);

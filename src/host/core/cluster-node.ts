@@ -31,6 +31,8 @@ import {
 } from '../config/index.ts';
 import { remoteSipSettings } from '../config/sections/remote-settings.ts';
 import { logReportsRequest, SipLogs } from '../../observability/diagnostics/logs/sip-logs.ts';
+import { catalogRequest, SessionCatalog } from '../../sessions/catalog/catalog.ts';
+import { DatabaseCatalog } from '../../sessions/catalog/database-catalog.ts';
 import { replicationRequest } from '../../sessions/replication/index.ts';
 import { SessionRouter } from '../../sessions/replication/session-router.ts';
 import { SessionDatabase } from '../../sessions/store/session-database.ts';
@@ -91,6 +93,8 @@ export class ClusterNode {
   readonly sessions: SessionRouter | undefined;
   /** The values and alarms of a module's sessions; undefined if they stay in replicated memory. */
   readonly database: SessionDatabase | undefined;
+  /** Lists and changes the sessions of the whole cluster; undefined unless the application is an embedded module. */
+  readonly catalog: SessionCatalog | undefined;
   readonly life: LifeCycle;
   readonly overload: OverloadWatch;
   /** Writes the call records and the SIP lines of the access log; undefined if both are off. */
@@ -331,6 +335,7 @@ export class ClusterNode {
       this.sessions = new SessionRouter({ ...options, detours: this.detours });
     }
     this.database = world.sessionStore && new SessionDatabase({ driver: world.sessionStore });
+    this.catalog = catalogOf(this);
     this.life = new LifeCycle({
       ...common,
       dialogs,
@@ -409,19 +414,21 @@ export class ClusterNode {
     for (const each of [this.tables, this.tracking, this.#unlisted]) each.stop();
     this.#rampUp.timer.stop();
     this.audit.stop();
+    this.catalog?.listings.stop();
     this.overload.stop();
     this.sipLogs?.stop();
     this.floating?.stop();
   }
 
   #subscribe(): void {
-    const { dispatcher, membership, sipLogs } = this;
+    const { dispatcher, membership, sipLogs, catalog } = this;
     const store = this.sessions?.store;
     dispatcher.on('server-adopted', () => membership.skipRampUp());
     dispatcher.on('web-unreachable', ({ peer }) => this.life.webServerUnreachable(peer));
     dispatcher.answer('read-clock', () => answerOf(String(this.world.clock.unixMs())));
     dispatcher.answer('find-primary', (query) => answerOf(store?.findPrimary(query), query.digest));
     dispatcher.serve(replicationRequest, store && ((message) => store.receive(message)));
+    dispatcher.serve(catalogRequest, catalog && ((order) => catalog.serve(order)));
     dispatcher.serve(logReportsRequest, (batch) => sipLogs?.receive(batch) ?? false);
   }
 
@@ -480,6 +487,21 @@ function tablePeerOf(peer: LivingPeer): TablePeer {
   const { applications, isFurtherWorker } = peer.announced;
   const isSelfContained = applications.length === 0 && isFurtherWorker !== true;
   return { name: peer.name, instance: instanceNameOf(peer), isSelfContained };
+}
+
+function catalogOf(node: ClusterNode): SessionCatalog | undefined {
+  const { config, world, view, sessions: router, membership } = node;
+  const { application } = config;
+  if (router === undefined || application.kind !== 'embedded') return undefined;
+  const { clock, counters, random, epoch, sessionStore: driver } = world;
+  const { idleMs } = application;
+  return new SessionCatalog({
+    ...{ clock, counters, random, epoch, view, router },
+    links: () => world.links,
+    isInMinority: () => membership.minority !== undefined,
+    access: () => world.application.sessions,
+    database: driver && new DatabaseCatalog({ driver, idleMs, unixMs: clock.unixMs, random }),
+  });
 }
 
 function sipLogsOf({ name }: Config, world: World): SipLogs | undefined {

@@ -20,6 +20,7 @@ import {
 } from '../admin/index.ts';
 import type { CallsSource } from '../admin/call-pages.ts';
 import { overviewPages } from '../admin/overview-pages.ts';
+import { sessionPages } from '../admin/session-pages.ts';
 import { trialPages } from '../admin/trial-pages.ts';
 import { callsSource } from '../../observability/status/checks/call-counts.ts';
 import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
@@ -122,6 +123,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
       ...pinsPages(state, view, audit),
       ...banPages(core.sip.bans, audit),
       ...callPages(callsSourceOf(core), audit),
+      ...sessionPages({ catalog: core.catalog, view, keys: () => core.keySelector.keys }, audit),
       ...enginePages(core.sip.media, overview, audit),
       ...statePages(state),
       ...explainPages(explainer),

@@ -130,6 +130,13 @@ export class ReplicatedStore implements SessionStore {
     return this.#admission.lacksReplicas;
   }
 
+  /** Whether a replica here has lost its primary and has not been promoted yet, so that no instance may hold its session. */
+  get hasOrphans(): boolean {
+    for (const { held, isOver, holder } of this.#records.values())
+      if (held === undefined && !isOver && !this.#isReachable(holder)) return true;
+    return false;
+  }
+
   /** Whether the store has any record, including tombstones. */
   get isUsed(): boolean {
     return this.#records.size > 0;

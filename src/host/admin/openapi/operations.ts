@@ -31,6 +31,8 @@ const callFilters = {
   'call-id': 'only the call with this Call-ID',
 };
 const callAnswers = { 200: 'Calls', 400: 'Fault', 404: 'Fault', 409: 'Fault' } as const;
+const sessionFaults = { 400: 'Fault', 409: 'Fault', 503: 'Fault' } as const;
+const sessionAnswers = { 200: 'Session', 404: 'Fault', 422: 'Fault', ...sessionFaults } as const;
 
 /** All routes of the admin server. A path that ends in `/` is followed by a name. */
 export const operations: Readonly<Record<`${Route['method']} /${string}`, Operation>> = {
@@ -185,6 +187,36 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     summary: 'Stop counting calls without ending them; a filter is required',
     query: callFilters,
     answers: callAnswers,
+  },
+  'POST /sessions/list': {
+    id: 'listSessions',
+    summary: "Get one page of a module's sessions",
+    body: 'SessionQuery',
+    answers: { 200: 'Sessions', ...sessionFaults },
+  },
+  'POST /sessions/get': {
+    id: 'getSession',
+    summary: 'Get the values and alarms of a session',
+    body: 'SessionAddress',
+    answers: sessionAnswers,
+  },
+  'POST /sessions/set': {
+    id: 'setSessionValue',
+    summary: 'Set one value of a session',
+    body: 'SessionValue',
+    answers: sessionAnswers,
+  },
+  'POST /sessions/delete': {
+    id: 'deleteSessionData',
+    summary: 'Delete a value, an alarm, or all values and alarms of a session',
+    body: 'SessionDeletion',
+    answers: sessionAnswers,
+  },
+  'POST /sessions/import': {
+    id: 'importSessions',
+    summary: 'Store a batch of sessions',
+    body: 'SessionImport',
+    answers: { 200: 'SessionsImported', 422: 'Fault', ...sessionFaults },
   },
   'GET /bans': {
     id: 'getBans',

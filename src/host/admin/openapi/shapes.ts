@@ -15,11 +15,13 @@ import {
   trunkRegistration,
   trunkUsage,
 } from '../../../observability/status/shape.ts';
+import { catalogLimits } from '../../../sessions/catalog/limits.ts';
+import { sessionShape } from '../../../sessions/catalog/shape.ts';
 
 /*
  * The JSON bodies of the admin API, each defined once. The OpenAPI document is generated from these schemas, and the
  * server and the command line infer their types from them. Import this file with `import type` only, so that the
- * schemas are not built until `/openapi.json` is requested.
+ * schemas are not built until a request needs them.
  */
 
 const text = z.string();
@@ -47,6 +49,14 @@ const changed = {
     .enum(['disk', 'memory', 'failed'])
     .describe('whether this peer persisted the change; it is replicated in any case'),
 };
+
+const sessionAddress = z.object({
+  key: text.exactOptional().describe('the routing key, which is normalized like that of a request'),
+  pool: text.exactOptional().describe("the pool of that routing key; default: this peer's pool"),
+  digest: text.exactOptional().describe('in place of key and pool'),
+});
+/** A later release may add members to a response. */
+const session = z.object(sessionShape.shape);
 
 const override = {
   status: z.enum(['enabled', 'draining', 'disabled']),
@@ -372,6 +382,32 @@ export const shapes = {
       .describe('the oldest of them'),
     silentPeers: texts.describe('peers that did not reply, so that calls may be missing'),
   }),
+  SessionQuery: z.object({
+    prefix: text.exactOptional().describe('only the sessions whose routing keys start with this'),
+    hasData: z.boolean().exactOptional().describe('whether to include values and alarms'),
+    next: text.exactOptional().describe('continues a listing; each cursor works once'),
+  }),
+  Sessions: z.object({
+    sessions: z.array(session).describe('may be empty, even before the last page'),
+    next: text.exactOptional().describe('omitted once the listing is complete'),
+  }),
+  Session: session,
+  SessionAddress: sessionAddress,
+  SessionValue: sessionAddress.extend({
+    name: text,
+    value: z.unknown().nonoptional(),
+    lifeMs: z.int().min(1).exactOptional().describe('default: the value keeps its expiry time'),
+    create: z.boolean().exactOptional().describe('allows a session that has no data yet'),
+  }),
+  SessionDeletion: sessionAddress.extend({
+    name: text.exactOptional().describe('deletes only this value'),
+    alarm: text.exactOptional().describe('deletes only this alarm'),
+  }),
+  SessionImport: z.object({
+    sessions: z.array(sessionShape).max(catalogLimits.pageSessions),
+    overwrite: z.boolean().exactOptional().describe('replaces sessions that have other data'),
+  }),
+  SessionsImported: z.object({ outcomes: z.array(z.enum(['changed', 'same', 'conflict'])) }),
   Bans: z.object({ bans: z.array(ban), isAutomatic: z.boolean() }),
   Ban: ban,
   NewBan: z.object({

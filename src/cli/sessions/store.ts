@@ -1,0 +1,89 @@
+import { describeStore, memoryStore } from '../../base/store-address.ts';
+import type { ApiBody } from '../../host/admin/index.ts';
+import { openStore } from '../../host/io/store/open-store.ts';
+import { DatabaseCatalog } from '../../sessions/catalog/database-catalog.ts';
+import type { Listed } from '../../sessions/catalog/listings.ts';
+import { AdminClient, type AdminOptions } from '../admin-client.ts';
+import { defaultConfigFile } from '../admin-target.ts';
+import type { CliOutput } from '../output.ts';
+
+export interface StoreOptions extends AdminOptions {
+  readonly offline?: boolean;
+}
+
+/** The sessions of a running cluster, or of a database. */
+export type Store = Pick<DatabaseCatalog, 'pages' | 'import'> & { close(): Promise<void> };
+
+export async function withStore<Result>(
+  purpose: 'read' | 'write',
+  options: StoreOptions,
+  out: CliOutput,
+  use: (store: Store) => Promise<Result>,
+): Promise<Result> {
+  const { offline = false, config = defaultConfigFile } = options;
+  const store = offline
+    ? await openDatabase(config, purpose === 'read')
+    : clusterStore(options, out);
+  return use(store).finally(() => store.close());
+}
+
+function clusterStore(options: AdminOptions, out: CliOutput): Store {
+  const post = sessionRequests(options, out);
+  return {
+    async *pages(selection) {
+      let listed: Listed | undefined;
+      do {
+        listed = (await post('list', { ...selection, next: listed?.next })) as Listed;
+        yield listed.sessions;
+      } while (listed.next !== undefined);
+    },
+    import: async (sessions, overwrite) =>
+      ((await post('import', { sessions, overwrite })) as ApiBody<'SessionsImported'>).outcomes,
+    close: () => Promise.resolve(),
+  };
+}
+
+/** Returns a function that posts to a route below `/sessions`, and throws the error that the client would print. */
+export function sessionRequests(
+  options: AdminOptions,
+  out: CliOutput,
+): (action: string, body: object) => Promise<unknown> {
+  let error = '';
+  const client = new AdminClient(options, { ...out, err: (text) => (error = text) });
+  return async (action, body) => {
+    const answer = await client.request('POST', `/sessions/${action}`, JSON.stringify(body));
+    if (answer?.body !== undefined) return answer.body;
+    throw new Error(
+      error.replace('sailring: error: ', '').trim() || 'the response is not JSON; check --admin',
+    );
+  };
+}
+
+/** @param mustExist whether a missing database is an error, so that a mistyped one does not pass for an empty one */
+async function openDatabase(file: string, mustExist: boolean): Promise<Store> {
+  const { formatProblem, loadConfig, storeOf } = await import('../../host/config/index.ts');
+  const loaded = loadConfig(file);
+  if (!loaded.ok) throw new Error(loaded.problems.map(formatProblem).join('; '));
+  const { application } = loaded.config;
+  const address = storeOf(loaded.config);
+  if (address === undefined || address === memoryStore || application.kind !== 'embedded')
+    throw new Error(
+      `${file} names no database in application.store or dataDir; leave out --offline to use a running peer`,
+    );
+  const driver = await openStore(address, { mustExist });
+  await driver.check().catch(async (error: Error) => {
+    await driver.close();
+    throw new Error(`cannot use the session store (${describeStore(address)}): ${error.message}`);
+  });
+  const catalog = new DatabaseCatalog({
+    driver,
+    idleMs: application.idleMs,
+    unixMs: Date.now,
+    random: Math.random,
+  });
+  return {
+    pages: (selection) => catalog.pages(selection),
+    import: (sessions, mayOverwrite) => catalog.import(sessions, mayOverwrite),
+    close: () => driver.close(),
+  };
+}

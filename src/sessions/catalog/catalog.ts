@@ -1,0 +1,260 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Counters } from '../../base/counters.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { featureLevels } from '../../cluster/features.ts';
+import { PeerRequest, type RequestLinks } from '../../cluster/messages/index.ts';
+import { poolOfInstance } from '../../cluster/routing/instance-pool.ts';
+import type { ClusterView } from '../../cluster/view/index.ts';
+import { isDigestOfCall, tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
+import type { SessionAccess } from '../module/session-access.ts';
+import type { SessionLabel } from '../module/session-entries.ts';
+import type { SessionRouter } from '../replication/session-router.ts';
+import { SessionStoreError } from '../store/store-error.ts';
+import type { DatabaseCatalog } from './database-catalog.ts';
+import { catalogLimits } from './limits.ts';
+import {
+  CatalogError,
+  inPages,
+  Listings,
+  type Listed,
+  type Page,
+  type Selection,
+} from './listings.ts';
+import { applyChange, type SessionChange } from './session-change.ts';
+import { dataOf, hasData, summaryOf, type Outcome, type SessionData } from './session-data.ts';
+
+/*
+ * Lets operators and modules list the sessions of a cluster, and lets operators read, change and import them.
+ *
+ * A change runs at the session's instance, like a step of a handler. A listing reads the database, or else asks one peer
+ * after the other for the sessions that it holds. A session could move from a later peer to an earlier one meanwhile, so
+ * the peers' counts of promotions are compared before and after, and the listing fails if they differ.
+ */
+
+type Order =
+  | { readonly kind: 'state' }
+  | { readonly kind: 'page'; readonly selection: Selection; readonly cursor: string | undefined }
+  | {
+      readonly kind: 'edit';
+      readonly key: KeyDigest;
+      readonly label: SessionLabel;
+      readonly change: SessionChange;
+    };
+
+interface Results {
+  /** `peers` names the instances with a module, as the replying peer sees them. */
+  readonly state: { readonly peers: string; readonly moves: string; readonly hasOrphans: boolean };
+  readonly page: Listed;
+  /** `moved` means that the session is not, or no longer, at the replying peer. */
+  readonly edit: SessionData | Outcome | 'moved';
+}
+
+type Reply =
+  | { readonly result: Results[keyof Results] }
+  | { readonly status: CatalogError['status']; readonly error: string };
+
+export const catalogRequest: PeerRequest<Order, Reply> = new PeerRequest(
+  'POST',
+  '/catalog',
+  catalogLimits.messageBytesMax,
+);
+
+export interface CatalogOptions {
+  readonly clock: Clock & { readonly unixMs: () => number };
+  readonly counters: Counters;
+  readonly random: () => number;
+  readonly epoch: number;
+  readonly view: () => ClusterView;
+  readonly links: () => RequestLinks;
+  readonly isInMinority: () => boolean;
+  readonly router: Pick<SessionRouter, 'locate' | 'store'>;
+  /** Returns undefined until the module has been loaded. */
+  readonly access: () => SessionAccess | undefined;
+  /** Undefined if values stay in replicated memory. */
+  readonly database: DatabaseCatalog | undefined;
+}
+
+/** Each operation rejects with a {@link CatalogError}, or with the `StoreFault` of the database. */
+export class SessionCatalog {
+  readonly listings: Listings;
+  readonly #options: CatalogOptions;
+
+  constructor(options: CatalogOptions) {
+    this.#options = options;
+    this.listings = new Listings(options);
+  }
+
+  /** Lists the routing keys of the sessions in this instance's pool. */
+  async *names(prefix: string): AsyncGenerator<string> {
+    const view = this.#options.view();
+    const tag = tagOfPool(poolOfInstance(view, view.instance));
+    for await (const page of this.pages({ prefix, hasData: false }))
+      for (const { digest, name } of page)
+        if (name !== undefined && tagOfDigest(digest) === tag) yield name;
+  }
+
+  /** Lists the sessions in this peer's store, whatever their pools are. */
+  async *pages(selection: Selection): AsyncGenerator<Page> {
+    const { database } = this.#options;
+    if (database !== undefined) return yield* database.pages(selection);
+    const peers = this.#peers();
+    const before = await this.#whenStill(() => this.#movesAt(peers));
+    for (const peer of peers) {
+      let cursor: string | undefined;
+      do {
+        const listed = await this.#ask(peer, { kind: 'page', selection, cursor });
+        if (listed.sessions.length > 0) yield listed.sessions;
+        cursor = listed.next;
+      } while (cursor !== undefined);
+    }
+    if ((await this.#movesAt(peers)) !== before) throw moving();
+  }
+
+  /** Applies a change at the session's instance, and resolves once it is committed or replicated. */
+  async edit(
+    key: KeyDigest,
+    label: SessionLabel,
+    change: SessionChange,
+  ): Promise<SessionData | Outcome> {
+    return this.#whenStill(async () => {
+      const peer = await new Promise<string | undefined>((resolve) =>
+        this.#options.router.locate(key, resolve),
+      );
+      if (peer === undefined)
+        throw new CatalogError(
+          503,
+          `no instance accepts the session ${key}; enable one in its pool with "sailring instance enable"`,
+        );
+      const result = await this.#ask(peer, { kind: 'edit', key, label, change });
+      return result === 'moved' ? undefined : result;
+    });
+  }
+
+  /** Returns the outcome for each session. */
+  async import(sessions: Page, mayOverwrite: boolean): Promise<readonly Outcome[]> {
+    const { database } = this.#options;
+    if (database !== undefined) return database.import(sessions, mayOverwrite);
+    const put = async (data: SessionData): Promise<Outcome> => {
+      const label = { name: data.name, isCookie: data.isCookie };
+      return (await this.edit(data.digest, label, {
+        kind: 'import',
+        data,
+        mayOverwrite,
+      })) as Outcome;
+    };
+    const outcomes: Outcome[] = [];
+    while (outcomes.length < sessions.length) {
+      const part = sessions.slice(
+        outcomes.length,
+        outcomes.length + catalogLimits.parallelSessions,
+      );
+      outcomes.push(...(await Promise.all(part.map(put))));
+    }
+    return outcomes;
+  }
+
+  /** Serves the request of a peer, which may be this one. */
+  async serve(order: Order): Promise<Reply> {
+    try {
+      return { result: await this.#resultOf(order) };
+    } catch (error) {
+      if (error instanceof CatalogError) return { status: error.status, error: error.message };
+      if (error instanceof RangeError) return { status: 422, error: error.message };
+      if (!(error instanceof SessionStoreError)) throw error;
+      if (error.reason === 'conflict') return { result: 'moved' };
+      return {
+        status: 503,
+        error:
+          'the database is not available, and a change may or may not be stored; see "sailring status"',
+      };
+    }
+  }
+
+  async #resultOf(order: Order): Promise<Results[keyof Results]> {
+    const { clock, counters, epoch, router, view } = this.#options;
+    const access = this.#options.access();
+    if (access === undefined)
+      throw new CatalogError(503, `${view().self} is still starting; try again in a moment`);
+    if (order.kind === 'page')
+      return this.listings.read(order.cursor, () => inPages(this.#held(access, order.selection)));
+    if (order.kind === 'edit')
+      return access.edit(order.key, order.label, (entries) =>
+        applyChange(entries, order.change, clock.unixMs()),
+      );
+    const moves = `${epoch}.${counters.get('sessions', 'resumed')}`;
+    return { peers: this.#peers().join(), moves, hasOrphans: router.store.hasOrphans };
+  }
+
+  *#held(access: SessionAccess, selection: Selection): Generator<SessionData | undefined> {
+    for (const { label, entries } of access.held()) {
+      const isWanted =
+        !isDigestOfCall(entries.key) && (label.name ?? '').startsWith(selection.prefix);
+      const data = isWanted ? dataOf(entries, label, this.#options.clock.unixMs()) : undefined;
+      if (data === undefined || !hasData(data)) yield undefined;
+      else yield selection.hasData ? data : summaryOf(entries.key, label);
+    }
+  }
+
+  #peers(): string[] {
+    const instances = [...this.#options.view().instances.values()];
+    return instances.flatMap(({ name, sessions }) => (sessions === 'module' ? name : [])).sort();
+  }
+
+  /** Returns a text that changes with each move of a session, or undefined while some session may have no primary. */
+  async #movesAt(peers: readonly string[]): Promise<string | undefined> {
+    if (this.#options.isInMinority())
+      throw new CatalogError(
+        503,
+        'this peer sees less than half of its cluster, so sessions would be missing; see "sailring status"',
+      );
+    const states = await Promise.all(peers.map((peer) => this.#ask(peer, { kind: 'state' })));
+    const isStill = states.every((state) => state.peers === peers.join() && !state.hasOrphans);
+    return isStill ? states.map(({ moves }) => moves).join() : undefined;
+  }
+
+  /** Repeats an attempt for as long as it returns undefined, which means that sessions are moving. */
+  async #whenStill<Result>(attempt: () => Promise<Result | undefined>): Promise<Result> {
+    const { clock } = this.#options;
+    const untilMs = clock.now() + catalogLimits.moveMs;
+    for (;;) {
+      const result = await attempt();
+      if (result !== undefined) return result;
+      if (clock.now() >= untilMs) throw moving();
+      await new Promise<void>((resolve) => {
+        clock.schedule(clock.now() + catalogLimits.movePollMs, resolve);
+      });
+    }
+  }
+
+  async #ask<Kind extends Order['kind']>(
+    peer: string,
+    order: Order & { kind: Kind },
+  ): Promise<Results[Kind]> {
+    const { clock, links, view } = this.#options;
+    if (view().level < featureLevels.sessionCatalog)
+      throw new CatalogError(
+        409,
+        'some peers run an older release, which cannot list or change sessions; finish the upgrade first',
+      );
+    const reply = await (peer === view().self
+      ? this.serve(order)
+      : catalogRequest.ask(links(), clock, peer, order, catalogLimits.replyMs));
+    if (reply === undefined) {
+      const effect =
+        order.kind === 'edit' ? 'a change may or may not be stored' : 'sessions would be missing';
+      throw new CatalogError(
+        503,
+        `${peer} does not reply, so ${effect}; see "sailring status", and try again`,
+      );
+    }
+    if ('error' in reply) throw new CatalogError(reply.status, reply.error);
+    return reply.result as Results[Kind];
+  }
+}
+
+function moving(): CatalogError {
+  return new CatalogError(
+    503,
+    'sessions have been moving between instances, so the result is incomplete; try again when no peer starts, drains or fails',
+  );
+}
