@@ -83,7 +83,7 @@ module.exports = {
       only(`io-${name}-uses-its-own-protocols`, folders(`host/io/${name}`), [
         folders(`host/io/${name}`, 'host/io/node-internals', 'host/config', adapted),
         folders(pure.filter((layer) => layer !== 'protocol')),
-        '^src/host/core/application\\.ts$',
+        '^src/host/(core/application|package)\\.ts$',
         // The files directly in `io/` serve all of its folders.
         '^src/host/io/[^/]+\\.ts$',
         '/limits\\.ts$',

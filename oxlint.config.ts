@@ -43,6 +43,7 @@ const digestSources = [
   'cluster/view/workers',
   'host/io/link/batch-decoder',
   'host/io/link/sip-frames',
+  'host/io/store/sqlite-tables',
   'observability/diagnostics/explain/shape',
   'observability/diagnostics/trace/find-hops',
   'protocol/ring/digest-kind',

@@ -117,6 +117,10 @@ function addCluster(program: Command, out: CliOutput, done: Done): void {
     .option('--dcr <file>', 'rule file (default: the conference example)')
     .addOption(new Option('--rules <file>', 'another name for --dcr').conflicts('dcr'))
     .option('--application <file>', 'application module for all peers (default: the demo)')
+    .option(
+      '--store <store>',
+      'SQLite file, PostgreSQL URL or memory (default: a file in your state folder that outlasts the cluster; memory for the demo)',
+    )
     .addOption(
       new Option(
         '--sprayer <mode>',

@@ -13,8 +13,8 @@ export function packageVersion(): string {
   return content.version;
 }
 
-/** Returns the path of the entry point: `main.ts` in the source, or `main.js` in the build. */
-export function programFile(): string {
+/** Returns the path of an entry point, such as `main.ts` in the source or `main.js` in the build. */
+export function programFile(name = 'main'): string {
   const extension = import.meta.filename.endsWith('.ts') ? 'ts' : 'js';
-  return fileURLToPath(new URL(`../main.${extension}`, import.meta.url));
+  return fileURLToPath(new URL(`../${name}.${extension}`, import.meta.url));
 }

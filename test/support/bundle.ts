@@ -15,7 +15,9 @@ export async function buildBundle(): Promise<string> {
   const folder = mkdtempSync(join(root, 'node_modules/.cache/bundle-'));
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
   await build({
-    entryPoints: [join(root, 'src/main.ts')],
+    entryPoints: ['main', 'host/io/store/sqlite-worker'].map((name) =>
+      join(root, `src/${name}.ts`),
+    ),
     bundle: true,
     splitting: true,
     format: 'esm',

@@ -205,7 +205,7 @@ export class ModuleSite extends LoopbackSite {
         ],
         ...config.sip,
       },
-      application: { kind: 'embedded', module: file, ...config.application },
+      application: { kind: 'embedded', module: file, store: 'memory', ...config.application },
     };
     const peer = await startPeerProcess(
       this.#t,

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { suite } from './suite.ts';
@@ -29,12 +29,15 @@ export type ToolName =
   | 'nsd'
   | 'openssl'
   | 'pebble'
+  | 'pgbouncer'
+  | 'postgres'
   | 'promtool'
   | 'rtpengine'
   | 'script'
   | 'serf'
   | 'sipp'
   | 'sipsak'
+  | 'sqlite3'
   | 'wrk';
 
 interface Tool {
@@ -68,12 +71,15 @@ const tools: Readonly<Record<ToolName, Tool>> = {
   nsd: { debian: 'nsd', version: ['-v'] },
   openssl: { debian: 'openssl', version: ['version'] },
   pebble: { debian: 'pebble' },
+  pgbouncer: { debian: 'pgbouncer', version: ['--version'] },
+  postgres: { debian: 'postgresql', version: ['--version'] },
   promtool: { debian: 'prometheus', version: ['--version'] },
   rtpengine: { debian: 'rtpengine-daemon', version: ['--version'] },
   script: { debian: 'bsdutils', version: ['--version'] },
   serf: { debian: 'serf', version: ['version'] },
   sipp: { debian: 'sip-tester', version: ['-v'] },
   sipsak: { debian: 'sipsak', version: ['-V'] },
+  sqlite3: { debian: 'sqlite3', version: ['--version'] },
   wrk: { debian: 'wrk', version: ['-v'] },
 };
 
@@ -121,7 +127,8 @@ export function findTool(name: ToolName): string | undefined {
 
 function findProgram(name: string): string | undefined {
   const folders = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/sbin'];
-  return folders
+  // Debian keeps PostgreSQL's programs in a folder for each version.
+  return [...globSync('/usr/lib/postgresql/*/bin'), ...folders]
     .filter((folder) => folder !== '')
     .map((folder) => join(folder, name))
     .find((path) => existsSync(path));

@@ -11,6 +11,8 @@ export interface ClusterFiles {
   readonly rules: string;
   /** The path of the application module, or `demo`. */
   readonly module: string;
+  /** The value of `application.store`. */
+  readonly store: string;
 }
 
 /** Generates the configuration file for one peer of `sailring cluster`. */
@@ -18,7 +20,7 @@ export function clusterPeerYaml(
   peer: PeerPorts,
   ports: ClusterPorts,
   secret: string,
-  { rules, module }: ClusterFiles,
+  { rules, module, store }: ClusterFiles,
 ): string {
   const listen = (port: number): { address: string; port: number } => ({
     address: clusterAddress,
@@ -48,7 +50,7 @@ export function clusterPeerYaml(
       cookies: { sessionCookies: ['CONFSESSION'] },
     },
     rules: { file: rules },
-    application: { kind: 'embedded', module },
+    application: { kind: 'embedded', module, store },
     admin: { listen: listen(peer.admin) },
     // Loopback loses no packets, so a drain need not wait for retransmissions.
     drainQuietMs: 1_000,

@@ -4,12 +4,14 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Counters } from '../../base/counters.ts';
 import { formatHostPort } from '../../base/network.ts';
+import { describeStore } from '../../base/store-address.ts';
 import { cliLimits } from '../limits.ts';
 import { type SprayerMode, Sprayer } from '../../host/io/sprayer/sprayer.ts';
 import { clusterAddress, clusterPeerYaml, type ClusterFiles } from './cluster-config.ts';
 import { ClusterMember } from './cluster-member.ts';
 import { waitForMembers } from './cluster-members.ts';
 import { type ClusterPorts, clusterPorts, wantedPorts } from './cluster-ports.ts';
+import { clusterStore } from './cluster-store.ts';
 import { type ClusterAddresses, clusterText } from './cluster-text.ts';
 import { dcrCheck } from '../dcr/dcr-check.ts';
 import { findOccupied } from './free-ports.ts';
@@ -37,6 +39,8 @@ export interface ClusterOptions {
   readonly rules?: string;
   /** The path of an application module. The default is the demo. */
   readonly application?: string;
+  /** The store of the module's values, as in `application.store`. */
+  readonly store?: string;
   readonly sprayer: SprayerMode;
   readonly json?: boolean;
 }
@@ -52,7 +56,8 @@ export async function cluster(options: ClusterOptions, out: CliOutput): Promise<
   const { application } = options;
   const rules = resolve(ownRulesOf(options) ?? packageFile('dcr-examples/conference.xml'));
   if ((await dcrCheck(rules, { ...out, out: () => undefined })) !== 0) return 1;
-  const files = { rules, module: application === undefined ? 'demo' : resolve(application) };
+  const module = application === undefined ? 'demo' : resolve(application);
+  const files = { rules, module, store: clusterStore(options.store, module, ports.sip) };
   const occupied = await findOccupied(wantedPorts(ports), clusterAddress);
   if (occupied !== undefined) {
     const { port, purpose } = occupied;
@@ -73,7 +78,7 @@ export async function cluster(options: ClusterOptions, out: CliOutput): Promise<
   try {
     const addresses = await Promise.race([running.start(), signal]);
     if (typeof addresses === 'string') return 0;
-    out.out(await readyText(options, addresses, rules));
+    out.out(await readyText(options, addresses, files));
     const report = (message: string): void => printError(out, message);
     const allEnded = running.watch(report);
     process.on('SIGUSR2', () => {
@@ -101,7 +106,7 @@ function ownRulesOf({ dcr, rules }: ClusterOptions): string | undefined {
 async function readyText(
   options: ClusterOptions,
   addresses: ClusterAddresses,
-  rules: string,
+  { rules, store }: ClusterFiles,
 ): Promise<string> {
   const { json, application, sprayer } = options;
   if (json === true) return `${JSON.stringify(addresses)}\n`;
@@ -109,9 +114,11 @@ async function readyText(
     return clusterText(addresses, sprayer, { rules, home: await homeOf(addresses.http) });
   const advice =
     "The conference example's rules select the sessions. Use --dcr FILE for your own.\n";
-  return (
-    clusterText(addresses, sprayer, undefined) + (ownRulesOf(options) === undefined ? advice : '')
-  );
+  return [
+    clusterText(addresses, sprayer, undefined),
+    `The module's values are stored in: ${describeStore(store)}. Use --store to change that.\n`,
+    ownRulesOf(options) === undefined ? advice : '',
+  ].join('');
 }
 
 /** Returns the name of the peer that hosts conference 42 of the demo. */

@@ -22,6 +22,7 @@ export {
   poolHealth,
   poolSettings,
 } from './sections/pools.ts';
+export { storeOf, usesDefaultStore } from './sections/session-store.ts';
 export type { ConfigError, KeyPath, Problem } from './problem.ts';
 export { formatPath, formatProblem, formatWarning, valueError } from './problem.ts';
 export { type ConfigResult, loadConfig, parseConfig } from './parse.ts';

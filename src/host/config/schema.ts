@@ -9,6 +9,7 @@ import {
   inheritTimeouts,
   resolveApplication,
   type ApplicationConfig,
+  type ApplicationSettings,
 } from './sections/application.ts';
 import { cluster } from './sections/cluster.ts';
 import {
@@ -41,6 +42,7 @@ import { outbound, outboundErrors } from './sections/outbound.ts';
 import { poolErrors, pools } from './sections/pools.ts';
 import { resolveRemoteSettings } from './sections/remote-settings.ts';
 import { resolveRules, rules } from './sections/rules.ts';
+import { storeErrors } from './sections/session-store.ts';
 import { resolveSip, sip, sipErrors, type SipConfig } from './sections/sip.ts';
 import { resolveStamps, stampErrors, stamps, type StampConfig } from './sections/stamps.ts';
 import { resolveTrunks, trunkErrors, trunks, type TrunkConfig } from './sections/trunks.ts';
@@ -104,7 +106,7 @@ const schema = z.strictObject({
 });
 
 /** The content of the file with its defaults, before secrets are read and paths are resolved. */
-export type Settings = Resolved<Parsed<typeof schema>, { application: ApplicationConfig }>;
+export type Settings = Resolved<Parsed<typeof schema>, { application: ApplicationSettings }>;
 
 /** The settings with secrets read and paths absolute. Only the sections whose type changes are listed. */
 export type ResolvedSettings = Resolved<
@@ -115,6 +117,7 @@ export type ResolvedSettings = Resolved<
     hasDerivedName?: true;
     /** Set if the file has no `dataDir`, and `sailring start` has filled in the default folder. */
     hasDefaultDataDir?: true;
+    application: ApplicationConfig;
     gossip: GossipConfig;
     stamps: StampConfig;
     sip: SipConfig;
@@ -162,6 +165,7 @@ export function checkRelations(settings: Settings): ConfigError[] {
     ...acmeErrors(settings),
     ...noListenerErrors(settings),
     ...applicationErrors(settings),
+    ...storeErrors(application, settings.gossip),
     ...instancesErrors(settings),
     ...poolErrors(settings),
     ...adminErrors(settings.admin),

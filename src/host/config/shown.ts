@@ -4,6 +4,7 @@ import { defaultProbePath } from './sections/health.ts';
 import { healthLimits } from '../../cluster/availability/limits.ts';
 import { credentialNames, mask, withoutUrlSecrets } from '../../base/secret-text.ts';
 import type { Server } from '../../base/server.ts';
+import { isPostgresUrl } from '../../base/store-address.ts';
 import { httpLimits } from '../../protocol/http/limits.ts';
 
 /** Matches the names of keys whose values are masked. */
@@ -57,6 +58,8 @@ export function shownConfig({
 }
 
 function shownApplication(application: ApplicationConfig): object {
+  if (application.kind === 'embedded' && isPostgresUrl(application.store ?? ''))
+    return { ...application, store: mask };
   if (application.kind !== 'upstream' || application.http === undefined) return application;
   const { connectionsMax = httpLimits.upstreamConnectionsMax } = application.http;
   return { ...application, http: { ...application.http, connectionsMax } };

@@ -1,10 +1,12 @@
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
-import type { Config } from '../config/index.ts';
+import { defaultStoreName } from '../../base/store-address.ts';
+import { storeOf, usesDefaultStore, type Config } from '../config/index.ts';
 import { generatedStampKeys } from '../config/sections/stamps.ts';
-import { AlreadyRunning, openDefaultFolder } from '../io/state/default-folder.ts';
+import { AlreadyRunning, openDefaultFolder, similarFolders } from '../io/state/default-folder.ts';
 import type { DefaultFolder, FolderUser } from '../io/state/default-folder.ts';
 import { stateFolderLimits } from '../io/state/limits.ts';
 import { storedStampSecret } from '../io/state/stamp-key-file.ts';
@@ -31,9 +33,14 @@ export function workerEnvironment({ defaultFolder, secret }: PeerData): NodeJS.P
 }
 
 export function withPeerData(config: Config, { defaultFolder, secret }: PeerData): Config {
-  const { dataDir, stamps } = config;
+  const { dataDir, stamps, application } = config;
+  // Further worker processes have no `dataDir`, but share the store in it.
+  const store = storeOf({ application, dataDir: dataDir ?? defaultFolder });
   return {
     ...config,
+    ...(application.kind === 'embedded' &&
+      usesDefaultStore(application) &&
+      store !== undefined && { application: { ...application, store } }),
     ...(dataDir === undefined &&
       defaultFolder !== undefined && { dataDir: defaultFolder, hasDefaultDataDir: true }),
     ...(stamps.isRandom && {
@@ -46,7 +53,7 @@ export function withPeerData(config: Config, { defaultFolder, secret }: PeerData
  * Finds a starting peer's data. If the disk fails, it warns once, and the peer runs without what is missing.
  *
  * @param file the configuration file, unless the peer is configured by options
- * @throws AlreadyRunning
+ * @throws AlreadyRunning, or an error if the module's values seem to be in another folder
  */
 export async function openPeerData(
   config: Config,
@@ -84,7 +91,35 @@ export async function openPeerData(
     if (error instanceof AlreadyRunning) throw error;
     warn(lossText(config, (config.dataDir ?? folder) !== undefined, error as Error));
   }
+  await refuseEmptyStore(config, file, folder).catch(async (error: unknown) => {
+    await release();
+    throw error;
+  });
   return { ...(folder && { defaultFolder: folder.path }), secret, release };
+}
+
+/**
+ * A configuration file that was copied, or that names another cluster or a `dataDir`, leads to a new folder. Its module
+ * would then see every session as new, so the operator must choose between the earlier store and an empty one.
+ */
+async function refuseEmptyStore(
+  config: Config,
+  file: string | undefined,
+  folder: DefaultFolder | undefined,
+): Promise<void> {
+  const own = config.dataDir ?? folder?.path;
+  if (own === undefined || !usesDefaultStore(config.application)) return;
+  const hasStore = (path: string): boolean => existsSync(join(path, defaultStoreName));
+  const search = async (): Promise<string | undefined> => {
+    const home = stateHome(process.env, process.platform, homedir);
+    const similar = await similarFolders(home, userOf(config, file), folder === undefined);
+    return hasStore(own) ? undefined : similar.find(hasStore);
+  };
+  const earlier = await withinTimeout(search()).catch(() => undefined);
+  if (earlier === undefined) return;
+  throw new Error(
+    `this peer would begin with an empty session store, but it seems to have used another one before; to continue with that, set application.store: ${join(earlier, defaultStoreName)}, or to begin a new one beside the configuration file, set application.store: ${defaultStoreName}`,
+  );
 }
 
 function userOf(config: Config, file: string | undefined): FolderUser {

@@ -28,6 +28,7 @@ import { GossipIo } from './gossip-io.ts';
 import { HttpIo } from './http-io.ts';
 import { Reload, type ReadConfig } from './reload.ts';
 import { PeerRules } from './rules.ts';
+import { peerStore, type PeerStore } from './session-store.ts';
 import { SipIo } from './sip-io.ts';
 
 /*
@@ -94,8 +95,10 @@ export async function startPeer(
     log.warn(
       `Node ${process.versions.node} is not tested, so batched UDP, destination addresses on wildcard UDP listeners and other optimisations are off, and SIP needs about twice the CPU time; use Node ${testedMajors.join(' or ')}`,
     );
+  const createApplication = await applicationFactory(config);
+  const store = await peerStore(config, log);
   // A reload modifies the configuration object, so the peer gets a copy.
-  const peer = new Peer({ ...config }, log, read, outputs, await applicationFactory(config));
+  const peer = new Peer({ ...config }, log, read, outputs, { createApplication, store });
   try {
     await peer.start(signal);
   } catch (error) {
@@ -103,6 +106,12 @@ export async function startPeer(
     throw error;
   }
   return peer;
+}
+
+/** The parts whose code is loaded only if the configuration needs it. */
+interface LoadedParts {
+  readonly createApplication: ApplicationFactory;
+  readonly store: PeerStore | undefined;
 }
 
 interface Service {
@@ -121,6 +130,7 @@ class Peer implements RunningPeer, World {
   readonly counters: Counters;
   readonly records: World['records'];
   readonly stateStore: StateFolder | undefined;
+  readonly sessionStore: World['sessionStore'];
   readonly newTraceIds: World['newTraceIds'];
   readonly core: Core;
   readonly rules: PeerRules;
@@ -134,6 +144,7 @@ class Peer implements RunningPeer, World {
   readonly reloader: Reload;
   bound: PeerAddresses | undefined;
   acme: World['acme'];
+  readonly #store: readonly Service[];
   readonly #sipIo: SipIo;
   readonly #descriptors: DescriptorBudget;
   /** The services that were started, to be stopped in reverse order. */
@@ -146,7 +157,7 @@ class Peer implements RunningPeer, World {
     log: Logger,
     read: ReadConfig,
     outputs: PeerOutputs,
-    createApplication: ApplicationFactory,
+    { createApplication, store }: LoadedParts,
   ) {
     const { counters, records } = (this.#outputs = outputs);
     const { name, dataDir: folder, hasDefaultDataDir: allowsRename = false, link } = config;
@@ -160,6 +171,8 @@ class Peer implements RunningPeer, World {
       folder === undefined
         ? undefined
         : new StateFolder({ folder, peer: name, cluster, allowsRename, counters, log });
+    this.sessionStore = store?.driver;
+    this.#store = store === undefined ? [] : [store];
     this.newTraceIds = config.http.traceparent ? randomTraceIds() : undefined;
     const core = (this.core = new Core(config, this));
     const { membership } = core;
@@ -256,7 +269,8 @@ class Peer implements RunningPeer, World {
     this.#descriptors.report(connectionLimits(config));
     await this.rules.start();
     await this.reloader.readModule();
-    await run(state, ...(await this.#loadAcme()), ...this.#loginFile(), this.application);
+    await run(state, ...(await this.#loadAcme()), ...this.#loginFile());
+    await run(...this.#store, this.application);
     // Whoever restarts a peer after editing its file expects the file to apply.
     if (state.rules !== undefined && config.rules.file !== undefined)
       this.log.warn(

@@ -13,7 +13,16 @@ import {
 import { defaultPorts } from '../ports.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { moduleExtensions, type Resolver } from '../resolve.ts';
-import { dayMs, filePath, host, ipOrIpPort, milliseconds, port, type Parsed } from '../values.ts';
+import {
+  dayMs,
+  filePath,
+  host,
+  ipOrIpPort,
+  milliseconds,
+  port,
+  type Parsed,
+  type Resolved,
+} from '../values.ts';
 import { acmeNamesOf } from './acme.ts';
 import { floatingServerErrors } from './floating.ts';
 import type { HttpConfig } from './http.ts';
@@ -24,6 +33,7 @@ import {
   upstreamTls,
   upstreamTlsErrors,
 } from './server-settings.ts';
+import { resolveStore, store } from './session-store.ts';
 import { isOwn, reachErrors, type SipConfig } from './sip.ts';
 
 const upstreamTimeouts = z.strictObject({
@@ -145,14 +155,12 @@ export const application = z
       .strictObject({
         kind: z.literal('embedded').describe("Runs a module inside the peer's process."),
         module: filePath.describe('Path of the module, or `demo` for the built-in demo.'),
-        store: z
-          .exactOptional(z.string())
-          .describe(
-            "Where the module's values and alarms are stored: a PostgreSQL URL, the path of a SQLite file, or `memory`.",
-          ),
+        store,
         idleMs: z
           .exactOptional(milliseconds(1_000, 3_650 * dayMs))
-          .describe('The time after which an unused session loses its values.'),
+          .describe(
+            "Time after which an unused session of a rule's routing key loses its values. By default, values in a database do not expire.",
+          ),
       })
       .describe('An embedded application.'),
     z
@@ -173,7 +181,11 @@ export const application = z
   .describe("The backend of this peer's own instance. Optional if `instances` is set.");
 
 /** The kind is `none` when the file has no `application`: the peer only routes to other instances. */
-export type ApplicationConfig = Parsed<typeof application> | { readonly kind: 'none' };
+export type ApplicationSettings = Parsed<typeof application> | { readonly kind: 'none' };
+type EmbeddedSettings = Extract<ApplicationSettings, { kind: 'embedded' }>;
+export type ApplicationConfig =
+  | Exclude<ApplicationSettings, EmbeddedSettings>
+  | Resolved<EmbeddedSettings, { store?: string }>;
 export type UpstreamConfig = Extract<ApplicationConfig, { kind: 'upstream' }>;
 export type UpstreamSipConfig = NonNullable<UpstreamConfig['sip']>;
 export type UpstreamHttpConfig = Parsed<typeof upstreamHttp>;
@@ -181,7 +193,7 @@ export type UpstreamHttpTimeoutsConfig = UpstreamHttpConfig['timeouts'];
 
 /** The other configuration sections that are needed to validate `application`. */
 interface Related {
-  readonly application: ApplicationConfig;
+  readonly application: ApplicationSettings;
   readonly sip: SipConfig;
   readonly http: HttpConfig;
   readonly instances?: object;
@@ -349,10 +361,10 @@ const withOwnResponseMs = z.object({
 
 /** Gives the sidecar server the inherited response timeout, unless the file's `content` sets one. */
 export function inheritTimeouts(
-  application: ApplicationConfig,
+  application: ApplicationSettings,
   http: { readonly timeouts: { readonly responseMs: number } },
   content: unknown,
-): ApplicationConfig {
+): ApplicationSettings {
   if (application.kind !== 'upstream' || application.http === undefined) return application;
   if (withOwnResponseMs.safeParse(content).success) return application;
   const timeouts = { ...application.http.timeouts, responseMs: inheritedResponseMs(http.timeouts) };
@@ -360,15 +372,18 @@ export function inheritTimeouts(
 }
 
 export function resolveApplication(
-  application: ApplicationConfig,
+  application: ApplicationSettings,
   resolver: Resolver,
 ): ApplicationConfig {
   if (application.kind === 'upstream')
     return resolveServerFiles(application, ['application'], resolver);
-  if (application.kind !== 'embedded' || application.module === 'demo') return application;
+  if (application.kind !== 'embedded') return application;
+  const { module, store, ...rest } = application;
+  const path = ['application', 'module'];
   return {
-    ...application,
-    module: resolver.fileOfType(['application', 'module'], application.module, moduleExtensions),
+    ...rest,
+    module: module === 'demo' ? module : resolver.fileOfType(path, module, moduleExtensions),
+    ...(store !== undefined && { store: resolveStore(store, resolver) }),
   };
 }
 

@@ -79,7 +79,7 @@ export const gossip = z.strictObject({
     .describe('Discovery of further seeds by DNS or etcd while the peer runs.'),
 });
 
-type GossipSettings = Parsed<typeof gossip>;
+export type GossipSettings = Parsed<typeof gossip>;
 export type GossipConfig = Resolved<
   GossipSettings,
   { keys: readonly Uint8Array[]; discovery: DiscoveryConfig }

@@ -18,7 +18,7 @@ import {
   port,
   type Parsed,
 } from '../values.ts';
-import { applicationAddresses, type ApplicationConfig } from './application.ts';
+import { applicationAddresses, type ApplicationSettings } from './application.ts';
 import { dnsPortErrors } from './discovery.ts';
 import type { HttpConfig } from './http.ts';
 import { shareKeys } from './peer.ts';
@@ -177,7 +177,7 @@ export function dnsNamesOf(instances: InstancesConfig | undefined): readonly Ins
 interface Related {
   readonly name?: string;
   readonly heir?: string;
-  readonly application: ApplicationConfig;
+  readonly application: ApplicationSettings;
   readonly instances?: InstancesConfig;
   readonly sip: SipConfig;
   readonly http: HttpConfig;

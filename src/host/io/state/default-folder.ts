@@ -94,6 +94,28 @@ async function orphanOf(home: StateHome, own: Origin): Promise<string | undefine
   return (await foldersIn(home)).find(({ origin }) => isOrphan(origin))?.folder;
 }
 
+/**
+ * Returns the unused folders that may have been this peer's, because two of its name, its admin address and its file
+ * match. A file that is gone may have been moved, so it matches too.
+ *
+ * @param needsSameFile whether the path of the file must be one of the two
+ */
+export async function similarFolders(
+  home: StateHome,
+  { peer, admin, file }: FolderUser,
+  needsSameFile: boolean,
+): Promise<string[]> {
+  const similar: string[] = [];
+  for (const { folder, origin } of await foldersIn(home)) {
+    if (origin.file === undefined || (needsSameFile && origin.file !== file)) continue;
+    const hasFile = origin.file === file || !existsSync(origin.file);
+    const matches = [origin.peer === peer, origin.admin === admin, hasFile].filter(Boolean);
+    if (matches.length >= 2 && (await lockHolder(join(folder, inUseName))) === undefined)
+      similar.push(folder);
+  }
+  return similar;
+}
+
 async function foldersIn(home: StateHome): Promise<{ folder: string; origin: Origin }[]> {
   const names = await readdir(home.folder).catch(() => []);
   const found = [];

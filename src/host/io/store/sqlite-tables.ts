@@ -10,6 +10,7 @@ import {
   type Snapshot,
   type StoreDriver,
 } from '../../../sessions/store/driver.ts';
+import { nameIn, storedName, storedPrefix } from './stored-name.ts';
 
 /** The operations of a driver, as synchronous functions. */
 export type StoreOperations = {
@@ -18,7 +19,6 @@ export type StoreOperations = {
   ) => Awaited<ReturnType<StoreDriver[Name]>>;
 };
 
-/** Names are stored as JSON, which escapes NUL and lone surrogates. A session without a name has an empty text. */
 const schema = `
 CREATE TABLE IF NOT EXISTS peers (name TEXT PRIMARY KEY, token TEXT NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS sessions (
@@ -91,7 +91,7 @@ export class SqliteTables implements StoreOperations {
   }
 
   list(prefix: string, after: NamedSession | undefined, size: number): readonly NamedSession[] {
-    const start = storedName(prefix).slice(0, -1);
+    const start = storedPrefix(prefix);
     const cursor = after === undefined ? [start, ''] : [storedName(after.name), after.key];
     return this.#sql.list
       .all(...cursor, `${start}\u{10FFFF}`, size)
@@ -146,12 +146,4 @@ export class SqliteTables implements StoreOperations {
       if (this.#database.isTransaction) this.#database.exec('ROLLBACK');
     }
   }
-}
-
-function storedName(name: string | undefined): string {
-  return name === undefined || name === '' ? '' : JSON.stringify(name);
-}
-
-function nameIn(stored: string): string | undefined {
-  return stored === '' ? undefined : (JSON.parse(stored) as string);
 }

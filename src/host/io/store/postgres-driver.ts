@@ -1,0 +1,197 @@
+import { readFileSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
+import pg from 'pg';
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import type { PostgresAddress } from '../../../base/store-address.ts';
+import {
+  StoreFault,
+  type Commit,
+  type DueSession,
+  type Load,
+  type Loaded,
+  type NamedSession,
+  type Snapshot,
+  type StoredEntry,
+} from '../../../sessions/store/driver.ts';
+import { storeDriverLimits } from './limits.ts';
+import { missingFault, postgresFault, risksOf, standbyFault } from './postgres-faults.ts';
+import { createQuery, factsQuery, type ServerFacts } from './postgres-schema.ts';
+import {
+  closedFault,
+  storeFormat,
+  type StoreConnection,
+  type StoreOptions,
+} from './store-connection.ts';
+import { nameIn, storedName, storedPrefix } from './stored-name.ts';
+
+type SnapshotRow = { version: string; name: string; entries: StoredEntry[] } | null;
+
+/** Keeps a store in PostgreSQL. `postgres-schema.ts` has the server's half of each operation. */
+export class PostgresDriver implements StoreConnection {
+  readonly #address: PostgresAddress;
+  readonly #mustExist: boolean;
+  readonly #sockets = new Set<Socket>();
+  #pool: pg.Pool | undefined;
+  /** Settles when the store is known to exist. A failed attempt is forgotten. */
+  #opening: Promise<void> | undefined;
+  #isClosed = false;
+
+  constructor(address: PostgresAddress, { mustExist = false }: StoreOptions) {
+    this.#address = address;
+    this.#mustExist = mustExist;
+  }
+
+  async check(): Promise<readonly string[]> {
+    await this.#run('check', {});
+    return risksOf(await this.#query<ServerFacts>(factsQuery));
+  }
+
+  async load(batch: readonly Load[]): Promise<readonly Loaded[]> {
+    const input = batch.map((load) => ({ ...load, receipts: load.receipts.map(quoted) }));
+    const rows = await this.#run<{ snapshot: SnapshotRow; present: boolean[] }[]>('load', input);
+    return rows.map(({ snapshot, present }, at) => ({
+      snapshot: snapshotIn(snapshot),
+      receipts: batch[at]!.receipts.filter((_, index) => present[index]),
+    }));
+  }
+
+  async commit(batch: readonly Commit[]): Promise<readonly (Snapshot | undefined)[]> {
+    return (await this.#run<SnapshotRow[]>('commit', batch.map(commitRow))).map(snapshotIn);
+  }
+
+  due(byUnixMs: number, after: DueSession | undefined, size: number): Promise<DueSession[]> {
+    const { wakeUnixMs: wakeAt = -1, key = '' } = after ?? {};
+    return this.#run('due', { by: Math.floor(byUnixMs), wakeAt, key, size });
+  }
+
+  async list(
+    prefix: string,
+    after: NamedSession | undefined,
+    size: number,
+  ): Promise<readonly NamedSession[]> {
+    const start = storedPrefix(prefix);
+    const name = after === undefined ? start : storedName(after.name);
+    const input = { prefix: start, name, key: after?.key ?? '', size };
+    const rows = await this.#run<{ key: KeyDigest; name: string }[]>('list', input);
+    return rows.map((row) => ({ key: row.key, name: nameIn(row.name) }));
+  }
+
+  prune(beforeUnixMs: number, size: number): Promise<number> {
+    return this.#run('prune', { before: Math.floor(beforeUnixMs), size });
+  }
+
+  async register(peer: string, token: string): Promise<ReadonlyMap<string, string>> {
+    return new Map(await this.#run<[string, string][]>('register', { peer, token }));
+  }
+
+  close(): Promise<void> {
+    if (!this.#isClosed) void this.#pool?.end();
+    this.#isClosed = true;
+    // An orderly end would wait for a server that may be silent.
+    for (const socket of this.#sockets) socket.destroy();
+    return Promise.resolve();
+  }
+
+  async #run<Result>(operation: string, input: object): Promise<Result> {
+    await (this.#opening ??= this.#open().catch((fault: unknown) => {
+      this.#opening = undefined;
+      throw fault;
+    }));
+    const values = [storeFormat, storeDriverLimits.lockTimeoutMs, operation, JSON.stringify(input)];
+    const call = 'SELECT sailring_run($1, $2, $3, $4) AS result';
+    return (await this.#query<{ result: Result }>(call, values)).result;
+  }
+
+  async #open(): Promise<void> {
+    const { exists, isStandby, encoding } = await this.#query<ServerFacts>(factsQuery);
+    if (isStandby) throw standbyFault();
+    if (encoding !== 'UTF8')
+      throw new StoreFault(
+        'unfit',
+        `the database has the encoding ${encoding}; create one with ENCODING 'UTF8'`,
+      );
+    if (exists) return;
+    if (this.#mustExist) throw missingFault();
+    await this.#query(createQuery);
+  }
+
+  /** Returns the first row. The pool closes a connection on which a query has failed. */
+  async #query<Row>(text: string, values: unknown[] = []): Promise<Row> {
+    if (this.#isClosed) throw closedFault();
+    try {
+      const { rows = [] } = await (this.#pool ??= this.#createPool()).query(text, values);
+      return rows[0] as Row;
+    } catch (error) {
+      throw postgresFault(error);
+    }
+  }
+
+  #createPool(): pg.Pool {
+    const address = this.#address;
+    const { host, port, user, password, database, options } = address;
+    const pool = new pg.Pool({
+      ...{ host, port: Number(port), user, password, database, options },
+      application_name: address.application_name ?? 'sailring',
+      // The pool copies its settings, so each connection would otherwise keep the certificates of the first.
+      Client: class extends pg.Client {
+        constructor(settings?: pg.ClientConfig) {
+          super({ ...settings, password, ssl: tlsOf(address) });
+        }
+      },
+      enableChannelBinding: address.channel_binding === 'require',
+      max: storeDriverLimits.connectionsMax,
+      connectionTimeoutMillis: storeDriverLimits.connectTimeoutMs,
+      query_timeout: storeDriverLimits.replyTimeoutMs,
+      idleTimeoutMillis: storeDriverLimits.idleTimeoutMs,
+      stream: () => {
+        const socket = new Socket().on('close', () => this.#sockets.delete(socket));
+        this.#sockets.add(socket);
+        return socket;
+      },
+    });
+    // The pool has dropped an idle connection that failed, and the next operation opens another.
+    return pool.on('error', () => undefined);
+  }
+}
+
+/** A connection that leaves this host uses TLS unless the URL disables it, and every mode with TLS verifies the server. */
+function tlsOf(address: PostgresAddress): ConnectionOptions | false {
+  const { host, sslrootcert = 'system', sslcert, sslkey } = address;
+  const isLocal = /^(?:\/|localhost$|127(?:\.\d+){3}$|::1$)/u.test(host);
+  const { sslmode = isLocal && !address.sslrootcert ? 'disable' : 'verify-full' } = address;
+  if (sslmode === 'disable') return false;
+  // A public CA signs anybody's certificate, so only a private one may stand in for the check of the name.
+  const checksName = sslmode !== 'verify-ca' || sslrootcert === 'system';
+  return {
+    ...(sslrootcert !== 'system' && { ca: readFileSync(sslrootcert) }),
+    ...(sslcert !== undefined && { cert: readFileSync(sslcert) }),
+    ...(sslkey !== undefined && { key: readFileSync(sslkey) }),
+    checkServerIdentity: (_, certificate) =>
+      checksName ? checkServerIdentity(host, certificate) : undefined,
+  };
+}
+
+function commitRow(commit: Commit): object {
+  const { key, name, from, to, changes, receipts, wakeUnixMs, isEmpty } = commit;
+  const at = Math.floor(commit.atUnixMs);
+  return {
+    ...{ key, from, to, at },
+    name: name === undefined ? null : storedName(name),
+    changes: changes.map(([entry, text]) => [quoted(entry), text]),
+    receipts: receipts.map(quoted),
+    wakeAt: wakeUnixMs === undefined ? null : Math.ceil(wakeUnixMs),
+    emptiedAt: isEmpty ? at : null,
+  };
+}
+
+function snapshotIn(row: SnapshotRow): Snapshot | undefined {
+  if (row === null) return undefined;
+  const entries = row.entries.map(([name, text]) => [JSON.parse(name) as string, text] as const);
+  return { version: row.version, name: nameIn(row.name), entries };
+}
+
+/** PostgreSQL refuses NUL, and would take all lone surrogates as equal. JSON escapes both. */
+function quoted(text: string): string {
+  return JSON.stringify(text);
+}

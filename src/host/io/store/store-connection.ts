@@ -1,0 +1,26 @@
+import { StoreFault, type StoreDriver } from '../../../sessions/store/driver.ts';
+
+/** The number of the layout of the tables and functions. A release refuses a store with a higher one. */
+export const storeFormat = 1;
+
+/** A driver of a real database. It connects when an operation needs it. */
+export interface StoreConnection extends StoreDriver {
+  /** Connects and verifies the store without writing to an existing one. Returns the ways in which it can lose a commit. */
+  check(): Promise<readonly string[]>;
+}
+
+export interface StoreOptions {
+  /** Whether a missing store is a fault. By default the first operation that succeeds creates it. */
+  readonly mustExist?: boolean;
+}
+
+export function formatFault(format: unknown): StoreFault {
+  return new StoreFault(
+    'unfit',
+    `the store has format ${String(format)}, but this release reads only format ${storeFormat}; run the newer release that wrote it, or restore a backup from before the upgrade`,
+  );
+}
+
+export function closedFault(): StoreFault {
+  return new StoreFault('unreachable', 'the connection to the store has been closed');
+}

@@ -1,0 +1,199 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { after, describe, it, type TestContext } from 'node:test';
+import { storeDriverLimits } from '../../../../src/host/io/store/limits.ts';
+import { makeCertificate } from '../../../support/certificate.ts';
+import { lowerLimits } from '../../../support/lower-limits.ts';
+import { Postgres } from '../../../support/postgres.ts';
+import { findTool, requireTool } from '../../../support/tools.ts';
+import { asked } from '../../../support/waiting.ts';
+import { checkFixture, commitOf, driverContract } from './driver-contract.ts';
+import { fails, keyOf, opened, snapshotOf } from './driver-contract.ts';
+
+it('has PostgreSQL and PgBouncer to test with', (t) => {
+  if (requireTool('postgres', t)) requireTool('pgbouncer', t);
+});
+
+const withPort = (url: string, port: number): string =>
+  Object.assign(new URL(url), { port: String(port) }).href;
+
+/** Forwards connections to a port until the test makes it drop all bytes. */
+async function silencer(
+  t: TestContext,
+  port: number,
+): Promise<{ port: number; isSilent: boolean }> {
+  const state = { port: 0, isSilent: false };
+  const forward = (from: Socket, to: Socket): void => {
+    from.on('data', (bytes) => state.isSilent || to.write(bytes)).on('error', () => undefined);
+    t.after(() => from.destroy());
+  };
+  const proxy = createServer({ allowHalfOpen: true }, (client) => {
+    const server = connect(port, '127.0.0.1');
+    forward(client, server);
+    forward(server, client);
+  });
+  await once(proxy.listen(0, '127.0.0.1').unref(), 'listening');
+  return Object.assign(state, { port: (proxy.address() as AddressInfo).port });
+}
+
+describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, async () => {
+  const server = await Postgres.start();
+  after(() => server.remove());
+
+  driverContract(() => server.database());
+
+  describe('through PgBouncer', { skip: findTool('pgbouncer') === undefined }, () => {
+    driverContract(async () => server.pooled(await server.database()));
+  });
+
+  it("uses a user's own schema, and leaves other tables alone", async (t) => {
+    const url = await server.database('');
+    await server.query('REVOKE CREATE ON SCHEMA public FROM PUBLIC', url);
+    const driver = await opened(t, url);
+    await fails(driver.check(), 'unfit', /permission denied.*own the database/u);
+    await server.query('CREATE SCHEMA AUTHORIZATION app; CREATE TABLE app.sessions (id int)', url);
+    assert.deepEqual(await driver.commit([commitOf('k', '', 'v')]), [undefined]);
+    const names = await server.query(
+      "SELECT relname FROM pg_class WHERE relnamespace = 'app'::regnamespace AND relname !~ '^sailring_'",
+      url,
+    );
+    assert.deepEqual(names, [{ relname: 'sessions' }]);
+  });
+
+  it('opens a restored dump of format 1', async (t) => {
+    const url = await server.database();
+    const dump = join(import.meta.dirname, '../../../fixtures/stored/sessions-0.8.0/sessions.sql');
+    const file = server.write('dump.sql', readFileSync(dump));
+    server.run('psql', ['-vON_ERROR_STOP=1', '-f', file, url]);
+    await checkFixture(await opened(t, url, { mustExist: true }));
+  });
+
+  it('refuses a wrong password, database or encoding, and never quotes the password', async (t) => {
+    const url = await server.database("OWNER app TEMPLATE template0 ENCODING 'LATIN1'");
+    await fails((await opened(t, url)).check(), 'unfit', /encoding LATIN1/u);
+    await fails((await opened(t, `${url}x`)).check(), 'unfit', /does not exist/u);
+    const wrong = await opened(t, url.replace(/:pa[^@]*/u, ':hunter2'));
+    await fails(wrong.check(), 'unfit', /^(?!.*hunter2)password authentication failed/u);
+  });
+
+  it('refuses a newer format, and does not replace tables that have vanished', async (t) => {
+    const url = await server.database();
+    const driver = await opened(t, url);
+    await driver.check();
+    await server.query('UPDATE sailring_meta SET format = 2', url);
+    await fails(driver.commit([commitOf('k', '', 'v')]), 'unfit', /format 2.*newer release/u);
+    await fails((await opened(t, url)).check(), 'unfit', /format 2/u);
+    await server.query('DROP OWNED BY app', url);
+    for (let count = 0; count < 2; count++) await fails(driver.check(), 'unfit', /restore them/u);
+  });
+
+  it('refuses a standby, and names the settings that can lose commits', async (t) => {
+    const url = await server.database();
+    const driver = await opened(t, url);
+    assert.deepEqual(await driver.check(), []);
+    const hasty = await opened(t, `${url}?options=-c%20synchronous_commit%3Doff`);
+    assert.match((await hasty.check()).join(), /^synchronous_commit is off/u);
+    const standby = await Postgres.start(server);
+    t.after(() => standby.remove());
+    await fails((await opened(t, withPort(url, standby.port))).check(), 'unfit', /is a standby/u);
+    await asked(async () => /wait for no standby/u.test((await driver.check()).join()));
+    await standby.crash();
+    await standby.resume(['synchronous_standby_names=*']);
+    await standby.query('SELECT pg_promote()');
+    assert.deepEqual(await (await opened(t, withPort(url, standby.port))).check(), []);
+  });
+
+  it('starts while the server is down, and connects again after a crash', async (t) => {
+    const url = await server.database();
+    const driver = await opened(t, url);
+    for (const [from, to] of [['', 'v1'] as const, ['v1', 'v2'] as const]) {
+      await server.crash();
+      await fails(driver.commit([commitOf('k', from, to)]), 'unreachable', /./u);
+      await server.resume();
+      assert.deepEqual(await driver.commit([commitOf('k', from, to)]), [undefined]);
+    }
+  });
+
+  it('gives up on a silent server, and closes without its help', async (t) => {
+    const proxy = await silencer(t, server.port);
+    const driver = await opened(t, withPort(await server.database(), proxy.port));
+    lowerLimits(t, storeDriverLimits, { connectTimeoutMs: 1_500, replyTimeoutMs: 1_500 });
+    await driver.check();
+    proxy.isSilent = true;
+    // One operation has a connection, and the other must open one.
+    await Promise.all([1, 2].map(() => fails(driver.prune(0, 1), 'unreachable', /not respond/u)));
+    proxy.isSilent = false;
+    await driver.check();
+    proxy.isSilent = true;
+    await driver.close();
+  });
+
+  it('loads while a commit waits for a lock, and has at most three connections', async (t) => {
+    lowerLimits(t, storeDriverLimits, { lockTimeoutMs: 300 });
+    const url = await server.database();
+    const driver = await opened(t, url);
+    await driver.commit([commitOf('k', '', 'v')]);
+    const holder = await server.connect(url);
+    t.after(() => holder.end());
+    await holder.query('BEGIN; SELECT FROM sailring_sessions FOR UPDATE');
+    const blocked = fails(driver.commit([commitOf('k', 'v', 'w')]), 'unreachable', /lock timeout/u);
+    await Promise.all(Array.from({ length: 20 }, () => snapshotOf(driver, 'k')));
+    const own =
+      "SELECT FROM pg_stat_activity WHERE usename = 'app' AND datname = current_database()";
+    assert.ok((await server.query(own, url)).length <= 3);
+    await blocked;
+  });
+
+  it('reads few rows for each operation, also with plans that were made for empty tables', async (t) => {
+    const url = await server.database();
+    const driver = await opened(t, url);
+    const useAll = async (round: number): Promise<void> => {
+      await driver.commit([commitOf(`k${round}`, '', 'v', { receipts: ['r'] })]);
+      await driver.commit([commitOf(`k${round}`, 'v', 'w', { changes: [['n', null]] })]);
+      await driver.load([{ key: keyOf('7'), known: undefined, receipts: ['r'] }]);
+      await driver.due(9e9, { key: keyOf('5000'), wakeUnixMs: 5_000 }, 5);
+      await driver.list('', { key: keyOf('5000'), name: undefined }, 5);
+      await driver.list('none', undefined, 5);
+      await driver.prune(9e9, 5);
+    };
+    await driver.check();
+    await server.query('ANALYZE', url);
+    for (let round = 0; round < 8; round++) await useAll(round);
+    await server.query(
+      `INSERT INTO sailring_sessions SELECT i, '', 'v', i, nullif(i % 2, 0) FROM generate_series(1, 20000) i;
+      INSERT INTO sailring_entries SELECT i, 'h', '"n"', '1' FROM generate_series(1, 20000) i;
+      INSERT INTO sailring_receipts SELECT i, 'h', i FROM generate_series(1, 20000) i`,
+      url,
+    );
+    await useAll(8);
+    await driver.close();
+    // A connection reports its statistics at the latest when it ends.
+    const own = "SELECT FROM pg_stat_activity WHERE usename = 'app'";
+    await asked(async () => (await server.query(own)).length === 0);
+    const [read] = await server.query(
+      `SELECT (SELECT sum(seq_tup_read) FROM pg_stat_user_tables) + sum(idx_tup_read) AS count
+      FROM pg_stat_user_indexes`,
+      url,
+    );
+    assert.ok(Number(read!['count']) < 1_000, String(read!['count']));
+  });
+
+  it('verifies the server in each mode with TLS', async (t) => {
+    const url = await server.database();
+    await fails((await opened(t, `${url}?sslmode=require`)).check(), 'unfit', /not support SSL/u);
+    const { certificate, key } = await makeCertificate(server.folder, 'db', 'DNS:localhost');
+    const keyFile = server.write('server.key', readFileSync(key));
+    await server.crash();
+    await server.resume(['ssl=on', `ssl_cert_file=${certificate}`, `ssl_key_file=${keyFile}`]);
+    const named = url.replace('127.0.0.1', 'localhost');
+    const ca = `sslrootcert=${certificate}`;
+    for (const good of [`${named}?${ca}&channel_binding=require`, `${url}?${ca}&sslmode=verify-ca`])
+      await (await opened(t, good)).check();
+    assert.equal((await server.query('SELECT FROM pg_stat_ssl WHERE ssl')).length, 2);
+    for (const bad of [`${named}?sslmode=require`, `${url}?${ca}`, `${url}?${ca}.missing`])
+      await fails((await opened(t, bad)).check(), 'unfit', /^TLS failed/u);
+  });
+});
