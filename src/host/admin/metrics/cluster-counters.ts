@@ -101,7 +101,7 @@ export const clusterCounters: CounterTexts = {
   peer_overload: `Events of this peer's own overload: its start, failed readiness, and rejected HTTP requests.
     began not-ready http-rejected`,
   peer_differences: `Configuration mismatches with other peers that were detected.
-    stamp-key link link-inbound clock other-cluster other-key turned-away pools-refused pool-fallbacks`,
+    stamp-key link link-inbound clock other-cluster other-key turned-away pools-refused pool-fallbacks store`,
   relayed_rings: `Forwarded requests that the sending peer routed with an older or unknown ring version.
     past unknown`,
   reloads: `Configuration reloads that were applied (taken) or rejected (refused).
@@ -119,6 +119,8 @@ export const clusterCounters: CounterTexts = {
   sessions: `Session replication events and errors of the embedded application. A full instance rejects writes (full, characters-full) and replicas (copies-full), and drops sessions whose cookie never came back (unclaimed) or that a call has left in its reserve (ended).
     resumed handed-over lost merged ended unclaimed postponed passed-on looked-for passed-over late unsure full characters-full copies-full forgotten too-large
     set-late gated gate-full keyless unreadable field-full unwaited listing-dropped`,
+  session_store: `Operations and events of the session store: loads, version checks, commits, their failures, and sessions that were woken, expired or unloaded.
+    load check commit conflict rejected down failed-operation loads-full unloaded-for-room woken expired name-clash`,
   state_files: `Writes and errors of the cluster state file and the login file in dataDir.
     ${storedFiles}`,
   overview_hops: `Calls between servers that the status no longer considers, because their table was full.
