@@ -71,7 +71,7 @@ module.exports = {
         path: folders(pure, 'host/core'),
         pathNot: ['/number-library\\.ts$', folders('sessions/demo')],
       },
-      { dependencyTypes: ['core'], pathNot: '^(node:)?(buffer|crypto|zlib)$' },
+      { dependencyTypes: ['core'], pathNot: '^(node:)?(async_hooks|buffer|crypto|zlib)$' },
     ),
     // The core reaches I/O only through its `World`, so that the simulator can run it. It may name the types.
     forbid(

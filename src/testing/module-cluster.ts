@@ -7,6 +7,8 @@ import { uriReader } from '../cluster/routing/rule-subjects.ts';
 import { parseUri, viaParameter } from '../protocol/sip/index.ts';
 import { SimulatedBrowser } from './browser.ts';
 import { originMs } from './clock.ts';
+import type { ConfigKeys } from './configs.ts';
+import type { SimulatedDatabase } from './database.ts';
 import type { Browser, BrowserSocket, Call, Cluster, ClusterOptions, Phone } from './interface.ts';
 import { hostModule, moduleConfig, type HostedModule } from './module-host.ts';
 import { SimulatedPhone } from './phone.ts';
@@ -43,7 +45,8 @@ export class ModuleCluster implements Cluster {
         peers,
         seed,
         sprayer: 'per-packet',
-        config: moduleConfig,
+        hasDatabase: options.store !== 'memory',
+        config: () => withIdleMs(moduleConfig(), options.idleMs),
         ...(rules === undefined ? {} : readRules(rules)),
       },
       hostModule(module, logFaults, (callId, sequence) => {
@@ -164,6 +167,20 @@ export class ModuleCluster implements Cluster {
     this.#cluster.standStill(instance, milliseconds, noticedMs);
   }
 
+  stopDatabase(): void {
+    this.#database.isDown = true;
+  }
+
+  startDatabase(): void {
+    this.#database.isDown = false;
+  }
+
+  get #database(): SimulatedDatabase {
+    const { database } = this.#cluster;
+    if (database !== undefined) return database;
+    throw new Error("This cluster has no database; remove store: 'memory' from its options");
+  }
+
   async start(instance?: string): Promise<string> {
     if (instance !== undefined && this.instances.includes(instance)) {
       throw new Error(`${instance} is already running`);
@@ -173,6 +190,11 @@ export class ModuleCluster implements Cluster {
     await this.#time.run(this.#cluster.settlesMs);
     return name;
   }
+}
+
+function withIdleMs(keys: ConfigKeys, idleMs: number | undefined): ConfigKeys {
+  if (idleMs === undefined) return keys;
+  return { ...keys, application: { ...(keys['application'] as object), idleMs } };
 }
 
 /** The host is ignored, because a phone behind NAT is called at the private address in its Contact. */

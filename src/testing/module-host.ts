@@ -1,4 +1,5 @@
 import { EmbeddedApplicationHost } from '../host/io/application/embedded.ts';
+import { idleMsIn } from '../host/core/cluster-node.ts';
 import type { ApplicationContext, CreateApplication } from '../sessions/module/interface.ts';
 import type { ReplicatedStore } from '../sessions/replication/index.ts';
 import type { ConfigKeys } from './configs.ts';
@@ -47,6 +48,8 @@ export function hostModule(
       module,
       counters,
       sessions,
+      durable: core.database && { database: core.database, places: core.sessions! },
+      idleMs: idleMsIn(core.config),
       stamper: core.stamper,
       http: core.http.memoryContext(),
       outlet: {

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
@@ -15,7 +16,8 @@ class ModuleTimer {
   constructor(clock: Clock, delayMs: number, ring: () => void) {
     this.#clock = clock;
     this.#delayMs = delayMs >= 1 ? delayMs : 1;
-    this.#ring = ring;
+    // As a real timer does, it runs in the asynchronous context in which it was set.
+    this.#ring = AsyncLocalStorage.bind(ring);
     this.#schedule = scheduleIn(clock);
     this.refresh();
   }

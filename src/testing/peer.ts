@@ -16,6 +16,7 @@ import { buildResponse, parseSipMessage, type TransactionMemory } from '../proto
 import type { ListenerNames } from '../proxy/sip-proxy/arrival.ts';
 import { isApplicationFlow } from '../proxy/sip-proxy/flows/flow-id.ts';
 import { originMs, type Clock } from './clock.ts';
+import type { SimulatedDatabase } from './database.ts';
 import type { LinkEnd, SimulatedLinks } from './links.ts';
 import type { GossipNode, SimulatedMembership } from './membership.ts';
 import type { Host, Network } from './network.ts';
@@ -33,6 +34,8 @@ export interface Environment {
   readonly random: () => number;
   /** The error of the wall clock of each process, by its name. It outlasts a restart. */
   readonly clocksAheadMs: Map<string, number>;
+  /** The database of a module's sessions; undefined if they stay in replicated memory. */
+  readonly database?: SimulatedDatabase | undefined;
   /** Whether each peer has its own request statistics. */
   readonly countsRequests?: boolean | undefined;
 }
@@ -372,6 +375,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
         load: this.load,
         stalls: { isResuming: (msMin: number = pauseLimits.stallMs) => this.stallMs >= msMin },
       },
+      sessionStore: this.environment.database?.driverFor(name, schedule),
       sipServers: undefined,
       httpServers: {
         ...stubs.httpServers,

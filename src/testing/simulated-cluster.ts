@@ -8,6 +8,7 @@ import { TransactionMemory } from '../protocol/sip/index.ts';
 import { seededRandom } from './seeded-random.ts';
 import { Clock } from './clock.ts';
 import { configsOf, publicAddress, type ConfigKeys } from './configs.ts';
+import { SimulatedDatabase } from './database.ts';
 import { linkSilenceMs, SimulatedLinks } from './links.ts';
 import { SimulatedMembership } from './membership.ts';
 import { fairWeather, Network, type Weather } from './network.ts';
@@ -41,6 +42,8 @@ export interface SimulationOptions {
   readonly createMemory?: () => TransactionMemory;
   /** Simulates a failed transaction directory: all notifications between peers are lost, and no query gets a reply. */
   readonly isDirectoryDown?: boolean;
+  /** Whether the values of modules are in a database that all peers share. By default they are in replicated memory. */
+  readonly hasDatabase?: boolean;
   /** Whether each peer has its own request statistics, which the cluster overview needs. */
   readonly countsRequests?: boolean;
 }
@@ -64,6 +67,7 @@ export class SimulatedCluster<Application> {
   readonly trace: Trace = new Trace(() => this.clock.nowMs);
   readonly random: () => number;
   readonly network: Network;
+  readonly database: SimulatedDatabase | undefined;
   readonly peers: Map<string, SimulatedPeer<Application>> = new Map<
     string,
     SimulatedPeer<Application>
@@ -96,7 +100,9 @@ export class SimulatedCluster<Application> {
     });
     this.#sprayer = new Sprayer<SimulatedPeer<Application>>(options.sprayer, random);
     this.network.attachDistributor(publicAddress, (from) => this.#sprayer.choose(from));
+    this.database = options.hasDatabase === true ? new SimulatedDatabase(clock, random) : undefined;
     this.#environment = {
+      database: this.database,
       clock,
       trace,
       random,

@@ -315,7 +315,7 @@ describe('A module with calls', () => {
         request.accept();
       },
     });
-    const cluster = await simulate(module, { rules });
+    const cluster = await simulate(module, { store: 'memory', rules });
     const call = cluster.phone('sip:ann@192.0.2.1').call(room);
     await cluster.run(500);
     cluster.standStill(cluster.holderOf(call), 5_000);
@@ -334,7 +334,7 @@ describe('A module with calls', () => {
       },
       resumed: (session) => void lists.push(listOf(session).join('')),
     });
-    const cluster = await simulate(module, { rules });
+    const cluster = await simulate(module, { store: 'memory', rules });
     const ann = cluster.phone('sip:ann@192.0.2.1');
     const first = ann.call(room);
     await cluster.run(1_400);
@@ -399,7 +399,7 @@ describe('A module with calls', () => {
       },
       resumed: () => undefined,
     });
-    const cluster = await simulate(module, { rules, timing: 'erratic' });
+    const cluster = await simulate(module, { store: 'memory', rules, timing: 'erratic' });
     const ann = cluster.phone('sip:ann@192.0.2.1');
     const send = (id: number) => {
       const headers = [['Subject', `${id}`]];

@@ -330,7 +330,15 @@ export class ClusterNode {
       const options = { ...common, isUpstream, epoch, cluster: membership, keyOverrides, dialogs };
       this.sessions = new SessionRouter({ ...options, detours: this.detours });
     }
-    this.database = world.sessionStore && new SessionDatabase({ driver: world.sessionStore });
+    this.database =
+      world.sessionStore &&
+      new SessionDatabase({
+        driver: world.sessionStore,
+        idleMs: idleMsIn(config),
+        clock,
+        counters,
+        log,
+      });
     this.life = new LifeCycle({
       ...common,
       dialogs,
@@ -456,6 +464,7 @@ export class ClusterNode {
       before.get(name)?.announced.epoch !== announced.epoch;
     if (this.tables.setPeers(others.map(tablePeerOf)) || others.some(hasRestarted)) {
       this.affinity.shared.peersChanged();
+      this.database?.membersChanged();
       this.audit.peersChanged();
     }
     this.servers.membersChanged();
@@ -473,6 +482,10 @@ export class ClusterNode {
       })),
     );
   }
+}
+
+export function idleMsIn({ application }: Config): number | undefined {
+  return application.kind === 'embedded' ? application.idleMs : undefined;
 }
 
 /** Only the first worker process announces the address of the SIP server. */

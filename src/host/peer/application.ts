@@ -48,6 +48,8 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       module,
       outlet: core.sip,
       sessions: core.sessions.store,
+      durable: core.database && { database: core.database, places: core.sessions },
+      idleMs: application.idleMs,
       stamper: core.stamper,
       http: core.http.memoryContext(),
       counters,

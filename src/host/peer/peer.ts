@@ -333,6 +333,8 @@ class Peer implements RunningPeer, World {
     this.core.life.end();
     // Other peers reset their links to a peer that has left, so the traffic on the links must end before it leaves.
     if (this.#hasLinks) await this.#stopTraffic().catch(failed);
+    // A commit with a receipt waits for replication, which ends with the core.
+    await this.core.database?.whenIdle();
     this.core.stop();
     await this.gossipIo.leave();
     for (const service of this.#started.splice(0).reverse()) await service.stop().catch(failed);

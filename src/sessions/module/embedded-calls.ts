@@ -19,6 +19,7 @@ import { addressOfRecordOf } from './bridge/registered-contacts.ts';
 import { Relay } from './bridge/relay.ts';
 import { originOf } from './messages/sdp-origin.ts';
 import { CallSupervisor, type CallSupervisorOptions } from './supervision/call-supervisor.ts';
+import type { Gates } from './gates.ts';
 import { EarlyDialogs } from './dialogs/early-dialogs.ts';
 import { withTag } from './messages/option-tags.ts';
 import { OwnRegistrations } from './own-registrations.ts';
@@ -110,6 +111,7 @@ export class EmbeddedCalls implements DialogActions {
   readonly relay: Relay;
   readonly early: EarlyDialogs;
   readonly supervisor: CallSupervisor;
+  readonly gates: Gates;
   readonly #options: EmbeddedCallsOptions;
   readonly #requests: ClientRequests;
   readonly #registrations: OwnRegistrations;
@@ -122,6 +124,7 @@ export class EmbeddedCalls implements DialogActions {
     const { application, sessions: store, instance, send, newToken } = options;
     const { guard, count, now, unixMs, schedule } = options;
     this.#options = options;
+    this.gates = options.gates;
     const shared = { count, now, schedule };
     this.dialogs = new StoredDialogs({
       ...shared,
@@ -130,6 +133,10 @@ export class EmbeddedCalls implements DialogActions {
       guard,
       unixMs,
       actions: this,
+      stored: options.stored,
+      gates: options.gates,
+      failed: options.failed,
+      idleMs: options.idleMs,
       alarms: options.alarms,
       sockets: options.sockets,
       callTaken: options.callTaken,
@@ -146,7 +153,8 @@ export class EmbeddedCalls implements DialogActions {
         guard(() => (credentials = application.credentials?.(realm, uri)));
         return credentials;
       },
-      recall: (key, done) => store.recall(key, done),
+      // The module may write when the call is answered, so a session that has come back must be checked first.
+      recall: (key, done) => store.recall(key, () => this.#whenFresh(key, done)),
       unknown: (response) => this.#acknowledgeOrphan(response),
     });
     this.#registrations = new OwnRegistrations(count);
@@ -199,6 +207,23 @@ export class EmbeddedCalls implements DialogActions {
     this.supervisor.stop();
   }
 
+  get isDatabaseDown(): boolean {
+    return this.#options.stored?.isDown === true;
+  }
+
+  #whenFresh(key: KeyDigest, done: () => void): void {
+    if (this.#options.stored?.for(key)?.find(key)?.isInDoubt !== true) done();
+    else this.gates.whenLoaded(this.gates.visit(key), done);
+  }
+
+  /** Resolves with whether the running code may send a request. It returns no promise if there is nothing to wait for. */
+  #passGate(): boolean | Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    let mayPass: boolean | undefined;
+    this.gates.whenCommitted((outcome) => resolve((mayPass = outcome === 'kept')));
+    return mayPass ?? promise;
+  }
+
   supervise(dialog: StoredDialog): void {
     this.supervisor.watch(dialog);
   }
@@ -240,9 +265,10 @@ export class EmbeddedCalls implements DialogActions {
     // The module may reuse its object while this call waits.
     const call = { ...given };
     const content = checkedContent(call);
-    const key =
-      (call.session as KeyedSession | undefined)?.key ?? this.#digestOf(this.#options.newToken());
+    const key = (call.session as KeyedSession | undefined)?.key ?? this.#keyOfNewCall();
     if (this.#heldResponse !== undefined) await this.#heldResponse;
+    const passed = this.#passGate();
+    if (passed !== true && !(await passed)) return localAnswer(503);
     const mayAct =
       call.session === undefined ||
       (await new Promise<boolean>((done) => this.dialogs.whenEntitled(key, done)));
@@ -272,6 +298,7 @@ export class EmbeddedCalls implements DialogActions {
           this.client.hangUpUnstored(key, state);
           return resolve(localAnswer(503));
         }
+        this.dialogs.label(key, { name: call.session?.name });
         this.dialogs.whenReplicated(key, () => {
           acknowledge(plainAcknowledgement);
           resolve(acceptedAnswer(response, dialog));
@@ -290,6 +317,8 @@ export class EmbeddedCalls implements DialogActions {
     }
     const parts = this.#outside(method, uri, from, checkedContent(request));
     if (this.#heldResponse !== undefined) await this.#heldResponse;
+    const passed = this.#passGate();
+    if (passed !== true && !(await passed)) return localAnswer(503);
     const numbered = method === 'REGISTER' ? this.#registrations.continued(parts) : { parts };
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
     const answered = (response: SipMessage | undefined): void => resolve(answerOf(response));
@@ -308,7 +337,7 @@ export class EmbeddedCalls implements DialogActions {
     // After an INVITE without an offer, the PRACK must carry the answer, which only a caller with PRACK can give in time.
     const headers = content.body.length > 0 ? withTag(timed, 'Supported', '100rel') : timed;
     const parts = this.#outside('INVITE', call.uri, from, { ...content, headers });
-    const to = call.to ?? addressOfRecordOf(this.dialogs.session(key), call.uri);
+    const to = call.to ?? addressOfRecordOf(this.dialogs.peek(key), call.uri);
     return new Invitation({
       responseMs: call.responseMs,
       credentials: call.credentials,
@@ -341,6 +370,12 @@ export class EmbeddedCalls implements DialogActions {
   calleeOf(uri: string, { routes }: CheckedContent): Party {
     checkUri(uri);
     return { isTrusted: this.#options.isTrustedDestination(uri, routes) };
+  }
+
+  /** No request can name the session of such a call, so its values must not stay in a database. */
+  #keyOfNewCall(): KeyDigest {
+    const key = this.#digestOf(this.#options.newToken());
+    return this.#options.stored === undefined ? key : digestOfCall(key);
   }
 
   #digestOf(routingKey: string): KeyDigest {
@@ -423,6 +458,8 @@ export class EmbeddedCalls implements DialogActions {
       );
     }
     const content = checkedContent(given);
+    const passed = this.#passGate();
+    if (passed !== true && !(await passed)) return localAnswer(503);
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
     const unsent = (status: number): void => resolve(localAnswer(status));
     this.dialogs.whenSure(dialog, (isHeld) => {

@@ -14,7 +14,11 @@ import type { DigestAuthenticator } from './authentication/digest-authenticator.
 import type { EmbeddedCalls } from './embedded-calls.ts';
 import { UnknownDialogError, UnknownDialogs } from './dialogs/unknown-dialogs.ts';
 import { InstanceFullError } from '../replication/store.ts';
-import { IncomingRequest, instanceFull } from './incoming-request.ts';
+import { SessionStoreError } from '../store/store-error.ts';
+import type { Visit } from './visit.ts';
+import type { Gates } from './gates.ts';
+import type { SessionLabel } from './session-entries.ts';
+import { failureResponses, IncomingRequest, instanceFull } from './incoming-request.ts';
 import { applicationLimits } from './limits.ts';
 import type { ModuleErrorLog } from './module-error-log.ts';
 import type { ApplicationContext, EmbeddedApplication } from './interface.ts';
@@ -28,6 +32,7 @@ export interface EmbeddedSipOptions {
   readonly dialogs: DialogRequests;
   readonly authenticator: DigestAuthenticator;
   readonly calls: Pick<EmbeddedCalls, 'dialogs' | 'early' | 'supervisor'>;
+  readonly gates: Gates;
   readonly counters: Counters;
   readonly log: ApplicationContext['log'];
   readonly errors: ModuleErrorLog;
@@ -69,14 +74,18 @@ export class EmbeddedSip {
    * Handles one request. Bytes that are not a valid request are counted and dropped.
    * @param key the digest of the request's routing key
    */
-  deliver(bytes: Buffer, key: KeyDigest): void {
+  deliver(bytes: Buffer, key: KeyDigest, label?: SessionLabel): void {
     const parsed = parseSipMessage(bytes);
     if (!parsed.ok || !parsed.message.isRequest) {
       this.#count(parsed.ok ? 'not-a-request' : parsed.fault);
       return;
     }
     const { message } = parsed;
-    this.#run(this.#transactions.handle({ kind: 'request', message }, this.#options.now()), key);
+    this.#run(
+      this.#transactions.handle({ kind: 'request', message }, this.#options.now()),
+      key,
+      label,
+    );
   }
 
   hasTransaction(request: Buffer): boolean {
@@ -124,19 +133,19 @@ export class EmbeddedSip {
     this.#unanswered.clear();
   }
 
-  #run(effects: readonly TransactionEffect[], key = noDigest): void {
+  #run(effects: readonly TransactionEffect[], key = noDigest, label?: SessionLabel): void {
     for (const effect of effects) {
-      this.#perform(effect, key);
+      this.#perform(effect, key, label);
     }
   }
 
-  #perform(effect: TransactionEffect, key: KeyDigest): void {
+  #perform(effect: TransactionEffect, key: KeyDigest, label: SessionLabel | undefined): void {
     switch (effect.kind) {
       case 'send':
         this.#options.outlet.sipResponse(effect.bytes);
         break;
       case 'deliver':
-        this.#deliver(effect.message, effect.transaction, key);
+        this.#deliver(effect.message, effect.transaction, this.#options.gates.visit(key, label));
         break;
       case 'cancelled':
         this.#cancel(effect.transaction, effect.cancel);
@@ -163,11 +172,12 @@ export class EmbeddedSip {
     }
   }
 
-  #deliver(message: SipMessage, transaction: ServerTransaction | undefined, key: KeyDigest): void {
-    const { application, dialogs } = this.#options;
+  #deliver(message: SipMessage, transaction: ServerTransaction | undefined, visit: Visit): void {
+    const { application, dialogs, gates } = this.#options;
     const request: IncomingRequest = new IncomingRequest({
       message,
-      key,
+      visit,
+      gates,
       toTag: () => transaction?.toTag ?? '',
       send: (response) => this.#send(request, transaction, response),
       ownHeaders: application.sipHeaders ?? [],
@@ -175,25 +185,35 @@ export class EmbeddedSip {
       authenticator: this.#options.authenticator,
     });
     if (transaction !== undefined) this.#unanswered.set(transaction, request);
-    const disposition = dialogs.take(request);
+    const disposition = gates.run(visit, () => dialogs.take(request));
     if (disposition === 'late' && transaction !== undefined) this.#forget(transaction);
     if (disposition === 'bridged') {
       const intercept = (): unknown => application.intercept?.(request);
-      this.#guard(request, intercept, () => dialogs.relay(request));
+      return this.#handle(request, intercept, () => dialogs.relay(request));
     }
-    if (disposition !== 'for-module') return;
+    if (disposition !== 'for-module') return request.handled();
     if (application.sip === undefined) {
       this.#answerForModule(request, { status: 405, headers: [['Allow', '']] });
-      return;
+      return request.handled();
     }
-    this.#guard(
+    this.#handle(
       request,
       () => application.sip?.(request),
       () => {
-        request.handled();
         if (request.isDialogUnknown && request.isOpen) this.#rejectLater(request);
       },
     );
+  }
+
+  /** Runs a handler once its session is loaded, unless the request has been cancelled by then. */
+  #handle(request: IncomingRequest, handler: () => unknown, done: () => void): void {
+    this.#options.gates.whenLoaded(request.visit, () => {
+      if (this.#isStopped || request.isCancelled) return request.handled();
+      this.#guard(request, handler, (hasFailed) => {
+        request.handled();
+        if (!hasFailed) done();
+      });
+    });
   }
 
   /** Responds with 481, unless a module that keeps its dialogs in a database responds from a callback first. */
@@ -206,20 +226,27 @@ export class EmbeddedSip {
   }
 
   /** Runs module code. If it throws or its promise rejects, the request gets 500. */
-  #guard(request: IncomingRequest, call: () => unknown, done: () => void = () => undefined): void {
-    try {
-      const result = call();
-      if (result instanceof Promise) {
-        result.then(done, (error: unknown) => this.#fail(request, error));
-      } else done();
-    } catch (error) {
+  #guard(request: IncomingRequest, call: () => unknown, done?: (hasFailed: boolean) => void): void {
+    const failed = (error: unknown): void => {
       this.#fail(request, error);
-    }
+      done?.(true);
+    };
+    this.#options.gates.run(request.visit, () => {
+      try {
+        const result = call();
+        if (result instanceof Promise) result.then(() => done?.(false), failed);
+        else done?.(false);
+      } catch (error) {
+        failed(error);
+      }
+    });
   }
 
   #fail(request: IncomingRequest, error: unknown): void {
     if (error instanceof UnknownDialogError) return;
     if (error instanceof InstanceFullError) return this.#answerForModule(request, instanceFull);
+    if (error instanceof SessionStoreError)
+      return this.#answerForModule(request, failureResponses[error.reason]);
     this.#count('handler-error');
     this.#options.errors.report(`the application failed on ${request.method}`, error);
     this.#answerForModule(request, { status: 500 });

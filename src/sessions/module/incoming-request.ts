@@ -21,12 +21,13 @@ import type {
 } from './interface.ts';
 import { addressesIn, soleAddress, uriAddress } from './messages/parsed-address.ts';
 import type { Ending } from './dialogs/ending.ts';
-import type { RequestFence } from './request-fence.ts';
+import type { Outcome } from '../store/round.ts';
+import type { Gates } from './gates.ts';
+import type { Failure, Visit } from './visit.ts';
 import { readSource } from '../../proxy/sip-proxy/rewrite/source-parameter.ts';
 
 /** The operations on sessions and dialogs that an {@link IncomingRequest} delegates to the user agent. */
 export interface RequestActions {
-  fence(key: KeyDigest): RequestFence;
   /** Keeps the module's next requests behind a response, until the returned function is called. */
   holdRequests(): () => void;
   session(request: IncomingRequest): Session;
@@ -40,8 +41,8 @@ export interface RequestActions {
 
 export interface IncomingRequestParts {
   readonly message: SipMessage;
-  /** The digest of the request's routing key. */
-  readonly key: KeyDigest;
+  readonly visit: Visit;
+  readonly gates: Gates;
   /** Returns the To tag for responses, unless the module supplies its own. */
   readonly toTag: () => string;
   readonly send: (response: ResponseParts) => void;
@@ -51,11 +52,13 @@ export interface IncomingRequestParts {
   readonly authenticator: DigestAuthenticator;
 }
 
-/** The handler has run, and a proxy would repeat the request after 503 (RFC 3261 section 21.5.4). */
-export const sessionMoved: ResponseParts = {
-  status: 500,
-  reason: 'Session Moved',
-  headers: [['Retry-After', '1']],
+/**
+ * The responses to a request whose values could not be read or kept. The handler has run, and a proxy would repeat the
+ * request after 503 (RFC 3261 section 21.5.4).
+ */
+export const failureResponses: Readonly<Record<Failure, ResponseParts>> = {
+  conflict: { status: 500, reason: 'Session Moved', headers: [['Retry-After', '1']] },
+  down: { status: 500, reason: 'Session Store Unavailable', headers: [['Retry-After', '5']] },
 };
 
 /** The response to a request whose dialog or values find no room. */
@@ -65,7 +68,7 @@ export const instanceFull: ResponseParts = { status: 503, headers: [['Retry-Afte
 export class IncomingRequest implements EmbeddedSipRequest {
   readonly message: SipMessage;
   readonly key: KeyDigest;
-  readonly fence: RequestFence;
+  readonly visit: Visit;
   /** The stored dialog that the request belongs to. */
   dialog: Dialog | undefined;
   /** The CANCEL that arrived for this request. */
@@ -80,6 +83,8 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** The number of outgoing calls from `connect` that are still ringing. */
   #connecting = 0;
   #isHandled = false;
+  /** Whether a final response has been sent, or will never be. */
+  #isClosed = false;
   /** Whether the module has called `accept`, whose 2xx may still wait for the replica. */
   #isAccepted = false;
   /** The failure response of the last outgoing call that `connect` placed for this request. */
@@ -88,9 +93,9 @@ export class IncomingRequest implements EmbeddedSipRequest {
   constructor(parts: IncomingRequestParts) {
     this.#parts = parts;
     this.message = parts.message;
-    this.key = parts.key;
-    this.fence = parts.actions.fence(parts.key);
-    this.fence.awaitsAnswer = parts.message.method === 'INVITE';
+    this.key = parts.visit.key;
+    this.visit = parts.visit;
+    this.visit.awaitsAnswer = parts.message.method === 'INVITE';
   }
 
   get method(): string {
@@ -153,12 +158,12 @@ export class IncomingRequest implements EmbeddedSipRequest {
 
   /** Whether the request waits for a person to answer, and not for its handler. */
   get isRinging(): boolean {
-    return this.fence.hasRung;
+    return this.visit.hasRung;
   }
 
   /** The end of a call whose 2xx was not sent. A CANCEL has arrived during its replication, or its write was lost. */
   get unansweredEnding(): Ending {
-    return this.fence.hasLostOwnWrite
+    return this.visit.loss !== undefined
       ? { by: 'peer', cause: 'failed' }
       : { by: 'caller', cause: 'hangup' };
   }
@@ -209,14 +214,35 @@ export class IncomingRequest implements EmbeddedSipRequest {
     const isRegistered = this.method === 'REGISTER' && parts.status >= 200 && parts.status < 300;
     if (isRegistered) this.#parts.actions.registered(this, parts);
     if (this.#state !== 'open') return;
-    if (parts.status < 200 || parts.status >= 300) return this.#send(parts);
+    if (parts.status === 100 || (this.isCancelled && parts.status >= 300)) return this.#send(parts);
+    if (parts.status >= 200) return this.whenCommitted(() => this.#send(parts), parts.status < 300);
+    this.#parts.gates.whenCommitted((outcome) => {
+      if (outcome === 'kept' && !this.#isClosed) this.#send(parts);
+    }, this.visit);
+  }
+
+  /**
+   * Lets the module's final response pass the output gate, or responds with an error in its place.
+   * @param isSuccess whether the response also vouches for what other handlers have written to the session
+   */
+  whenCommitted(respond: () => void, isSuccess: boolean): void {
+    const { gates, actions } = this.#parts;
+    const { visit } = this;
     this.#state = 'answered';
     this.#cancelListeners = [];
-    const sent = this.#parts.actions.holdRequests();
-    this.fence.settle(this.key, (isKept) => {
-      sent();
-      // The transaction may have timed out during a stall.
-      if (this.#state !== 'abandoned') this.#send(isKept ? parts : sessionMoved);
+    const sent = isSuccess ? actions.holdRequests() : undefined;
+    const passed = (outcome: Outcome): void => {
+      sent?.();
+      // The transaction may have timed out during a stall, or the peer may have responded to a CANCEL.
+      if (this.#isClosed) return;
+      this.#state = 'open';
+      if (outcome === 'kept') respond();
+      else this.#send(failureResponses[outcome]);
+    };
+    visit.session = undefined;
+    gates.afterStep(visit, () => {
+      if (isSuccess) gates.whenSessionCommitted(visit, passed);
+      else gates.whenCommitted(passed, visit);
     });
   }
 
@@ -231,22 +257,28 @@ export class IncomingRequest implements EmbeddedSipRequest {
     if (!this.isOpen) return false;
     const headers = [...this.#parts.ownHeaders, ...(response.headers ?? [])];
     // A call may ring while its session is away, so only a write of its own handler makes it fail.
-    const isVoid = this.fence.hasLostOwnWrite && response.status >= 200 && response.status < 300;
-    this.#send(isVoid ? sessionMoved : { ...response, headers });
-    return !isVoid;
+    const loss = response.status >= 200 && response.status < 300 ? this.visit.loss : undefined;
+    this.#send(loss === undefined ? { ...response, headers } : failureResponses[loss]);
+    return loss === undefined;
   }
 
   #send(response: ResponseParts): void {
     const { send, actions } = this.#parts;
     send(this.toTag === undefined ? response : actions.inDialog(this, response));
-    this.fence.hasRung ||= response.status > 100;
+    this.visit.hasRung ||= response.status > 100;
     if (response.status >= 200) {
-      this.fence.session = undefined;
-      this.fence.awaitsAnswer = false;
       this.#state = 'answered';
       this.#cancelListeners = [];
-      this.closed?.();
+      this.#close();
     }
+  }
+
+  #close(): void {
+    this.#isClosed = true;
+    this.visit.session = undefined;
+    this.visit.awaitsAnswer = false;
+    if (this.#isHandled) this.visit.end();
+    this.closed?.();
   }
 
   onCancel(listener: () => void): void {
@@ -270,14 +302,13 @@ export class IncomingRequest implements EmbeddedSipRequest {
    */
   abandon(): void {
     this.#state = 'abandoned';
-    this.fence.session = undefined;
-    this.closed?.();
+    this.#close();
   }
 
   /** Records that `connect` has placed an outgoing call. */
   connecting(): void {
     this.#connecting++;
-    this.fence.hasRung = true;
+    this.visit.hasRung = true;
   }
 
   /** Records that an outgoing call from `connect` has failed, with no response if it could not be placed. */
@@ -290,6 +321,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** Records that the module's handler has finished. */
   handled(): void {
     this.#isHandled = true;
+    if (this.#isClosed || this.method === 'ACK') this.visit.end();
     this.#settle();
   }
 

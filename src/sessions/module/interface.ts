@@ -5,8 +5,8 @@
  * The peer handles the SIP transaction layer (RFC 3261 section 17, RFC 6026) and HTTP framing, so a handler sees each
  * request once, without retransmissions. Requests, responses and outgoing calls are plain objects.
  *
- * State that must survive the failure of an instance belongs in a {@link Session}, which the peer replicates together
- * with its dialogs and alarms. Variables and timers of the module are not replicated.
+ * State that must survive the failure of an instance belongs in a {@link Session}. Its values and alarms are kept in the
+ * store that `application.store` names, and its dialogs are replicated. Variables and timers of the module are neither.
  */
 
 /**
@@ -28,6 +28,11 @@ export interface ApplicationContext {
     input: string | URL | Request,
     init?: InternalRequestInit,
   ): Promise<Response>;
+  /**
+   * Lists the routing keys of the sessions that have values or alarms, in the whole pool. Use {@link ApplicationContext.fetch}
+   * to read or change one. The iteration rejects if the database or a peer with sessions does not respond.
+   */
+  sessions(prefix?: string): AsyncIterable<string>;
   /** The name of the instance that runs this module. */
   readonly instance: string;
   /** Writes a message to the peer's log at the given level. */
@@ -53,8 +58,9 @@ export interface ApplicationContext {
 /** The options of {@link ApplicationContext.fetch}. */
 export interface InternalRequestInit extends RequestInit {
   /**
-   * The sending session. The request then leaves only after that session's changes are replicated. If another instance
-   * has taken the session over, nothing is sent, and the status is 503.
+   * The sending session. The request always waits for the writes of the running handler, and with this option also for all
+   * other changes to that session. If they are not kept, or another instance has the session, nothing is sent, and the
+   * status is 503.
    */
   readonly session?: Session;
 }
@@ -180,6 +186,8 @@ export interface DialogEnd {
    * - `failed`: the bridge could not be completed, for example because `relaySdp` failed.
    */
   readonly cause: 'hangup' | 'timeout' | 'lost' | 'expired' | 'replaced' | 'failed';
+  /** Identifies the end of this dialog. It is the same if `ended` runs again, so it can serve as an idempotency key. */
+  readonly id: string;
   /** Returns the first value of an end-to-end header of the BYE, such as `Reason` (RFC 3326) or `User-to-User`. */
   header(name: string): string | undefined;
 }
@@ -201,17 +209,19 @@ export interface CallAnswer extends SipAnswer {
 /**
  * The dialogs, stored values, alarms and WebSockets that share one routing key, across SIP and HTTP.
  *
- * One instance is the session's primary. It replicates changes to the instance that would take over after a failure.
- * The 2xx of `accept` and `connect`, and the response to an HTTP request that used the session, wait for that
- * replication. After a failover or a rolling upgrade, `get` can return a value that another version of the module
- * stored.
+ * One instance serves a session at a time. Reads and writes are synchronous, and all that a handler sends waits until the
+ * values that it has used are confirmed by the store. After a failover or a rolling upgrade, `get` can return a value that
+ * another version of the module stored.
+ *
+ * With a database, each method for values and alarms throws an error named `SessionStoreError` if the database is down, or
+ * if another instance has changed the session under the running handler. Unless the module catches it, the request fails.
  */
 export interface Session {
   /** The open WebSockets of this routing key. After a failover, the list is empty until the clients have reconnected. */
   readonly webSockets: readonly EmbeddedWebSocket[];
   /**
    * Makes the peer call {@link EmbeddedApplication.alarm} at a Unix time in ms, or at once if that has passed. It replaces
-   * an alarm of the same name, and undefined deletes it. An alarm is replicated, and keeps its session from expiring.
+   * an alarm of the same name, and undefined deletes it. An alarm is stored like a value, and keeps its session from expiring.
    *
    * @throws {RangeError} if the number of alarms, the name or the session exceeds its limit
    * @throws {TypeError} if the time is invalid, or the module has no `alarm` handler
@@ -219,6 +229,11 @@ export interface Session {
   setAlarm(name: string, at: number | Date | undefined): void;
   /** Returns the Unix time in ms at which an alarm will fire, or undefined if it is not set or its handler is running. */
   getAlarm(name: string): number | undefined;
+  /**
+   * The routing key that a rule has returned, such as an account's name. It is undefined for the session of a cookie or a
+   * Call-ID, and for a key of more than 256 characters.
+   */
+  readonly name: string | undefined;
   /** A digest of the routing key. SIP and HTTP requests with the same routing key have the same digest. */
   readonly key: string;
   /** The dialogs in this session that `accept`, `call` and `connect` created, except those that are being hung up. */
@@ -233,13 +248,25 @@ export interface Session {
    * another instance has taken over the session, and the client of the running request then gets an error.
    *
    * With `lifeMs`, the value expires after that time, and its session lives at least as long. Without it, the value
-   * expires with its session, two hours after the session was last used. A session in which only calls have stored
-   * values expires 30 minutes after its last call.
+   * expires with its session, once that has been unused for `application.idleMs`. By default, the session of a rule's routing
+   * key never expires in a database. Any other expires after two hours, or 30 minutes after its last call if only calls
+   * have stored values in replicated memory.
    *
    * @throws {RangeError} if the name, the value, the session or the number of sessions exceeds its limit
    * @throws {TypeError} if the value cannot be serialised as JSON
    */
   set(name: string, value: unknown, options?: { readonly lifeMs?: number }): void;
+  /** Returns the sorted names of the values that begin with `prefix`, or of all values. */
+  list(prefix?: string): string[];
+  /** Deletes all values. The alarms and dialogs stay. */
+  clear(): void;
+  /**
+   * Resolves once the values that the running code has read, and all writes to this session, are confirmed by the store.
+   * Await it before an effect that the peer cannot hold back, such as an e-mail or a request with the global `fetch`.
+   *
+   * It rejects with a `SessionStoreError` if they cannot be confirmed. The writes may then be kept or lost.
+   */
+  sync(): Promise<void>;
 }
 
 /** One run of {@link EmbeddedApplication.alarm}. */
@@ -532,6 +559,9 @@ export interface EmbeddedApplication {
   /**
    * Called when a stored dialog has ended, whether the module, the remote party or a timeout ended it. Write the handler
    * as `ended(dialog, end)`. The peer always passes one `end`, and the rest parameter only lets a wrapper omit it.
+   *
+   * With a database, the handler can run late or again, but the first step in which it writes counts exactly once. Use
+   * {@link DialogEnd.id} to make its other effects idempotent.
    */
   ended?(...parameters: [dialog: Dialog, ...end: DialogEnd[]]): void;
   /**

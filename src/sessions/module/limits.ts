@@ -55,6 +55,10 @@ export const applicationLimits = {
    * meeting in the same room starts afresh.
    */
   sessionAfterCallMs: 1_800_000,
+  /** The time for which the outputs of code that has outlasted its handler wait for what it has read. */
+  seenMs: 10_000,
+  /** The pause before `ended` or `resumed` runs again, because the database was down. */
+  rerunMs: 500,
   /** The time for which a digest nonce is accepted. A client with an older one is challenged again with `stale=true`. */
   nonceMs: 300_000,
   /** The number of most recently used nonces whose count an instance is guaranteed to remember, to detect replays. */

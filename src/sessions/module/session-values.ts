@@ -1,17 +1,27 @@
-import type { HeldSession, SessionUse } from '../replication/store.ts';
+import type { SessionUse } from '../replication/store.ts';
+import { entryPrefixes, type SessionEntries } from './session-entries.ts';
 
 /*
  * The values that a module stores in a session. The expiry time of a value is an entry of its own.
  */
 
-const valuePrefix = 'v:';
-const expiryPrefix = 't:';
+const { value: valuePrefix, expiry: expiryPrefix } = entryPrefixes;
+
+/** The value in which the peer keeps the registered contacts of a session; see `bridge/registered-contacts.ts`. */
+export const contactsValue = 'sailring:contacts';
 
 /** Returns a value, or undefined if it does not exist or has expired. */
-export function readValue(held: HeldSession | undefined, name: string, unixMs: number): unknown {
+export function readValue(held: SessionEntries | undefined, name: string, unixMs: number): unknown {
   const text = held?.get(valuePrefix + name);
   if (text === undefined || Number(held?.get(expiryPrefix + name)) <= unixMs) return undefined;
   return JSON.parse(text) as unknown;
+}
+
+/** Returns the names of the module's values that have not expired. */
+export function valueNames(held: SessionEntries, unixMs: number): string[] {
+  return Array.from(held.namesWith(valuePrefix), (entry) => entry.slice(valuePrefix.length)).filter(
+    (name) => name !== contactsValue && !(Number(held.get(expiryPrefix + name)) <= unixMs),
+  );
 }
 
 /**
@@ -19,7 +29,7 @@ export function readValue(held: HeldSession | undefined, name: string, unixMs: n
  * @param untilMs the Unix time at which the value expires; undefined if it lives as long as its session
  */
 export function writeValue(
-  held: HeldSession,
+  held: SessionEntries,
   name: string,
   text: string | undefined,
   untilMs?: number,
@@ -42,7 +52,7 @@ export function writeValue(
  * @param notBeforeMs a time before which no value is known to expire, which saves reading them all
  */
 export function expireValues(
-  held: HeldSession,
+  held: SessionEntries,
   unixMs: number,
   notBeforeMs = 0,
 ): number | undefined {

@@ -5,15 +5,24 @@ import {
   type SessionStore,
   type SessionUse,
 } from '../replication/store.ts';
+import type { Copy } from '../store/copy.ts';
+import type { Outcome } from '../store/round.ts';
 import type { Alarms } from './alarms/alarms.ts';
+import type { Gates } from './gates.ts';
 import type { Dialog, EmbeddedWebSocket, Session } from './interface.ts';
-import type { RequestFence } from './request-fence.ts';
-import { readValue, writeValue } from './session-values.ts';
+import type { SessionEntries } from './session-entries.ts';
+import { readLabel, writeLabel } from './session-label.ts';
+import { readValue, valueNames, writeValue } from './session-values.ts';
+import type { StoredSessions } from './stored-sessions.ts';
+import type { Visit } from './visit.ts';
 import type { SessionSockets } from './web/session-sockets.ts';
 
 /** The parts of an instance that hold the state of its sessions. */
 export interface SessionParts {
   readonly store: SessionStore;
+  /** Undefined if all values are in replicated memory. */
+  readonly stored: StoredSessions | undefined;
+  readonly gates: Gates;
   readonly alarms: Alarms;
   readonly sockets: SessionSockets;
   /** Returns Unix time in ms, which is used for timestamps that other instances read. */
@@ -26,7 +35,8 @@ export interface SessionParts {
  */
 export type SessionUser = 'call' | 'peer' | 'new-cookie' | 'other';
 
-type Write = (held: HeldSession, use: SessionUse) => void;
+/** @param held the same session, if its values are in replicated memory */
+type Write = (entries: SessionEntries, use?: SessionUse, held?: HeldSession) => void;
 
 /** The part of `StoredDialogs` that a {@link SessionView} uses. */
 export interface SessionDialogs {
@@ -46,24 +56,33 @@ export class SessionView implements Session {
   readonly #user: SessionUser;
   readonly #parts: SessionParts;
   readonly #dialogs: SessionDialogs;
-  readonly #fence: RequestFence | undefined;
+  readonly #visit: Visit | undefined;
+  /** The values, if they are in a database. This reference keeps them available after the session has left memory. */
+  readonly #copy: Copy | undefined;
 
   constructor(
     key: KeyDigest,
     user: SessionUser,
     parts: SessionParts,
     dialogs: SessionDialogs,
-    fence?: RequestFence,
+    visit?: Visit,
   ) {
     this.key = key;
     this.#user = user;
     this.#parts = parts;
     this.#dialogs = dialogs;
-    this.#fence = fence;
+    this.#visit = visit;
+    this.#copy = parts.stored?.for(key)?.copyOf(key);
+  }
+
+  get name(): string | undefined {
+    const known = this.#visit?.label.name ?? this.#copy?.name;
+    return known ?? readLabel(this.#parts.store.find(this.key)).name;
   }
 
   get dialogs(): readonly Dialog[] {
-    const { store } = this.#parts;
+    const { store, gates } = this.#parts;
+    if (this.#copy === undefined) gates.usesMemory(this.key, this.#visit, false);
     const held = store.hasLeft(this.key) ? undefined : store.find(this.key);
     return held === undefined ? [] : this.#dialogs.liveDialogs(held);
   }
@@ -77,24 +96,33 @@ export class SessionView implements Session {
     return readValue(this.#readable(), name, this.#parts.unixMs());
   }
 
+  list(prefix = ''): string[] {
+    const entries = this.#readable();
+    const names = entries === undefined ? [] : valueNames(entries, this.#parts.unixMs());
+    return names.filter((name) => name.startsWith(prefix)).sort();
+  }
+
   set(name: string, value: unknown, { lifeMs }: { readonly lifeMs?: number } = {}): void {
     const untilMs = lifeMs === undefined ? undefined : this.#expiryOf(name, lifeMs);
     const text = value === undefined ? undefined : JSON.stringify(value);
     if (value !== undefined && text === undefined)
       throw new TypeError(`The session value "${name}" cannot be serialised as JSON`);
-    this.#change(text === undefined, (held, use) => {
-      writeValue(held, name, text, untilMs, use);
-      if (untilMs !== undefined) this.#dialogs.expiresAt(this.key, untilMs);
-      if (this.#user === 'other' || this.#user === 'new-cookie') this.#dialogs.outliveCalls(held);
-      // Such a value is meant to outlast the calls of its session.
-      if (this.#user === 'call' ? untilMs !== undefined : this.#user !== 'new-cookie')
-        this.#parts.store.claim(this.key);
+    this.#change(text === undefined, (entries, use, held) => {
+      writeValue(entries, name, text, untilMs, use);
+      if (held !== undefined) this.#extendLife(held, untilMs);
+    });
+  }
+
+  clear(): void {
+    const names = this.list();
+    this.#change(true, (entries) => {
+      for (const name of names) writeValue(entries, name, undefined);
     });
   }
 
   getAlarm(name: string): number | undefined {
-    const held = this.#readable();
-    return held && this.#parts.alarms.get(held, name);
+    const entries = this.#readable();
+    return entries && this.#parts.alarms.get(entries, name);
   }
 
   setAlarm(name: string, at: number | Date | undefined): void {
@@ -103,23 +131,59 @@ export class SessionView implements Session {
       throw new TypeError(
         `Cannot set the alarm ${JSON.stringify(name)} to ${atUnixMs}; pass a name, and a Date or Unix milliseconds, as in setAlarm('reminder', Date.now() + 60_000)`,
       );
-    this.#change(atUnixMs === undefined, (held, use) =>
-      this.#parts.alarms.set(held, name, atUnixMs, use),
+    this.#change(atUnixMs === undefined, (entries, use) =>
+      this.#parts.alarms.set(entries, name, atUnixMs, use),
     );
   }
 
-  #readable(): HeldSession | undefined {
-    const { store } = this.#parts;
-    return store.hasLeft(this.key) ? this.#fence?.session : store.find(this.key);
+  async sync(): Promise<void> {
+    const outcome = await new Promise<Outcome>((resolve) =>
+      this.#parts.gates.whenSynced(this.key, resolve, this.#visit),
+    );
+    if (outcome !== 'kept') throw this.#parts.gates.refuse(outcome, this.#visit);
+  }
+
+  /** Returns the entries behind the values and alarms of a session, for `SessionAccess`. */
+  static entriesOf(view: SessionView): SessionEntries {
+    return {
+      key: view.key,
+      get: (name) => view.#readable()?.get(name),
+      namesWith: (prefix) => new Set(view.#readable()?.namesWith(prefix)),
+      set: (name, text) =>
+        view.#change(text === undefined, (entries, use, held) => {
+          entries.set(name, text, use);
+          if (held !== undefined) view.#extendLife(held, 0);
+        }),
+    };
+  }
+
+  #readable(): SessionEntries | undefined {
+    if (this.#copy !== undefined) return this.#usableCopy(false);
+    const { store, gates } = this.#parts;
+    gates.usesMemory(this.key, this.#visit, false);
+    return store.hasLeft(this.key) ? this.#visit?.session : store.find(this.key);
   }
 
   /** Applies a write, unless the session has left. */
   #change(isDeletion: boolean, write: Write): void {
-    const { store } = this.#parts;
-    const apply = (): void => this.#apply(isDeletion, write);
-    if (this.#fence !== undefined) this.#fence.write(this.key, apply);
-    else if (store.hasLeft(this.key)) store.discarded(this.key);
-    else apply();
+    const { stored, gates } = this.#parts;
+    if (this.#copy === undefined)
+      return gates.writeMemory(this.key, this.#visit, () => this.#apply(isDeletion, write));
+    const copy = this.#usableCopy(true);
+    if (copy === undefined) return;
+    write(copy);
+    if (!isDeletion) stored!.mark(copy);
+  }
+
+  /** A running handler goes on after its session has left, because the database decides whose writes count. */
+  #usableCopy(isWrite: boolean): Copy | undefined {
+    const { store, stored, gates } = this.#parts;
+    if (store.hasLeft(this.key) && !gates.isVisiting(this.key, this.#visit)) {
+      if (isWrite) gates.discard(this.key);
+      return undefined;
+    }
+    const copy = stored!.copyOf(this.key);
+    return gates.usesCopy(copy, this.#visit, isWrite) ? copy : undefined;
   }
 
   #apply(isDeletion: boolean, write: Write): void {
@@ -127,17 +191,28 @@ export class SessionView implements Session {
     const use = this.#use();
     const held = isDeletion ? store.find(this.key) : store.open(this.key, use);
     try {
-      if (held !== undefined) write(held, use);
-      else if (!isDeletion)
+      if (held === undefined && !isDeletion)
         throw new InstanceFullError(
           'Cannot create a session: this instance has reached its limit on the number or size of sessions; add instances or store less',
         );
+      if (held === undefined) return;
+      write(held, use, held);
+      if (this.#visit !== undefined && !isDeletion) writeLabel(held, this.#visit.label, use);
     } catch (error) {
-      if (error instanceof InstanceFullError && this.#fence) this.#fence.hasFoundNoRoom = true;
+      if (error instanceof InstanceFullError && this.#visit) this.#visit.refusal = 'full';
       throw error;
     } finally {
       this.#dialogs.settle(this.key);
     }
+  }
+
+  /** Keeps a session in replicated memory for as long as a value that has just been set needs it. */
+  #extendLife(held: HeldSession, untilMs: number | undefined): void {
+    if (untilMs !== undefined) this.#dialogs.expiresAt(this.key, untilMs);
+    if (this.#user === 'other' || this.#user === 'new-cookie') this.#dialogs.outliveCalls(held);
+    // Such a value is meant to outlast the calls of its session.
+    if (this.#user === 'call' ? untilMs !== undefined : this.#user !== 'new-cookie')
+      this.#parts.store.claim(this.key);
   }
 
   #use(): SessionUse {

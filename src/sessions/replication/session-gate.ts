@@ -6,7 +6,7 @@ import type { ReplicatedStore } from './replicated-store.ts';
 /*
  * Only the primary may act for a session, so every SIP and HTTP request for a module passes this gate. A request waits
  * while the primary of its session is about to change, is in doubt, or is being looked for. It is routed only afterwards.
- * `module/request-fence.ts` is the counterpart for a request that has already reached the module.
+ * `module/gates.ts` has the gates that follow, once a request has reached the module's instance.
  */
 
 /** A request at the gate. */

@@ -11,6 +11,7 @@ import {
   type ResponseReceiver,
 } from '../../protocol/http/index.ts';
 import { moduleSecretIn, moduleSessionOf } from '../../proxy/http-proxy/module-cookie.ts';
+import { tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
 import { ownerOf, type KeyOverrides } from '../../cluster/affinity/key-overrides.ts';
 import type { Dialogs } from '../../cluster/calls/dialogs.ts';
 import type { Detours, RelayLinks } from '../../cluster/routing/detours.ts';
@@ -214,20 +215,33 @@ export class SessionRouter {
     this.#isStopped = true;
   }
 
-  /**
-   * Finds the instance that has a session, or else the one at which the session's next request would begin it.
-   * @param done gets undefined if no instance accepts sessions of that key
-   */
-  locate(key: KeyDigest, done: (instance: string | undefined) => void): void {
+  /** Finds the instance that has a session, and asks the other peers if the session is unknown here. */
+  find(key: KeyDigest, done: (instance: string | undefined) => void): void {
     const known = this.store.whereIs(key);
     if (known !== undefined) return done(known);
     const found = (instance: string): boolean => {
       done(instance);
       return true;
     };
-    this.#ask(key, found, () =>
-      done(this.store.whereIs(key) ?? this.#placement.of(key, [], [])[0]),
-    );
+    this.#ask(key, found, () => done(this.store.whereIs(key)));
+  }
+
+  /**
+   * Finds the instance that has a session, or else the one at which the session's next request would begin it.
+   * @param done gets undefined if no instance accepts sessions of that key
+   */
+  locate(key: KeyDigest, done: (instance: string | undefined) => void): void {
+    this.find(key, (instance) => done(instance ?? this.#placement.of(key, [], [])[0]));
+  }
+
+  /** See `SessionPlaces.claimTo`. */
+  claimTo(key: KeyDigest): 'here' | 'owner' | 'stand-in' | 'none' {
+    const { self, instances } = this.#options.cluster.view;
+    const known = this.store.whereIs(key);
+    if (known !== undefined) return known === self ? 'here' : 'none';
+    const isOfPool = tagOfDigest(key) === tagOfPool(instances.get(self)?.pool ?? defaultPool);
+    if (!isOfPool || this.#status !== 'ready') return 'none';
+    return this.#placement.of(key, [], [])[0] === self ? 'owner' : 'stand-in';
   }
 
   /** Gives a request in a local dialog the key of that dialog's session. Without a stamp, the rules may have given it another. */

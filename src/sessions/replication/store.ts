@@ -93,6 +93,8 @@ export interface SessionStore {
   find(key: KeyDigest): HeldSession | undefined;
   /** Returns the primary of a session if that is another, reachable instance. Requests should be forwarded there. */
   holderOf(key: KeyDigest): string | undefined;
+  /** Records that a request was routed to the local application, which may therefore begin its session again. */
+  admitted(key: KeyDigest): void;
   /** Returns whether another instance has the session, so that this one must not act for it. */
   hasLeft(key: KeyDigest): boolean;
   /** Records that the application has tried to write to a session that has left. */

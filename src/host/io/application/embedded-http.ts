@@ -13,7 +13,12 @@ import {
   EmbeddedBody,
   type Pace,
 } from '../../../sessions/module/web/embedded-body.ts';
-import type { UnscopedRequest } from '../../../sessions/module/web/http-session-scope.ts';
+import type { Outcome } from '../../../sessions/store/round.ts';
+import { SessionStoreError } from '../../../sessions/store/store-error.ts';
+import type {
+  ConnectionGates,
+  UnscopedRequest,
+} from '../../../sessions/module/web/http-session-scope.ts';
 import { StreamedBody } from '../../../sessions/module/web/streamed-body.ts';
 import type {
   EmbeddedHttpResponse,
@@ -35,6 +40,8 @@ export type HttpHandler = (
 ) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
 
 export interface EmbeddedExchangeEvents {
+  /** Undefined if the request has no access to a session. */
+  readonly gates?: ConnectionGates | undefined;
   /** Reports that the handler or its response body has thrown. The client gets a 500 or a reset. */
   failed(error: unknown): void;
   /** Reports that the client has exceeded a limit or violated a protocol. */
@@ -217,7 +224,7 @@ export class EmbeddedExchange implements RequestReceiver {
     this.#response.head(framed);
     if (this.#mustLeave) this.leave();
     if (isWhole(body)) await this.#send(typeof body === 'object' ? body : Buffer.from(body ?? ''));
-    else await this.#stream(body);
+    else await this.#resume(() => this.#stream(body));
     this.#end();
   }
 
@@ -243,7 +250,7 @@ export class EmbeddedExchange implements RequestReceiver {
     ));
     this.#response.head({ status: 101, reason: 'Switching Protocols', headers, framing });
     this.#events.socketOpened(tunnel.socket);
-    tunnel.guard(() => opened(tunnel.socket));
+    tunnel.guard(() => this.#resume(() => opened(tunnel.socket)));
     if (this.#mustLeave) tunnel.leave();
   }
 
@@ -264,10 +271,24 @@ export class EmbeddedExchange implements RequestReceiver {
     // This begins the body's share, which must include the time for its first chunk.
     await this.#pace();
     for await (const chunk of body) {
+      await this.#passGate();
       await this.#send(chunk);
       if (!this.#isDone()) await this.#pace();
       if (this.#isDone()) return;
     }
+    await this.#passGate();
+  }
+
+  #resume<Result>(call: () => Result): Result {
+    return this.#events.gates === undefined ? call() : this.#events.gates.resume(call);
+  }
+
+  /** @throws {SessionStoreError} if the next part of the body could report a state that is not kept */
+  async #passGate(): Promise<void> {
+    const { gates } = this.#events;
+    if (gates === undefined) return;
+    const outcome = await new Promise<Outcome>((done) => gates.whenChunkCommitted(done));
+    if (outcome !== 'kept') throw new SessionStoreError(outcome);
   }
 
   /** Writes a chunk with backpressure, unless the exchange ends meanwhile. */

@@ -8,8 +8,12 @@ import type { RequestHead, ResponseReceiver } from '../../../protocol/http/index
 import type { EmbeddedWebSocket } from '../../../sessions/module/interface.ts';
 import { applicationLimits } from '../../../sessions/module/limits.ts';
 import type { Pace } from '../../../sessions/module/web/embedded-body.ts';
+import type { ConnectionGates } from '../../../sessions/module/web/http-session-scope.ts';
+import type { Outcome } from '../../../sessions/store/round.ts';
+import { SessionStoreError } from '../../../sessions/store/store-error.ts';
 
 export interface WebSocketEvents {
+  readonly gates?: Pick<ConnectionGates, 'listen' | 'whenCommitted'> | undefined;
   /** Reports that a listener of the module has thrown or rejected. */
   failed(error: unknown): void;
   count(reason: string): void;
@@ -20,8 +24,19 @@ export interface WebSocketEvents {
 }
 
 /** Service Restart, which invites the client to reconnect (IANA close code registry). */
-const serviceRestart = 1012;
+export const serviceRestart = 1012;
 const internalError = 1011;
+const tryAgainLater = 1013;
+
+/** The close codes for a message whose state was not kept. The client must not miss that message unawares. */
+const failureCodes = { conflict: serviceRestart, down: tryAgainLater } as const;
+
+/** A message or a close that waits at the output gate, or behind one that does. */
+interface Output {
+  readonly bytes: number;
+  readonly send: () => void;
+  outcome: Outcome | undefined;
+}
 
 /** The client's bytes are parsed in pieces of this size, because `ws` delivers all messages of a piece without a pause. */
 const pieceBytes = 1_024;
@@ -62,6 +77,8 @@ export class WebSocketTunnel {
   readonly #stream: Duplex;
   readonly #webSocket: WebSocket;
   readonly #closeListeners: Parameters<EmbeddedWebSocket['onClose']>[0][] = [];
+  readonly #held: Output[] = [];
+  #heldBytes = 0;
   #isReleased = false;
   #isPaused = false;
   #written: (() => void) | undefined;
@@ -89,7 +106,7 @@ export class WebSocketTunnel {
     });
     this.socket = {
       send: (message) => this.#send(message),
-      close: (code = 1000, reason) => webSocket.close(code, reason),
+      close: (code = 1000, reason) => this.#output(0, () => webSocket.close(code, reason)),
       onMessage: (listener) =>
         void webSocket.on('message', (data: Buffer, isBinary) =>
           this.#runListener(() => listener(isBinary ? data : data.toString())),
@@ -112,7 +129,8 @@ export class WebSocketTunnel {
 
   #runListener(call: () => unknown): void {
     this.guard(() => {
-      const result = call();
+      const { gates } = this.#events;
+      const result = gates === undefined ? call() : gates.listen(call);
       if (result instanceof Promise) this.#events.listenerRuns(result);
       return result;
     });
@@ -122,13 +140,45 @@ export class WebSocketTunnel {
   guard(call: () => unknown): void {
     new Promise((resolve) => resolve(call())).catch((error: unknown) => {
       this.#events.failed(error);
-      this.#webSocket.close(internalError);
+      this.#closeInTurn(
+        error instanceof SessionStoreError ? failureCodes[error.reason] : internalError,
+      );
     });
   }
 
   /** Closes the connection so that its client reconnects. */
   leave(): void {
-    this.#webSocket.close(serviceRestart);
+    this.#closeInTurn(serviceRestart);
+  }
+
+  #closeInTurn(code: number): void {
+    this.#held.push({ bytes: 0, send: () => this.#webSocket.close(code), outcome: 'kept' });
+    this.#sendPassed();
+  }
+
+  /** Sends at once if the output gate is open and nothing waits, so that the caller gets any error. */
+  #output(bytes: number, send: () => void): void {
+    const { gates } = this.#events;
+    const output: Output = { bytes, send, outcome: gates === undefined ? 'kept' : undefined };
+    let isHeld = false;
+    gates?.whenCommitted((outcome) => {
+      output.outcome = outcome;
+      if (isHeld) this.#sendPassed();
+    });
+    if (output.outcome === 'kept' && this.#held.length === 0) return send();
+    isHeld = true;
+    this.#held.push(output);
+    this.#heldBytes += bytes;
+    this.#sendPassed();
+  }
+
+  #sendPassed(): void {
+    while (this.#held[0]?.outcome !== undefined) {
+      const { bytes, send, outcome } = this.#held.shift()!;
+      this.#heldBytes -= bytes;
+      if (outcome === 'kept') this.guard(send);
+      else this.#webSocket.close(failureCodes[outcome!]);
+    }
   }
 
   /** Takes bytes from the client. Returns false if the caller should pause. */
@@ -165,19 +215,14 @@ export class WebSocketTunnel {
   #send(message: string | Uint8Array): void {
     const webSocket = this.#webSocket;
     if (webSocket.readyState !== webSocket.OPEN) return;
-    if (webSocket.bufferedAmount <= applicationLimits.webSocketUnsentBytesMax) {
-      try {
-        // The bytes are written later, when the module may have reused its buffer.
-        return webSocket.send(copyOf(message));
-      } catch (cause) {
-        throw new TypeError(
-          'socket.send takes a string or bytes; convert an object with JSON.stringify',
-          { cause },
-        );
-      }
+    if (webSocket.bufferedAmount + this.#heldBytes > applicationLimits.webSocketUnsentBytesMax) {
+      this.#events.count('websocket-slow-reader');
+      return webSocket.terminate();
     }
-    this.#events.count('websocket-slow-reader');
-    webSocket.terminate();
+    const copy = copyOf(message);
+    this.#output(copy.length, () => {
+      if (webSocket.readyState === webSocket.OPEN) webSocket.send(copy);
+    });
   }
 
   #streamTo(response: ResponseReceiver): Duplex {
@@ -216,9 +261,21 @@ function upgraded(key: string, stream: Duplex): WebSocket {
   return opened;
 }
 
-/** Copies a binary message. A JavaScript module may pass any binary type, such as an `Int16Array` of audio samples. */
+/**
+ * Copies a message, because it is written later, when the module may have reused its buffer. A JavaScript module may pass a
+ * number, or any binary type, such as an `Int16Array` of audio samples.
+ */
 function copyOf(message: string | ArrayBufferView | ArrayBufferLike): string | Buffer {
   if (isAnyArrayBuffer(message)) return Buffer.from(new Uint8Array(message));
-  if (!ArrayBuffer.isView(message)) return message;
-  return Buffer.from(new Uint8Array(message.buffer, message.byteOffset, message.byteLength));
+  if (ArrayBuffer.isView(message))
+    return Buffer.from(new Uint8Array(message.buffer, message.byteOffset, message.byteLength));
+  if (typeof message === 'string' || typeof message === 'number') return String(message);
+  try {
+    return Buffer.from((message as readonly number[] | undefined) ?? []);
+  } catch (cause) {
+    throw new TypeError(
+      'socket.send takes a string or bytes; convert an object with JSON.stringify',
+      { cause },
+    );
+  }
 }

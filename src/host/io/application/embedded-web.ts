@@ -9,6 +9,10 @@ import type {
 } from '../../../protocol/http/index.ts';
 import type { EmbeddedCalls } from '../../../sessions/module/embedded-calls.ts';
 import type { EmbeddedApplication } from '../../../sessions/module/interface.ts';
+import type { Gates } from '../../../sessions/module/gates.ts';
+import type { StoredSessions } from '../../../sessions/module/stored-sessions.ts';
+import { moduleSecretIn, moduleSessionOf } from '../../../proxy/http-proxy/module-cookie.ts';
+import { SessionStoreError } from '../../../sessions/store/store-error.ts';
 import { applicationLimits } from '../../../sessions/module/limits.ts';
 import type { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
 import { serveFetch } from '../../../sessions/module/web/fetch-handler.ts';
@@ -24,12 +28,17 @@ import {
 } from './embedded-http.ts';
 import { LeavingSockets } from './leaving-sockets.ts';
 
-export type HttpEnvelope = Pick<Envelope, 'keyDigest' | 'reason' | 'pool' | 'isInternal'>;
+export type HttpEnvelope = Pick<
+  Envelope,
+  'keyDigest' | 'keyText' | 'reason' | 'pool' | 'isInternal'
+>;
 
 export interface EmbeddedWebOptions extends Clock {
   /** These return undefined while the module does not run. */
   readonly application: () => EmbeddedApplication | undefined;
   readonly calls: () => EmbeddedCalls | undefined;
+  readonly gates: Gates;
+  readonly stored: StoredSessions | undefined;
   readonly errors: ModuleErrorLog;
   readonly pacer: BodyPacer;
   readonly count: (reason: string) => void;
@@ -58,12 +67,14 @@ export class EmbeddedWeb {
 
   serve(request: RequestHead, envelope: HttpEnvelope, response: ResponseReceiver): RequestReceiver {
     const { count, errors, now, pacer } = this.#options;
-    const scope = this.#scopeOf(envelope);
+    const scope = this.#scopeOf(request, envelope);
     const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
     const spare = isCrowded ? this.#spareExchanges.reserve(senderOf(request)) : undefined;
     const events: EmbeddedExchangeEvents = {
       count,
+      gates: scope,
       failed: (error) => {
+        if (error instanceof SessionStoreError) return;
         count('handler-error');
         errors.report(`the application failed on HTTP ${request.method}`, error);
       },
@@ -93,6 +104,11 @@ export class EmbeddedWeb {
     for (const [exchange, scope] of this.#exchanges) {
       if (!exchange.isConnection && scope !== undefined) yield [scope.key, exchange];
     }
+  }
+
+  /** Lists the session keys of all exchanges, including WebSockets and event streams. */
+  *keys(): Generator<KeyDigest> {
+    for (const scope of this.#exchanges.values()) if (scope !== undefined) yield scope.key;
   }
 
   *handlers(): Generator<KeyDigest> {
@@ -130,15 +146,17 @@ export class EmbeddedWeb {
     for (const exchange of [...this.#exchanges.keys()]) exchange.break();
   }
 
-  #scopeOf(envelope: HttpEnvelope): HttpSessionScope | undefined {
+  #scopeOf({ headers }: RequestHead, envelope: HttpEnvelope): HttpSessionScope | undefined {
     const calls = this.#options.calls();
-    const { pool = defaultPool, isInternal = false } = envelope;
-    return (
-      calls &&
-      new HttpSessionScope({ key: lastingKey(envelope), pool, isInternal }, calls.dialogs, () =>
-        calls.newTag(),
-      )
-    );
+    if (calls === undefined) return undefined;
+    const { pool = defaultPool, isInternal = false, keyText: name } = envelope;
+    const key = lastingKey(envelope);
+    const isCookie =
+      key !== '' &&
+      name === undefined &&
+      moduleSessionOf(moduleSecretIn(headers.all('cookie')), pool) === key;
+    const routing = { key, label: { name, isCookie }, pool, isInternal };
+    return new HttpSessionScope(routing, this.#options, calls.dialogs, () => calls.newTag());
   }
 
   #rejection(): HttpHandler {

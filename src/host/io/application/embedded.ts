@@ -20,6 +20,15 @@ import {
 } from '../../../sessions/module/embedded-calls.ts';
 import { MemoryListener } from '../../../proxy/http-proxy/exchange/memory-listener.ts';
 import type { ExchangeContext } from '../../../proxy/http-proxy/exchange/ports.ts';
+import { Gates } from '../../../sessions/module/gates.ts';
+import type { SessionAccess } from '../../../sessions/module/session-access.ts';
+import { SessionEditor } from '../../../sessions/module/session-editor.ts';
+import { StoredSessions } from '../../../sessions/module/stored-sessions.ts';
+import type { Visit } from '../../../sessions/module/visit.ts';
+import type { SessionDatabase } from '../../../sessions/store/session-database.ts';
+import { SessionStoreError } from '../../../sessions/store/store-error.ts';
+import { Waker, type SessionPlaces } from '../../../sessions/store/waker.ts';
+import { serviceRestart } from './embedded-web-socket.ts';
 import { Alarms } from '../../../sessions/module/alarms/alarms.ts';
 import { InternalRequests } from '../../../sessions/module/web/internal-requests.ts';
 import { BodyPacer } from './body-pacer.ts';
@@ -48,6 +57,14 @@ export interface EmbeddedApplicationHostOptions {
   readonly http: ExchangeContext;
   /** The replicated store for the state that must survive this instance. */
   readonly sessions: SessionStore;
+  /** The database of the values and alarms, and the places of its sessions; undefined if they are in `sessions` too. */
+  readonly durable?:
+    | { readonly database: SessionDatabase; readonly places: SessionPlaces }
+    | undefined;
+  /** The setting `application.idleMs`. */
+  readonly idleMs?: number | undefined;
+  /** Lists the names of the cluster's sessions. */
+  readonly listSessions?: ApplicationContext['sessions'];
   /** Signs digest nonces, so that every peer accepts them. */
   readonly stamper: Stamper;
   /** The metrics registry in which `application_sip` and `application_http` are counted. */
@@ -87,6 +104,10 @@ function randomToken(): string {
 /** Runs an embedded module in the peer's process, and handles SIP transactions and HTTP framing for it. */
 export class EmbeddedApplicationHost implements Application {
   readonly #options: EmbeddedApplicationHostOptions;
+  /** Undefined until the module has started. */
+  sessions: SessionAccess | undefined;
+  readonly #stored: StoredSessions | undefined;
+  readonly #gates: Gates;
   readonly #web: EmbeddedWeb;
   readonly #alarms: Alarms;
   readonly #listener: MemoryListener;
@@ -110,8 +131,12 @@ export class EmbeddedApplicationHost implements Application {
     const { pacer = new BodyPacer(clock.now, (next) => schedule(clock.now() + 1, next)) } = options;
     this.#options = options;
     this.#errors = errors;
+    const stored = (this.#stored = options.durable && this.#store(options.durable.database));
+    const gates = (this.#gates = new Gates({ store: options.sessions, stored, now: clock.now }));
     this.#web = new EmbeddedWeb({
       ...clock,
+      gates,
+      stored,
       application,
       calls: () => this.#calls,
       errors,
@@ -123,7 +148,7 @@ export class EmbeddedApplicationHost implements Application {
       ...clock,
       listener: this.#listener,
       pool,
-      store: options.sessions,
+      gates,
       count,
       pacer,
     });
@@ -132,11 +157,33 @@ export class EmbeddedApplicationHost implements Application {
       unixMs: options.unixMs ?? Date.now,
       store: options.sessions,
       application: lateApplication(application),
-      sessionOf: (key, fence) => this.#calls!.dialogs.session(key, 'peer', fence),
+      stored,
+      gates,
+      sessionOf: (visit) => this.#calls!.dialogs.session(visit.key, 'peer', visit),
+      hasDialog: (key) => this.#calls!.dialogs.hasDialog(key),
       settle: (key) => this.#calls!.dialogs.settle(key),
       newToken: options.newTag ?? randomToken,
       count: (reason) => counters.count('module_alarms', reason),
       report: (summary, error) => errors.report(summary, error),
+    });
+  }
+
+  #store(database: SessionDatabase): StoredSessions {
+    return new StoredSessions({
+      database,
+      store: this.#options.sessions,
+      loaded: (entries) => this.#alarms.load(entries),
+      changedElsewhere: (key) =>
+        this.#gates.run(this.#gates.endedVisit(), () => {
+          for (const socket of this.#web.sockets.of(key)) socket.close(serviceRestart);
+        }),
+      unloaded: (key) => {
+        this.#alarms.unload(key);
+        this.#calls?.dialogs.settle(key);
+      },
+      isInUse: (key) => this.#calls?.dialogs.isOccupied(key) === true,
+      handlers: () => [...this.#handlers(), ...(this.#sip?.keys(true) ?? [])],
+      busyKeys: () => [...Array.from(this.#work(), ([key]) => key), ...this.#web.keys()],
     });
   }
 
@@ -171,6 +218,7 @@ export class EmbeddedApplicationHost implements Application {
       call: (call) => use((calls) => calls.call(call)),
       send: (request) => use((calls) => calls.sendOutside(request)),
       fetch: (...request) => use(() => this.#internalRequests.send(...request)),
+      sessions: (prefix = '') => this.#options.listSessions!(prefix),
     };
     this.#created = (async () => {
       this.#serve(await create(context));
@@ -189,7 +237,7 @@ export class EmbeddedApplicationHost implements Application {
   }
 
   #serve(application: EmbeddedApplication): void {
-    const { log, outlet, counters, clock, schedule, sessions } = this.#options;
+    const { log, outlet, counters, clock, schedule, sessions, durable } = this.#options;
     const { newTag = randomToken, unixMs = Date.now } = this.#options;
     if (this.#isStopped) return this.#guard(() => application.stop?.());
     this.#application = application;
@@ -200,6 +248,11 @@ export class EmbeddedApplicationHost implements Application {
       );
     const calls = (this.#calls ??= this.#createCalls(application));
     const dialogs = new DialogRequests(calls, unixMs);
+    const [stored, gates] = [this.#stored, this.#gates];
+    const parts = { store: sessions, alarms: this.#alarms, sockets: this.#web.sockets, unixMs };
+    this.sessions = new SessionEditor({ ...parts, stored, gates }, calls.dialogs);
+    if (durable !== undefined)
+      new Waker(durable.database, durable.places, (due) => stored?.wake(due)).start();
     const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
     sessions.observe({
       canResume: () => application.resumed !== undefined || this.#alarms.isInUse,
@@ -233,6 +286,7 @@ export class EmbeddedApplicationHost implements Application {
       outlet,
       dialogs,
       calls,
+      gates,
       counters,
       log,
       newTag,
@@ -249,6 +303,9 @@ export class EmbeddedApplicationHost implements Application {
       instance,
       pool: this.#options.pool,
       sessions,
+      stored: this.#stored,
+      gates: this.#gates,
+      idleMs: this.#options.idleMs,
       alarms: this.#alarms,
       sockets: this.#web.sockets,
       unixMs,
@@ -264,16 +321,17 @@ export class EmbeddedApplicationHost implements Application {
         outlet.legs?.answerResumed(invite);
         this.#sip?.deliver(invite, key);
       },
-      guard: (call) => this.#guard(call),
+      guard: (call, visit) => this.#guard(call, visit),
+      failed: (error) => this.#failed(error),
       count: (reason) => counters.count('application_sip', reason),
     });
   }
 
-  deliverSip(message: Buffer, envelope: Pick<Envelope, 'keyDigest'>): boolean {
+  deliverSip(message: Buffer, envelope: Pick<Envelope, 'keyDigest' | 'keyText'>): boolean {
     if (this.#sip === undefined) {
       return false;
     }
-    this.#sip.deliver(message, envelope.keyDigest);
+    this.#sip.deliver(message, envelope.keyDigest, { name: envelope.keyText });
     return true;
   }
 
@@ -306,6 +364,7 @@ export class EmbeddedApplicationHost implements Application {
   *#handlers(): Generator<KeyDigest> {
     yield* this.#sip?.keys(false) ?? [];
     yield* this.#web.handlers();
+    yield* this.#calls?.dialogs.handlers() ?? [];
     for (const [key] of this.#alarms.work()) yield key;
   }
 
@@ -313,7 +372,7 @@ export class EmbeddedApplicationHost implements Application {
   async stop(): Promise<void> {
     const application = this.#application;
     this.#isStopped = true;
-    this.#application = undefined;
+    this.#application = this.sessions = undefined;
     this.#sip?.stop();
     this.#sip = undefined;
     this.#calls?.stop();
@@ -321,20 +380,30 @@ export class EmbeddedApplicationHost implements Application {
     this.#alarms.stop();
     this.#web.stop();
     this.#listener.close();
-    await application?.stop?.();
+    const database = this.#options.durable?.database;
+    try {
+      await application?.stop?.();
+    } finally {
+      await database?.whenIdle();
+      database?.stop();
+    }
   }
 
-  /** Calls into the module, and logs an exception or a rejection instead of passing it on. */
-  #guard(call: () => unknown): void {
-    const failed = (error: unknown): void => {
-      this.#options.counters.count('application_sip', 'handler-error');
-      this.#errors.report('the application failed', error);
-    };
+  /** Calls into the module as a visit, which then ends. It logs an exception or a rejection instead of passing it on. */
+  #guard(call: () => unknown, visit: Visit = this.#gates.endedVisit()): void {
+    let result: unknown;
     try {
-      const result = call();
-      if (result instanceof Promise) result.catch(failed);
+      result = this.#gates.run(visit, call);
     } catch (error) {
-      failed(error);
+      this.#failed(error);
     }
+    if (!(result instanceof Promise)) return visit.end();
+    void result.catch((error: unknown) => this.#failed(error)).finally(() => visit.end());
+  }
+
+  #failed(error: unknown): void {
+    if (error instanceof SessionStoreError) return;
+    this.#options.counters.count('application_sip', 'handler-error');
+    this.#errors.report('the application failed', error);
   }
 }

@@ -6,28 +6,37 @@ import {
   type SessionStore,
   type SessionUse,
 } from '../../replication/store.ts';
+import type { Outcome } from '../../store/round.ts';
+import { SessionStoreError } from '../../store/store-error.ts';
+import type { Gates } from '../gates.ts';
 import type { EmbeddedApplication, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
-import { RequestFence } from '../request-fence.ts';
+import type { SessionEntries } from '../session-entries.ts';
+import type { StoredSessions } from '../stored-sessions.ts';
+import type { Visit } from '../visit.ts';
 import { AlarmQueue, type AlarmClock } from './alarm-queue.ts';
 import { alarmCount, alarmNames, readAlarm, writeAlarm, type StoredAlarm } from './stored-alarm.ts';
 
 /*
  * Fires the alarms of the sessions for which this instance is the primary.
  *
- * 1. When an alarm is due, the replicas confirm the primary's role. No request has been routed here that would show it.
+ * 1. When an alarm is due, this instance makes sure that it may run it. In replicated memory, the replicas confirm its role.
+ *    In a database, it commits the time of the next attempt, so that an alarm which crashes its peers backs off.
  * 2. The handler runs, while the alarm stays in the session. A new primary therefore fires it again.
- * 3. The alarm is deleted in the turn in which the handler ends, so it is replicated with the handler's last writes. If
- *    the handler has failed, the alarm gets a later time instead.
+ * 3. The alarm is deleted in the turn in which the handler ends, so it is stored with the handler's last writes. If the
+ *    handler has failed, the alarm gets a later time instead.
  *
- * A merge with a successor decides each entry alone, so it could keep the deletion but not the writes. A handler that
+ * A merge of replicated sessions decides each entry alone, so it could keep the deletion but not the writes. A handler that
  * writes just after a stall is therefore interrupted, and runs again at whichever instance turns out to be the primary.
  */
 
 export interface AlarmsOptions extends AlarmClock {
   readonly store: SessionStore;
+  readonly stored: StoredSessions | undefined;
+  readonly gates: Gates;
   readonly application: Pick<EmbeddedApplication, 'alarm'>;
-  readonly sessionOf: (key: KeyDigest, fence: RequestFence) => Session;
+  readonly sessionOf: (visit: Visit) => Session;
+  readonly hasDialog: (key: KeyDigest) => boolean;
   /** Updates the expiry of a session after one of its alarms has ended. */
   readonly settle: (key: KeyDigest) => void;
   readonly newToken: () => string;
@@ -40,7 +49,7 @@ interface Firing {
   readonly key: KeyDigest;
   readonly name: string;
   readonly alarm: StoredAlarm;
-  readonly fence: RequestFence;
+  readonly visit: Visit;
   /** The ID that this instance has last stored under the name, or undefined if it has deleted the alarm. */
   storedId: string | undefined;
   /** Whether the handler has begun or written since its last `await`. An interruption must not divide such a step. */
@@ -54,7 +63,7 @@ export class Alarms {
   /** The running handlers, by the key of their session followed by the alarm's name. */
   readonly #firing = new Map<string, Firing>();
   /** The alarms whose latest run was interrupted. The next one is not, because the handler may cause the stall itself. */
-  readonly #interrupted = new WeakMap<HeldSession, Set<string>>();
+  readonly #interrupted = new WeakMap<SessionEntries, Set<string>>();
   #wasUsed = false;
   #isStopped = false;
 
@@ -82,12 +91,12 @@ export class Alarms {
   }
 
   /** A running alarm counts as absent, so that code which sets only a missing alarm gets a further run. */
-  get(held: HeldSession, name: string): number | undefined {
+  get(held: SessionEntries, name: string): number | undefined {
     const alarm = readAlarm(held, name);
     return alarm?.id === this.#firing.get(held.key + name)?.alarm.id ? undefined : alarm?.atUnixMs;
   }
 
-  set(held: HeldSession, name: string, atUnixMs: number | undefined, use?: SessionUse): void {
+  set(held: SessionEntries, name: string, atUnixMs: number | undefined, use?: SessionUse): void {
     if (atUnixMs === undefined) writeAlarm(held, name, undefined);
     else {
       this.#checkNew(held, name);
@@ -99,7 +108,7 @@ export class Alarms {
   }
 
   /** Must be called when a session has got entries from another instance. */
-  load(held: HeldSession): void {
+  load(held: SessionEntries): void {
     this.#queue.deleteSession(held.key);
     for (const name of alarmNames(held)) this.#arm(held, name);
   }
@@ -114,7 +123,7 @@ export class Alarms {
     this.#queue.stop();
   }
 
-  #checkNew(held: HeldSession, name: string): void {
+  #checkNew(held: SessionEntries, name: string): void {
     const { alarmsPerSessionMax } = applicationLimits;
     if (!this.#hasHandler)
       throw new TypeError(
@@ -127,7 +136,7 @@ export class Alarms {
     );
   }
 
-  #arm(held: HeldSession, name: string, delayMs?: number): void {
+  #arm(held: SessionEntries, name: string, delayMs?: number): void {
     const alarm = readAlarm(held, name);
     if (alarm === undefined) return this.#queue.delete(held.key, name);
     const earliestMs = delayMs === undefined ? -Infinity : this.#options.unixMs() + delayMs;
@@ -135,65 +144,108 @@ export class Alarms {
     this.#queue.set(held.key, name, Math.max(alarm.atUnixMs, earliestMs));
   }
 
-  #heldOf(key: KeyDigest): HeldSession | undefined {
-    const { store } = this.#options;
-    return this.#isStopped || store.hasLeft(key) ? undefined : store.find(key);
+  /** Returns the entries of a session, unless it has left. */
+  #heldOf(key: KeyDigest): SessionEntries | undefined {
+    const { store, stored } = this.#options;
+    if (this.#isStopped || store.hasLeft(key)) return undefined;
+    return (stored?.for(key) ?? store).find(key);
   }
 
   #confirm(key: KeyDigest, name: string): void {
-    const { store, unixMs, count } = this.#options;
-    const held = this.#heldOf(key);
-    if (held === undefined) return;
+    const { store, stored, gates, count } = this.#options;
+    const entries = this.#heldOf(key);
+    if (entries === undefined) return;
     if (!this.#hasHandler) {
       // During a rolling deployment, the session may move on to a version of the module that has the handler.
       count('no-handler');
-      return this.#arm(held, name, applicationLimits.sessionSweepMs);
+      return this.#arm(entries, name, applicationLimits.sessionSweepMs);
     }
-    if (store.isPostponed(held)) return this.#arm(held, name, sessionLimits.retryMs);
-    store.confirmRole(held, (isConfirmed) => {
-      // The end of a running handler arms its alarm again, so two runs of one name never overlap.
-      if (this.#isStopped || !held.isHeld || this.#firing.has(key + name)) return;
-      const alarm = readAlarm(held, name);
-      if (isConfirmed && alarm !== undefined && alarm.atUnixMs <= unixMs())
-        void this.#fire({
-          key,
-          name,
-          alarm,
-          storedId: alarm.id,
-          fence: new RequestFence(store, key),
-        });
-      else this.#arm(held, name, sessionLimits.gatePollMs);
+    const held = store.find(key);
+    if (held !== undefined && store.isPostponed(held))
+      return this.#arm(entries, name, sessionLimits.retryMs);
+    if (stored?.for(key) !== undefined) {
+      const visit = gates.visit(key);
+      return gates.whenLoaded(visit, () => this.#claim(visit, name));
+    }
+    store.confirmRole(held!, (isConfirmed) => {
+      if (!held!.isHeld) return;
+      const firing = this.#begin(gates.visit(key), name, isConfirmed, sessionLimits.gatePollMs);
+      if (firing !== undefined) this.#fire(firing);
     });
   }
 
-  async #fire(firing: Firing): Promise<void> {
-    const { application, sessionOf, count, report } = this.#options;
-    const { key, name, alarm, fence } = firing;
-    const { id, failures } = alarm;
+  /** Returns a new run of an alarm that is due and may run, and otherwise schedules the alarm again. */
+  #begin(visit: Visit, name: string, mayRun: boolean, delayMs: number): Firing | undefined {
+    const { key } = visit;
+    const entries = this.#heldOf(key);
+    // The end of a running handler arms its alarm again, so two runs of one name never overlap.
+    if (entries === undefined || this.#firing.has(key + name)) return undefined;
+    const alarm = readAlarm(entries, name);
+    if (!mayRun || alarm === undefined || alarm.atUnixMs > this.#options.unixMs())
+      return void this.#arm(entries, name, delayMs);
+    const firing = { key, name, alarm, storedId: alarm.id, visit };
     this.#firing.set(key + name, firing);
-    const mayInterrupt = this.#interrupted.get(fence.session!)?.delete(name) !== true;
-    fence.admitsWrite = () => this.#admitsWrite(firing, mayInterrupt);
+    return firing;
+  }
+
+  /** The alarms of a session with dialogs fire even while the database is down, because they may have to end a call. */
+  #claim(visit: Visit, name: string): void {
+    const { stored, hasDialog, unixMs } = this.#options;
+    const { key, copy } = visit;
+    const { isDown } = stored!;
+    const delayMs = isDown ? applicationLimits.rerunMs : 0;
+    const firing = this.#begin(visit, name, !isDown || hasDialog(key), delayMs);
+    if (firing === undefined) return;
+    const { runs = 0 } = firing.alarm;
+    const atUnixMs = Math.ceil(unixMs() + retryDelayMs(runs));
+    hasRoom(() => writeAlarm(copy!, name, { ...firing.alarm, atUnixMs, runs: runs + 1 }));
+    const claimed = (outcome: Outcome): void => {
+      const mayRun = outcome === 'kept' || (outcome === 'down' && hasDialog(key));
+      visit.isChecked = outcome === 'kept';
+      if (mayRun && !this.#isStopped && readAlarm(copy, name)?.id === firing.alarm.id)
+        return this.#fire(firing);
+      this.#firing.delete(key + name);
+      this.#arm(copy!, name);
+    };
+    if (isDown) claimed('down');
+    else copy!.commit().wait(claimed);
+  }
+
+  #fire(firing: Firing): void {
+    void this.#options.gates.run(firing.visit, () => this.#run(firing));
+  }
+
+  async #run(firing: Firing): Promise<void> {
+    const { application, sessionOf, count, report } = this.#options;
+    const { key, name, alarm, visit } = firing;
+    const { id, failures } = alarm;
+    const mayInterrupt =
+      visit.copy === undefined && this.#interrupted.get(visit.session!)?.delete(name) !== true;
+    visit.admitsWrite = () => this.#admitsWrite(firing, mayInterrupt);
     beginStep(firing);
     count('fired');
     let hasFailed = false;
     try {
-      const result = application.alarm!(sessionOf(key, fence), name, { id, failures });
+      const result = application.alarm!(sessionOf(visit), name, { id, failures });
       if (result !== undefined) await this.#withTimeLimit(result);
     } catch (error) {
       hasFailed = true;
-      if (firing.isInterrupted !== true) {
+      if (firing.isInterrupted !== true && !(error instanceof SessionStoreError)) {
         count('handler-error');
         report(`the application failed on the alarm ${JSON.stringify(name)}`, error);
       }
     }
     this.#firing.delete(key + name);
-    this.#finish(firing, hasFailed || fence.hasLostOwnWrite);
+    this.#finish(firing, hasFailed || visit.loss !== undefined);
   }
 
   #admitsWrite(firing: Firing, mayInterrupt: boolean): boolean {
-    const { key, name, alarm, storedId, isInStep } = firing;
+    const { key, name, alarm, storedId, isInStep, visit } = firing;
     // Another primary may have finished its own run first.
-    if (readAlarm(this.#heldOf(key), name)?.id !== storedId) return false;
+    if (readAlarm(visit.copy ?? this.#heldOf(key), name)?.id !== storedId) {
+      if (visit.copy !== undefined) throw this.#options.gates.refuse('conflict', visit);
+      return false;
+    }
     const canRepeat = mayInterrupt && storedId === alarm.id && isInStep !== true;
     firing.isInterrupted ||= canRepeat && this.#options.store.mayBeReplaced(key);
     if (firing.isInterrupted)
@@ -219,27 +271,36 @@ export class Alarms {
     return Promise.race([result, promise]).finally(cancel);
   }
 
-  #finish({ key, name, alarm, fence, isInterrupted }: Firing, mustRepeat: boolean): void {
-    const held = this.#heldOf(key);
-    fence.session = fence.admitsWrite = undefined;
+  #finish({ key, name, alarm, visit, isInterrupted }: Firing, mustRepeat: boolean): void {
+    const held = this.#isStopped ? undefined : (visit.copy ?? this.#heldOf(key));
+    // The claim has already stored the time of the next run.
+    const wasFenced =
+      visit.copy !== undefined &&
+      (visit.refusal !== undefined || visit.hasConflict(key, this.#options.now()));
+    visit.end();
     if (held === undefined) return;
-    if (readAlarm(held, name)?.id !== alarm.id) this.#arm(held, name);
+    if (wasFenced || readAlarm(held, name)?.id !== alarm.id) this.#arm(held, name);
     else if (isInterrupted === true) {
       this.#interrupted.set(held, (this.#interrupted.get(held) ?? new Set<string>()).add(name));
       this.#arm(held, name);
-    } else if (mustRepeat) this.#repeat(held, name, alarm);
+    } else if (mustRepeat) this.#repeat(held, name);
     else this.set(held, name, undefined);
     this.#options.settle(key);
   }
 
-  #repeat(held: HeldSession, name: string, { id, failures }: StoredAlarm): void {
-    const { alarmRetryMs, alarmRetryMsMax } = applicationLimits;
-    const delayMs = Math.min(alarmRetryMs * 2 ** failures, alarmRetryMsMax);
+  #repeat(held: SessionEntries, name: string): void {
+    const alarm = readAlarm(held, name)!;
+    const delayMs = retryDelayMs(alarm.failures);
     const atUnixMs = Math.ceil(this.#options.unixMs() + delayMs);
     // A full session keeps the former entry, and only this instance knows the delay.
-    hasRoom(() => writeAlarm(held, name, { atUnixMs, id, failures: failures + 1 }));
+    hasRoom(() => writeAlarm(held, name, { ...alarm, atUnixMs, failures: alarm.failures + 1 }));
     this.#arm(held, name, delayMs);
   }
+}
+
+function retryDelayMs(attempts: number): number {
+  const { alarmRetryMs, alarmRetryMsMax } = applicationLimits;
+  return Math.min(alarmRetryMs * 2 ** attempts, alarmRetryMsMax);
 }
 
 function beginStep(firing: Firing): void {

@@ -1,37 +1,41 @@
-import type { HeldSession, SessionUse } from '../../replication/store.ts';
+import type { SessionUse } from '../../replication/store.ts';
+import { entryPrefixes, type SessionEntries } from '../session-entries.ts';
 
 /* An alarm is one entry of its session. */
 
-const prefix = 'w:';
+const prefix = entryPrefixes.alarm;
 
 export interface StoredAlarm {
   readonly atUnixMs: number;
   /** Identifies one call of `setAlarm`, through all repetitions. */
   readonly id: string;
   readonly failures: number;
+  /** In a database, the number of runs that have begun. */
+  readonly runs?: number | undefined;
 }
 
-export function readAlarm(held: HeldSession | undefined, name: string): StoredAlarm | undefined {
+export function readAlarm(held: SessionEntries | undefined, name: string): StoredAlarm | undefined {
   const text = held?.get(prefix + name);
   if (text === undefined) return undefined;
-  const [atUnixMs, id, failures] = JSON.parse(text) as [number, string, number];
-  return { atUnixMs, id, failures };
+  const [atUnixMs, id, failures, runs] = JSON.parse(text) as [number, string, number, number?];
+  return { atUnixMs, id, failures, ...(runs !== undefined && { runs }) };
 }
 
 /** Stores an alarm, or deletes it. Throws a RangeError if a limit of the session would be exceeded. */
 export function writeAlarm(
-  held: HeldSession,
+  held: SessionEntries,
   name: string,
   alarm: StoredAlarm | undefined,
   use?: SessionUse,
 ): void {
-  held.set(prefix + name, alarm && JSON.stringify([alarm.atUnixMs, alarm.id, alarm.failures]), use);
+  const fields = alarm && [alarm.atUnixMs, alarm.id, alarm.failures, alarm.runs];
+  held.set(prefix + name, fields && JSON.stringify(fields.filter((it) => it !== undefined)), use);
 }
 
-export function alarmNames(held: HeldSession): string[] {
+export function alarmNames(held: SessionEntries): string[] {
   return Array.from(held.namesWith(prefix), (entry) => entry.slice(prefix.length));
 }
 
-export function alarmCount(held: HeldSession): number {
+export function alarmCount(held: SessionEntries): number {
   return held.namesWith(prefix).size;
 }

@@ -20,6 +20,7 @@ import {
 import { originOf } from '../messages/sdp-origin.ts';
 import type { Origin } from '../supervision/silent-media.ts';
 import { legOf, type StoredDialog } from '../dialogs/stored-dialog.ts';
+import type { Gates } from '../gates.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import { partiesOf, privacyField, shownCaller, type Party } from './identity.ts';
 import type { Relay } from './relay.ts';
@@ -29,6 +30,7 @@ export interface DialogBridgeServices {
   readonly dialogs: StoredDialogs;
   readonly client: DialogClient;
   readonly relay: Relay;
+  readonly gates: Gates;
   invite(call: CallOut): Invitation;
   calleeOf(uri: string, content: CheckedContent): Party;
   origin(): Origin;
@@ -63,19 +65,22 @@ export class DialogBridge {
   }
 
   async start(): Promise<CallAnswer> {
-    const [caller, { relay, client }] = [this.#caller, this.#services];
+    const [caller, { relay, client, gates }] = [this.#caller, this.#services];
     const content = this.#moduleContent;
     if (caller.isOver) return localAnswer(487);
     relay.checkSession(this.#call.session, caller.session);
     caller.connecting++;
     relay.sdp(content.body, this.#describe('caller', 'offer'), (body) => {
-      if (body === undefined || caller.isOver)
-        return this.#result.resolve(localAnswer(caller.isOver ? 487 : 500));
-      try {
-        this.#invite({ ...content, body });
-      } catch (error) {
-        this.#result.reject(error);
-      }
+      if (body === undefined) return this.#result.resolve(localAnswer(caller.isOver ? 487 : 500));
+      gates.whenCommitted((outcome) => {
+        if (caller.isOver || outcome !== 'kept')
+          return this.#result.resolve(localAnswer(caller.isOver ? 487 : 503));
+        try {
+          this.#invite({ ...content, body });
+        } catch (error) {
+          this.#result.reject(error);
+        }
+      });
     });
     try {
       return await this.#result.promise;

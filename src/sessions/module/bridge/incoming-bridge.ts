@@ -11,7 +11,8 @@ import { addressText } from '../messages/call-address.ts';
 import { acceptedAnswer, decliningAck, localAnswer, rejectionOf } from '../dialogs/call-answer.ts';
 import { checkedContent, hasField, type CheckedContent, type Field } from '../messages/content.ts';
 import type { EmbeddedCalls } from '../embedded-calls.ts';
-import type { IncomingRequest } from '../incoming-request.ts';
+import { failureResponses, type IncomingRequest } from '../incoming-request.ts';
+import type { Outcome as GateOutcome } from '../../store/round.ts';
 import type { BridgedCall, CallAnswer, Side } from '../interface.ts';
 import {
   plainAcknowledgement,
@@ -67,7 +68,7 @@ export class IncomingBridge {
   }
 
   start(): Promise<CallAnswer> {
-    const [request, { relay }] = [this.#request, this.#calls];
+    const [request, { relay, gates }] = [this.#request, this.#calls];
     relay.checkSession(this.#call.session, request.session);
     const direction = this.#direction('caller');
     const relayed = relay.requestHeaders(
@@ -85,19 +86,28 @@ export class IncomingBridge {
     const message = { ...direction, method: 'INVITE', status: undefined, type: 'offer' } as const;
     relay.sdp(content.body, message, (body) => {
       if (body === undefined) return this.#fail(500);
-      if (!request.isOpen) return this.#fail(487);
-      try {
-        this.#invite({ ...content, body });
-      } catch (error) {
-        request.rejected(undefined);
-        this.#result.reject(error);
-      }
+      gates.whenCommitted((outcome) => this.#passed(outcome, { ...content, body }), request.visit);
     });
     return this.#result.promise;
   }
 
+  #passed(outcome: GateOutcome, content: CheckedContent): void {
+    const request = this.#request;
+    if (!request.isOpen) return this.#fail(487);
+    if (outcome !== 'kept') {
+      request.rejected({ ...failureResponses[outcome], toTag: this.#firstTag });
+      return this.#result.resolve(localAnswer(503));
+    }
+    try {
+      this.#invite(content);
+    } catch (error) {
+      request.rejected(undefined);
+      this.#result.reject(error);
+    }
+  }
+
   #invite(content: CheckedContent): void {
-    const { message, key } = this.#request;
+    const { message, key, visit } = this.#request;
     const { caller, callee } = this.#parties;
     this.#offer = content.body;
     const headers = supports(message, '100rel')
@@ -110,7 +120,8 @@ export class IncomingBridge {
       content: { ...content, headers },
       cancelHeaders: () => this.#cancelHeaders(),
       progress: (response, early) => this.#progress(response, early),
-      over: (outcome) => this.#steps.add(() => this.#over(outcome)),
+      over: (outcome) =>
+        this.#steps.add(() => this.#calls.gates.run(visit, () => this.#over(outcome))),
     });
   }
 
@@ -272,9 +283,8 @@ export class IncomingBridge {
     const caller =
       callee && this.#store('caller', own, state, answer.body ?? plainAcknowledgement.body);
     if (callee === undefined || caller === undefined) return this.#abandon(outcome, 503, callee);
-    dialogs.awaitAck(caller, request.message, answer);
     request.dialog = caller;
-    dialogs.whenReplicated(request.key, () => {
+    dialogs.whenAnswerable(caller, request, answer, () => {
       if (request.answer(answer)) {
         this.#acknowledge(outcome, caller, callee);
         return this.#result.resolve(acceptedAnswer(response, callee));

@@ -9,10 +9,9 @@ import { canonicalName, type ResponseParts } from '../../../protocol/sip/index.t
 import type { Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 import { addressesIn } from '../messages/parsed-address.ts';
+import { contactsValue } from '../session-values.ts';
 
-/** The list is an ordinary session value, so that it is replicated and expires like the module's own bindings. */
-const valueName = 'sailring:contacts';
-
+/** The list of these is an ordinary session value, so that it is stored and expires like the module's own bindings. */
 type Contact = readonly [digest: string, addressOfRecord: string, untilMs: number];
 
 /** Stores the contacts of a 2xx to a REGISTER, which lists all current bindings (RFC 3261 section 10.3). */
@@ -34,21 +33,21 @@ export function rememberContacts(
   ]
     .filter(([, , untilMs]) => untilMs > unixMs)
     .slice(-applicationLimits.registeredContactsMax);
-  if (contacts.length === 0) return session.set(valueName, undefined);
+  if (contacts.length === 0) return session.set(contactsValue, undefined);
   const lifeMs = Math.max(...contacts.map(([, , untilMs]) => untilMs)) - unixMs;
-  hasRoom(() => session.set(valueName, contacts, { lifeMs }));
+  hasRoom(() => session.set(contactsValue, contacts, { lifeMs }));
 }
 
 /** Returns the address of record for which a URI is registered in a session. */
-export function addressOfRecordOf(session: Session, uri: string): string | undefined {
+export function addressOfRecordOf(session: Pick<Session, 'get'>, uri: string): string | undefined {
   const contacts = contactsIn(session);
   if (contacts.length === 0) return undefined;
   const wanted = digestOf(uri);
   return contacts.findLast(([digest]) => digest === wanted)?.[1];
 }
 
-function contactsIn(session: Session): readonly Contact[] {
-  return (session.get(valueName) ?? []) as Contact[];
+function contactsIn(session: Pick<Session, 'get'>): readonly Contact[] {
+  return (session.get(contactsValue) ?? []) as Contact[];
 }
 
 function digestOf(uri: string): string {

@@ -1,4 +1,4 @@
-import { noDigest, type KeyDigest } from '../../../base/key-digest.ts';
+import { noDigest } from '../../../base/key-digest.ts';
 import { applicationLimits } from '../limits.ts';
 import {
   afterRequest,
@@ -23,12 +23,11 @@ import {
 } from '../messages/content.ts';
 import type { EmbeddedCalls } from '../embedded-calls.ts';
 import {
+  failureResponses,
   instanceFull,
-  sessionMoved,
   type IncomingRequest,
   type RequestActions,
 } from '../incoming-request.ts';
-import type { RequestFence } from '../request-fence.ts';
 import type { Acknowledgement } from './invitation.ts';
 import { admitInTurn } from './overlapping-requests.ts';
 import { isIntervalTooSmall } from '../supervision/session-timer.ts';
@@ -64,17 +63,13 @@ export class DialogRequests implements RequestActions {
     this.#unixMs = unixMs;
   }
 
-  fence(key: KeyDigest): RequestFence {
-    return this.#calls.dialogs.fence(key);
-  }
-
   holdRequests(): () => void {
     return this.#calls.holdRequests();
   }
 
-  session({ key, method, dialog, fence }: IncomingRequest): Session {
+  session({ key, method, dialog, visit }: IncomingRequest): Session {
     const isOfCall = (dialog?.method ?? method) === 'INVITE';
-    return this.#calls.dialogs.session(key, isOfCall ? 'call' : 'other', fence);
+    return this.#calls.dialogs.session(key, isOfCall ? 'call' : 'other', visit);
   }
 
   // --- Initial requests
@@ -98,7 +93,8 @@ export class DialogRequests implements RequestActions {
     if (known === undefined) return this.#begin(request, method, { headers, body });
     const isSilent = method === 'INVITE' && body.length === 0;
     const media = isSilent ? this.#silence(known, request.message) : { headers: [], body };
-    this.#reanswer(known, request, [...headers, ...media.headers], media.body);
+    const fields = [...headers, ...media.headers];
+    request.whenCommitted(() => this.#reanswer(known, request, fields, media.body), false);
     return known;
   }
 
@@ -138,10 +134,8 @@ export class DialogRequests implements RequestActions {
       headers: [...this.#calls.contactFor(message, headers), ...headers, ...media.headers],
       body: method === 'INVITE' ? this.#calls.dialogs.outgoingSdp(dialog, media.body) : media.body,
     };
-    if (method === 'INVITE') this.#calls.dialogs.awaitAck(dialog, message, response);
-    else dialog.awaitAck();
     request.dialog = dialog;
-    this.#calls.dialogs.whenReplicated(key, () => {
+    this.#calls.dialogs.whenAnswerable(dialog, request, response, () => {
       const isSent = request.answer(response);
       if (!isSent) this.#calls.dialogs.unanswered(dialog, request.unansweredEnding);
       else if (method === 'SUBSCRIBE') {
@@ -190,17 +184,19 @@ export class DialogRequests implements RequestActions {
     }
     if (request.isCancelled) return localAnswer(487);
     request.checkOpen();
-    if (request.fence.hasLostOwnWrite) {
-      request.answer(sessionMoved);
+    if (request.visit.loss !== undefined) {
+      request.answer(failureResponses[request.visit.loss]);
       request.abandon();
       return localAnswer(503);
     }
     return new IncomingBridge(this.#calls, request, call).start();
   }
 
-  registered({ key, session, to }: IncomingRequest, response: ResponseParts): void {
+  registered({ key, session, to, visit }: IncomingRequest, response: ResponseParts): void {
     // A module that stores its bindings elsewhere must not get a session for each registration.
     if (!this.#calls.dialogs.hasSession(key) || parseUri(to.uri) === undefined) return;
+    // An outage must not fail a handler that needs no value.
+    if (visit.copy !== undefined && (!visit.copy.isLoaded || this.#calls.isDatabaseDown)) return;
     rememberContacts(session, to.uri, response, this.#unixMs());
   }
 
@@ -267,7 +263,12 @@ export class DialogRequests implements RequestActions {
     const dialog = dialogs.answered(request.key, request.message);
     if (dialog === undefined) return 'for-module';
     const response = dialogs.unacknowledgedAnswer(dialog);
-    if (response === undefined) return 'late';
+    if (dialog.isVoid) {
+      request.answer(failureResponses.conflict);
+      this.#calls.client.terminated(dialog, { by: 'peer', cause: 'failed' });
+      return 'handled';
+    }
+    if (response === undefined || dialog.lacksReceipt) return 'late';
     request.dialog = dialog;
     request.answer(response);
     return 'handled';

@@ -88,6 +88,10 @@ export class StoredDialog implements Dialog {
   record: DialogRecord;
   /** True once the dialog has ended or moved to another instance. This instance then sends no more requests in it. */
   isOver = false;
+  /** True until the step that has accepted this dialog is known to be committed; see `receipts.ts`. */
+  lacksReceipt = false;
+  /** True if that step is known to be lost, so that the call must be rejected. */
+  isVoid = false;
   /** True while our re-INVITE awaits its final response. A second INVITE would cause glare (RFC 3261 section 14). */
   isInviting = false;
   /** True from the 2xx to our INVITE until we have sent its ACK. */

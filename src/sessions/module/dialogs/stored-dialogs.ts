@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
+import { isDigestOfCall } from '../../../protocol/ring/index.ts';
 import { applicationLimits } from '../limits.ts';
 import { transactionLimits } from '../../../protocol/sip/limits.ts';
 import {
@@ -9,7 +10,6 @@ import {
 } from '../../replication/store.ts';
 import {
   dialogName,
-  HeaderId,
   type DialogState,
   type ResponseParts,
   type SipMessage,
@@ -23,26 +23,33 @@ import {
 } from './stored-dialog.ts';
 import { continueOrigin } from '../messages/sdp-origin.ts';
 import { dialogEndOf, type Ending } from './ending.ts';
-import type { Dialog, EmbeddedApplication } from '../interface.ts';
+import type { Dialog, EmbeddedApplication, Session } from '../interface.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { OldestFirstMap } from '../../../base/oldest-first-map.ts';
-import { RequestFence } from '../request-fence.ts';
-import { expireValues } from '../session-values.ts';
+import { endIdOf, Receipts } from './receipts.ts';
+import { readAnswer, writeAnswer } from './stored-answer.ts';
+import { hasOnlyLabel, writeLabel } from '../session-label.ts';
+import type { Visit } from '../visit.ts';
+import { expireValues, readValue } from '../session-values.ts';
 import { SessionView, type SessionParts, type SessionUser } from '../session-view.ts';
 import { Timer } from '../../../base/timer.ts';
 
 /**
  * The name prefixes of session entries: dialogs, unacknowledged 2xx responses and recently ended dialogs.
- * `session-values.ts` has those of the module's values, and `stored-alarm.ts` that of its alarms.
+ * `session-entries.ts` has those of the module's values and alarms, and `receipts.ts` that of its debts.
  */
 const prefixes = { dialog: 'd:', answer: 'a:', ended: 'x:' } as const;
 
 export interface StoredDialogsOptions extends SessionParts {
   readonly application: Pick<EmbeddedApplication, 'ended' | 'refreshed' | 'resumed'>;
   readonly actions: DialogActions;
-  /** Runs module code, and catches and logs its errors. */
-  readonly guard: (call: () => unknown) => void;
+  /** Runs module code as a visit of its own, ends that visit afterwards, and catches and logs any error. */
+  readonly guard: (call: () => unknown, visit?: Visit) => void;
+  /** Logs an error of module code. */
+  readonly failed: (error: unknown) => void;
   readonly count: (reason: string) => void;
+  /** The setting `application.idleMs`. */
+  readonly idleMs: number | undefined;
   /** Called when another instance has taken over the call of a dialog. */
   readonly callTaken: (callId: string) => void;
   /** Called when this instance has taken over a call. */
@@ -80,10 +87,21 @@ export class StoredDialogs implements SessionOwner {
   /** The sessions that may have a value from outside a call, such as a registration, whose life a call must not shorten. */
   readonly #outlivingCalls = new WeakSet<HeldSession>();
   readonly #sweepTimer: Timer;
+  /** Undefined if all values are in replicated memory. */
+  readonly #receipts: Receipts | undefined;
 
   constructor(options: StoredDialogsOptions) {
     this.#options = options;
     this.#sweepTimer = new Timer(options, () => this.#sweep());
+    const { stored } = options;
+    this.#receipts =
+      stored &&
+      new Receipts({
+        ...options,
+        stored,
+        dialogOf: (key, id, record) => this.#dialogs.get(id) ?? this.#closed(id, key, record),
+        settle: (key) => this.settle(key),
+      });
     options.store.attach(this);
   }
 
@@ -104,13 +122,20 @@ export class StoredDialogs implements SessionOwner {
       if (connecting > 0) yield session.key;
   }
 
-  session(key: KeyDigest, user: SessionUser = 'peer', fence?: RequestFence): KeyedSession {
-    return new SessionView(key, user, this.#options, this, fence);
+  /** Lists the keys of the sessions whose `ended` waits for the database. */
+  handlers(): Iterable<KeyDigest> {
+    return this.#receipts?.handlers() ?? [];
   }
 
-  /** Must be called when a request reaches the module. */
-  fence(key: KeyDigest): RequestFence {
-    return new RequestFence(this.#options.store, key);
+  session(key: KeyDigest, user: SessionUser = 'peer', visit?: Visit): KeyedSession {
+    return new SessionView(key, user, this.#options, this, visit);
+  }
+
+  /** Returns the values of a session as far as they are in memory, for reads of the peer itself, which pass no gate. */
+  peek(key: KeyDigest): Pick<Session, 'get'> {
+    const { store, stored, unixMs } = this.#options;
+    const entries = store.hasLeft(key) ? undefined : (stored?.for(key) ?? store).find(key);
+    return { get: (name) => readValue(entries, name, unixMs()) };
   }
 
   /** Records that a client has come back to a session, which is therefore never dropped for room. */
@@ -122,10 +147,18 @@ export class StoredDialogs implements SessionOwner {
     return this.#bySession.get(key)?.some(({ method }) => method === 'INVITE') === true;
   }
 
+  hasDialog(key: KeyDigest): boolean {
+    return this.#bySession.has(key);
+  }
+
+  /** Returns whether a session has a dialog, a debt or a WebSocket. */
+  isOccupied(key: KeyDigest): boolean {
+    const hasDebt = this.#receipts?.hasDebt(key) === true;
+    return this.hasDialog(key) || hasDebt || this.#options.sockets.of(key).length > 0;
+  }
+
   isInUse(held: HeldSession): boolean {
-    const { alarms, sockets } = this.#options;
-    const { key } = held;
-    return this.#bySession.has(key) || alarms.keepsAlive(held) || sockets.of(key).length > 0;
+    return this.isOccupied(held.key) || this.#options.alarms.keepsAlive(held);
   }
 
   /** Returns the dialogs of a session in the order of their entries, except those that are being hung up. */
@@ -186,15 +219,44 @@ export class StoredDialogs implements SessionOwner {
     return this.#answered.get(inviteOf(callId, fromTag ?? '', cseqNumber));
   }
 
-  /** Stores the 2xx that is about to be sent, so that a new primary can retransmit it until the ACK arrives. */
-  awaitAck(dialog: StoredDialog, invite: SipMessage, response: ResponseParts): void {
+  /**
+   * Calls back when the 2xx that creates a dialog may be sent, or when the request's visit has a `loss`. The 2xx to an
+   * INVITE is stored, so that a new primary can retransmit it until the ACK arrives.
+   */
+  whenAnswerable(
+    dialog: StoredDialog,
+    { message, visit }: { readonly message: SipMessage; readonly visit: Visit },
+    response: ResponseParts,
+    done: () => void,
+  ): void {
+    const { gates } = this.#options;
     dialog.awaitAck();
+    gates.afterStep(visit, () => {
+      if (visit.copy !== undefined) this.#receipts?.accepted(dialog, visit);
+      this.label(visit.key, visit.label);
+      if (dialog.method === 'INVITE' && !dialog.isOver)
+        this.#storeAnswer(dialog, message, response);
+      gates.whenDialogCommitted(visit, (outcome) => {
+        if (outcome === 'kept') dialog.lacksReceipt = false;
+        else visit.loss = outcome;
+        done();
+      });
+    });
+  }
+
+  #storeAnswer(dialog: StoredDialog, invite: SipMessage, response: ResponseParts): void {
     const held = this.#options.store.find(dialog.session.key);
     if (held === undefined) return;
-    const text = writeAnswer(invite, response);
+    const text = writeAnswer(invite, response, dialog.lacksReceipt);
     if (!hasRoom(() => held.set(prefixes.answer + dialog.id, text, useOf(dialog)))) {
       this.#options.count('session-full');
     }
+  }
+
+  /** Gives a session with a dialog its name. */
+  label(key: KeyDigest, label: Visit['label']): void {
+    const held = this.#options.store.find(key);
+    if (held !== undefined) writeLabel(held, label, 'dialog');
   }
 
   /** Returns the stored 2xx of a dialog whose ACK has not arrived. */
@@ -209,6 +271,7 @@ export class StoredDialogs implements SessionOwner {
    */
   acknowledged(dialog: StoredDialog, ack: SipMessage | undefined): void {
     this.#options.store.find(dialog.session.key)?.set(prefixes.answer + dialog.id, undefined);
+    dialog.lacksReceipt = false;
     dialog.acknowledge(ack);
   }
 
@@ -256,15 +319,16 @@ export class StoredDialogs implements SessionOwner {
    * @param untilMs the new expiry in Unix ms
    */
   refresh(subscription: StoredDialog, untilMs: number): void {
-    const { application, guard } = this.#options;
+    const { application, guard, gates } = this.#options;
     this.change(subscription, { untilMs });
-    guard(() => application.refreshed?.(subscription));
+    const visit = gates.visit(subscription.session.key);
+    gates.whenLoaded(visit, () => guard(() => application.refreshed?.(subscription), visit));
   }
 
   /** Removes a dialog that has ended and calls the module's `ended` handler. */
   over(dialog: StoredDialog, ending: Ending): void {
     if (dialog.isOver) return;
-    const { store, application, guard, now, unixMs } = this.#options;
+    const { store, stored, application, guard, now, unixMs } = this.#options;
     const { id, session } = dialog;
     this.#forget(dialog);
     const held = store.find(session.key);
@@ -277,8 +341,11 @@ export class StoredDialogs implements SessionOwner {
     ) {
       this.#ended.set(id, { key: session.key, atMs: now() });
     }
+    if (application.ended !== undefined && stored?.for(session.key) !== undefined)
+      return this.#receipts?.owe(dialog, ending, held);
     const report = (): void => {
-      guard(() => application.ended?.(dialog, dialogEndOf(ending)));
+      if (application.ended !== undefined)
+        guard(() => application.ended?.(dialog, dialogEndOf(ending, endIdOf(dialog))));
       this.settle(session.key, true);
     };
     // If the handler is what kills the process, the next primary must not find the dialog and call it again.
@@ -310,12 +377,14 @@ export class StoredDialogs implements SessionOwner {
 
   /** Returns whether a session is stored for the digest of a routing key. */
   hasSession(key: KeyDigest): boolean {
-    return this.#options.store.find(key) !== undefined;
+    const { store, stored } = this.#options;
+    return store.find(key) !== undefined || (stored?.for(key)?.find(key)?.size ?? 0) > 0;
   }
 
   /**
    * Updates a session's expiry after the session was used. An empty session is ended at once. A session with values but
    * no dialogs or alarms expires after `sessionIdleMs`, which starts once no value with its own lifetime is left.
+   * `stored-sessions.ts` has the expiry of the values in a database.
    *
    * @param hasCallEnded whether the use was the end of a dialog, after which `sessionAfterCallMs` may apply instead
    */
@@ -327,19 +396,30 @@ export class StoredDialogs implements SessionOwner {
     const held = store.find(key);
     if (held === undefined) return;
     const expiryMs = expireValues(held, unixMs(), knownExpiryMs);
-    if (held.size === 0) return store.release(held);
-    const { sessionAfterCallMs, sessionIdleMs } = applicationLimits;
-    const isShort = hasCallEnded && !this.#outlivingCalls.has(held);
+    if (this.#isEmpty(held)) return store.release(held);
+    if (this.#options.stored?.for(key) !== undefined) return this.#sweepLater();
     if (expiryMs !== undefined) this.#timed.set(key, expiryMs);
     else if (this.#bySession.has(key) || alarms.keepsAlive(held)) return;
-    else this.#idle.set(key, now() + (isShort ? sessionAfterCallMs : sessionIdleMs));
+    else this.#idle.set(key, now() + this.#idleMsOf(held, hasCallEnded));
     this.#sweepLater();
+  }
+
+  #idleMsOf(held: HeldSession, hasCallEnded: boolean): number {
+    const { sessionAfterCallMs, sessionIdleMs } = applicationLimits;
+    const isShort = hasCallEnded && !this.#outlivingCalls.has(held);
+    const idleMs = isDigestOfCall(held.key) ? undefined : this.#options.idleMs;
+    return idleMs ?? (isShort ? sessionAfterCallMs : sessionIdleMs);
+  }
+
+  /** The label of a session in a database stays for as long as the session is loaded. */
+  #isEmpty(held: HeldSession): boolean {
+    return this.#options.stored?.for(held.key) === undefined ? hasOnlyLabel(held) : held.size === 0;
   }
 
   // --- Promotion, merging and loss of sessions
 
   resumed(held: HeldSession): void {
-    const { application, guard, store } = this.#options;
+    const { store } = this.#options;
     const loaded = [...this.#load(held)];
     const completeHangUps = (): void => {
       for (const dialog of loaded.splice(0).filter(({ isOver }) => !isOver)) {
@@ -348,15 +428,33 @@ export class StoredDialogs implements SessionOwner {
       }
     };
     store.whenSafe(held, () => {
-      guard(() => application.resumed?.(this.session(held.key)));
+      this.#resume(held);
+      this.#receipts?.adopt(held);
       completeHangUps();
     });
     if (store.isPostponed(held)) completeHangUps();
     this.settle(held.key);
   }
 
+  /** Calls the module's `resumed` once the values are loaded, and again if it has found the database down. */
+  #resume(held: HeldSession): void {
+    const { application, guard, gates } = this.#options;
+    const stored = this.#options.stored?.for(held.key);
+    if (application.resumed === undefined || !held.isHeld) return;
+    const resumed = (): unknown => application.resumed?.(this.session(held.key));
+    if (stored === undefined) return guard(resumed);
+    const visit = gates.visit(held.key);
+    const run = (): void => {
+      if (held.isHeld) guard(resumed, visit);
+      if (visit.refusal === 'down')
+        stored.whenUp(applicationLimits.rerunMs, () => this.#resume(held));
+    };
+    stored.whenChecked(visit, [], run, false);
+  }
+
   merged(held: HeldSession): void {
     const added = this.#load(held);
+    if (!this.#options.store.isPostponed(held)) this.#receipts?.adopt(held);
     for (const dialog of this.#dialogsOf(held)) {
       // The dialog ended at another instance that also acted as the primary, and that instance has already called the
       // module's `ended` handler.
@@ -397,18 +495,24 @@ export class StoredDialogs implements SessionOwner {
   /** Resumes retransmitting a failed primary's unacknowledged 2xx, once the takeover has been replicated. */
   #answerAgain(held: HeldSession, dialog: StoredDialog): void {
     const entry = prefixes.answer + dialog.id;
-    if (held.get(entry) === undefined) return;
+    const answer = held.get(entry);
+    if (answer === undefined) return;
     dialog.awaitAck();
-    this.#options.store.whenReplicated(held, () => {
-      const text = held.get(entry);
-      if (text !== undefined) this.#options.resendAnswer(readAnswer(text).invite, held.key);
-    });
+    dialog.lacksReceipt = readAnswer(answer).lacksReceipt;
+    const resend = (): void =>
+      this.#options.store.whenReplicated(held, () => {
+        const text = held.get(entry);
+        if (text !== undefined) this.#options.resendAnswer(readAnswer(text).invite, held.key);
+      });
+    if (dialog.lacksReceipt) this.#receipts?.verifyAnswer(dialog, resend);
+    else resend();
   }
 
   lost(held: HeldSession): void {
     this.#idle.delete(held.key);
     this.#timed.delete(held.key);
     this.#options.alarms.unload(held.key);
+    this.#options.stored?.for(held.key)?.left(held.key);
     for (const dialog of this.#dialogsOf(held)) this.#leave(dialog);
   }
 
@@ -427,7 +531,11 @@ export class StoredDialogs implements SessionOwner {
     // The origin of a value is not replicated, so the values of another primary get the longer life.
     this.outliveCalls(held);
     this.#timed.delete(held.key);
-    this.#options.alarms.load(held);
+    const stored = this.#options.stored?.for(held.key);
+    const copy = stored?.moved(held.key);
+    if (copy === undefined) this.#options.alarms.load(held);
+    // The hooks and alarms of a call cannot wait for a load.
+    else if (held.namesWith(prefixes.dialog).size > 0) stored?.load(copy, false);
     const loaded: StoredDialog[] = [];
     for (const entry of held.names()) {
       const name = entry.slice(prefixes.dialog.length);
@@ -449,6 +557,12 @@ export class StoredDialogs implements SessionOwner {
   #create(name: string, key: KeyDigest, record: DialogRecord): StoredDialog {
     const session = this.session(key, record.method === 'INVITE' ? 'call' : 'other');
     return new StoredDialog(name, session, record, this.#options.actions);
+  }
+
+  #closed(name: string, key: KeyDigest, record: DialogRecord): StoredDialog {
+    const dialog = this.#create(name, key, record);
+    dialog.close();
+    return dialog;
   }
 
   #track(dialog: StoredDialog): void {
@@ -479,7 +593,7 @@ export class StoredDialogs implements SessionOwner {
   #endIdle(key: KeyDigest): void {
     this.#idle.delete(key);
     this.#timed.delete(key);
-    this.#options.alarms.unload(key);
+    if (this.#options.stored?.for(key) === undefined) this.#options.alarms.unload(key);
     const held = this.#options.store.find(key);
     if (held !== undefined) this.#options.store.release(held);
   }
@@ -499,7 +613,7 @@ export class StoredDialogs implements SessionOwner {
       this.#ended.delete(name);
       const held = store.find(key);
       held?.set(prefixes.ended + name, undefined);
-      if (held?.size === 0) this.#endIdle(key);
+      if (held !== undefined && this.#isEmpty(held)) this.#endIdle(key);
     }
     this.#expireSessions();
     const sizes = this.#subscriptions.size + this.#ended.size + this.#idle.size + this.#timed.size;
@@ -537,45 +651,4 @@ function skippingNumbers(record: DialogRecord): DialogRecord {
   const { state } = record;
   const sequence = state.sequence + applicationLimits.sequencesSkipped;
   return { ...record, state: { ...state, sequence } };
-}
-
-/** The request headers that are needed to rebuild a response to an INVITE. */
-const copied: ReadonlySet<number> = new Set([
-  HeaderId.via,
-  HeaderId.recordRoute,
-  HeaderId.from,
-  HeaderId.to,
-  HeaderId.callId,
-  HeaderId.cseq,
-]);
-
-/**
- * An INVITE and its 2xx, stored until the ACK arrives so that a new primary can continue to retransmit the 2xx (RFC
- * 3261 section 13.3.1.4). A caller that has received a provisional response does not retransmit the INVITE.
- */
-interface StoredAnswer {
-  /** The INVITE, reduced to the request line and the headers that its response needs. */
-  readonly invite: Buffer;
-  readonly response: ResponseParts;
-}
-
-/** Serialises an INVITE and its 2xx as a session entry. */
-function writeAnswer(invite: SipMessage, response: ResponseParts): string {
-  const { text, lineCount } = invite;
-  let head = text.slice(0, invite.lineStart(0));
-  for (let line = 0; line < lineCount; line++) {
-    if (copied.has(invite.idOfLine(line))) {
-      head += text.slice(invite.lineStart(line), invite.lineEnd(line));
-    }
-  }
-  const body = Buffer.from(response.body ?? '').toString('latin1');
-  return JSON.stringify([head, { ...response, body }]);
-}
-
-function readAnswer(text: string): StoredAnswer {
-  const [head, response] = JSON.parse(text) as [string, ResponseParts & { readonly body: string }];
-  return {
-    invite: Buffer.from(`${head}Content-Length: 0\r\n\r\n`, 'latin1'),
-    response: { ...response, body: Buffer.from(response.body, 'latin1') },
-  };
 }

@@ -4,49 +4,81 @@ import { InstanceFullError } from '../../replication/store.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import { closeUnread } from './embedded-body.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from '../interface.ts';
-import type { RequestFence } from '../request-fence.ts';
+import type { Outcome } from '../../store/round.ts';
+import { SessionStoreError } from '../../store/store-error.ts';
+import type { SessionLabel } from '../session-entries.ts';
+import type { SessionParts } from '../session-view.ts';
+import type { Visit } from '../visit.ts';
 import { plainResponse } from './plain-response.ts';
 
 /** The handler has run, so the ingress peer must not repeat the request, as it would after a reset. */
-const moved = plainResponse(
-  503,
-  'The session moved to another instance during this request, whose changes may be lost',
-  [['Retry-After', '1']],
-);
+const refusals: Readonly<Record<NonNullable<Visit['refusal']>, EmbeddedHttpResponse>> = {
+  conflict: plainResponse(
+    503,
+    'The session moved to another instance during this request, whose changes may be lost',
+    [['Retry-After', '1']],
+  ),
+  down: plainResponse(
+    503,
+    "The session's database is not available, so this request's changes may be kept or lost",
+    [['Retry-After', '5']],
+  ),
+  full: plainResponse(
+    503,
+    'This instance has reached its limit on the number or size of sessions',
+    [['Retry-After', '5']],
+  ),
+};
 
-const full = plainResponse(
-  503,
-  'This instance has reached its limit on the number or size of sessions',
-  [['Retry-After', '5']],
-);
+/** The gates for what a request goes on to do after its response has begun. */
+export interface ConnectionGates {
+  /** Runs the code that produces the body or opens the WebSocket. */
+  resume<Result>(call: () => Result): Result;
+  /** Runs a listener of the WebSocket as a handler of its own. */
+  listen(call: () => unknown): Promise<unknown>;
+  /** Calls back when a chunk of the body, or its end, may be sent. */
+  whenChunkCommitted(done: (outcome: Outcome) => void): void;
+  /** Calls back when a WebSocket message of the running code may be sent. */
+  whenCommitted(done: (outcome: Outcome) => void): void;
+}
 
 /** A request without the members that its {@link HttpSessionScope} adds. */
 export type UnscopedRequest = Omit<EmbeddedHttpRequest, 'session' | 'isInternal'>;
 
+type Handler = (
+  request: EmbeddedHttpRequest,
+) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
+
 interface Routing {
   /** The digest of the request's routing key, or an empty string if it has none. */
   readonly key: KeyDigest;
+  readonly label: SessionLabel;
   readonly pool: string;
   readonly isInternal: boolean;
 }
 
 /** Gives one HTTP request access to its session, which is opened only if the handler uses it. */
-export class HttpSessionScope {
+export class HttpSessionScope implements ConnectionGates {
+  readonly #parts: Pick<SessionParts, 'gates' | 'stored'>;
   readonly #dialogs: StoredDialogs;
   readonly #newToken: () => string;
   readonly #pool: string;
   readonly #isInternal: boolean;
-  readonly #fence: RequestFence;
-  #key: KeyDigest;
+  readonly #visit: Visit;
   /** The secret of the new session cookie, if the request had no routing key and the handler used the session. */
   #cookie: string | undefined;
   #session: Session | undefined;
 
-  constructor({ key, pool, isInternal }: Routing, dialogs: StoredDialogs, newToken: () => string) {
+  constructor(
+    { key, label, pool, isInternal }: Routing,
+    parts: Pick<SessionParts, 'gates' | 'stored'>,
+    dialogs: StoredDialogs,
+    newToken: () => string,
+  ) {
     this.#isInternal = isInternal;
     this.#pool = pool;
-    this.#key = key;
-    this.#fence = dialogs.fence(key);
+    this.#parts = parts;
+    this.#visit = parts.gates.visit(key, label);
     dialogs.claim(key);
     this.#dialogs = dialogs;
     this.#newToken = newToken;
@@ -54,52 +86,84 @@ export class HttpSessionScope {
 
   /** The digest of the request's routing key, or an empty string if it has none yet. */
   get key(): KeyDigest {
-    return this.#key;
+    return this.#visit.key;
   }
 
   /** Returns the key under which the request's WebSocket is listed. Clients without a routing key must not share one. */
   socketKey(): KeyDigest {
     this.#opened();
-    return this.#key;
+    const { copy } = this.#visit;
+    if (copy !== undefined) this.#parts.stored?.mark(copy);
+    return this.key;
   }
 
-  /** Runs the handler and delays its response until the session's changes have been replicated. */
-  async serve(
-    request: UnscopedRequest,
-    handler: (request: EmbeddedHttpRequest) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>,
-  ): Promise<EmbeddedHttpResponse> {
+  /** Runs the handler between the two gates. */
+  serve(request: UnscopedRequest, handler: Handler): Promise<EmbeddedHttpResponse> {
+    return new Promise((resolve) =>
+      this.#parts.gates.whenLoaded(this.#visit, () => resolve(this.#serve(request, handler))),
+    );
+  }
+
+  resume<Result>(call: () => Result): Result {
+    return this.#parts.gates.run(this.#visit, call);
+  }
+
+  listen(call: () => unknown): Promise<unknown> {
+    const { gates } = this.#parts;
+    const visit = gates.visit(this.key, this.#visit.label);
+    return new Promise((resolve) =>
+      gates.whenLoaded(visit, () => resolve(new Promise((returned) => returned(call())))),
+    ).finally(() => visit.end());
+  }
+
+  whenChunkCommitted(done: (outcome: Outcome) => void): void {
+    this.resume(() => this.#parts.gates.whenSessionCommitted(this.#visit, done));
+  }
+
+  whenCommitted(done: (outcome: Outcome) => void): void {
+    this.#parts.gates.whenCommitted(done);
+  }
+
+  async #serve(request: UnscopedRequest, handler: Handler): Promise<EmbeddedHttpResponse> {
+    const visit = this.#visit;
+    try {
+      const response = await this.#unlessRefused(request, handler);
+      // The client of a connection has no reason to come back with its cookie while that is open.
+      if (this.#cookie !== undefined && opensConnection(response)) this.#dialogs.claim(this.key);
+      if (this.#session !== undefined) this.#dialogs.settle(this.key);
+      visit.session = undefined;
+      const outcome = await new Promise<Outcome>((resolve) =>
+        this.#parts.gates.whenSessionCommitted(visit, resolve),
+      );
+      if (outcome !== 'kept') return await closeUnread(response.body).then(() => refusals[outcome]);
+      const cookie = this.#cookie;
+      const isIssued = cookie !== undefined && this.#dialogs.hasSession(this.key);
+      return isIssued ? withCookie(response, cookie) : response;
+    } finally {
+      visit.end();
+    }
+  }
+
+  /** Responds with 503 if the handler fails for lack of room or of its values. A framework turns that error into 500 itself. */
+  async #unlessRefused(request: UnscopedRequest, handler: Handler): Promise<EmbeddedHttpResponse> {
+    const visit = this.#visit;
     const openSession = (): Session => this.#opened();
-    const response = await this.#unlessFull(() =>
-      handler({
+    try {
+      const response = await handler({
         ...request,
         isInternal: this.#isInternal,
         get session() {
           return openSession();
         },
-      }),
-    );
-    // The client of a connection has no reason to come back with its cookie while that is open.
-    if (this.#cookie !== undefined && opensConnection(response)) this.#dialogs.claim(this.#key);
-    if (this.#session === undefined && !this.#fence.maySeeWrites) return response;
-    if (this.#session !== undefined) this.#dialogs.settle(this.#key);
-    const isKept = await new Promise<boolean>((resolve) => this.#fence.settle(this.#key, resolve));
-    if (!isKept) return closeUnread(response.body).then(() => moved);
-    const cookie = this.#dialogs.hasSession(this.#key) ? this.#cookie : undefined;
-    return cookie === undefined ? response : withCookie(response, cookie);
-  }
-
-  /** Responds with 503 if the handler fails because the instance is full. A framework turns that error into 500 itself. */
-  async #unlessFull(
-    handle: () => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>,
-  ): Promise<EmbeddedHttpResponse> {
-    try {
-      const response = await handle();
-      if (response.status !== 500 || !this.#fence.hasFoundNoRoom) return response;
+      });
+      if (response.status !== 500 || visit.refusal === undefined) return response;
       await closeUnread(response.body);
     } catch (error) {
-      if (!(error instanceof InstanceFullError || this.#fence.hasFoundNoRoom)) throw error;
+      if (error instanceof InstanceFullError) return refusals.full;
+      if (error instanceof SessionStoreError) return refusals[error.reason];
+      if (visit.refusal === undefined) throw error;
     }
-    return full;
+    return refusals[visit.refusal];
   }
 
   /**
@@ -107,12 +171,15 @@ export class HttpSessionScope {
    * (see `module-cookie.ts`).
    */
   #opened(): Session {
-    if (this.#key === '') {
+    const visit = this.#visit;
+    if (visit.key === '') {
       this.#cookie = this.#newToken() + this.#newToken();
-      this.#key = moduleSessionOf(this.#cookie, this.#pool);
+      visit.key = moduleSessionOf(this.#cookie, this.#pool);
+      visit.label = { isCookie: true };
+      this.#parts.stored?.enterNew(visit);
     }
     const user = this.#cookie === undefined ? 'other' : 'new-cookie';
-    return (this.#session ??= this.#dialogs.session(this.#key, user, this.#fence));
+    return (this.#session ??= this.#dialogs.session(visit.key, user, visit));
   }
 }
 

@@ -3,7 +3,10 @@ import {
   receivedRequestOf,
   type MemoryListener,
 } from '../../../proxy/http-proxy/exchange/memory-listener.ts';
-import type { SessionStore } from '../../replication/store.ts';
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import type { Outcome } from '../../store/round.ts';
+import type { Gates } from '../gates.ts';
+import type { Failure } from '../visit.ts';
 import { isKeyDigest } from '../../../protocol/ring/index.ts';
 import type { InternalRequestInit, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
@@ -19,7 +22,7 @@ import { RequestPacer } from './request-pacer.ts';
 export interface InternalRequestsOptions extends Clock {
   readonly listener: MemoryListener;
   readonly pool: string;
-  readonly store: SessionStore;
+  readonly gates: Gates;
   readonly count: (reason: string) => void;
   readonly pacer: Paces;
 }
@@ -34,6 +37,11 @@ const connectionHeaders = [
   'transfer-encoding',
   'upgrade',
 ];
+
+const unsent: Readonly<Record<Failure, string>> = {
+  conflict: 'The sending session has moved to another instance\n',
+  down: 'The database of the sending session is not available\n',
+};
 
 export class InternalRequests {
   readonly #options: InternalRequestsOptions;
@@ -62,8 +70,7 @@ export class InternalRequests {
     const init: InternalRequestInit = given instanceof Request ? {} : (given ?? {});
     this.#preparingCount++;
     const body = await this.#prepare(request, init.session).finally(() => this.#preparingCount--);
-    if (body === undefined)
-      return new Response('The sending session has moved to another instance\n', { status: 503 });
+    if (typeof body === 'string') return new Response(unsent[body], { status: 503 });
     request.signal.throwIfAborted();
     const isTls = request.url.startsWith('https:');
     const remote = {
@@ -90,24 +97,19 @@ export class InternalRequests {
     );
   }
 
-  /** Returns the request's body, or undefined if the sending session has moved away. */
-  async #prepare(request: Request, session: Session | undefined): Promise<Buffer | undefined> {
+  /** Returns the request's body once it has passed the output gate. */
+  async #prepare(request: Request, session: Session | undefined): Promise<Buffer | Failure> {
+    const { gates } = this.#options;
+    const key = session?.key;
+    if (session && !isKeyDigest(key ?? ''))
+      throw new TypeError('The session for context.fetch must be one that a handler has received');
     const body = await this.#bodyOf(request);
     await this.#pacer.turn();
-    return !session || (await this.#isKept(session)) ? body : undefined;
-  }
-
-  /** Resolves with whether this instance is a session's primary, once the changes to that session are replicated. */
-  async #isKept({ key }: Session): Promise<boolean> {
-    const { store } = this.#options;
-    if (!isKeyDigest(key))
-      throw new TypeError('The session for context.fetch must be one that a handler has received');
-    const held = store.hasLeft(key) ? undefined : store.find(key);
-    if (held !== undefined)
-      await new Promise<void>((done) =>
-        store.whenSure(held, () => store.whenReplicated(held, done)),
-      );
-    return !store.hasLeft(key);
+    const outcome = await new Promise<Outcome>((done) => {
+      if (key === undefined) gates.whenCommitted(done);
+      else gates.whenSynced(key as KeyDigest, done);
+    });
+    return outcome === 'kept' ? body : outcome;
   }
 
   async #bodyOf({ body, signal }: Request): Promise<Buffer> {

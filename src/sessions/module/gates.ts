@@ -1,0 +1,250 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
+import type { SessionStore } from '../replication/store.ts';
+import type { Copy } from '../store/copy.ts';
+import type { Confirmation, Outcome } from '../store/round.ts';
+import { SessionStoreError } from '../store/store-error.ts';
+import { ReplicaConfirmation } from './replica-confirmation.ts';
+import type { SessionLabel } from './session-entries.ts';
+import type { StoredSessions } from './stored-sessions.ts';
+import { Visit, type Failure } from './visit.ts';
+
+/*
+ * Two gates let a module read and write synchronously, and still tell nobody of a state that could be lost.
+ *
+ * - The input gate, `whenLoaded`, holds a handler back until its session's values are in memory.
+ * - The output gate, `whenCommitted`, holds back all that the handler sends, until the state that it has seen is
+ *   confirmed: by the database, or by the replicas if the values are in replicated memory.
+ *
+ * A handler can write through any `Session` object, and send through any socket or dialog. The asynchronous context
+ * therefore tells which visit an access or an output belongs to. A callback library may lose that context, so a request's
+ * own `Session` object and its response also name their visit.
+ *
+ * `replication/session-gate.ts` comes before both gates, and decides which instance gets a request.
+ */
+
+export interface GatesOptions {
+  readonly store: SessionStore;
+  /** Undefined if all values are in replicated memory. */
+  readonly stored: StoredSessions | undefined;
+  readonly now: () => number;
+}
+
+const noLabel: SessionLabel = {};
+
+const lostWrite: Confirmation = {
+  outcome: 'conflict',
+  isCommit: false,
+  wait: (done) => done('conflict'),
+};
+
+export class Gates {
+  readonly #options: GatesOptions;
+  readonly #context = new AsyncLocalStorage<Visit>();
+
+  constructor(options: GatesOptions) {
+    this.#options = options;
+  }
+
+  /** The visit of the code that is running. Code outside all handlers gets an ended one for the rest of its callback. */
+  get current(): Visit {
+    const known = this.#context.getStore();
+    if (known !== undefined) return known;
+    const visit = this.endedVisit();
+    this.#context.enterWith(visit);
+    return visit;
+  }
+
+  /** Returns a visit for code that belongs to no request, and must not be taken for part of the code that calls it. */
+  endedVisit(): Visit {
+    const visit = new Visit(noDigest, noLabel, 0);
+    visit.end();
+    return visit;
+  }
+
+  /** Must be called when a request or an event reaches the module. */
+  visit(key: KeyDigest, label: SessionLabel = noLabel): Visit {
+    const { store } = this.#options;
+    const visit = new Visit(key, label, store.mark());
+    visit.session = store.find(key);
+    return visit;
+  }
+
+  /** Runs code of the module as part of a visit. */
+  run<Result>(visit: Visit, call: () => Result): Result {
+    return this.#context.run(visit, call);
+  }
+
+  /**
+   * The input gate. It calls back in the order of arrival, and synchronously if nothing must be loaded. If the database is
+   * down, the handler runs nevertheless, because it may need no value.
+   */
+  whenLoaded(visit: Visit, proceed: () => void): void {
+    const stored = this.#options.stored?.for(visit.key);
+    if (stored === undefined) this.run(visit, proceed);
+    else stored.enter(visit, () => this.run(visit, proceed));
+  }
+
+  /**
+   * The output gate. It calls back in order, and synchronously if the running code has seen nothing unconfirmed.
+   * @param own the visit of the request or the `Session` object to which the output belongs
+   */
+  whenCommitted(done: (outcome: Outcome) => void, own?: Visit): void {
+    whenAll(this.#unconfirmed(own), done);
+  }
+
+  /**
+   * The output gate of a response or a chunk. Another handler may have supplied its content, so it also waits for all that
+   * has been written to the session since the visit last passed.
+   */
+  whenSessionCommitted(visit: Visit, done: (outcome: Outcome) => void): void {
+    const { store } = this.#options;
+    const { key, copy, mark, writeCount } = visit;
+    const seen = visit.seenOf(key);
+    const open = this.#unconfirmed(visit);
+    if (copy !== undefined && copy.writeCount !== writeCount) open.push(copy.lastCommit!);
+    visit.writeCount = copy?.writeCount ?? 0;
+    visit.mark = store.mark();
+    if (seen instanceof ReplicaConfirmation && seen.isUnsent)
+      seen.sinceMark = Math.min(seen.sinceMark, mark);
+    // The loss of a replicated write says nothing about a database, but a response may still report a hang-up.
+    else if (visit.mark !== mark)
+      open.push(new ReplicaConfirmation(store, key, copy === undefined ? mark : Infinity));
+    whenAll(open, done);
+  }
+
+  /** The output gate of a 2xx that creates a dialog, which must be replicated too. */
+  whenDialogCommitted(visit: Visit, done: (outcome: Outcome) => void): void {
+    const dialog = new ReplicaConfirmation(this.#options.store, visit.key, Infinity);
+    whenAll([...this.#unconfirmed(visit), dialog], done);
+  }
+
+  /** The output gate of an effect on behalf of a session. It waits for all its writes, and fails if it has moved. */
+  whenSynced(key: KeyDigest, done: (outcome: Outcome) => void, own?: Visit): void {
+    const { store, stored } = this.#options;
+    const open = this.#unconfirmed(own);
+    if (stored?.for(key) !== undefined) {
+      const copy = stored.find(key);
+      if (store.hasLeft(key) && !this.isVisiting(key, own)) return done('conflict');
+      return whenAll(copy?.isDirty === true ? [...open, copy.lastCommit!] : open, done);
+    }
+    const held = store.hasLeft(key) ? undefined : store.find(key);
+    const wait = (): void =>
+      whenAll([...open, new ReplicaConfirmation(store, key, Infinity)], (outcome) =>
+        done(store.hasLeft(key) ? 'conflict' : outcome),
+      );
+    if (held === undefined) wait();
+    else store.whenSure(held, wait);
+  }
+
+  /**
+   * Calls back once the running step has ended, if the visit's values are in a database. A handler may write just after it
+   * has responded. Replication needs no such wait, because it sends the whole step anyway.
+   */
+  afterStep(visit: Visit, callback: () => void): void {
+    if (visit.copy === undefined) callback();
+    else queueMicrotask(callback);
+  }
+
+  /** Records that the running code reads or is about to write a session in replicated memory. */
+  usesMemory(key: KeyDigest, own: Visit | undefined, isWrite: boolean): void {
+    const { store, now } = this.#options;
+    for (const visit of this.#visits(own)) {
+      let seen = visit.seenOf(key) as ReplicaConfirmation | undefined;
+      if (seen?.outcome === 'conflict' && visit.isRunning) continue;
+      if (seen?.isUnsent !== true) {
+        const sinceMark = seen?.outcome === undefined ? seen?.sinceMark : undefined;
+        seen = new ReplicaConfirmation(store, key, sinceMark ?? Infinity);
+      }
+      if (isWrite) seen.sinceMark = Math.min(seen.sinceMark, store.mark());
+      visit.see(key, seen, now());
+    }
+  }
+
+  /**
+   * Applies a write to replicated memory, unless the session has left. A ringing call takes the session back, as its answer
+   * would, because it would otherwise have to fail. So does a handler from which such a call has taken the session.
+   */
+  writeMemory(key: KeyDigest, own: Visit | undefined, apply: () => void): void {
+    const { store } = this.#options;
+    if (
+      own?.session !== undefined &&
+      (own.hasRung || (!own.session.isHeld && store.wasOvertaken(key)))
+    )
+      store.takeBack(own.session);
+    this.usesMemory(key, own, true);
+    if (store.hasLeft(key)) {
+      if (own !== undefined) own.loss = 'conflict';
+      return store.discarded(key);
+    }
+    if (own?.admitsWrite?.() === false) return;
+    apply();
+    if (own?.awaitsAnswer !== true) return;
+    own.seenOf(key)?.wait((outcome) => {
+      if (outcome !== 'kept') own.loss = outcome;
+    });
+  }
+
+  /** Records that the running code has tried to write to a stored session that has left. */
+  discard(key: KeyDigest): void {
+    const { store, now } = this.#options;
+    store.discarded(key);
+    this.current.see(key, lostWrite, now());
+  }
+
+  /**
+   * Records that the running code reads or writes a copy, and returns whether it may.
+   * @throws {SessionStoreError} if the database is down, or the code has seen a state that was lost
+   */
+  usesCopy(copy: Copy, own: Visit | undefined, isWrite: boolean): boolean {
+    const { stored, now } = this.#options;
+    const { key } = copy;
+    const visits = this.#visits(own);
+    const nowMs = now();
+    if (visits.some((visit) => visit.hasConflict(key, nowMs))) throw this.refuse('conflict', own);
+    if (!copy.isLoaded) stored!.load(copy);
+    if (!copy.isLoaded || (isWrite && stored!.isDown)) throw this.refuse('down', own);
+    if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
+      return false;
+    for (const visit of visits) {
+      const isConfirmed = !isWrite && visit.isChecked && visit.copy === copy && !copy.isDirty;
+      if (!isConfirmed) visit.see(key, copy.next, nowMs);
+    }
+    return true;
+  }
+
+  /** Returns the error for code that cannot have its session's values. A module may catch it, so its visit records it too. */
+  refuse(failure: Failure, own: Visit | undefined): SessionStoreError {
+    for (const visit of this.#visits(own)) visit.refusal = failure;
+    return new SessionStoreError(failure);
+  }
+
+  /** Whether a handler of a session is among the running code. It may go on although the session has moved. */
+  isVisiting(key: KeyDigest, own: Visit | undefined): boolean {
+    return this.#visits(own).some((visit) => visit.isRunning && visit.key === key);
+  }
+
+  #visits(own: Visit | undefined): readonly Visit[] {
+    const { current } = this;
+    return own?.isRunning === true && own !== current ? [own, current] : [current];
+  }
+
+  #unconfirmed(own: Visit | undefined): Confirmation[] {
+    const nowMs = this.#options.now();
+    const current = this.#context.getStore();
+    const open = current?.unconfirmed(nowMs) ?? [];
+    return own === undefined || own === current ? open : [...open, ...own.unconfirmed(nowMs)];
+  }
+}
+
+/** Calls back with the first failure, or once all are kept. */
+function whenAll(open: readonly Confirmation[], done: (outcome: Outcome) => void): void {
+  let left = open.length;
+  if (left === 0) return done('kept');
+  for (const confirmation of open)
+    confirmation.wait((outcome) => {
+      if (left <= 0) return;
+      left = outcome === 'kept' ? left - 1 : 0;
+      if (left === 0) done(outcome);
+    });
+}

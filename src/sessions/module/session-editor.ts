@@ -1,0 +1,47 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import type { StoredDialogs } from './dialogs/stored-dialogs.ts';
+import type { SessionAccess } from './session-access.ts';
+import type { SessionEntries, SessionLabel } from './session-entries.ts';
+import { readLabel } from './session-label.ts';
+import { SessionView, type SessionParts } from './session-view.ts';
+
+/** Gives an operator's commands the sessions of a module, through the same gates as a handler. */
+export class SessionEditor implements SessionAccess {
+  readonly #parts: SessionParts;
+  readonly #dialogs: StoredDialogs;
+
+  constructor(parts: SessionParts, dialogs: StoredDialogs) {
+    this.#parts = parts;
+    this.#dialogs = dialogs;
+  }
+
+  async edit<Result>(
+    key: KeyDigest,
+    label: SessionLabel,
+    use: (entries: SessionEntries) => Result,
+  ): Promise<Result> {
+    const { store, stored, gates, alarms } = this.#parts;
+    store.admitted(key);
+    const visit = gates.visit(key, label);
+    // An import may have changed the row behind a loaded copy.
+    stored?.for(key)?.doubt(key);
+    await new Promise<void>((resolve) => gates.whenLoaded(visit, resolve));
+    const view = new SessionView(key, 'other', this.#parts, this.#dialogs, visit);
+    const entries = SessionView.entriesOf(view);
+    try {
+      return await gates.run(visit, async () => {
+        const result = use(entries);
+        alarms.load(entries);
+        this.#dialogs.settle(key);
+        await view.sync();
+        return result;
+      });
+    } finally {
+      visit.end();
+    }
+  }
+
+  *held(): Generator<{ readonly label: SessionLabel; readonly entries: SessionEntries }> {
+    for (const entries of this.#parts.store.held()) yield { label: readLabel(entries), entries };
+  }
+}

@@ -1,0 +1,22 @@
+import { hasRoom, type HeldSession, type SessionUse } from '../replication/store.ts';
+import type { SessionLabel } from './session-entries.ts';
+
+/* A replicated session has its label as an entry, so that its next primary knows its name. */
+
+export const labelEntry = 'n:';
+
+export function readLabel(held: HeldSession | undefined): SessionLabel {
+  return JSON.parse(held?.get(labelEntry) ?? '{}') as SessionLabel;
+}
+
+/** Stores a label that says more than the stored one, if there is room for it. */
+export function writeLabel(held: HeldSession, label: SessionLabel, use?: SessionUse): void {
+  const { name, isCookie } = label;
+  if ((name === undefined && isCookie !== true) || (held.get(labelEntry) ?? '{}') !== '{}') return;
+  const text = JSON.stringify(name === undefined ? { isCookie } : { name });
+  hasRoom(() => held.set(labelEntry, text, use));
+}
+
+export function hasOnlyLabel(held: HeldSession): boolean {
+  return held.size === (held.get(labelEntry) === undefined ? 0 : 1);
+}

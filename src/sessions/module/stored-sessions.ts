@@ -1,0 +1,266 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { own } from '../../base/own-text.ts';
+import { isDigestOfCall } from '../../protocol/ring/index.ts';
+import { sessionLimits } from '../replication/limits.ts';
+import { hasRoom, type SessionStore } from '../replication/store.ts';
+import type { Copy } from '../store/copy.ts';
+import type { DueSession } from '../store/driver.ts';
+import { storeLimits } from '../store/limits.ts';
+import type { CopyOwner, SessionDatabase } from '../store/session-database.ts';
+import { applicationLimits } from './limits.ts';
+import {
+  entryPrefixes,
+  idleMsOf,
+  lastUseEntry,
+  lastUseOf,
+  wakeTimeOf,
+  type LastUse,
+  type SessionEntries,
+} from './session-entries.ts';
+import { labelEntry, writeLabel } from './session-label.ts';
+import { expireValues } from './session-values.ts';
+import type { Visit } from './visit.ts';
+
+/*
+ * The life of a session whose values are in a database: its load, its expiry, and its departure from memory.
+ *
+ * While such a session is in memory, its label in replicated memory marks the instance that has it. Requests therefore
+ * follow it, and a drain moves it, as they do for any session. Nothing else depends on that marker: if two instances take
+ * themselves for the primary, the database keeps the writes of only one.
+ */
+
+export interface StoredSessionsOptions {
+  readonly database: SessionDatabase;
+  readonly store: SessionStore;
+  /** Called when a session's alarms must be scheduled anew. */
+  readonly loaded: (entries: SessionEntries) => void;
+  /** Called when another instance has written to a session, so that the clients of this one have missed a change. */
+  readonly changedElsewhere: (key: KeyDigest) => void;
+  readonly unloaded: (key: KeyDigest) => void;
+  /** Returns whether a session has a dialog, a debt or a WebSocket. */
+  readonly isInUse: (key: KeyDigest) => boolean;
+  /** Lists the keys of the sessions that have a running handler or a ringing call. */
+  readonly handlers: () => Iterable<KeyDigest>;
+  /** Lists the keys of the sessions that have any request in progress, or a connection. */
+  readonly busyKeys: () => Iterable<KeyDigest>;
+}
+
+export class StoredSessions implements CopyOwner {
+  readonly #options: StoredSessionsOptions;
+  readonly #database: SessionDatabase;
+  /** The sessions that have left while a handler may still run here. */
+  readonly #leftBehind = new Set<KeyDigest>();
+
+  constructor(options: StoredSessionsOptions) {
+    this.#options = options;
+    this.#database = options.database;
+    options.database.attach(this);
+  }
+
+  get isDown(): boolean {
+    return this.#database.isDown;
+  }
+
+  /** Returns this object if a session's values belong in the database. Those of a Call-ID end with the call's dialogs. */
+  for(key: KeyDigest): this | undefined {
+    return key === '' || isDigestOfCall(key) ? undefined : this;
+  }
+
+  copyOf(key: KeyDigest): Copy {
+    return this.#database.copyOf(key);
+  }
+
+  /** Returns the copy of a session if it is loaded. */
+  find(key: KeyDigest): Copy | undefined {
+    const copy = this.#database.peek(key);
+    return copy?.isLoaded === true ? copy : undefined;
+  }
+
+  /** Calls back once a visit may use its session's copy, or cannot get it. */
+  enter(visit: Visit, proceed: () => void): void {
+    const copy = this.#copyFor(visit);
+    if (!this.#database.isReady(copy) && this.#database.admitsLoad(copy))
+      return this.whenChecked(visit, [], proceed);
+    this.#begin(visit, copy);
+    proceed();
+  }
+
+  /** Gives a visit the session of a cookie that it has just issued. */
+  enterNew(visit: Visit): void {
+    this.#copyFor(visit).beginEmpty();
+  }
+
+  /**
+   * Like {@link enter}, but always asks the database.
+   * @param done gets those of the receipts that exist, or undefined if the database is down
+   * @param isUrgent false if no client waits
+   */
+  whenChecked(
+    visit: Visit,
+    receipts: readonly string[],
+    done: (found: readonly string[] | undefined) => void,
+    isUrgent = true,
+  ): void {
+    const copy = this.#copyFor(visit);
+    const checked = (found: readonly string[] | undefined): void => {
+      visit.isChecked = found !== undefined;
+      this.#begin(visit, copy);
+      done(found);
+    };
+    this.#database.check(copy, { receipts, done: checked }, isUrgent);
+  }
+
+  /** Begins to load a copy for which no handler waits. */
+  load(copy: Copy, isUrgent = true): void {
+    if (copy.hasChecks || (isUrgent && !this.#database.admitsLoad(copy))) return;
+    this.#database.check(copy, { receipts: [], done: () => undefined }, isUrgent);
+  }
+
+  /** Calls back after a delay, or later if the database is down by then. */
+  whenUp(delayMs: number, callback: () => void): void {
+    this.#database.clock.after(delayMs, () => {
+      if (this.isDown) this.whenUp(applicationLimits.rerunMs, callback);
+      else callback();
+    });
+  }
+
+  /** Makes the next handler of a session wait for a check. */
+  doubt(key: KeyDigest): Copy {
+    const copy = this.copyOf(key);
+    copy.isInDoubt = true;
+    return copy;
+  }
+
+  /** Must be called when a session has come from another instance, which may still write for a while. */
+  moved(key: KeyDigest): Copy {
+    const copy = this.doubt(key);
+    copy.contendedUntilMs = this.#database.clock.now() + storeLimits.contendedMs;
+    return copy;
+  }
+
+  /** Must be called when a session has left. A handler that stays behind cannot wait for a check, so its copy is kept fresh. */
+  left(key: KeyDigest): void {
+    this.moved(key);
+    if (this.#leftBehind.size === 0) this.#refreshLater();
+    this.#leftBehind.add(key);
+  }
+
+  #refreshLater(): void {
+    const { store, handlers } = this.#options;
+    this.#database.clock.after(sessionLimits.gatePollMs, () => {
+      const running = new Set(handlers());
+      for (const key of this.#leftBehind) {
+        if (running.has(key) && store.hasLeft(key)) this.load(this.copyOf(key));
+        else this.#leftBehind.delete(key);
+      }
+      if (this.#leftBehind.size > 0) this.#refreshLater();
+    });
+  }
+
+  /** Marks this instance as the one that has a session, unless another one has it. */
+  mark(copy: Copy): void {
+    const { store } = this.#options;
+    const held = store.holderOf(copy.key) === undefined ? store.open(copy.key) : undefined;
+    if (held === undefined || held.get(labelEntry) !== undefined) return;
+    writeLabel(held, copy);
+    if (held.get(labelEntry) === undefined) hasRoom(() => held.set(labelEntry, '{}'));
+  }
+
+  /** Loads a session whose alarm or expiry is due soon. Local timers then fire its alarms. */
+  wake({ key, wakeUnixMs }: DueSession): void {
+    const database = this.#database;
+    const copy = database.copyOf(key);
+    const isOverdue = (): boolean => wakeUnixMs <= database.clock.unixMs();
+    const isArmed = !copy.isInDoubt && copy.wakeUnixMs === wakeUnixMs;
+    if (copy.hasChecks || (isArmed && !isOverdue())) return;
+    if (copy.isInDoubt) database.count('woken');
+    const done = (found: readonly string[] | undefined): void => {
+      if (found === undefined || !isOverdue()) return;
+      this.#expire(copy);
+      // After a change of `application.idleMs`, the row has a time at which nothing is due.
+      if (copy.wakeUnixMs !== wakeUnixMs && !copy.isDirty && copy.size > 0) copy.commit();
+    };
+    database.check(copy, { receipts: [], done }, false);
+  }
+
+  // --- The callbacks of the database
+
+  loaded(copy: Copy, hasChanged: boolean): void {
+    copy.isCookie ||= lastUseOf(copy)?.[1] === true;
+    if (copy.size > 0) this.mark(copy);
+    this.#options.loaded(copy);
+    if (hasChanged) this.#options.changedElsewhere(copy.key);
+  }
+
+  committing(copy: Copy): void {
+    this.#recordUse(copy);
+  }
+
+  whenReplicated(key: KeyDigest, done: () => void): void {
+    const { store } = this.#options;
+    const held = store.find(key);
+    if (held === undefined) done();
+    else store.whenReplicated(held, done);
+  }
+
+  inUse(): (key: KeyDigest) => boolean {
+    const { busyKeys, isInUse } = this.#options;
+    const busy = new Set(busyKeys());
+    return (key) => busy.has(key) || isInUse(key);
+  }
+
+  unloaded(key: KeyDigest): void {
+    const { store, unloaded } = this.#options;
+    if (!store.hasLeft(key)) store.find(key)?.set(labelEntry, undefined);
+    unloaded(key);
+  }
+
+  // --- Names and expiry
+
+  #copyFor(visit: Visit): Copy {
+    const { name, isCookie = false } = visit.label;
+    const copy = (visit.copy = this.copyOf(visit.key));
+    copy.isCookie ||= isCookie;
+    if (name === undefined || copy.name !== undefined) return copy;
+    copy.name = own(name);
+    if (copy.size > 0 && !this.isDown) copy.commit();
+    return copy;
+  }
+
+  #begin(visit: Visit, copy: Copy): void {
+    if (copy.isLoaded && !this.isDown) {
+      this.#expire(copy);
+      this.#recordUse(copy);
+    }
+    visit.writeCount = copy.writeCount;
+  }
+
+  #expire(copy: Copy): void {
+    const { clock, idleMs, count } = this.#database;
+    const unixMs = clock.unixMs();
+    const isDue = (wakeUnixMs = Infinity): boolean => wakeUnixMs <= unixMs;
+    if (!isDue(copy.wakeUnixMs) || !isDue(wakeTimeOf(copy, idleMs))) return;
+    const { value, expiry, alarm } = entryPrefixes;
+    if (hasAny(copy, expiry, alarm) || this.#options.isInUse(copy.key)) {
+      expireValues(copy, unixMs);
+      return this.#recordUse(copy);
+    }
+    count('expired');
+    for (const name of [...copy.namesWith(value), lastUseEntry]) copy.set(name, undefined);
+  }
+
+  #recordUse(copy: Copy): void {
+    const idleMs = idleMsOf(copy.isCookie, this.#database.idleMs);
+    if (idleMs === undefined || !hasAny(copy, entryPrefixes.value, entryPrefixes.alarm))
+      return copy.set(lastUseEntry, undefined);
+    const unixMs = this.#database.clock.unixMs();
+    if ((lastUseOf(copy)?.[0] ?? 0) >= unixMs) return;
+    const stepMs = Math.min(storeLimits.lastUseStepMs, idleMs / 10);
+    const lastUse: LastUse = [Math.ceil(unixMs + stepMs), copy.isCookie];
+    hasRoom(() => copy.set(lastUseEntry, JSON.stringify(lastUse)));
+  }
+}
+
+function hasAny(entries: SessionEntries, ...prefixes: readonly string[]): boolean {
+  return prefixes.some((prefix) => entries.namesWith(prefix).size > 0);
+}

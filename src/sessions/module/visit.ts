@@ -1,0 +1,99 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import type { HeldSession } from '../replication/store.ts';
+import type { Copy } from '../store/copy.ts';
+import type { Confirmation, Outcome } from '../store/round.ts';
+import { applicationLimits } from './limits.ts';
+import type { SessionLabel } from './session-entries.ts';
+
+/** The reason why the state that a handler has seen or asked for is not available. */
+export type Failure = Exclude<Outcome, 'kept'>;
+
+interface Seen {
+  readonly confirmation: Confirmation;
+  readonly atMs: number;
+}
+
+/**
+ * One run of a module's handler, from the input gate to the output gate (`gates.ts`). It lists the unconfirmed state that
+ * the handler has seen. Code that outlasts its handler, such as a timer, goes on with the ended visit.
+ */
+export class Visit {
+  /** The digest of the handler's session. An HTTP request without a routing key gets one with its cookie. */
+  key: KeyDigest;
+  label: SessionLabel;
+  isRunning = true;
+  /** The position in the writes of replicated memory, and in those of `copy`, up to which the output gate has looked. */
+  mark: number;
+  writeCount = 0;
+  /** The session's values, if they are in a database. */
+  copy: Copy | undefined;
+  /** Whether the database has confirmed `copy` after this visit began, and the visit has sent nothing since. */
+  isChecked = false;
+  /** The replicated session as the request found it. The handler can still read it after a move, until the response leaves. */
+  session: HeldSession | undefined;
+  /** Set if a write of this visit was lost, so that its request must not succeed. */
+  loss: Failure | undefined;
+  /** Set if `get` or `set` has thrown, because of the database or because the instance is full. */
+  refusal: Failure | 'full' | undefined;
+  /** Whether the request is a call that has begun to ring, which a move does not wait for. */
+  hasRung = false;
+  /** Whether the request is an open INVITE. Its answer may come after many moves, so each of its writes is watched. */
+  awaitsAnswer = false;
+  /** Decides whether a write of `alarm` or `ended` is applied. It may also throw to end that handler. */
+  admitsWrite: (() => boolean) | undefined;
+  /** The latest confirmation for each session, oldest first. It is kept only if all earlier ones are. */
+  #seen: Map<KeyDigest, Seen> | undefined;
+
+  constructor(key: KeyDigest, label: SessionLabel, mark: number) {
+    this.key = key;
+    this.label = label;
+    this.mark = mark;
+  }
+
+  end(): void {
+    this.isRunning = this.isChecked = this.awaitsAnswer = false;
+    this.session = this.admitsWrite = undefined;
+  }
+
+  seenOf(key: KeyDigest): Confirmation | undefined {
+    return this.#seen?.get(key)?.confirmation;
+  }
+
+  see(key: KeyDigest, confirmation: Confirmation, nowMs: number): void {
+    this.#seen ??= new Map();
+    this.#seen.delete(key);
+    this.#seen.set(key, { confirmation, atMs: nowMs });
+    this.#forgetOld(nowMs);
+  }
+
+  /** Returns whether state that this visit has seen in a session was lost. */
+  hasConflict(key: KeyDigest, nowMs: number): boolean {
+    this.#forgetOld(nowMs);
+    if (this.seenOf(key)?.outcome !== 'conflict') return false;
+    // A running handler fails for good. A timer that has outlasted its handler fails once, and starts afresh in its next run.
+    if (!this.isRunning) this.#seen!.delete(key);
+    return true;
+  }
+
+  /** Returns what the visit's next output must wait for. */
+  unconfirmed(nowMs: number): Confirmation[] {
+    this.isChecked = false;
+    this.#forgetOld(nowMs);
+    const open: Confirmation[] = [];
+    for (const [key, { confirmation }] of this.#seen ?? []) {
+      if (confirmation.outcome === 'kept') this.#seen!.delete(key);
+      else if (this.hasConflict(key, nowMs) || confirmation.outcome === undefined)
+        open.push(confirmation);
+    }
+    return open;
+  }
+
+  /** What a timer has read long ago says nothing about its next output. */
+  #forgetOld(nowMs: number): void {
+    if (this.isRunning) return;
+    for (const [key, { confirmation, atMs }] of this.#seen ?? []) {
+      if (nowMs - atMs < applicationLimits.seenMs) return;
+      if (!confirmation.isCommit || confirmation.outcome === 'kept') this.#seen!.delete(key);
+    }
+  }
+}

@@ -1,0 +1,297 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { entryPrefixes, wakeTimeOf, type SessionEntries } from '../module/session-entries.ts';
+import { Entries } from '../replication/entries.ts';
+import {
+  noVersion,
+  type Commit,
+  type Load,
+  type Loaded,
+  type Snapshot,
+  type StoreFault,
+  type Version,
+} from './driver.ts';
+import type { Lane } from './lane.ts';
+import { storeLimits } from './limits.ts';
+import { Round } from './round.ts';
+
+/*
+ * A copy is this process's cache of one stored session. Handlers read and write it synchronously, and the database
+ * confirms their work afterwards, one round at a time: by a commit if the round has writes, and otherwise by a check of
+ * the version.
+ *
+ * A copy claims nothing, so any number of processes may have one. If the database has another version, the copy takes
+ * the stored state, and all its unconfirmed rounds end in a conflict.
+ */
+
+/** What a copy needs from its `SessionDatabase`. */
+export interface CopyParts {
+  readonly loads: Lane<Load, Loaded>;
+  readonly commits: Lane<Commit, Snapshot | undefined>;
+  /** The setting `application.idleMs`. */
+  readonly idleMs: number | undefined;
+  now(): number;
+  unixMs(): number;
+  newVersion(): Version;
+  count(reason: string): void;
+  /** Asks for a call of {@link Copy.send} at the end of this turn, which therefore never divides a step of a handler. */
+  due(copy: Copy): void;
+  /** Called when a copy has its first state, a state that another writer has caused, or its first check after a break. */
+  loaded(copy: Copy, hasChanged: boolean): void;
+  /** Called just before a commit is built, which includes any entries that this call changes. */
+  committing(copy: Copy): void;
+  rejected(copy: Copy, fault: StoreFault): void;
+  whenReplicated(key: KeyDigest, done: () => void): void;
+}
+
+/** A caller that waits for a load or a check that begins after its arrival. */
+export interface Check {
+  readonly receipts: readonly string[];
+  /** @param found those of the receipts that exist, or undefined if the database is down */
+  readonly done: (found: readonly string[] | undefined) => void;
+}
+
+/** The operation that is under way. */
+interface Sent {
+  readonly lane: Pick<Lane<Load, Loaded>, 'isDown'>;
+  readonly round: Round | undefined;
+  readonly checks: Check[];
+}
+
+export class Copy implements SessionEntries {
+  readonly key: KeyDigest;
+  name: string | undefined;
+  isCookie = false;
+  /** The round to which a read or a write belongs now. */
+  next: Round = this.#newRound();
+  /** The round of the latest write, and the number of writes so far. */
+  lastCommit: Round | undefined;
+  writeCount = 0;
+  /** The number of times that the database has replaced the entries. */
+  generation = 0;
+  /** The time of the next alarm or expiry, as of the last load or commit. */
+  wakeUnixMs: number | undefined;
+  usedMs = 0;
+  /** The time until which another writer is likely. */
+  contendedUntilMs = -Infinity;
+  /** Whether the copy has been out of use, so that the next handler must wait for a check. */
+  isInDoubt = true;
+  readonly #parts: CopyParts;
+  #entries = new Entries();
+  #version: Version | undefined;
+  #checks: Check[] = [];
+  #sent: Sent | undefined;
+  #wasLastLoad = false;
+
+  constructor(key: KeyDigest, parts: CopyParts) {
+    this.key = key;
+    this.#parts = parts;
+  }
+
+  get isLoaded(): boolean {
+    return this.#version !== undefined;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  get characters(): number {
+    return this.#entries.characters;
+  }
+
+  /** Whether the entries include a write that is not committed yet. */
+  get isDirty(): boolean {
+    return this.lastCommit !== undefined && this.lastCommit.outcome === undefined;
+  }
+
+  get hasChecks(): boolean {
+    return this.#checks.length + (this.#sent?.checks.length ?? 0) > 0;
+  }
+
+  get isBusy(): boolean {
+    return this.#sent !== undefined || this.#hasWork;
+  }
+
+  /** Whether the operation that is under way waits for a database that is down. */
+  get isStalled(): boolean {
+    return this.#sent?.lane.isDown === true;
+  }
+
+  get #hasWork(): boolean {
+    return this.next.isCommit || this.next.isAwaited || this.#checks.length > 0;
+  }
+
+  get(name: string): string | undefined {
+    return this.#entries.get(name);
+  }
+
+  namesWith(prefix: string): ReadonlySet<string> {
+    return this.#entries.namesWith(prefix);
+  }
+
+  /** @throws {RangeError} if a limit of the session would be exceeded */
+  set(name: string, text: string | undefined): void {
+    const error = text === undefined ? undefined : this.#entries.errorOf(name, text);
+    if (error !== undefined) {
+      this.#parts.count('too-large');
+      throw new RangeError(error);
+    }
+    if (this.#entries.set(name, text, 0)) this.commit().changes.set(name, text ?? null);
+  }
+
+  /** Makes the next round a commit. Even one without changes fences every other writer that has the present version. */
+  commit(): Round {
+    if (!this.next.isCommit) this.#parts.due(this);
+    this.next.isCommit = true;
+    this.writeCount++;
+    return (this.lastCommit = this.next);
+  }
+
+  /** Skips the load of a session whose key has just been made up. */
+  beginEmpty(): void {
+    this.#version ??= noVersion;
+    this.isInDoubt = false;
+  }
+
+  /** Adds a caller to the line. The check begins with the next {@link send}. */
+  check(check: Check): void {
+    this.#checks.push(check);
+  }
+
+  /** Begins the next operation. Checks and commits take turns, so that neither can starve the other. */
+  send(): void {
+    if (this.#sent !== undefined || !this.#hasWork) return;
+    const isLoad = !this.next.isCommit || (this.#checks.length > 0 && !this.#wasLastLoad);
+    this.#wasLastLoad = isLoad;
+    if (isLoad) this.#sendLoad();
+    else this.#sendCommit();
+  }
+
+  /** Tells all who wait that the database is down. The operations themselves go on. */
+  giveUp(): void {
+    const checks = [...(this.#sent?.checks.splice(0) ?? []), ...this.#checks.splice(0)];
+    this.#sent?.round?.release();
+    this.next.release();
+    for (const { done } of checks) done(undefined);
+  }
+
+  #newRound(): Round {
+    return new Round(() => (this.isStalled ? this.giveUp() : this.#parts.due(this)));
+  }
+
+  #takeRound(): Round {
+    const round = this.next;
+    this.next = this.#newRound();
+    return round;
+  }
+
+  #sendLoad(): void {
+    const { loads: lane, count } = this.#parts;
+    const { key, isLoaded } = this;
+    const checks = this.#checks.splice(0);
+    this.#sent = { lane, checks, round: this.next.isCommit ? undefined : this.#takeRound() };
+    count(isLoaded ? 'check' : 'load');
+    lane.add({
+      item: { key, known: this.#version, receipts: checks.flatMap(({ receipts }) => receipts) },
+      characters: isLoaded ? storeLimits.checkCharacters : storeLimits.loadCharacters,
+      stalled: () => this.giveUp(),
+      done: ({ snapshot, receipts }) => {
+        const waiting = checks.splice(0);
+        // A receipt that waits for its commit shares the fate of all that is written after it.
+        const found = snapshot === undefined ? [...receipts, ...this.next.receipts] : receipts;
+        this.#end(snapshot);
+        for (const { done } of waiting) done(found);
+      },
+    });
+  }
+
+  #sendCommit(): void {
+    const parts = this.#parts;
+    const { commits: lane } = parts;
+    parts.committing(this);
+    const round = this.#takeRound();
+    const item = this.#commitOf(round);
+    this.#sent = { lane, round, checks: [] };
+    parts.count('commit');
+    const add = (): void =>
+      lane.add({
+        item,
+        characters: item.changes.reduce(
+          (sum, [name, text]) => sum + name.length + (text?.length ?? 0),
+          0,
+        ),
+        stalled: () => this.giveUp(),
+        done: (snapshot) => {
+          this.#version = item.to;
+          this.#end(snapshot);
+        },
+        rejected: (fault) => this.#rejected(fault),
+      });
+    // A receipt speaks of a dialog, which must survive this process if the commit does.
+    if (round.receipts.length === 0) add();
+    else parts.whenReplicated(this.key, add);
+  }
+
+  #commitOf({ changes: changed, receipts }: Round): Commit {
+    const { idleMs, newVersion, unixMs } = this.#parts;
+    const changes = [...changed];
+    changed.clear();
+    if (changes.some(([name]) => !name.startsWith(entryPrefixes.value)))
+      this.wakeUnixMs = wakeTimeOf(this, idleMs);
+    const { key, name, wakeUnixMs } = this;
+    const versions = { from: this.#version!, to: newVersion() };
+    const atUnixMs = Math.floor(unixMs());
+    return {
+      key,
+      name,
+      ...versions,
+      changes,
+      receipts,
+      wakeUnixMs,
+      isEmpty: this.size === 0,
+      atUnixMs,
+    };
+  }
+
+  /** @param snapshot the stored state, if it differs from the one on which the copy rests */
+  #end(snapshot: Snapshot | undefined): void {
+    const { isLoaded, isInDoubt } = this;
+    const rounds = this.#endRounds(snapshot === undefined ? 'kept' : 'conflict');
+    if (snapshot !== undefined) this.#replace(snapshot);
+    this.isInDoubt = false;
+    if (snapshot !== undefined || isInDoubt)
+      this.#parts.loaded(this, isLoaded && snapshot !== undefined);
+    for (const round of rounds) round.release();
+  }
+
+  #endRounds(outcome: 'kept' | 'conflict'): readonly Round[] {
+    const rounds = this.#sent?.round === undefined ? [] : [this.#sent.round];
+    if (outcome === 'conflict') rounds.push(this.#takeRound());
+    for (const round of rounds) round.outcome = outcome;
+    if (outcome === 'conflict' && rounds.some(({ isCommit }) => isCommit))
+      this.#parts.count('conflict');
+    this.#sent = undefined;
+    if (this.#hasWork) this.#parts.due(this);
+    return rounds;
+  }
+
+  #replace({ version, name, entries }: Snapshot): void {
+    if (this.isLoaded) this.contendedUntilMs = this.#parts.now() + storeLimits.contendedMs;
+    this.generation++;
+    this.#version = version;
+    this.#entries = new Entries();
+    this.#entries.merge(entries.map(([entry, text]) => [entry, 1, text]));
+    this.wakeUnixMs = wakeTimeOf(this, this.#parts.idleMs);
+    if (name === undefined && this.name !== undefined && this.size > 0) this.commit();
+    this.name ??= name;
+  }
+
+  #rejected(fault: StoreFault): void {
+    const rounds = this.#endRounds('conflict');
+    this.#version = undefined;
+    this.#entries = new Entries();
+    this.isInDoubt = true;
+    this.#parts.rejected(this, fault);
+    for (const round of rounds) round.release();
+  }
+}

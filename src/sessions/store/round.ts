@@ -1,0 +1,46 @@
+/**
+ * What has become of the state that a handler has seen. After `conflict`, its writes may be lost. After `down`, they may
+ * still be committed.
+ */
+export type Outcome = 'kept' | 'conflict' | 'down';
+
+/** The proof, still to come, that a state of a session is safe to report. */
+export interface Confirmation {
+  readonly outcome: 'kept' | 'conflict' | undefined;
+  /** Whether the outcome decides about writes to a database. */
+  readonly isCommit: boolean;
+  /** Calls back once, possibly synchronously. */
+  wait(done: (outcome: Outcome) => void): void;
+}
+
+/** The reads and writes of one session that one operation of the database confirms. */
+export class Round implements Confirmation {
+  outcome: Confirmation['outcome'];
+  isCommit = false;
+  readonly changes: Map<string, string | null> = new Map();
+  readonly receipts: string[] = [];
+  readonly #awaited: () => void;
+  #waiters: ((outcome: Outcome) => void)[] = [];
+
+  /** @param awaited called when somebody begins to wait, because a round of reads is sent only then */
+  constructor(awaited: () => void) {
+    this.#awaited = awaited;
+  }
+
+  get isAwaited(): boolean {
+    return this.#waiters.length > 0;
+  }
+
+  wait(done: (outcome: Outcome) => void): void {
+    if (this.outcome !== undefined) return done(this.outcome);
+    this.#waiters.push(done);
+    this.#awaited();
+  }
+
+  /** Calls the waiters with the outcome, or with `down` if there is none yet. */
+  release(): void {
+    const waiters = this.#waiters;
+    this.#waiters = [];
+    for (const done of waiters) done(this.outcome ?? 'down');
+  }
+}

@@ -1,0 +1,73 @@
+import { SqliteTables, type StoreOperations } from '../host/io/store/sqlite-tables.ts';
+import { StoreFault, type StoreDriver } from '../sessions/store/driver.ts';
+import type { Clock } from './clock.ts';
+import type { Schedule } from './simulated-process.ts';
+
+/** The time after which a driver gives up an operation that has no reply. */
+const timeoutMs = 5_000;
+
+/**
+ * A database that the peers of a simulation share. It runs the production tables in SQLite, in memory and without a
+ * worker thread, because virtual time does not wait for threads. An operation takes effect between its request and its reply.
+ */
+export class SimulatedDatabase {
+  readonly tables: StoreOperations;
+  /** Whether the database refuses all connections. */
+  isDown = false;
+  /** Whether it rejects commits, but serves reads. */
+  isFull = false;
+  /** The peers whose requests vanish. */
+  readonly unreachableFrom: Set<string> = new Set<string>();
+  /** The share of the operations that take effect, but whose connections break before the reply. */
+  lostReplyShare = 0;
+  /** The longest time by which a request or a reply is delayed beyond its usual 0.5 ms. */
+  jitterMs = 0;
+  readonly #clock: Clock;
+  readonly #random: () => number;
+
+  constructor(clock: Clock, random: () => number) {
+    const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
+    this.tables = new SqliteTables(new DatabaseSync(':memory:'));
+    this.#clock = clock;
+    this.#random = random;
+  }
+
+  /** @param schedule sets the timers of the peer's process, so that a stall delays its replies */
+  driverFor(peer: string, schedule: Schedule): StoreDriver {
+    const { tables } = this;
+    const send = <Result>(operation: () => Result, isWrite = false): Promise<Result> =>
+      new Promise((resolve, reject) => {
+        const reply = (delayMs: number, settle: () => void): void =>
+          void schedule(this.#clock.nowMs + delayMs, settle);
+        this.#clock.after(this.#delayMs(), () => {
+          if (this.unreachableFrom.has(peer))
+            return reply(timeoutMs, () => reject(new StoreFault('unreachable', 'no reply')));
+          const fault = this.#faultOf(isWrite);
+          if (fault !== undefined) return reply(this.#delayMs(), () => reject(fault));
+          const result = operation();
+          const isLost = this.lostReplyShare > 0 && this.#random() < this.lostReplyShare;
+          reply(this.#delayMs(), () =>
+            isLost ? reject(new StoreFault('unreachable', 'connection reset')) : resolve(result),
+          );
+        });
+      });
+    return {
+      load: (batch) => send(() => tables.load(batch)),
+      commit: (batch) => send(() => tables.commit(batch), true),
+      due: (...page) => send(() => tables.due(...page)),
+      list: (...page) => send(() => tables.list(...page)),
+      prune: (...page) => send(() => tables.prune(...page), true),
+      register: (...token) => send(() => tables.register(...token), true),
+      close: () => Promise.resolve(),
+    };
+  }
+
+  #faultOf(isWrite: boolean): StoreFault | undefined {
+    if (this.isDown) return new StoreFault('unreachable', 'connection refused');
+    return this.isFull && isWrite ? new StoreFault('full', 'the disk is full') : undefined;
+  }
+
+  #delayMs(): number {
+    return 0.5 + (this.jitterMs > 0 ? this.jitterMs * this.#random() : 0);
+  }
+}
