@@ -5,6 +5,8 @@ export interface Sample {
   readonly file: string;
   /** Plays about one in so many cases, selected by a hash of their names. */
   readonly oneIn?: number;
+  /** Plays only the cases that have this text in their names. */
+  readonly named?: string;
   /** Limits the cluster protocol level. A case may then fail, but its hops must still be the same. */
   readonly level?: number;
 }
@@ -21,10 +23,19 @@ export const quickSet: readonly Sample[] = [
   { file: 'chaos/single-faults', oneIn: 32 },
 ];
 
+/** The cases in which the sessions of a module begin, move, conflict and end. */
+export const moduleSet: readonly Sample[] = [
+  ...simulations('session-gate', 'session-handover', 'paused-module', 'restarted-module'),
+  ...simulations('crashing-sessions', 'own-sessions/kept-values'),
+  { file: 'sim/web-handover', oneIn: 3 },
+  { file: 'chaos/single-faults', named: 'embedded module', oneIn: 3 },
+  { file: 'chaos/chaos', named: 'embedded module' },
+];
+
 export const wholeSet: readonly Sample[] = [
   ...quickSet,
-  ...simulations('moved-flows', 'registered-flows', 'paused-module'),
-  ...simulations('restarted-module', 'ringing-keys', 'ended-calls'),
+  ...moduleSet,
+  ...simulations('moved-flows', 'registered-flows', 'ringing-keys', 'ended-calls'),
   ...simulations('remote-server-dialogs', 'server-to-server'),
   ...simulations('overload/crossed-rejections', 'slow-links'),
   { file: 'sim/trunk-accounts', oneIn: 3 },
@@ -35,7 +46,6 @@ export const wholeSet: readonly Sample[] = [
   { file: 'sim/restart', oneIn: 3 },
   { file: 'sim/suspicion', oneIn: 3 },
   { file: 'sim/http-detours', oneIn: 2 },
-  { file: 'sim/web-handover', oneIn: 3 },
   { file: 'sim/failover', oneIn: 2 },
   { file: 'recovery/absent-peers', oneIn: 2 },
   { file: 'recovery/no-harm', oneIn: 6 },
