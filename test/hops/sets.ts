@@ -26,9 +26,9 @@ export const quickSet: readonly Sample[] = [
 /** The cases in which the sessions of a module begin, move, conflict and end. */
 export const moduleSet: readonly Sample[] = [
   ...simulations('session-gate', 'session-handover', 'paused-module', 'restarted-module'),
-  ...simulations('crashing-sessions', 'own-sessions/kept-values'),
-  { file: 'sim/web-handover', oneIn: 3 },
-  { file: 'chaos/single-faults', named: 'embedded module', oneIn: 3 },
+  ...simulations('crashing-sessions', 'sessions', 'rooms'),
+  { file: 'sim/web-handover' },
+  { file: 'chaos/single-faults', named: 'embedded module' },
   { file: 'chaos/chaos', named: 'embedded module' },
 ];
 

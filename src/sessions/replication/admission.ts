@@ -58,8 +58,9 @@ export class Admission {
 
   /** Must be called after each change of a session's role or size, and after it has been claimed. */
   count(record: SessionRecord): void {
-    const isHeld = record.held !== undefined;
-    this.capacity.count(record, record.isOver ? undefined : isHeld ? 'primary' : 'replica');
+    const { kind } = record.role;
+    const isHeld = kind === 'primary';
+    this.capacity.count(record, kind === 'tombstone' ? undefined : kind);
     if (!isHeld || !record.isUnclaimed) this.#unclaimed.delete(record);
     else if (!this.#unclaimed.has(record))
       this.#unclaimed.set(record, this.#parts.ports.now() + sessionLimits.newCookieMs);

@@ -4,7 +4,7 @@ import { LimitedLog } from '../../base/limited-log.ts';
 import { sessionLimits } from './limits.ts';
 import type { Takeover } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
-import type { SessionRecord } from './record.ts';
+import type { PrimaryRole, SessionRecord } from './record.ts';
 import type { Replicator } from './replicator.ts';
 
 /*
@@ -47,33 +47,34 @@ export class CrashGuard {
   }
 
   /** Calls `run` later, unless the session has left by then. It must be called in the turn of the promotion. */
-  whenSafe(record: SessionRecord, run: () => void): void {
-    const { held, key, takeover } = record;
+  whenSafe(primary: PrimaryRole, run: () => void): void {
+    const { record } = primary;
+    const { key, takeover } = record;
     if (takeover === undefined) return run();
     const after = (delayMs: number, step: () => void): void =>
       void this.#ports.after(delayMs, () => {
-        if (record.held === held) step();
+        if (primary.isCurrent) step();
       });
     const begin = (): void => {
-      if (record.resume !== begin) return;
-      record.resume = undefined;
+      if (primary.resume !== begin) return;
+      primary.resume = undefined;
       after(sessionLimits.trialMs, () => this.#endTrial(record, takeover));
       run();
     };
     const replicate = (): void => {
-      record.isPostponed = false;
-      record.resume = begin;
-      this.#replicator.wait(record, 'awaited', sessionLimits.mergeMs, () => after(0, begin));
+      primary.isPostponed = false;
+      primary.resume = begin;
+      this.#replicator.wait(primary, 'awaited', sessionLimits.mergeMs, () => after(0, begin));
     };
     record.takeover = { ...takeover, isOnTrial: true };
     const delayMs = delayLeftMs(takeover, this.#unixMs);
     if (delayMs === 0) return replicate();
-    record.isPostponed = true;
+    primary.isPostponed = true;
     this.#report(key, delayMs);
     // The crash of the last running peer would lose all sessions.
     const aloneUntilMs = this.#ports.now() + delayMs + sessionLimits.suspectAloneMs;
     const awaitReplica = (): void => {
-      const isAlone = this.#replicator.replicasOf(record).length === 0;
+      const isAlone = this.#replicator.replicasOf(primary).length === 0;
       if (isAlone && this.#ports.now() < aloneUntilMs) after(sessionLimits.retryMs, awaitReplica);
       else replicate();
     };

@@ -1,7 +1,8 @@
 import { sessionLimits } from './limits.ts';
 import type { ReplicationItem, ReplicationReply } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
-import type { Replica, SessionRecord } from './record.ts';
+import type { SessionRecord } from './record.ts';
+import type { Replica } from './replicas.ts';
 
 /** The replication update for one session, with the local state that is updated when the reply arrives. */
 export interface Item {

@@ -1,29 +1,24 @@
 import { ReplicationQueue, type Item } from './replication-queue.ts';
 import type { Primary, ReplicationItem, ReplicationReply, PrimaryUpdate } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
-import {
-  newReplica,
-  type Replica,
-  type Placement,
-  type Repliers,
-  type SessionRecord,
-} from './record.ts';
+import type { PrimaryRole, SendingRole, SessionRecord, TombstoneRole } from './record.ts';
+import { newReplica, type Replica, type Placement, type Repliers } from './replicas.ts';
 import type { SessionScanner } from './session-scanner.ts';
 
 /** The callbacks by which a {@link Replicator} reports replies to the session store. */
 export interface ReplicatorEvents {
   /** Called with the session state that a replica had and the primary may lack. */
-  more(record: SessionRecord, more: PrimaryUpdate): void;
+  more(primary: PrimaryRole, more: PrimaryUpdate): void;
   /**
    * Called when a reply names another primary.
    *
    * @param isConfirmed The reply came from that primary itself, which has merged all of this instance's entries.
    */
-  conflict(record: SessionRecord, by: Primary, isConfirmed: boolean): void;
+  conflict(primary: PrimaryRole, by: Primary, isConfirmed: boolean): void;
   /** Called when another instance has accepted this instance as the primary of a session. */
-  accepted(record: SessionRecord, instance: string): void;
+  accepted(primary: PrimaryRole, instance: string): void;
   /** See {@link ReplicationItem.isUrgent}. */
-  isUrgent(record: SessionRecord): boolean;
+  isUrgent(primary: PrimaryRole): boolean;
 }
 
 const noPlacement: Placement = { version: -1, wanted: [], awaited: [] };
@@ -96,28 +91,28 @@ export class Replicator {
   /** Schedules the replication of a changed session for the end of this event loop turn. */
   changed(record: SessionRecord): void {
     this.#changed.add(record);
-    if (record.held !== undefined) this.#uncopied.add(record);
+    if (record.role.kind === 'primary') this.#uncopied.add(record);
     this.#flushSoon();
   }
 
   /** Returns the responsive instances that should have a session's replicas, starting with its failover target. */
-  replicasOf(record: SessionRecord): readonly string[] {
-    return this.#placesOf(record).awaited;
+  replicasOf(primary: PrimaryRole): readonly string[] {
+    return this.#placesOf(primary).awaited;
   }
 
   /** Asks an instance to become the session's primary. */
-  offer(record: SessionRecord, instance: string): void {
-    record.addReplicas([instance]);
-    record.copies.get(instance)!.order = 'take';
-    this.changed(record);
+  offer(primary: PrimaryRole, instance: string): void {
+    primary.addReplicas([instance]);
+    primary.copies.get(instance)!.order = 'take';
+    this.changed(primary.record);
   }
 
   /** Releases the callers that wait for a session, because this instance is no longer its primary. */
-  lost(record: SessionRecord): void {
+  lost(former: PrimaryRole): void {
+    const { record, waits } = former;
     this.#uncopied.delete(record);
     this.#stranded.delete(record);
-    const { waits } = record;
-    record.waits = [];
+    former.waits = [];
     for (const { end } of waits) end();
   }
 
@@ -129,11 +124,11 @@ export class Replicator {
    * @param clock The logical time to wait for. `Infinity` waits for the loss of the session.
    */
   wait(
-    record: SessionRecord,
+    primary: PrimaryRole,
     repliers: Repliers,
     limitMs: number,
     ended: (isInTime: boolean) => void,
-    clock: number = record.entries.clock,
+    clock: number = primary.record.entries.clock,
   ): void {
     let cancel = (): void => undefined;
     const end = (): void => {
@@ -141,88 +136,119 @@ export class Replicator {
       ended(true);
     };
     const wait = { clock, repliers, end };
-    record.waits = [...record.waits, wait];
-    this.reconcile(record);
-    if (!record.waits.includes(wait)) return;
+    primary.waits = [...primary.waits, wait];
+    this.reconcile(primary.record);
+    if (!primary.waits.includes(wait)) return;
     cancel = this.#ports.after(limitMs, () => {
-      record.waits = record.waits.filter((each) => each !== wait);
+      primary.waits = primary.waits.filter((each) => each !== wait);
       ended(false);
     });
   }
 
   /**
    * Compares the instances that have a session's replicas with those that should have them, and queues the missing
-   * updates.
+   * updates. A replica sends none.
    */
   reconcile(record: SessionRecord): void {
+    const { role } = record;
+    if (role.kind === 'replica') return;
+    this.#forgetEnded(role);
+    const isSettled =
+      role.kind === 'primary'
+        ? this.#reconcilePrimary(role)
+        : this.#reconcileTombstone(record, role);
+    if (!isSettled) this.#flushSoon();
+  }
+
+  #reconcilePrimary(primary: PrimaryRole): boolean {
+    const { record } = primary;
     const { clock } = record.entries;
-    this.#forgetEnded(record);
-    const placement = clock === 0 ? noPlacement : this.#placesOf(record);
+    const placement = clock === 0 ? noPlacement : this.#placesOf(primary);
     const { awaited } = placement;
-    record.addReplicas([...placement.wanted, ...awaited]);
-    const isSettled = this.#enqueue(record, placement);
-    const isCopied = clock === 0 || (awaited.length > 0 && hasAll(record, awaited, clock));
-    if (isCopied || record.held === undefined) this.#uncopied.delete(record);
+    primary.addReplicas([...placement.wanted, ...awaited]);
+    const isSettled = this.#enqueue(primary, placement);
+    const isCopied = clock === 0 || (awaited.length > 0 && hasAll(primary, awaited, clock));
+    if (isCopied) this.#uncopied.delete(record);
     else this.#uncopied.add(record);
-    if (!isSettled && this.#isStranded(record)) this.#stranded.add(record);
+    if (!isSettled && this.#isStranded(primary)) this.#stranded.add(record);
     else this.#stranded.delete(record);
     this.#scanner.track(record, isSettled);
-    this.#endWaits(record, awaited);
-    if (!isSettled) this.#flushSoon();
+    this.#endWaits(primary, awaited);
+    return isSettled;
+  }
+
+  /** Queues the end of a session for its replicas. Returns true if no live instance still has one. */
+  #reconcileTombstone(record: SessionRecord, { copies }: TombstoneRole): boolean {
+    let isSettled = true;
+    for (const [name, replica] of copies) {
+      replica.order = 'over';
+      if (this.#enqueueFor(record, name, replica)) isSettled = false;
+    }
+    this.#scanner.track(record, isSettled);
+    return isSettled;
   }
 
   /**
    * Queues the updates that a session's replicas still need. Returns true if every replica that should exist is up to
    * date and no live instance still has to be updated or drop its copy.
    */
-  #enqueue(record: SessionRecord, { wanted, awaited }: Placement): boolean {
-    const { clock } = record.entries;
-    const isComplete = hasAll(record, wanted, clock);
+  #enqueue(primary: PrimaryRole, { wanted, awaited }: Placement): boolean {
+    const { record } = primary;
+    const isComplete = hasAll(primary, wanted, record.entries.clock);
     let isSettled = isComplete;
-    for (const [name, replica] of record.copies) {
+    for (const [name, replica] of primary.copies) {
       const isTarget = wanted.includes(name) || awaited.includes(name);
-      if (record.isOver) replica.order = 'over';
-      else if (replica.order !== 'take')
-        replica.order = isComplete && !isTarget && mayDrop(record, name) ? 'drop' : undefined;
-      const isDone = replica.order === undefined && replica.acked >= clock;
-      if (isDone || this.#ports.seen(name) === undefined) continue;
-      isSettled = false;
-      if (replica.sent < sentWith(replica, clock)) this.#queueFor(name).add(record);
+      if (replica.order !== 'take')
+        replica.order = isComplete && !isTarget && mayDrop(primary, name) ? 'drop' : undefined;
+      if (this.#enqueueFor(record, name, replica)) isSettled = false;
     }
     return isSettled;
   }
 
-  #isStranded({ held, copies, hasRejectedReplica }: SessionRecord): boolean {
-    if (held === undefined || !hasRejectedReplica) return false;
+  /** Returns whether a live instance has yet to acknowledge an update, and queues that update unless it has been sent. */
+  #enqueueFor(record: SessionRecord, name: string, replica: Replica): boolean {
+    const { clock } = record.entries;
+    const isDone = replica.order === undefined && replica.acked >= clock;
+    if (isDone || this.#ports.seen(name) === undefined) return false;
+    if (replica.sent < sentWith(replica, clock)) this.#queueFor(name).add(record);
+    return true;
+  }
+
+  #isStranded({ copies, hasRejectedReplica }: PrimaryRole): boolean {
+    if (!hasRejectedReplica) return false;
     const ready = [...copies].filter(([name]) => this.#ports.seen(name)?.takesOver === true);
     return ready.some(([, it]) => it.rejected) && ready.every(([, it]) => it.acked === 0);
   }
 
   /** Returns whether an instance had no room for a replica, and the session has not become more urgent since. */
   #isRejected(record: SessionRecord, { rejected }: Replica): boolean {
-    return rejected === 'urgent' || (rejected === 'ordinary' && !this.#events.isUrgent(record));
+    return rejected === 'urgent' || (rejected === 'ordinary' && !this.#isUrgent(record));
+  }
+
+  #isUrgent({ primary }: SessionRecord): boolean {
+    return primary !== undefined && this.#events.isUrgent(primary);
   }
 
   /** Removes the replicas that were lost when their process restarted. */
-  #forgetEnded({ copies }: SessionRecord): void {
+  #forgetEnded({ copies }: SendingRole): void {
     for (const [name, { epoch }] of copies) {
       const seen = this.#ports.seen(name);
       if (epoch !== 0 && seen !== undefined && seen.epoch > epoch) copies.delete(name);
     }
   }
 
-  #endWaits(record: SessionRecord, awaited: readonly string[]): void {
-    if (record.waits.length === 0) return;
-    const over = record.waits.filter(({ clock, repliers }) =>
-      hasAll(record, this.#namesOf(repliers, record, awaited), clock),
+  #endWaits(primary: PrimaryRole, awaited: readonly string[]): void {
+    if (primary.waits.length === 0) return;
+    const over = primary.waits.filter(({ clock, repliers }) =>
+      hasAll(primary, this.#namesOf(repliers, primary, awaited), clock),
     );
-    record.waits = record.waits.filter((wait) => !over.includes(wait));
+    primary.waits = primary.waits.filter((wait) => !over.includes(wait));
     for (const { end } of over) end();
   }
 
   #namesOf(
     repliers: Repliers,
-    { copies }: SessionRecord,
+    { copies }: PrimaryRole,
     awaited: readonly string[],
   ): readonly string[] {
     if (repliers === 'awaited') return awaited;
@@ -238,19 +264,19 @@ export class Replicator {
     ];
   }
 
-  #placesOf(record: SessionRecord): Placement {
-    if (record.isOver) return noPlacement;
-    if (record.placement?.version === this.#version) return record.placement;
+  #placesOf(primary: PrimaryRole): Placement {
+    if (primary.placement?.version === this.#version) return primary.placement;
+    const { record } = primary;
     const { key, homes } = record;
     const { self } = this.#ports;
     const wanted = this.#ports.placesOf(key, homes, [self]);
     const silent = [...this.#queues.values()].filter((queue) => queue.isSkipped);
-    const full = [...record.copies].filter(([, replica]) => this.#isRejected(record, replica));
+    const full = [...primary.copies].filter(([, replica]) => this.#isRejected(record, replica));
     const without = [self, ...silent.map(({ name }) => name), ...full.map(([name]) => name)];
     const isAnswering = wanted.every((name) => !without.includes(name));
     const awaited = isAnswering ? wanted : this.#ports.placesOf(key, homes, without);
-    record.placement = { version: this.#version, wanted, awaited };
-    return record.placement;
+    primary.placement = { version: this.#version, wanted, awaited };
+    return primary.placement;
   }
 
   #flushSoon(): void {
@@ -260,7 +286,7 @@ export class Replicator {
       this.#isFlushing = false;
       const changed = [...this.#changed];
       this.#changed.clear();
-      for (const record of changed) if (isOurs(record)) this.reconcile(record);
+      for (const record of changed) this.reconcile(record);
       for (const queue of [...this.#queues.values()]) queue.flush();
     });
   }
@@ -274,7 +300,7 @@ export class Replicator {
       changed: (_, concerned) => {
         this.#version++;
         if (queue.isSkipped) this.#ports.counters.count('sessions', 'passed-over');
-        for (const record of concerned) if (isOurs(record)) this.reconcile(record);
+        for (const record of concerned) this.reconcile(record);
       },
     });
     this.#queues.set(name, queue);
@@ -282,17 +308,19 @@ export class Replicator {
   }
 
   #itemOf(record: SessionRecord, { name, isFull }: ReplicationQueue): Item | undefined {
-    const replica = record.copies.get(name);
-    if (replica === undefined || !isOurs(record)) return undefined;
+    const { role } = record;
+    const replica = role.copies.get(name);
+    if (replica === undefined || role.kind === 'replica') return undefined;
     if (isFull && replica.order === undefined && this.#isRejected(record, replica))
       return undefined;
     replica.epoch = this.#ports.seen(name)?.epoch ?? replica.epoch;
     replica.sent = sentWith(replica, record.entries.clock);
-    return { record, replica, update: this.#updateOf(record, replica) };
+    return { record, replica, update: this.#updateOf(record, role, replica) };
   }
 
-  #updateOf(record: SessionRecord, replica: Replica): ReplicationItem {
-    const { key, holder, homes, takeover, isUnclaimed, copies, placement = noPlacement } = record;
+  #updateOf(record: SessionRecord, role: SendingRole, replica: Replica): ReplicationItem {
+    const { key, holder, homes, takeover, isUnclaimed } = record;
+    const { copies, placement = noPlacement } = role;
     const { clock, forgottenTo } = record.entries;
     return {
       key,
@@ -306,21 +334,22 @@ export class Replicator {
       ...(replica.order === undefined ? {} : { order: replica.order }),
       ...(takeover && { takeover }),
       ...(isUnclaimed && { isUnclaimed }),
-      ...(replica.acked === 0 && this.#events.isUrgent(record) && { isUrgent: true as const }),
+      ...(replica.acked === 0 && this.#isUrgent(record) && { isUrgent: true as const }),
     };
   }
 
   #answered(queue: ReplicationQueue, item: Item, answer: ReplicationReply | undefined): void {
     const { name } = queue;
     const { record, replica } = item;
+    const { role } = record;
     // A former primary names its replicas only once, so the list counts even in an outdated reply.
-    if (answer?.result === 'kept' && isOurs(record))
-      record.addReplicas((answer.copies ?? []).filter((it) => it !== this.#ports.self));
+    if (answer?.result === 'kept' && role.kind !== 'replica')
+      role.addReplicas((answer.copies ?? []).filter((it) => it !== this.#ports.self));
     // The session may have been lost, ended or reset for a full snapshot while the update was in flight.
-    if (record.copies.get(name) !== replica) return;
+    if (role.copies.get(name) !== replica) return;
     if (answer !== undefined) noteRoom(queue, item, answer.result === 'full');
     this.#apply(name, item, answer);
-    if (isOurs(record)) this.reconcile(record);
+    this.reconcile(record);
   }
 
   #apply(name: string, item: Item, answer: ReplicationReply | undefined): void {
@@ -328,7 +357,7 @@ export class Replicator {
     if (update.order === 'take' || update.order === 'drop') withdrawOrder(replica, update.clock);
     if (answer?.result === 'kept') this.#kept(name, item, answer);
     else if (answer?.result === 'held') this.#conflicted(name, item, answer.by);
-    else if (answer?.result === 'whole') record.copies.set(name, newReplica(replica.epoch));
+    else if (answer?.result === 'whole') record.role.copies.set(name, newReplica(replica.epoch));
     else replica.sent = replica.acked;
   }
 
@@ -336,15 +365,18 @@ export class Replicator {
     replica.acked = Math.max(replica.acked, update.clock);
     const hasEntries = more.entries !== undefined && more.entries.length > 0;
     const isRemoved = update.order === 'drop' || update.order === 'over';
-    if (isRemoved && !hasEntries) record.copies.delete(name);
-    if (record.isOver) return;
-    this.#events.more(record, more);
-    this.#events.accepted(record, name);
+    if (isRemoved && !hasEntries) record.role.copies.delete(name);
+    const { primary } = record;
+    if (primary === undefined) return;
+    this.#events.more(primary, more);
+    // The application may end the session when it learns of the merge.
+    if (primary.isCurrent) this.#events.accepted(primary, name);
   }
 
   #conflicted(name: string, { record, update }: Item, by: Primary): void {
-    if (record.isOver) record.copies.delete(name);
-    else this.#events.conflict(record, by, by.instance === name && update.since === 0);
+    const { role } = record;
+    if (role.kind !== 'primary') role.copies.delete(name);
+    else this.#events.conflict(role, by, by.instance === name && update.since === 0);
   }
 }
 
@@ -357,7 +389,7 @@ function noteRoom(
   if (!isFull && replica.rejected === undefined) return;
   const kind = update.isUrgent === true ? 'urgent' : 'ordinary';
   replica.rejected = isFull ? kind : undefined;
-  record.placement = undefined;
+  if (record.role.kind !== 'replica') record.role.placement = undefined;
   queue.isFull ||= isFull;
 }
 
@@ -368,11 +400,11 @@ function withdrawOrder(replica: Replica, clock: number): void {
 }
 
 /** Until a conflicting primary has given way, its replicas would reject a `drop` order again and again. */
-function mayDrop({ conflict }: SessionRecord, name: string): boolean {
+function mayDrop({ conflict }: PrimaryRole, name: string): boolean {
   return conflict === undefined || conflict.instance === name;
 }
 
-function hasAll({ copies }: SessionRecord, names: readonly string[], clock: number): boolean {
+function hasAll({ copies }: PrimaryRole, names: readonly string[], clock: number): boolean {
   return names.every((name) => (copies.get(name)?.acked ?? 0) >= clock);
 }
 
@@ -382,9 +414,4 @@ function hasAll({ copies }: SessionRecord, names: readonly string[], clock: numb
  */
 function sentWith({ order }: Replica, clock: number): number {
   return order === undefined ? clock : Infinity;
-}
-
-/** Returns whether this instance sends the updates of a session, because it is the primary or has ended the session. */
-function isOurs({ held, isOver }: SessionRecord): boolean {
-  return held !== undefined || isOver;
 }

@@ -2,7 +2,7 @@ import { BlindWrites } from './blind-writes.ts';
 import { IsolationDetector } from './isolation-detector.ts';
 import { sessionLimits } from './limits.ts';
 import type { SessionPorts } from './ports.ts';
-import type { SessionRecord } from './record.ts';
+import type { PrimaryRole } from './record.ts';
 import type { Replicator } from './replicator.ts';
 
 /*
@@ -61,80 +61,80 @@ export class RoleCheck {
   }
 
   /** Must be called when this instance becomes a session's primary, before its clock advances. */
-  began(record: SessionRecord, mayBeBehind: boolean): void {
-    record.sureMs = this.isResuming ? this.#isolation.stall.startMs : this.#ports.now();
-    record.blindWrites = mayBeBehind ? new BlindWrites() : undefined;
+  began(primary: PrimaryRole, mayBeBehind: boolean): void {
+    primary.sureMs = this.isResuming ? this.#isolation.stall.startMs : this.#ports.now();
+    primary.blindWrites = mayBeBehind ? new BlindWrites() : undefined;
   }
 
   /** Whether the session's entries may lack a change that another primary has acknowledged. */
-  mayBeStale(record: SessionRecord): boolean {
-    return this.#doubtOf(record, -Infinity) !== undefined;
+  mayBeStale(primary: PrimaryRole): boolean {
+    return this.#doubtOf(primary, -Infinity) !== undefined;
   }
 
   /** @param sinceMs a link that is still down causes no doubt if the role was confirmed after this time */
-  isConfirmed(record: SessionRecord, sinceMs = Infinity): boolean {
-    return this.#doubtOf(record, sinceMs) === undefined;
+  isConfirmed(primary: PrimaryRole, sinceMs = Infinity): boolean {
+    return this.#doubtOf(primary, sinceMs) === undefined;
   }
 
   /** Whether this instance has neither stalled nor lacked a link since its role was last confirmed. */
-  wasPresent({ sureMs }: SessionRecord): boolean {
+  wasPresent({ sureMs }: PrimaryRole): boolean {
     return sureMs >= Math.max(this.#isolation.stall.endMs, this.#isolation.cutOffMs);
   }
 
   /** Returns the Unix time in ms up to which a change may advance the session's clock. */
-  stampOf(record: SessionRecord): number {
+  stampOf(primary: PrimaryRole): number {
     const { originMs } = this.#ports;
     const nowMs = this.#ports.now();
-    if (nowMs < record.offeredUntilMs) return 0;
-    if (this.mayBeStale(record))
-      return record.blindWrites === undefined ? originMs + record.sureMs : 0;
-    record.mayExistElsewhere &&= this.hasJustPaused && !isAcknowledged(record);
+    if (nowMs < primary.offeredUntilMs) return 0;
+    if (this.mayBeStale(primary))
+      return primary.blindWrites === undefined ? originMs + primary.sureMs : 0;
+    const { record } = primary;
+    record.mayExistElsewhere &&= this.hasJustPaused && !isAcknowledged(primary);
     const isDatedBack = record.mayExistElsewhere || this.isResuming;
     return originMs + (isDatedBack ? this.#isolation.pause.startMs : nowMs);
   }
 
   /** Calls back once a session's changes are replicated, or with false once its replicas have taken too long. */
-  awaitReplicas(record: SessionRecord, done: (isInTime: boolean) => void): void {
+  awaitReplicas(primary: PrimaryRole, done: (isInTime: boolean) => void): void {
     const { keptMs, resumeMs } = sessionLimits;
     const leftMs = this.#isolation.stall.endMs + resumeMs - this.#ports.now();
-    this.#replicator.wait(record, leftMs > 0 ? 'live' : 'awaited', Math.max(keptMs, leftMs), done);
+    this.#replicator.wait(primary, leftMs > 0 ? 'live' : 'awaited', Math.max(keptMs, leftMs), done);
   }
 
   /** Calls back once the role is confirmed or lost. Availability takes precedence, so a timeout confirms it too. */
-  confirm(record: SessionRecord, done: () => void, sinceMs = Infinity): void {
-    const doubt = this.#doubtOf(record, sinceMs);
+  confirm(primary: PrimaryRole, done: () => void, sinceMs = Infinity): void {
+    const doubt = this.#doubtOf(primary, sinceMs);
     if (doubt === undefined) return done();
-    const { held, conflict } = record;
+    const { conflict } = primary;
     const askedMs = this.#ports.now();
-    const limitMs = limitMsOf(doubt, record);
+    const limitMs = limitMsOf(doubt, primary);
     // Advancing the clock forces a new acknowledgement from every replica.
-    record.entries.tick(this.stampOf(record));
-    this.#replicator.wait(record, repliers[doubt], limitMs, (isInTime) => {
-      if (record.held !== held) return done();
-      if (!isInTime && doubt === 'resuming') return this.confirm(record, done, sinceMs);
+    primary.record.entries.tick(this.stampOf(primary));
+    this.#replicator.wait(primary, repliers[doubt], limitMs, (isInTime) => {
+      if (!primary.isCurrent) return done();
+      if (!isInTime && doubt === 'resuming') return this.confirm(primary, done, sinceMs);
       if (!isInTime) this.#ports.counters.count('sessions', 'unsure');
-      if (record.conflict === undefined || conflict !== undefined) {
-        record.sureMs = Math.max(record.sureMs, askedMs);
-        record.blindWrites = undefined;
+      if (primary.conflict === undefined || conflict !== undefined) {
+        primary.sureMs = Math.max(primary.sureMs, askedMs);
+        primary.blindWrites = undefined;
       }
       // A stall or a rival may have appeared during the wait.
-      this.confirm(record, done, askedMs);
+      this.confirm(primary, done, askedMs);
     });
   }
 
   /** Settles any doubt, and then asks the replicas anyway, because one may have been promoted unnoticed. */
-  askReplicas(record: SessionRecord, done: (isAccepted: boolean) => void): void {
-    const { held } = record;
-    this.confirm(record, () => {
-      if (record.held !== held) return done(false);
-      record.entries.tick(0);
-      this.#replicator.wait(record, 'awaited', sessionLimits.mergeMs, done);
+  askReplicas(primary: PrimaryRole, done: (isAccepted: boolean) => void): void {
+    this.confirm(primary, () => {
+      if (!primary.isCurrent) return done(false);
+      primary.record.entries.tick(0);
+      this.#replicator.wait(primary, 'awaited', sessionLimits.mergeMs, done);
     });
   }
 
-  #doubtOf(record: SessionRecord, sinceMs: number): Doubt | undefined {
+  #doubtOf(primary: PrimaryRole, sinceMs: number): Doubt | undefined {
     if (!this.#isStarted) return undefined;
-    const { sureMs, conflict, conflictMs, blindWrites, copies } = record;
+    const { sureMs, conflict, conflictMs, blindWrites, copies } = primary;
     const isContested = conflict !== undefined && sureMs < conflictMs;
     if (isContested) return 'replaced';
     if (sureMs < this.#isolation.stall.endMs) return this.isResuming ? 'resuming' : 'replaced';
@@ -149,12 +149,12 @@ export class RoleCheck {
  * The wait after a stall includes the time of `resuming`. A rival that is out of reach is awaited for `sureMs`, and only
  * then do its replicas hand its entries over.
  */
-function limitMsOf(doubt: Doubt, { conflict }: SessionRecord): number {
+function limitMsOf(doubt: Doubt, { conflict }: PrimaryRole): number {
   const { sureMs, resumeMs, retryMs, mergeMs } = sessionLimits;
   if (doubt !== 'replaced') return mergeMs;
   return conflict === undefined ? sureMs - resumeMs : sureMs + retryMs + mergeMs;
 }
 
-function isAcknowledged({ copies }: SessionRecord): boolean {
+function isAcknowledged({ copies }: PrimaryRole): boolean {
   return copies.size > 0 && [...copies.values()].every(({ acked }) => acked > 0);
 }

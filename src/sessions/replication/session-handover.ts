@@ -2,7 +2,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { sessionLimits } from './limits.ts';
 import { recallOf } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
-import type { SessionRecord } from './record.ts';
+import type { PrimaryRole, SessionRecord } from './record.ts';
 import type { Replicator } from './replicator.ts';
 import type { SessionActivity } from './store.ts';
 
@@ -81,8 +81,7 @@ export class SessionHandover {
     let asked: string | undefined;
     const check = (): void => {
       const to = primary();
-      const record = records.get(key);
-      const isLeaving = record?.held !== undefined && ports.now() < record.offeredUntilMs;
+      const isLeaving = ports.now() < (records.get(key)?.primary?.offeredUntilMs ?? -Infinity);
       const isAway = to !== undefined && ports.seen(to)?.givesBack === true;
       if (isAway && to !== asked) ports.send((asked = to), [recallOf(key)], () => undefined);
       if ((isLeaving || isAway) && ports.now() < untilMs)
@@ -128,43 +127,41 @@ export class SessionHandover {
   }
 
   /** Moves a session to its former primary, at which a call has been answered. */
-  giveBack(record: SessionRecord, to: string): void {
-    this.#close(record, to);
+  giveBack(primary: PrimaryRole, to: string): void {
+    this.#close(primary, to);
     this.#offerSettled();
   }
 
   /** Closes a session that has come back for a call that was left behind, so that no further call begins to ring here. */
-  returned(record: SessionRecord): void {
+  returned(primary: PrimaryRole): void {
     if (this.#drain?.sparesRinging !== false) return;
-    this.#close(record, undefined);
+    this.#close(primary, undefined);
     this.#poll();
   }
 
   #moveAllBut(busy: ReadonlySet<KeyDigest>): boolean {
     let count = 0;
-    for (const record of this.#parts.records.values()) {
-      if (record.held === undefined || busy.has(record.key) || this.#takerOf(record) === undefined)
-        continue;
-      this.#close(record, undefined);
+    for (const { key, primary } of this.#parts.records.values()) {
+      if (primary === undefined || busy.has(key) || this.#takerOf(primary) === undefined) continue;
+      this.#close(primary, undefined);
       if (++count === sessionLimits.handoverBatchSessions) break;
     }
     this.#offerSettled();
     return count > 0;
   }
 
-  #takerOf(record: SessionRecord): string | undefined {
+  #takerOf(primary: PrimaryRole): string | undefined {
     const { ports, replicator } = this.#parts;
-    return replicator.replicasOf(record).find((instance) => {
+    return replicator.replicasOf(primary).find((instance) => {
       const seen = ports.seen(instance);
       return seen?.takesOver === true && seen.isLinked;
     });
   }
 
-  #close(record: SessionRecord, to: string | undefined): void {
+  #close({ record, offeredUntilMs }: PrimaryRole, to: string | undefined): void {
     const nowMs = this.#parts.ports.now();
     // After an offer that was not taken, the gate stays open for a while.
-    const wasOffered =
-      record.offeredUntilMs > 0 && nowMs < record.offeredUntilMs + sessionLimits.handoverMs;
+    const wasOffered = offeredUntilMs > 0 && nowMs < offeredUntilMs + sessionLimits.handoverMs;
     if (wasOffered || this.#closing.has(record)) return;
     this.#closing.set(record, { to, awaitedSinceMs: to === undefined ? Infinity : nowMs });
   }
@@ -177,7 +174,8 @@ export class SessionHandover {
     for (const [record, closing] of settled) {
       if (open.has(record.key) && !this.#isOverdue(closing)) continue;
       this.#closing.delete(record);
-      if (record.held !== undefined) this.#offer(record, closing.to ?? this.#takerOf(record));
+      const { primary } = record;
+      if (primary !== undefined) this.#offer(primary, closing.to ?? this.#takerOf(primary));
     }
     this.#poll();
   }
@@ -191,10 +189,11 @@ export class SessionHandover {
     const isDrained = ({ key }: SessionRecord): boolean =>
       this.#drain !== undefined && !(this.#drain.sparesRinging === true && ringing.has(key));
     for (const [record, { to }] of this.#closing) {
-      const isWanted = record.held !== undefined && (to !== undefined || isDrained(record));
+      const isWanted = record.primary !== undefined && (to !== undefined || isDrained(record));
       if (!isWanted) this.#closing.delete(record);
     }
-    const isBusy = ({ key, waits }: SessionRecord): boolean => running.has(key) || waits.length > 0;
+    const isBusy = ({ key, primary }: SessionRecord): boolean =>
+      running.has(key) || (primary?.waits.length ?? 0) > 0;
     return [...this.#closing].filter(
       ([record, closing]) => !isBusy(record) || this.#isOverdue(closing),
     );
@@ -204,11 +203,11 @@ export class SessionHandover {
     return this.#parts.ports.now() - awaitedSinceMs >= sessionLimits.handlersMs;
   }
 
-  #offer(record: SessionRecord, to: string | undefined): void {
+  #offer(primary: PrimaryRole, to: string | undefined): void {
     const { ports, replicator } = this.#parts;
     if (to === undefined) return;
-    replicator.offer(record, to);
-    record.offeredUntilMs = ports.now() + sessionLimits.handoverMs;
+    replicator.offer(primary, to);
+    primary.offeredUntilMs = ports.now() + sessionLimits.handoverMs;
   }
 
   #poll(): void {
