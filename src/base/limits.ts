@@ -5,6 +5,8 @@ export const keyLimits = {
    * The longest key that a `BoundedCache` stores, in UTF-16 units. A longer routing key is hashed each time it is used.
    */
   rememberedKeyLengthMax: 256,
+  /** The longest routing key that becomes the name of a module's session, in UTF-16 units. A longer one still selects the session. */
+  keyTextCharactersMax: 256,
 } as const;
 
 /** Limits of the table that tracks SIP requests until their final response, for the response metrics. */

@@ -40,7 +40,10 @@ export function isFreeChoice(reason: RoutingReason): boolean {
 export interface Envelope {
   /** The 22-character digest of the routing key; empty for an HTTP request that needed none. */
   readonly keyDigest: KeyDigest;
-  /** The routing key itself, if a rule has returned it and the instance runs a module, which stores it as the session's name. */
+  /**
+   * The routing key whose digest, in its pool, is `keyDigest`. It is set only for an instance that runs a module, which
+   * stores it as the session's name. It is never a fallback key (`key-text.ts` has further exceptions), and must not be logged.
+   */
   readonly keyText?: string;
   /** The name of the instance that serves the message. */
   readonly instance: string;

@@ -23,10 +23,12 @@ const cookiePrefix = `${moduleCookie}=`;
 export interface Key {
   readonly kind: 'key';
   /**
-   * The hash of the routing key ({@link digestOf}). Only this digest is sent to other peers and looked up on the ring.
+   * The hash of the routing key ({@link digestOf}). Only this digest is looked up on the ring.
    */
   readonly digest: KeyDigest;
   readonly reason: 'rule' | 'plugin' | 'fallback';
+  /** The text that was hashed, unless it is a fallback key. */
+  readonly text?: string;
 }
 
 /** A routing key that depends on an ENUM lookup. Derive it again when the lookup of `number` has finished. */
@@ -187,7 +189,12 @@ export class KeyDeriver {
 
   #key(result: Exclude<KeyResult, null>): Key | PendingKey {
     if (typeof result === 'string') {
-      return { kind: 'key', digest: this.digest(result), reason: this.rules?.kind ?? 'rule' };
+      return {
+        kind: 'key',
+        digest: this.digest(result),
+        reason: this.rules?.kind ?? 'rule',
+        text: result,
+      };
     }
     return { kind: 'pending', number: result.number };
   }

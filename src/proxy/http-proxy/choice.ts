@@ -100,6 +100,8 @@ export interface HttpChoice {
   readonly basis: HttpBasis;
   /** The digest of the routing key; empty if the request needed none. */
   readonly keyDigest: KeyDigest;
+  /** The routing key itself, if the pool has a module; see `Envelope.keyText`. */
+  readonly keyText?: string | undefined;
   /** Names the client, if the request has no routing key of its own and its server may store values for it. */
   readonly visitor?: string | undefined;
   /** The instances to try, the chosen one first. The list may be empty. */

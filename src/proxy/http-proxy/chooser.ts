@@ -3,6 +3,7 @@ import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import type { ReceivedRequest } from '../../protocol/http/index.ts';
 import { acceptsNewSessions, sessionKeeperIn, type ClusterView } from '../../cluster/view/index.ts';
 import { type KeyOverrides, ownerOf } from '../../cluster/affinity/key-overrides.ts';
+import { keyTextOf } from '../../cluster/routing/key-text.ts';
 import type { PendingKey } from '../../cluster/routing/routing-key.ts';
 import { Candidates, servesItsSessions, type Turn } from '../../cluster/routing/candidates.ts';
 import type { ContextRoot } from './context-root.ts';
@@ -19,7 +20,7 @@ import type {
   PendingIssuer,
   SessionHome,
 } from './choice.ts';
-import { moduleSecretIn, moduleSessionOf } from './module-cookie.ts';
+import { moduleSecretIn, moduleSecretsIn, moduleSessionOf } from './module-cookie.ts';
 import { stampsForCookie, visitorFor, withModuleSession } from './session-selection.ts';
 import { RequestKeys, type OwnKey } from './request-keys.ts';
 import {
@@ -98,9 +99,10 @@ export class HttpChooser {
     const keeper = sessionKeeperIn(view);
     if (keeper === 'none')
       return this.#chooseInstance(request, remote, root, brought, view, hasAsked);
-    const own = this.keys.bindingDigestOf(request, remote, root);
-    if (typeof own !== 'string') return own;
-    const secret = keeper === 'module' && own === '' ? moduleSecretIn(brought.cookies) : undefined;
+    const own = this.keys.bindingKeyOf(request, remote, root);
+    if (own !== undefined && 'kind' in own) return own;
+    const secret =
+      keeper === 'module' && own === undefined ? moduleSecretIn(brought.cookies) : undefined;
     const ofCookie = moduleSessionOf(secret, this.#pool);
     const held = stampsForCookie(brought.held, ofCookie);
     const choice = this.#chooseInstance(
@@ -112,9 +114,29 @@ export class HttpChooser {
       hasAsked,
     );
     if ('kind' in choice) return choice;
-    if (keeper === 'module') return withModuleSession(choice, own || ofCookie);
-    if (own !== '' && own === choice.keyDigest) return choice;
+    if (keeper === 'server') return this.#withVisitor(choice, own, held);
+    return own === undefined
+      ? withModuleSession(choice, ofCookie)
+      : this.#withName(choice, own, brought.cookies);
+  }
+
+  #withVisitor(
+    choice: HttpChoice,
+    own: OwnKey | undefined,
+    held: RequestCookies['held'],
+  ): HttpChoice {
+    if (own?.digest === choice.keyDigest) return choice;
     return { ...choice, visitor: visitorFor(choice.keyDigest, held, this.#newVisitor) };
+  }
+
+  /** Gives a request to a module the session of its own routing key, whatever has selected the instance. */
+  #withName(
+    choice: HttpChoice,
+    { digest, text = '' }: OwnKey,
+    cookies: readonly string[],
+  ): HttpChoice {
+    const keyText = keyTextOf(text, this.#counters, moduleSecretsIn(cookies));
+    return { ...choice, keyDigest: digest, keyText };
   }
 
   #chooseInstance(
@@ -147,7 +169,11 @@ export class HttpChooser {
     view: ClusterView,
   ): HttpChoice | PendingKey {
     const key = this.keys.named(routingKey);
-    return 'kind' in key ? key : this.#withBindingKey(key, request, noSession, view);
+    if ('kind' in key) return key;
+    const choice = this.#withBindingKey(key, request, noSession, view);
+    return sessionKeeperIn(view) === 'module'
+      ? this.#withName(choice, key, request.headers.all('cookie'))
+      : choice;
   }
 
   /**

@@ -26,7 +26,12 @@ export function moduleCookieField(
  * @param cookies the values of the Cookie headers
  */
 export function moduleSecretIn(cookies: readonly string[]): string | undefined {
-  return cookieValues(cookies, moduleCookie, httpLimits.stampCookiesMax).find((value) =>
+  return moduleSecretsIn(cookies)[0];
+}
+
+/** Returns all secrets in a request's cookies. A browser sends one for each path and domain that has set the cookie. */
+export function moduleSecretsIn(cookies: readonly string[]): readonly string[] {
+  return cookieValues(cookies, moduleCookie, httpLimits.stampCookiesMax).filter((value) =>
     secretPattern.test(value),
   );
 }

@@ -369,7 +369,7 @@ export class HttpPipeline {
     pool: string,
   ): HttpDecision {
     const { routing, counters } = this.#parts;
-    const { basis, candidates, keyDigest, visitor, isRestamped, home } = choice;
+    const { basis, candidates, keyDigest, keyText, visitor, isRestamped, home } = choice;
     if (remote.internal === undefined && this.#sheds(choice))
       return { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds };
     const isMovable = this.#routers.of(pool).chooser.isMovable(basis, root);
@@ -383,6 +383,7 @@ export class HttpPipeline {
       reason: routingReasonOf(basis),
       isBound: !isMovable,
       keyDigest,
+      keyText,
       visitor,
       isRestamped,
       home,
@@ -413,7 +414,7 @@ export class HttpPipeline {
    * @param isLast no further candidate will be tried
    */
   envelope(route: HttpRoute, instance: string, isLast: boolean): Envelope {
-    const envelope: Envelope = {
+    const envelope: { -readonly [Name in keyof Envelope]: Envelope[Name] } = {
       keyDigest: route.keyDigest,
       instance,
       reason: route.reason,
@@ -426,7 +427,9 @@ export class HttpPipeline {
         (this.#parts.routing.unavailableHost === undefined ||
           isOptionalPool(route.view, route.pool)),
     };
-    const { remote, visitor } = route;
+    const { remote, visitor, keyText } = route;
+    if (keyText !== undefined && route.view.instances.get(instance)?.sessions === 'module')
+      envelope.keyText = keyText;
     if (visitor !== undefined) return this.#withOptionalMembers({ ...envelope, visitor }, route);
     const isInternal = remote.internal !== undefined;
     return this.#withOptionalMembers(isInternal ? { ...envelope, isInternal } : envelope, route);

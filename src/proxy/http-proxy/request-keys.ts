@@ -19,6 +19,8 @@ import type { HttpBalancing, HttpChoice, HttpChooserParts } from './choice.ts';
 export interface OwnKey {
   readonly basis: 'affinity-key' | 'rule' | 'plugin' | 'fallback';
   readonly digest: KeyDigest;
+  /** The text that was hashed, unless it is a fallback key. */
+  readonly text?: string | undefined;
 }
 
 /** Derives the routing key of an HTTP request, and decides whether a long-lived connection holds that key. */
@@ -57,18 +59,27 @@ export class RequestKeys {
     const key = keys.http(this.subjectOf(request, remote), remote.address, remote.port);
     return key.kind === 'pending'
       ? key
-      : { basis: key.reason, digest: digestInPool(key.digest, this.#pool) };
+      : { basis: key.reason, digest: digestInPool(key.digest, this.#pool), text: key.text };
   }
 
-  /** Returns the digest of a request's own routing key, or an empty string if it has none or that only keeps a cache warm. */
+  /** Returns a request's own routing key, or undefined if it has none or that only keeps a cache warm. */
+  bindingKeyOf(
+    request: KeyedRequest,
+    remote: HttpRemote,
+    root: ContextRoot,
+  ): OwnKey | PendingKey | undefined {
+    const key = this.factorOf(root) === 0 ? this.keyOf(request, remote, root) : undefined;
+    return key === undefined || 'kind' in key || key.basis !== 'fallback' ? key : undefined;
+  }
+
+  /** Returns the digest of the {@link bindingKeyOf} a request, or an empty string if it has none. */
   bindingDigestOf(
     request: KeyedRequest,
     remote: HttpRemote,
     root: ContextRoot,
   ): KeyDigest | PendingKey {
-    const key = this.factorOf(root) === 0 ? this.keyOf(request, remote, root) : undefined;
-    if (key !== undefined && 'kind' in key) return key;
-    return key === undefined || key.basis === 'fallback' ? noDigest : key.digest;
+    const key = this.bindingKeyOf(request, remote, root);
+    return key !== undefined && 'kind' in key ? key : (key?.digest ?? noDigest);
   }
 
   /** Returns the routing key for a text, normalized as the rules would. */
@@ -76,7 +87,7 @@ export class RequestKeys {
     const key = this.#keys().affinity(text);
     return key.kind === 'pending'
       ? key
-      : { basis: 'affinity-key', digest: digestInPool(key.digest, this.#pool) };
+      : { basis: 'affinity-key', digest: digestInPool(key.digest, this.#pool), text: key.text };
   }
 
   /** With bounded load, only the start of the value counts, so that prompts with a common prefix share a cache. */

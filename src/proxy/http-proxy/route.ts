@@ -22,6 +22,8 @@ export interface HttpRoute {
   readonly spilledFrom: string | undefined;
   /** The digest of the request's routing key; empty if the request was routed without a routing key. */
   readonly keyDigest: KeyDigest;
+  /** See {@link HttpChoice.keyText}. */
+  readonly keyText?: string | undefined;
   /** See {@link HttpChoice.visitor}. */
   readonly visitor: string | undefined;
   /** Whether an existing session needs new stamps; see {@link HttpChoice.isRestamped}. */

@@ -19,8 +19,8 @@ export function stampsForCookie(held: HeldStamps, session: KeyDigest): HeldStamp
 }
 
 /**
- * Gives a request to a module the digest of its session, whatever has selected the instance.
- * @param session empty if the request has neither a routing key nor the cookie
+ * Gives a request without a routing key the digest of its session at a module, whatever has selected the instance.
+ * @param session empty if the request lacks the cookie
  */
 export function withModuleSession(choice: HttpChoice, session: KeyDigest): HttpChoice {
   const opened = lastingKey({ keyDigest: choice.keyDigest, reason: routingReasonOf(choice.basis) });

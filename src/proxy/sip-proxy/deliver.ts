@@ -10,6 +10,7 @@ import { addressees, addressOf } from './addressed.ts';
 import { followsAnother } from './classify.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
 import { successorsOf } from '../../cluster/routing/locate.ts';
+import { sessionAtModule } from './module-session.ts';
 import type { PipelineOptions } from './ports.ts';
 import { readdress } from './rewrite/readdress.ts';
 import type { SipRoute, SipRequest } from './request.ts';
@@ -145,7 +146,11 @@ function deliverBy(
   const { names, ports, counters, events } = options;
   const view = options.view();
   const { name, peer = name } = instance;
-  const { keyDigest, reason, instance: chosen } = route.located;
+  const { located } = route;
+  const { reason, instance: chosen } = located;
+  const session =
+    instance.sessions === 'module' ? sessionAtModule(request, located, options) : undefined;
+  const { keyDigest } = session ?? located;
   const isStamped = reason === 'stamp' && name === chosen;
   const addressed = isStamped ? request : readdress(request, instance, view);
   const final = rewriteRequest(addressed, { bekey: keyDigest, beroute: name }, instance, options);
@@ -167,7 +172,8 @@ function deliverBy(
     return true;
   }
   events.delivering(request, route.located, name);
-  const isDelivered = ports.deliver(final, withMovedFlow(envelope, request), request.message, peer);
+  const named = session?.keyText === undefined ? envelope : { ...envelope, ...session };
+  const isDelivered = ports.deliver(final, withMovedFlow(named, request), request.message, peer);
   if (isDelivered) counters.count('sip_requests', reason);
   else {
     events.unreached();

@@ -245,8 +245,7 @@ export class Locator {
     if (stamp === undefined || (isStampOfDialog && message.toTag !== undefined)) return request;
     const view = this.#options.view();
     const tag = tagOfDigest(stamp.bekey);
-    const ofPool = viewOfPool(view, view.pools?.get(tag)?.name ?? defaultPool);
-    if (ofPool === undefined || sessionKeeperIn(ofPool) === 'none') return request;
+    if (!mayReachSessions(stamp.beroute, tag, view)) return request;
     const subject = new RuleSubject(request);
     const bekey = digestWithTag(this.#digestWithoutPool(subject, view), tag);
     return { ...request, recognised: { ...recognised, stamp: { ...stamp, bekey } } };
@@ -259,6 +258,13 @@ export class Locator {
     if (key.kind === 'key') return withKind(key, view).digest;
     return callDigest(keys().fallbackDigest(fallback), view);
   }
+}
+
+/** Whether a stamp may lead to an instance that keeps sessions. The stamped instance may have left the default pool since. */
+function mayReachSessions(stamped: string, tag: string, view: ClusterView): boolean {
+  if (view.instances.get(stamped)?.sessions !== undefined) return true;
+  const ofPool = viewOfPool(view, view.pools?.get(tag)?.name ?? defaultPool);
+  return ofPool !== undefined && sessionKeeperIn(ofPool) !== 'none';
 }
 
 function withKind(key: Key, view: ClusterView): Key {

@@ -241,7 +241,8 @@ export class EmbeddedCalls implements DialogActions {
     const call = { ...given };
     const content = checkedContent(call);
     const key =
-      (call.session as KeyedSession | undefined)?.key ?? this.#digestOf(this.#options.newToken());
+      (call.session as KeyedSession | undefined)?.key ??
+      digestOfCall(this.#digestOf(this.#options.newToken()));
     if (this.#heldResponse !== undefined) await this.#heldResponse;
     const mayAct =
       call.session === undefined ||

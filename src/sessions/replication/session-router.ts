@@ -233,7 +233,9 @@ export class SessionRouter {
   /** Gives a request in a local dialog the key of that dialog's session. Without a stamp, the rules may have given it another. */
   withKeyOfDialog(envelope: Envelope, request: SipMessage): Envelope {
     const keyDigest = request.toTag && this.store.activity?.sessionOfDialog(request);
-    return keyDigest && keyDigest !== envelope.keyDigest ? { ...envelope, keyDigest } : envelope;
+    if (!keyDigest || keyDigest === envelope.keyDigest) return envelope;
+    const { keyText: _ofOtherSession, ...unnamed } = envelope;
+    return { ...unnamed, keyDigest };
   }
 
   /**

@@ -7,6 +7,7 @@ import {
 } from '../../../src/cluster/affinity/limits.ts';
 import { admissionQueueLimits, windowLimits } from '../../../src/proxy/overload/limits.ts';
 import { accountLimits } from '../../../src/proxy/sip-proxy/trunks/account/limits.ts';
+import { keyLimits } from '../../../src/base/limits.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { callQueryLimits, dialogLimits, probeLimits } from '../../../src/cluster/calls/limits.ts';
 import { sharedSourceLimits } from '../../../src/cluster/availability/shared-source/limits.ts';
@@ -274,6 +275,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Requests that wait for their session to move, or for its primary to be confirmed', count(sessionLimits.gatedRequestsMax), 'Further requests are rejected.', 'sessions{gate-full}'],
     ['Wait of a request while a move waits for running handlers', time(sessionLimits.handlersMs), 'The session moves, and the requests of those handlers fail if one writes.', 'sessions{set-late}'],
     ['Size of one session', `${count(sessionLimits.entriesMax)} values, ${count(sessionLimits.sessionCharactersMax)} characters`, 'The new value is rejected.'],
+    ['Routing key that becomes the name of a session', `${count(keyLimits.keyTextCharactersMax)} characters`, 'The session works, but has no name.', 'sessions{key-too-long}'],
     ['One session value', `${count(sessionLimits.textCharactersMax)} characters`, 'The value is rejected.'],
     ['`proxy-keep` values of one session', `${count(sessionLimits.fieldCharactersMax)} characters`, 'The new value is not stored.', 'sessions{field-full}'],
     ['Crashes of the primaries of one session', `${sessionLimits.crashesMax} in a row, each within ${time(sessionLimits.crashesMs)}, or one within ${time(sessionLimits.trialMs)} of a takeover`, 'Its alarms and `resumed` are [postponed](guarantees.md#a-session-that-crashes-its-peers).', 'sessions{postponed}'],

@@ -118,7 +118,7 @@ export const clusterCounters: CounterTexts = {
     full`,
   sessions: `Session replication events and errors of the embedded application. A full instance rejects writes (full, characters-full) and replicas (copies-full), and drops sessions whose cookie never came back (unclaimed) or that a call has left in its reserve (ended).
     resumed handed-over lost merged ended unclaimed postponed passed-on looked-for passed-over late unsure full characters-full copies-full forgotten too-large
-    set-late gated gate-full keyless unreadable field-full unwaited`,
+    set-late gated gate-full keyless key-too-long unreadable field-full unwaited`,
   state_files: `Writes and errors of the cluster state file and the login file in dataDir.
     ${storedFiles}`,
   overview_hops: `Calls between servers that the status no longer considers, because their table was full.

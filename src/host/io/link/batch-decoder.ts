@@ -1,6 +1,7 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
 import { poolNameLengthMax } from '../../../base/pool.ts';
 import { Buffer } from 'node:buffer';
+import { keyLimits } from '../../../base/limits.ts';
 import { linkLimits } from '../../../cluster/limits.ts';
 import {
   type BodyFraming,
@@ -420,7 +421,14 @@ function readBlock(reader: WireReader, end: number): HeaderBlock {
  */
 type RareFields = Pick<
   Envelope,
-  'isLastAttempt' | 'client' | 'flow' | 'pool' | 'contextRoot' | 'isInternal' | 'visitor'
+  | 'isLastAttempt'
+  | 'client'
+  | 'flow'
+  | 'pool'
+  | 'contextRoot'
+  | 'isInternal'
+  | 'visitor'
+  | 'keyText'
 >;
 const noRareFields: RareFields = {};
 
@@ -438,6 +446,8 @@ function readRareField(
   if (tag === 0x52) return { ...rareFields, contextRoot: reader.latin1(end) };
   if (tag === 0x58) return { ...rareFields, isInternal: reader.uint32(end) !== 0 };
   if (tag === 0x62) return { ...rareFields, visitor: reader.shortLatin1(end, clientCharactersMax) };
+  if (tag === 0x6a)
+    return { ...rareFields, keyText: reader.shortUtf16(end, keyLimits.keyTextCharactersMax) };
   reader.skip(tag, end);
   return rareFields;
 }

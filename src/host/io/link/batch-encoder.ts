@@ -306,6 +306,7 @@ export class BatchEncoder {
       uintSize(Number(envelope.isInternal === true)) +
       bytesSize(envelope.client?.length ?? 0) +
       bytesSize(envelope.flow?.length ?? 0) +
+      (envelope.keyText === undefined ? 0 : bytesSize(2 * envelope.keyText.length)) +
       (envelope.visitor === undefined ? 0 : bytesSize(envelope.visitor.length)) +
       (envelope.pool === undefined ? 0 : bytesSize(envelope.pool.length)) +
       (envelope.contextRoot === undefined ? 0 : bytesSize(envelope.contextRoot.length))
@@ -326,6 +327,7 @@ export class BatchEncoder {
     if (envelope.contextRoot !== undefined) this.#out.ascii(0x52, envelope.contextRoot);
     if (envelope.isInternal === true) this.#out.uint(0x58, 1);
     if (envelope.visitor !== undefined) this.#out.ascii(0x62, envelope.visitor);
+    if (envelope.keyText !== undefined) this.#out.utf16(0x6a, envelope.keyText);
   }
 
   #assignment(fieldTag: number, assignment: Assignment | undefined, size: number): void {

@@ -106,6 +106,15 @@ export class WireReader {
     return text;
   }
 
+  /** Reads a UTF-16LE field. A field with more than `charactersMax` units, or with half a unit, is an error. */
+  shortUtf16(end: number, charactersMax: number): string {
+    const after = this.#shortBlock(end, 2 * charactersMax);
+    if ((after - this.position) % 2 !== 0) this.faulty = true;
+    const text = this.bytes.toString('utf16le', this.position, after);
+    this.position = after;
+    return text;
+  }
+
   /** Skips an unknown field. The group wire types are an error, because proto3 does not have them. */
   skip(tag: number, end: number): void {
     // Field number 0 is invalid.

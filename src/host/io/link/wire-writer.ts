@@ -115,6 +115,20 @@ export class WireWriter {
     this.#position += this.#slab.write(text, this.#position, 'utf8');
   }
 
+  /** Writes a short field as UTF-16LE, which unlike UTF-8 preserves a lone surrogate. */
+  utf16(tag: number, text: string): void {
+    if (text.length === 0) return;
+    this.length(tag, 2 * text.length);
+    const slab = this.#slab;
+    let position = this.#position;
+    for (let index = 0; index < text.length; index++) {
+      const unit = text.charCodeAt(index);
+      slab[position++] = unit & 0xff;
+      slab[position++] = unit >>> 8;
+    }
+    this.#position = position;
+  }
+
   /** Writes a short ASCII or latin1 field. For short strings, a loop is faster than the native `Buffer.write`. */
   ascii(tag: number, text: string): void {
     if (text.length === 0) return;

@@ -104,9 +104,15 @@ const envelope: fc.Arbitrary<Envelope> = fc
     pool: fc.oneof(fc.constant(''), fc.stringMatching(/^[a-z0-9._-]{1,128}$/)),
     contextRoot: fc.oneof(fc.constant(''), fc.stringMatching(/^\/[!-~]{0,300}$/)),
     isInternal: fc.boolean(),
+    keyText: fc.string({
+      unit: fc.nat(0xffff).map((unit) => String.fromCharCode(unit)),
+      maxLength: 256,
+      size: 'max',
+    }),
   })
-  .map(({ isInternal, isLastAttempt, client, flow, pool, contextRoot, ...given }) => ({
+  .map(({ isInternal, isLastAttempt, client, flow, pool, contextRoot, keyText, ...given }) => ({
     ...given,
+    ...(keyText === '' ? {} : { keyText }),
     ...(pool === '' ? {} : { pool }),
     ...(contextRoot === '' ? {} : { contextRoot }),
     ...(isInternal ? { isInternal } : {}),
@@ -287,6 +293,7 @@ function envelopeMessage(given: Envelope): Message {
     pool: given.pool ?? '',
     contextRoot: given.contextRoot ?? '',
     internal: given.isInternal ?? false,
+    keyText: Buffer.from(given.keyText ?? '', 'utf16le'),
   };
 }
 
@@ -643,6 +650,11 @@ describe('the codec of a link', () => {
       'the ingress peer',
       requestWith({ ingressPeer: long(64) }),
       requestWith({ ingressPeer: long(65) }),
+    ],
+    [
+      'the text of a routing key',
+      requestWith({ keyText: long(256) }),
+      requestWith({ keyText: long(257) }),
     ],
     [
       'the ring version',
