@@ -414,7 +414,7 @@ export class HttpPipeline {
    * @param isLast no further candidate will be tried
    */
   envelope(route: HttpRoute, instance: string, isLast: boolean): Envelope {
-    const envelope: { -readonly [Name in keyof Envelope]: Envelope[Name] } = {
+    const envelope: Envelope = {
       keyDigest: route.keyDigest,
       instance,
       reason: route.reason,
@@ -428,11 +428,12 @@ export class HttpPipeline {
           isOptionalPool(route.view, route.pool)),
     };
     const { remote, visitor, keyText } = route;
-    if (keyText !== undefined && route.view.instances.get(instance)?.sessions === 'module')
-      envelope.keyText = keyText;
     if (visitor !== undefined) return this.#withOptionalMembers({ ...envelope, visitor }, route);
+    const isNamed =
+      keyText !== undefined && route.view.instances.get(instance)?.sessions === 'module';
+    const named = isNamed ? { ...envelope, keyText } : envelope;
     const isInternal = remote.internal !== undefined;
-    return this.#withOptionalMembers(isInternal ? { ...envelope, isInternal } : envelope, route);
+    return this.#withOptionalMembers(isInternal ? { ...named, isInternal } : named, route);
   }
 
   #withOptionalMembers(envelope: Envelope, route: HttpRoute): Envelope {

@@ -10,7 +10,7 @@ import { addressees, addressOf } from './addressed.ts';
 import { followsAnother } from './classify.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
 import { successorsOf } from '../../cluster/routing/locate.ts';
-import { sessionAtModule } from './module-session.ts';
+import { sessionAtModule, type OpenedSession } from './module-session.ts';
 import type { PipelineOptions } from './ports.ts';
 import { readdress } from './rewrite/readdress.ts';
 import type { SipRoute, SipRequest } from './request.ts';
@@ -146,11 +146,12 @@ function deliverBy(
   const { names, ports, counters, events } = options;
   const view = options.view();
   const { name, peer = name } = instance;
-  const { located } = route;
-  const { reason, instance: chosen } = located;
-  const session =
-    instance.sessions === 'module' ? sessionAtModule(request, located, options) : undefined;
-  const { keyDigest } = session ?? located;
+  const { reason, instance: chosen } = route.located;
+  const session: OpenedSession =
+    instance.sessions === 'module'
+      ? sessionAtModule(request, route.located, options)
+      : route.located;
+  const { keyDigest } = session;
   const isStamped = reason === 'stamp' && name === chosen;
   const addressed = isStamped ? request : readdress(request, instance, view);
   const final = rewriteRequest(addressed, { bekey: keyDigest, beroute: name }, instance, options);
@@ -172,8 +173,12 @@ function deliverBy(
     return true;
   }
   events.delivering(request, route.located, name);
-  const named = session?.keyText === undefined ? envelope : { ...envelope, ...session };
-  const isDelivered = ports.deliver(final, withMovedFlow(named, request), request.message, peer);
+  const isDelivered = ports.deliver(
+    final,
+    withRareFields(envelope, request, session),
+    request.message,
+    peer,
+  );
   if (isDelivered) counters.count('sip_requests', reason);
   else {
     events.unreached();
@@ -182,8 +187,13 @@ function deliverBy(
   return isDelivered;
 }
 
-function withMovedFlow(envelope: Envelope, { movedTo }: SipRequest): Envelope {
-  return movedTo === undefined ? envelope : { ...envelope, flow: movedTo };
+function withRareFields(
+  envelope: Envelope,
+  { movedTo }: SipRequest,
+  { keyText }: OpenedSession,
+): Envelope {
+  const named = keyText === undefined ? envelope : { ...envelope, keyText };
+  return movedTo === undefined ? named : { ...named, flow: movedTo };
 }
 
 /** Whether the sender will retransmit a request, and the retransmission will be forwarded. */

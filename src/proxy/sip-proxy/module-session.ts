@@ -10,6 +10,8 @@ import type { PipelineOptions } from './ports.ts';
 import type { SipRequest } from './request.ts';
 import { RuleSubject } from './rule-subject.ts';
 
+export type OpenedSession = Pick<Envelope, 'keyDigest' | 'keyText'>;
+
 /**
  * Returns the digest and the name of the session that a request opens at a module.
  *
@@ -22,7 +24,7 @@ export function sessionAtModule(
   request: SipRequest,
   located: Located,
   { keys, view, counters }: PipelineOptions,
-): Pick<Envelope, 'keyDigest' | 'keyText'> {
+): OpenedSession {
   const { keyDigest } = located;
   if (isDigestOfCall(keyDigest) || !mayOpenSession(request)) return { keyDigest };
   const key = keys().rules?.sipKey(new RuleSubject(request));

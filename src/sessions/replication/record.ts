@@ -40,7 +40,7 @@ export class PrimaryRole extends SendingRole {
   /** The logical time after which the changes are this primary's own. */
   ownSince: number;
   /** The time at which this instance was last confirmed to be the primary. */
-  sureMs: number = -Infinity;
+  sureMs = -Infinity;
   /** Set while another instance may have changes from before this one took the role. */
   blindWrites: BlindWrites | undefined;
   /** Another process that a replica has reported as the primary of the same session. */
@@ -140,7 +140,7 @@ export class SessionRecord {
   /** The number that `Departures` has given to this instance's latest write. */
   lastWrite = 0;
   /** The time of this instance's latest write of a call. That call may go on after the session has ended or moved. */
-  callWriteMs: number = -Infinity;
+  callWriteMs = -Infinity;
   /** Whether this instance has begun the session just after a pause, and its replicas have yet to reply. */
   mayExistElsewhere = false;
   counted: Counted | undefined;
@@ -172,7 +172,7 @@ export class SessionRecord {
     const former = this.#role;
     this.holder = holder;
     this.#role = new ReplicaRole(
-      former.kind === 'tombstone' ? former.copies : new Map(),
+      former.kind === 'tombstone' ? former.copies : new Map<string, Replica>(),
       wasOvertaken,
     );
   }

@@ -214,7 +214,7 @@ describe('a module gets the text of a routing key', () => {
       seen.sip.push(assertNamed(site.envelopeOf(`${call.callId} INVITE`), room));
       seen.http.push(assertNamed(await site.http(`/rooms/${room}`), room));
     }
-    assertSome(seen, ({ hop }) => hop === 2);
+    assertSome(seen, ({ ingressPeer, instance }) => ingressPeer === 'p2' && instance === 'p1');
   });
 
   it('if the directory knows only the digest, unless that belongs to another key', async () => {
