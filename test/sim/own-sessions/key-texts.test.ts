@@ -56,6 +56,7 @@ class Site {
         peers: 3,
         rules: roomRules,
         config: moduleConfig,
+        hasDatabase: true,
         ...options,
       },
       (peer) => {
@@ -108,6 +109,11 @@ class Site {
     return seen;
   }
 
+  /** The names of the sessions in the database. */
+  get storedNames(): (string | undefined)[] {
+    return this.cluster.database!.tables.list('', undefined, 100).map(({ name }) => name);
+  }
+
   /** Registers a phone, and returns the Route by which a request follows its Path. */
   async pathOf(room: string): Promise<string> {
     const headers = [`Room: ${room}`, 'Supported: path'];
@@ -141,7 +147,9 @@ function assigned(assignment: Assignment): () => TransactionMemory {
 
 describe('a module gets the text of a routing key', () => {
   it('from a rule, at the ingress peer and over a link', async () => {
-    const seen = await (await Site.start()).visitRooms();
+    const site = await Site.start();
+    const seen = await site.visitRooms();
+    assert.deepEqual(new Set(site.storedNames), new Set(rooms));
     assertSome(seen, ({ hop, reason }) => hop === 0 && reason === 'rule');
     assertSome(seen, ({ hop }) => hop === 1);
   });
@@ -153,6 +161,7 @@ describe('a module gets the text of a routing key', () => {
     });
     assertNamed(await site.sip({}), key);
     assertNamed(await site.http('/'), key);
+    assert.deepEqual(site.storedNames, [key]);
   });
 
   it('from an affinity parameter and from context.fetch, as the rules have normalized it', async () => {
@@ -181,7 +190,8 @@ describe('a module gets the text of a routing key', () => {
   });
 
   it('if a replica forwards the request to the primary', async () => {
-    const site = await Site.start();
+    // Without a database, idle sessions stay at their primaries after their leases have ended.
+    const site = await Site.start({ hasDatabase: false });
     await site.visitRooms();
     site.cluster.join();
     await site.clients.time.run(600_000);
@@ -351,6 +361,7 @@ describe('a session that has only a Call-ID has a marked digest', () => {
             for (const more of variants.slice(0, method === 'MESSAGE' ? 3 : 2))
               assertOfCall(await site.sip({ method, headers: [...headers, ...more] }));
         }
+        assert.deepEqual(site.storedNames, ['lobby']);
       });
 
   it('if a peer with another view has assigned its transaction', async () => {
