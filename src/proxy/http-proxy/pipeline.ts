@@ -369,7 +369,7 @@ export class HttpPipeline {
     pool: string,
   ): HttpDecision {
     const { routing, counters } = this.#parts;
-    const { basis, candidates, keyDigest, visitor, isRestamped, home } = choice;
+    const { basis, candidates, keyDigest, keyText, visitor, isRestamped, home } = choice;
     if (remote.internal === undefined && this.#sheds(choice))
       return { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds };
     const isMovable = this.#routers.of(pool).chooser.isMovable(basis, root);
@@ -383,6 +383,7 @@ export class HttpPipeline {
       reason: routingReasonOf(basis),
       isBound: !isMovable,
       keyDigest,
+      keyText,
       visitor,
       isRestamped,
       home,
@@ -426,10 +427,13 @@ export class HttpPipeline {
         (this.#parts.routing.unavailableHost === undefined ||
           isOptionalPool(route.view, route.pool)),
     };
-    const { remote, visitor } = route;
+    const { remote, visitor, keyText } = route;
     if (visitor !== undefined) return this.#withOptionalMembers({ ...envelope, visitor }, route);
+    const isNamed =
+      keyText !== undefined && route.view.instances.get(instance)?.sessions === 'module';
+    const named = isNamed ? { ...envelope, keyText } : envelope;
     const isInternal = remote.internal !== undefined;
-    return this.#withOptionalMembers(isInternal ? { ...envelope, isInternal } : envelope, route);
+    return this.#withOptionalMembers(isInternal ? { ...named, isInternal } : named, route);
   }
 
   #withOptionalMembers(envelope: Envelope, route: HttpRoute): Envelope {
