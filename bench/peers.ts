@@ -177,7 +177,7 @@ export function voicemailPeer(name: string, index: number, sipPorts: SipPorts): 
   const module = join(here, '..', 'docs', 'examples', 'voicemail.mjs');
   return {
     ...file,
-    settings: { ...settings, application: { kind: 'embedded', module } },
+    settings: { ...settings, application: { kind: 'embedded', module, store: 'memory' } },
     environment: { PHONES: `127.0.0.1:${sipPorts.callees[1]}` },
   };
 }

@@ -21,7 +21,7 @@ export function sitePeers(layout: Layout, ports: SipPorts): readonly PeerFile[] 
       return { ...file, settings: { ...file.settings, rules } };
     }
     const file = sipPeer(name, index, ports, 0);
-    const application = { kind: 'embedded', module: join(files, 'answer.mjs') };
+    const application = { kind: 'embedded', module: join(files, 'answer.mjs'), store: 'memory' };
     const http = { listeners: [{ port: ingressPorts(ports)[index] }] };
     return { ...file, settings: { ...file.settings, rules, application, http } };
   });

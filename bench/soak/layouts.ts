@@ -20,7 +20,11 @@ const backends: Readonly<Record<Layout, (own: Ports, all: readonly Ports[]) => o
     },
   }),
   module: () => ({
-    application: { kind: 'embedded', module: join(import.meta.dirname, 'module.ts') },
+    application: {
+      kind: 'embedded',
+      module: join(import.meta.dirname, 'module.ts'),
+      store: 'memory',
+    },
   }),
   remote: (_own, all) => ({
     instances: {

@@ -121,6 +121,16 @@ groups:
             Run "sailring status" on this peer to list them. Typical causes are an unresponsive backend, unusable TLS
             files, an unreachable etcd, or rules that differ from those of the cluster.
 
+      - alert: SailringSessionStoreFails
+        expr: sailring_session_store_outage == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: 'The session store of {{ $labels.instance }} is {{ $labels.cause }}'
+          description: >-
+            Running calls go on, but requests that need a module's stored values fail. Run "sailring status" to see the
+            database and its error.
+
       - alert: SailringSessionsNearLimit
         expr: sailring_sessions_fill_ratio >= 0.8 and ignoring (limit) sailring_draining == 0
         for: 15m

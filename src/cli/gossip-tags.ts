@@ -4,6 +4,7 @@
  * largest announcement that the configuration can lead to.
  */
 import { formatHostPort } from '../base/network.ts';
+import { memoryStore } from '../base/store-address.ts';
 import { gossipLimits } from '../protocol/gossip/limits.ts';
 import { serverLimits } from '../cluster/state/limits.ts';
 import type { Config, ConfigError, KeyPath } from '../host/config/index.ts';
@@ -11,6 +12,7 @@ import {
   applicationAddresses,
   formatPath,
   sessionKeeperOf,
+  storeOf,
   valueError,
 } from '../host/config/index.ts';
 import { listenerNames } from '../host/io/sip/listener-names.ts';
@@ -73,6 +75,7 @@ export function checkGossipTags(config: Config): {
     stateDigest: longestDigest,
     rulesDigest: longestDigest,
     stampKey: longestDigest,
+    storeToken: storeOf(config) === memoryStore ? undefined : longestDigest,
   });
   const { wantedBytes, fits, omitted } = fitTags(tags);
   if (fits && omitted.length === 0) return { errors: [], warnings: [] };

@@ -41,6 +41,7 @@ class Site {
       application: {
         kind: 'embedded',
         module: join(import.meta.dirname, '../support/alarm-module.ts'),
+        store: 'memory',
       },
       gossip: { listen: anyPort, seeds: [...this.peers.values()].map(({ gossip }) => gossip) },
       http: { listeners: [anyPort], affinityKeys: ['key'] },

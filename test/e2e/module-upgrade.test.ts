@@ -45,7 +45,8 @@ it("A module's calls, cookie sessions and rooms keep their values through an upg
     const seeds = [...peers.values()].map(({ gossip }) => gossip);
     const module = join(import.meta.dirname, '../support/counting-module.ts');
     const config = {
-      application: { kind: 'embedded', module },
+      // The release does not know the key, and keeps values in memory.
+      application: { kind: 'embedded', module, ...(program === undefined && { store: 'memory' }) },
       gossip: { listen: anyPort, seeds, profile: 'fast' },
       sip: {
         listeners: [{ transport: 'udp', ...anyPort, advertise: 'sip.example.test:5060' }],

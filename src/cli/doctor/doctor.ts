@@ -23,6 +23,7 @@ import type { Circumstances } from './network-findings.ts';
 import { hasPath, pathFindings } from './path-findings.ts';
 import { statusFindings, unappliedFindings } from './peer-findings.ts';
 import { probe } from './probe.ts';
+import { storeFindings } from './store-findings.ts';
 import { floatingTargets, listenerTargets, publicNames, publicTargets } from './targets.ts';
 import type { Settings, Target } from './targets.ts';
 
@@ -53,6 +54,10 @@ export async function doctor(options: AdminOptions, out: CliOutput): Promise<num
     ...(hasNoFile ? [noFile] : ofFile),
     ...unappliedFindings(peer, onDisk, await digestOnDisk(settings)),
     ...statusFindings(peer),
+    ...(await storeFindings(
+      loaded.ok ? loaded.config : undefined,
+      peer.status.body?.sessionStore?.name,
+    )),
     ...pathFindings(peer, settings),
     ...(settings === undefined ? [] : await siteFindings(settings, peer)),
   ];

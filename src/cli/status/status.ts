@@ -95,5 +95,7 @@ function textOf(snapshot: Snapshot, { check, verbose }: StatusOptions): string {
   if (check === true) return intro.join('\n');
   const details = verbose === true ? ['', peerText(status)] : [];
   const upgrade = verbose === true ? [] : olderText(status);
-  return [...intro, ...upgrade, ...overviewTables(overview), ...details].join('\n');
+  const name = status.sessionStore?.name;
+  const store = name === undefined ? [] : ['', visible(`session store: ${name}`)];
+  return [...intro, ...upgrade, ...overviewTables(overview), ...store, ...details].join('\n');
 }

@@ -11,4 +11,5 @@ export { readPolicy, type Policy } from './policy.ts';
 export { Renewals } from './renewals.ts';
 export { serverAddressText, ServerRoster, type KnownServers } from './server-roster.ts';
 export type { RegisteredServer } from './server-entry.ts';
+export { StoreComparison } from './store-comparison.ts';
 export type { ChangeFault } from './state-map.ts';

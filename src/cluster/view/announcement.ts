@@ -76,6 +76,8 @@ export interface Announcement {
   readonly rulesDigest?: string;
   /** The digest of the key with which the peer signs stamps. */
   readonly stampKey?: string;
+  /** The random token of a process whose module uses a database; see `state/store-comparison.ts`. */
+  readonly storeToken?: string | undefined;
   /** Set while the process is overloaded, and for a hold time afterwards. */
   readonly isOverloaded?: true;
   /** The Unix time in seconds since which the peer's host has the floating addresses; omitted if it lacks them. */
@@ -125,12 +127,13 @@ function conditionTags(announcement: Announcement): Record<string, string> {
 }
 
 function digestTags(announcement: Announcement): Record<string, string> {
-  const { stateDigest, rulesDigest, stampKey, fallbacksDigest } = announcement;
+  const { stateDigest, rulesDigest, stampKey, fallbacksDigest, storeToken } = announcement;
   return {
     ...(stateDigest === undefined ? {} : { cs: stateDigest }),
     ...(rulesDigest === undefined ? {} : { dcr: rulesDigest }),
     ...(stampKey === undefined ? {} : { sk: stampKey }),
     ...(fallbacksDigest === undefined ? {} : { pf: fallbacksDigest }),
+    ...(storeToken === undefined ? {} : { st: storeToken }),
   };
 }
 
@@ -260,6 +263,7 @@ export function readAnnouncement(tags: Readonly<Record<string, string>>): Announ
     ...announcedDigest('rulesDigest', tags['dcr']),
     ...announcedDigest('stampKey', tags['sk']),
     ...announcedDigest('fallbacksDigest', tags['pf']),
+    ...announcedDigest('storeToken', tags['st']),
   };
 }
 
@@ -367,7 +371,7 @@ function announcedFailover(
   };
 }
 
-type DigestName = 'stateDigest' | 'rulesDigest' | 'stampKey' | 'fallbacksDigest';
+type DigestName = 'stateDigest' | 'rulesDigest' | 'stampKey' | 'fallbacksDigest' | 'storeToken';
 
 function announcedDigest(
   name: DigestName,

@@ -1,7 +1,7 @@
 import { Timer } from '../../base/timer.ts';
 import type { Messenger } from '../../cluster/messages/index.ts';
 import { ClockOffsets } from '../../cluster/state/clock-offsets.ts';
-import { Differences } from '../../cluster/state/index.ts';
+import { Differences, StoreComparison } from '../../cluster/state/index.ts';
 import type { SharedTables } from '../../cluster/tables/index.ts';
 import {
   acceptsNewSessions,
@@ -67,7 +67,16 @@ export interface MembershipOptions {
   readonly config: Config;
   readonly world: Pick<
     World,
-    'epoch' | 'clock' | 'log' | 'counters' | 'gossip' | 'links' | 'sipServers' | 'advertised'
+    | 'epoch'
+    | 'clock'
+    | 'log'
+    | 'counters'
+    | 'gossip'
+    | 'links'
+    | 'sipServers'
+    | 'advertised'
+    | 'random'
+    | 'sessionStore'
   > & {
     readonly rules: {
       readonly digest: string;
@@ -96,6 +105,7 @@ export class Membership {
   readonly #options: MembershipOptions;
   readonly #now: () => number;
   readonly #keeper: ViewKeeper;
+  readonly #stores: StoreComparison;
   readonly #rampUp: RampUp;
   readonly #minority = new Minority();
   readonly #timers: Readonly<
@@ -126,7 +136,19 @@ export class Membership {
     );
     this.#rampUp = new RampUp(config.rampUp);
     const clocks = (this.clocks = new ClockOffsets(clock, options.messenger));
+    const living = (): readonly LivingPeer[] => livingPeers(this.members());
+    this.#stores = new StoreComparison({
+      ...{
+        name: config.name,
+        clock,
+        random: () => world.random(),
+        store: world.sessionStore,
+        living,
+      },
+      onResult: () => this.#storesCompared(),
+    });
     this.differences = new Differences({
+      stores: this.#stores,
       clocksAheadMs: clocks.aheadMs,
       name: config.name,
       log,
@@ -134,7 +156,7 @@ export class Membership {
       stamper,
       now,
       links: () => world.links,
-      living: () => livingPeers(this.members()),
+      living,
       unknownSources: () => world.gossip?.unknownSources.list(now()) ?? [],
       isJoining: () => this.#status === 'joining',
       onHarm: () => this.announce(),
@@ -208,10 +230,12 @@ export class Membership {
 
   /** Starts the periodic checks, once gossip runs. */
   start(): void {
+    if (this.#options.config.application.kind === 'embedded') this.#stores.start();
     this.#timers.differences.set(this.#now());
   }
 
   stop(): void {
+    this.#stores.stop();
     for (const timer of Object.values(this.#timers)) timer.stop();
   }
 
@@ -220,8 +244,8 @@ export class Membership {
    * member, for the cluster state and for links to all members. Without a link to a member, that member's calls would
    * fail over. The peer then waits for its copy of the shared tables, which say where routing keys are in use.
    *
-   * The wait has no time limit in two cases: no other member has been found and `gossip.allowAlone` is not set, or all
-   * other nodes reject this peer.
+   * The wait has no time limit in three cases: no other member has been found and `gossip.allowAlone` is not set, all
+   * other nodes reject this peer, or the peers of its pool use another session store.
    *
    * @throws if this release cannot share the cluster with the peers that it finds
    */
@@ -241,7 +265,9 @@ export class Membership {
       this.#until(() => hasMet() && this.#isLinked() && state.isCaughtUp),
       new Promise<void>((resolve) => world.clock.after(quorumLimits.joinWaitMs, resolve)),
     ]);
-    await this.#until(() => !this.#isRejected() && !this.#options.tables().isCopying);
+    await this.#until(
+      () => !this.#isRejected() && !this.#stores.isBlocking && !this.#options.tables().isCopying,
+    );
     if (state.isCaughtUp) return;
     world.counters.count('cluster_state', 'not-caught-up');
     world.log.warn(
@@ -379,6 +405,20 @@ export class Membership {
     return tags;
   }
 
+  #storesCompared(): void {
+    const own = this.members().find(({ name }) => name === this.#options.config.name);
+    if (own?.announced?.storeToken === this.#stores.token) this.checkJoin();
+    else this.announce();
+  }
+
+  /** No request may be routed to a peer that has no application, or whose module would see the wrong values. */
+  get #announcedStatus(): InstanceStatus {
+    const isExcluded = this.#status !== 'joining' && this.#stores.isExcluded;
+    return this.#options.config.application.kind === 'none' || isExcluded
+      ? 'disabled'
+      : this.#status;
+  }
+
   #applyHealth(): void {
     this.#timers.health.set(Infinity);
     this.refresh();
@@ -417,10 +457,10 @@ export class Membership {
       stateDigest: state.announced,
       rulesDigest: world.rules.digest,
       stampKey: stamper.signerDigest,
+      storeToken: this.#stores.token,
       level: ownLevel,
       epoch: world.epoch,
-      // No request may be routed to a peer that has no application.
-      status: application.kind === 'none' ? 'disabled' : this.#status,
+      status: this.#announcedStatus,
       ...(config.instance === undefined ? {} : { isFurtherWorker: true }),
       weight: state.flags?.weight ?? config.weight,
       ...(share === 1 ? {} : { share }),

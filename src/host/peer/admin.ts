@@ -20,6 +20,7 @@ import {
 } from '../admin/index.ts';
 import type { CallsSource } from '../admin/call-pages.ts';
 import { overviewPages } from '../admin/overview-pages.ts';
+import { storeNotices, storeStatus } from '../admin/store-status.ts';
 import { trialPages } from '../admin/trial-pages.ts';
 import { callsSource } from '../../observability/status/checks/call-counts.ts';
 import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
@@ -193,7 +194,11 @@ function noticesOf(
     ...missingPoolWarnings(rules.document, listed).map((line) => line.replace(': warning: ', ': ')),
     ...instances.flatMap((name) => core.world.httpServers.poolOf(name)?.warning ?? []),
   ];
-  return [...sentences.map(plainNotice), ...noticeSources.flatMap((it) => it.notices?.() ?? [])];
+  return [
+    ...storeNotices(core.config, core.database?.status),
+    ...sentences.map(plainNotice),
+    ...noticeSources.flatMap((it) => it.notices?.() ?? []),
+  ];
 }
 
 function warningsOf(peer: AdministeredPeer): string[] {
@@ -243,6 +248,7 @@ function statusOf(peer: AdministeredPeer): PeerStatus {
     exchanges: world.application.exchanges,
     keysInUse: core.affinity.keysOf(core.instance).size,
     ...(store && { sessions: store.status, sessionRoom: store.room }),
+    ...storeStatus(config, core.database?.status),
     udp: isUdpBatched ? 'batched' : 'single',
     members: withLinks(membership.members().map(memberStatus), config.name, (it) => links.isUp(it)),
     level: view.level,

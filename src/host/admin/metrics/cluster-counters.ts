@@ -101,7 +101,7 @@ export const clusterCounters: CounterTexts = {
   peer_overload: `Events of this peer's own overload: its start, failed readiness, and rejected HTTP requests.
     began not-ready http-rejected`,
   peer_differences: `Configuration mismatches with other peers that were detected.
-    stamp-key link link-inbound clock other-cluster other-key turned-away pools-refused pool-fallbacks`,
+    stamp-key link link-inbound clock other-cluster other-key turned-away pools-refused pool-fallbacks store`,
   relayed_rings: `Forwarded requests that the sending peer routed with an older or unknown ring version.
     past unknown`,
   reloads: `Configuration reloads that were applied (taken) or rejected (refused).

@@ -3,12 +3,14 @@ import { differenceKinds } from '../../../cluster/state/index.ts';
 import type { Split } from '../../../observability/status/checks/split-keys.ts';
 import { unreadyReasons, type MemberStatus, type PeerStatus } from '../status.ts';
 import type { ApiBody } from '../openapi/shapes.ts';
+import { outageCauses } from '../store-status.ts';
 import { metricText, type Sample } from './text.ts';
 
 /** Renders the peer's status as gauges. `nowMs` is Unix time in milliseconds. */
 export function statusMetrics(status: PeerStatus, nowMs: number): string {
   return [
     ...ownMetrics(status, nowMs),
+    ...storeMetrics(status),
     ...clusterMetrics(status),
     ...memberMetrics(status),
     ...poolMetrics(status),
@@ -121,6 +123,20 @@ function ownMetrics(status: PeerStatus, nowMs: number): string[] {
           : { labels: { use, file }, value: (Date.parse(ends) - Date.parse(begins)) / 1_000 },
       ),
     ),
+  ];
+}
+
+function storeMetrics({ sessionStore }: PeerStatus): string[] {
+  const { outage, loaded = 0, waiting = 0 } = sessionStore ?? {};
+  return [
+    metricText(
+      'gauge',
+      'session_store_outage',
+      "1 while the database of a module's values cannot be used for this cause.",
+      outageCauses.map((cause) => ({ labels: { cause }, value: Number(outage?.cause === cause) })),
+    ),
+    gauge('session_store_loaded', 'Sessions of the database whose values are in memory.', loaded),
+    gauge('session_store_waiting', 'Sessions that wait for a load or a commit.', waiting),
   ];
 }
 

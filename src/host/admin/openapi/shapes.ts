@@ -151,6 +151,15 @@ const peerStatus = z.object({
     .describe(
       'fill: the used share of the limits on the number and the size of sessions; stranded: primary sessions for whose replica no other instance has room',
     ),
+  sessionStore: z
+    .object({
+      name: text.describe('memory, or the database without its credentials'),
+      loaded: count.describe('sessions of the database whose values are in memory'),
+      waiting: count.describe('sessions that wait for a load or a commit'),
+      outage: z.object({ cause: z.enum(['down', 'full', 'unfit']), text }).exactOptional(),
+    })
+    .exactOptional()
+    .describe("where a module's values and alarms are stored; omitted without a module"),
   udp: z
     .enum(['batched', 'single'])
     .exactOptional()
