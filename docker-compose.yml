@@ -20,6 +20,8 @@ x-environment: &environment
   SAILRING_STAMP_SECRET: ${SAILRING_STAMP_SECRET:-only-for-trying-it-out-on-one-machine}
   # For clients on other machines, set this to host:5060 of the Docker host.
   SAILRING_PUBLIC_ADDRESS: ${SAILRING_PUBLIC_ADDRESS:-127.0.0.1:5060}
+  # The database that deploy/compose-store.yml adds for your own module. The Compose network is private, so it needs no TLS.
+  STORE_URL: postgres://sailring:${SAILRING_STORE_PASSWORD:-}@postgres/sailring?sslmode=disable
 
 x-peer: &peer
   <<: *sailring

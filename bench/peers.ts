@@ -207,11 +207,15 @@ function startPeer(file: PeerFile): Started {
 }
 
 /** Path of the configuration file. */
-export function written({ name, adminPort, settings }: PeerFile): string {
+export function written({ name, adminPort, settings, program }: PeerFile): string {
+  // A checkout without stores rejects the key, and keeps values in memory anyway.
+  const hasStores = program === undefined || existsSync(join(program, '../host/io/store'));
+  const known = (key: unknown, value: unknown): unknown =>
+    key === 'store' && !hasStores ? undefined : value;
   const folder = join(here, 'build', 'peers');
   mkdirSync(folder, { recursive: true });
   const path = join(folder, `${name}-${adminPort}.yaml`);
-  writeFileSync(path, stringify(settings));
+  writeFileSync(path, stringify(settings, known));
   return path;
 }
 

@@ -90,6 +90,9 @@ spec:
                 name: SAILRING_ADMIN_TOKEN,
                 valueFrom: { secretKeyRef: { name: sailring, key: admin } },
               }
+            # The PostgreSQL URL for application.store, which only your own module needs.
+            - name: STORE_URL
+              valueFrom: { secretKeyRef: { name: sailring, key: store, optional: true } }
           ports:
             - { name: sip-udp, containerPort: 5060, protocol: UDP }
             - { name: sip-tcp, containerPort: 5060 }

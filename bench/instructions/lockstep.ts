@@ -71,7 +71,13 @@ const cacheEnvironment = ({ folder }: Setup): Record<string, string> => ({
 
 /** Starts a peer once without valgrind, under which stripping types and parsing the source would take minutes. */
 export async function fillCompileCache(setup: Setup, file: PeerFile): Promise<void> {
-  const parameters = [...nodeFlags, setup.program, 'start', '-c', written(file)];
+  const parameters = [
+    ...nodeFlags,
+    setup.program,
+    'start',
+    '-c',
+    written({ ...file, program: setup.program }),
+  ];
   const peer = startProgram(process.execPath, parameters, undefined, cacheEnvironment(setup));
   await until(`peer ${file.name}`, peer, () => answersOk(readyUrl(file)));
   // Node writes the cache when the process exits, so the peer must not be killed by force.
@@ -103,7 +109,14 @@ class Peer {
     // Callgrind appends the number of the dump.
     this.profile = `${profile}.1`;
     rmSync(this.profile, { force: true });
-    const node = [process.execPath, ...nodeFlags, setup.program, 'start', '-c', written(file)];
+    const node = [
+      process.execPath,
+      ...nodeFlags,
+      setup.program,
+      'start',
+      '-c',
+      written({ ...file, program: setup.program }),
+    ];
     this.process = startProgram(
       'valgrind',
       [...callgrindFlags, `--callgrind-out-file=${profile}`, ...node],

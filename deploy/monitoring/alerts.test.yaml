@@ -213,3 +213,19 @@ tests:
             value: 1
           - labels: '{alertname="SailringSessionsStranded", instance="b"}'
             value: 1
+
+  - name: a session store that fails for long, and one that only restarts
+    interval: 1m
+    input_series:
+      - series: 'sailring_session_store_outage{job="sailring", instance="a", cause="full"}'
+        values: 1x5
+      - series: 'sailring_session_store_outage{job="sailring", instance="a", cause="down"}'
+        values: 0x5
+      - series: 'sailring_session_store_outage{job="sailring", instance="b", cause="down"}'
+        values: 0 0 0 1 0
+    promql_expr_test:
+      - expr: count by (alertname, instance, cause) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - labels: '{alertname="SailringSessionStoreFails", instance="a", cause="full"}'
+            value: 1

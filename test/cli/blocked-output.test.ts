@@ -51,7 +51,7 @@ gossip: { listen: { port: 0 } }
 link: { listen: { port: 0 } }
 stamps: { keys: [{ id: a, secret: a-secret-that-nobody-may-see }] }
 sip: { listeners: [{ transport: udp, port: 0 }], internal: { port: 0 } }
-application: { kind: embedded, module: ./noisy.mjs }
+application: { kind: embedded, module: ./noisy.mjs, store: memory }
 `,
   );
   return { folder, admin: `http://127.0.0.1:${port}`, start: ['start', '--json', '-c', file] };

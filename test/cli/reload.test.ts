@@ -187,7 +187,7 @@ it('reports a new version of the module without an alarm, until the edit is undo
     'app.mjs': 'import "./part.mjs"; export const createApplication = () => ({});',
     'part.mjs': '1',
   });
-  const application = { kind: 'embedded', module: join(folder, 'app.mjs') };
+  const application = { kind: 'embedded', module: join(folder, 'app.mjs'), store: 'memory' };
   const peer = await startPeerProcess(t, 'peer-1', { application });
   const printed = async (...args: string[]): Promise<string> =>
     (await run([...args, '--admin', peer.admin])).out;

@@ -7,6 +7,7 @@ import { formatProblem, parseConfig } from '../../src/host/config/index.ts';
 
 const root = join(import.meta.dirname, '../..');
 const secret = `${'A'.repeat(43)}=`;
+const storeUrl = 'postgres://db.example.com/sailring';
 
 /** A minimal configuration for a host on a network. Each example is merged over it. */
 const minimal = {
@@ -27,10 +28,10 @@ function merged(example: Record<string, object>): object {
 const surroundings = {
   hostname: 'peer-1',
   env: new Proxy<Record<string, string>>(
-    { PEER_NAME: 'peer-1', PEER_ADDRESS: '192.0.2.11' },
+    { PEER_NAME: 'peer-1', PEER_ADDRESS: '192.0.2.11', STORE_URL: storeUrl },
     { get: (known, name: string) => known[name] ?? secret },
   ),
-  readFile: () => Buffer.from(`${secret}\n`),
+  readFile: (path: string) => Buffer.from(`${path.endsWith('.url') ? storeUrl : secret}\n`),
 };
 
 describe('The configuration examples of the manual', () => {

@@ -102,7 +102,10 @@ describe('Bad input gets one clear message', () => {
   for (const [name, code, fault] of modules) {
     it(`start: an application module that cannot be used, ${name}`, async (t) => {
       const module = file(name, code);
-      const path = file('module.yaml', `${rest}application: { kind: embedded, module: ${name} }\n`);
+      const path = file(
+        'module.yaml',
+        `${rest}application: { kind: embedded, module: ${name}, store: memory }\n`,
+      );
       const word = name === 'no-export.mjs' ? fault : `cannot be loaded: ${fault}`;
       const complaint = `sailring: error: The application module ${module} ${word}`;
       await fails(t, ['start', '-c', path], complaint);

@@ -26,7 +26,10 @@ function site(t: TestContext, more: object = {}) {
     const listen = { listen: anyPort };
     const config = {
       ...{ gossip: listen, link: listen, admin: listen, http: { listeners: [anyPort] } },
-      ...{ application: { kind: 'embedded', module: 'app.mjs' }, rules: { file: rules } },
+      ...{
+        application: { kind: 'embedded', module: 'app.mjs', store: 'memory' },
+        rules: { file: rules },
+      },
       ...{ stamps: { onInvalid: 'reject' }, drainTimeoutMs: 0, ...more, ...keys },
     };
     writeFileSync(file, JSON.stringify(config));

@@ -98,7 +98,7 @@ async function statusOf({ http }: PeerProcess, path: string): Promise<number> {
 }
 
 describe('an error that nothing catches', () => {
-  const embedded = { application: { kind: 'embedded', module: 'code.mjs' } };
+  const embedded = { application: { kind: 'embedded', module: 'code.mjs', store: 'memory' } };
 
   it('is logged and counted when a module causes it, and the peer keeps serving', async (t) => {
     const { peer, log } = await start(t, faultyModule, embedded);
@@ -176,7 +176,7 @@ app.get('/compressed', compress(), (c) => {
 export const createApplication = () => ({ fetch: app.fetch });`;
 
   it('lets the event loop turn long before it has filled the queue of a CompressionStream', async (t) => {
-    const application = { kind: 'embedded', module: 'code.mjs' };
+    const application = { kind: 'embedded', module: 'code.mjs', store: 'memory' };
     const { peer } = await start(t, endlessModule, { application });
     const response = await fetch(`http://${peer.http}/compressed`);
     const words = (await response.text()).split(' ');
@@ -186,7 +186,7 @@ export const createApplication = () => ({ fetch: app.fetch });`;
   });
 
   it('keeps the peer serving, also when it ignores that its client has disconnected', async (t) => {
-    const application = { kind: 'embedded', module: 'code.mjs' };
+    const application = { kind: 'embedded', module: 'code.mjs', store: 'memory' };
     const { child, peer } = await start(t, endlessModule, { application });
     const state = async () =>
       (await (await fetch(`http://${peer.http}/state`)).json()) as Record<string, unknown>;

@@ -39,7 +39,7 @@ it('a module registers and fails over between gateways inside createApplication'
   );
   const gateways = sockets.map((socket) => `127.0.0.1:${socket.address().port}`);
   const peer = await startPeerProcess(t, 'peer-1', {
-    application: { kind: 'embedded', module },
+    application: { kind: 'embedded', module, store: 'memory' },
     trunks: [{ name: 'acme', sources: ['127.0.0.1/32'], gateways, probeIntervalMs: 0 }],
   });
   assert.equal(await (await fetch(`http://${peer.http}/`)).text(), '486 200');

@@ -37,7 +37,7 @@ function peerConfig(n: number): string {
       listeners: [{ transport: 'udp', ...listen(5060 + n) }],
     },
     http: { listeners: [] },
-    application: { kind: 'embedded', module: example },
+    application: { kind: 'embedded', module: example, store: 'memory' },
     dataDir: `data-${n}`,
   });
 }

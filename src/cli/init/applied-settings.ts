@@ -16,7 +16,7 @@ const stampKeys = 'stamps.keys';
 export const applicableKeys: readonly string[] = [...listenerKeys, stampKeys];
 
 /** Returns the value of a key such as `sip.listeners`, without resolving `env` and `file`. */
-function valueIn(yaml: string | undefined, key: string): unknown {
+export function valueIn(yaml: string | undefined, key: string): unknown {
   const source = new YamlSource(yaml ?? '', '');
   const read = source.yamlProblems().length === 0 ? source.content() : undefined;
   let value: unknown = read?.ok ? read.value : undefined;

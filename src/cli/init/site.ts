@@ -1,7 +1,10 @@
 import { createHash } from 'node:crypto';
-import { join, relative } from 'node:path';
+import { join, relative, resolve } from 'node:path';
+import { isRecord } from '../../base/is-record.ts';
 import { formatHostPort } from '../../base/network.ts';
-import { parseConfig, processConfig, type Config } from '../../host/config/index.ts';
+import { isSqlitePath } from '../../base/store-address.ts';
+import { parseConfig, processConfig, storeOf, type Config } from '../../host/config/index.ts';
+import { valueIn } from './applied-settings.ts';
 import { readText } from './files.ts';
 import type { Inputs } from './inputs.ts';
 import { hostFiles, peerYaml } from './peer-yaml.ts';
@@ -96,7 +99,16 @@ export function resolveSite(description: SiteDescription, sources: SiteSources):
     const keptError = typeof own === 'string' ? own : undefined;
     return { ...host, ...found, generatedText, seed: seeds[at]!, processes, keptError };
   });
+  rejectSeparateStores(hosts);
   return { ...description, hosts };
+}
+
+function rejectSeparateStores(hosts: readonly ResolvedHost[]): void {
+  const files = hosts.filter((host) => isRemote(host) && isSqlitePath(storeOf(host.config) ?? ''));
+  if (files.length < 2) return;
+  throw new Error(
+    'application.store names a SQLite file, which several hosts cannot share; use a PostgreSQL URL, as docs/operate/session-store.md describes',
+  );
 }
 
 /** Resolves the text of a host's `peer.yaml` with the files that its folder has now. Returns undefined if it is invalid. */
@@ -115,10 +127,15 @@ function resolveText(
   const readPaths: string[] = [];
   // A kept file may take its secrets from variables that only the host has.
   const variables = isKept ? [...text.matchAll(/\{ *env: *(\w+) *\}/gu)] : [];
+  const store = valueIn(text, 'application.store');
+  const { file, env } = isRecord(store) ? store : {};
+  const storeSources = [typeof file === 'string' && resolve(unitFolders.configuration, file), env];
+  const standInFor = (name: string): string =>
+    storeSources.includes(name) ? `postgres://${standIn(name)}` : standIn(name);
   const result = parseConfig(text, join(unitFolders.configuration, hostFiles.configuration), {
     hostname: host.name,
     env: {
-      ...Object.fromEntries(variables.map(([, name]) => [name!, standIn(name!)])),
+      ...Object.fromEntries(variables.map(([, name]) => [name!, standInFor(name!)])),
       ...process.env,
       STATE_DIRECTORY: unitFolders.state,
       LOGS_DIRECTORY: unitFolders.logs,
@@ -128,7 +145,7 @@ function resolveText(
       const name = relative(unitFolders.configuration, path);
       const there = name.startsWith('..') ? undefined : readText(join(output, host.name, name));
       const content = isKept ? (there ?? secrets.get(name)) : (secrets.get(name) ?? there);
-      return Buffer.from(content ?? standIn(path));
+      return Buffer.from(content ?? standInFor(path));
     },
   });
   if (result.ok) return { config: result.config, readPaths };

@@ -39,6 +39,10 @@ export const announcements: readonly (readonly [Announcement, tags: Record<strin
     { ...plainTags, se: 's' },
   ],
   [
+    { ...plain, storeToken: 'k3x9a0zq' },
+    { ...plainTags, st: 'k3x9a0zq' },
+  ],
+  [
     { ...plain, hasKeepalived: true },
     { ...plainTags, kv: '1' },
   ],

@@ -39,6 +39,7 @@ class Given {
       links: () => ({ findings: (peer) => this.findings.get(peer) ?? fitting }),
       clocksAheadMs: this.clocksAheadMs,
       unknownSources: () => this.unknownSources,
+      stores: { differing: [], isExcluded: false },
       isJoining: () => this.isJoining,
       onHarm: () => this.harms.push(this.differences.isHarmful),
       now: () => performance.now(),

@@ -96,7 +96,7 @@ it('Compose deploys a module and rules without losing a call', async (t) => {
     '/etc/hosts': peers.map((name) => `${addressOf(name)} ${name}\n`).join(''),
     '/etc/sailring/peer.yaml': shipped('deploy/compose-peer.yaml').replace(
       'module: demo',
-      'module: app/main.mjs',
+      'module: app/main.mjs\n  store: memory',
     ),
     '/etc/sailring/rules.xml': rules,
   };
@@ -160,7 +160,7 @@ it('systemd deploys a module and rolls it back without losing a call', async (t)
   const healthy = /^OK: 3 of 3 instances up; no problems\n$/u;
   writeTree(site.workstation, {
     'settings.yaml':
-      'application: { kind: embedded, module: /srv/app/current/main.mjs }\ndrainQuietMs: 4s\n',
+      'application: { kind: embedded, module: /srv/app/current/main.mjs, store: memory }\ndrainQuietMs: 4s\n',
   });
   const names = hosts.map((host) => `peer-${host}=192.0.2.${host}`).join(' ');
   await site.run(

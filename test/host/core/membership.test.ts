@@ -96,6 +96,7 @@ async function start(
   const world = {
     epoch: 1_700_000_000,
     clock: peerClock,
+    random: Math.random,
     log,
     counters,
     links: links as unknown as Links,

@@ -1,0 +1,21 @@
+# Adds PostgreSQL to docker-compose.yml, for the values and alarms of your own module. See docs/deploy/compose.md.
+# Copy this file to docker-compose.override.yml, which Compose merges with the shipped one.
+services:
+  postgres:
+    image: postgres:17
+    restart: unless-stopped
+    environment:
+      POSTGRES_USER: sailring
+      # PostgreSQL reads the password only when it creates the volume. No port is published.
+      POSTGRES_PASSWORD: ${SAILRING_STORE_PASSWORD:?add SAILRING_STORE_PASSWORD to .env}
+    volumes: ['store:/var/lib/postgresql/data']
+    # The image listens on TCP only after it has created the database.
+    healthcheck: { test: [CMD, pg_isready, -h, 127.0.0.1], interval: 2s, retries: 30 }
+    networks: { cluster: { ipv4_address: 172.28.0.9 } }
+
+  # The peers depend on the sprayer, so the database starts before them and stops after their drain.
+  sprayer:
+    depends_on: { postgres: { condition: service_healthy } }
+
+volumes:
+  store:
