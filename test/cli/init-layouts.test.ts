@@ -269,3 +269,20 @@ describe('A later run of sailring init', () => {
     assert.match(await site.init(''), /^Open .* of b:\n {2}to the other hosts: .*5064\/udp.*\n$/u);
   });
 });
+
+describe("sailring init and a module's store", () => {
+  const line = `${hosts} --floating 192.0.2.10`;
+  const settings = (store: string): string =>
+    `application: { kind: embedded, module: app.mjs${store} }\n`;
+
+  it('needs one that several hosts can share', async () => {
+    assert.match(await new Site().init(line, settings('')), /add store: postgres:/u);
+    assert.match(await new Site().init(line, settings(', store: s.db')), /cannot share/u);
+  });
+
+  it('accepts a URL in a file that the hosts do not have yet, also in a later run', async () => {
+    const site = new Site();
+    assert.match(await site.init(line, settings(', store: { file: store.url }')), /Copy each/u);
+    assert.doesNotMatch(await site.init(''), /application\.store/u);
+  });
+});

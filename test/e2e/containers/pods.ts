@@ -69,9 +69,11 @@ export function runPod(
   publicAddress: string,
   data = configMap.data,
   added: readonly Variable[] = [],
+  addedSecrets: Readonly<Record<string, string>> = {},
 ): Container {
   const sources: Readonly<Record<string, string>> = {
     ...secret,
+    ...addedSecrets,
     'metadata.name': name,
     'status.podIP': address,
   };

@@ -1,0 +1,199 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, describe, it, type TestContext } from 'node:test';
+import type { ApiBody } from '../../src/host/admin/index.ts';
+import { Child } from '../cli/child.ts';
+import { run } from '../cli/recorded-output.ts';
+import { startClusterProcess } from '../support/cluster.ts';
+import { freeSipPorts } from '../support/free-port.ts';
+import { ManualPage } from '../support/manual-page.ts';
+import { Postgres } from '../support/postgres.ts';
+import { requireTool } from '../support/tools.ts';
+import { asked } from '../support/waiting.ts';
+
+const anyPort = { listen: { address: '127.0.0.1', port: 0 } };
+const module = join(import.meta.dirname, '../support/counting-module.ts');
+const guide = new ManualPage('operate/session-store.md');
+const root = mkdtempSync(join(tmpdir(), 'sailring-store-'));
+after(() => rmSync(root, { recursive: true, force: true, maxRetries: 3 }));
+
+/** Returns the number of requests that room 42 has had, or the status of a failure. */
+async function count(http: string): Promise<string> {
+  const options = { headers: { connection: 'close' } };
+  const { headers, status } = await fetch(`${http}/?room=42&ConferenceName=42`, options);
+  return headers.get('x-requests') ?? `status ${status}`;
+}
+
+/** A host with a state home of its own. */
+class Host {
+  readonly folder = mkdtempSync(join(root, 'host-'));
+  home = join(this.folder, 'state');
+  readonly #t: TestContext;
+
+  constructor(t: TestContext) {
+    this.#t = t;
+  }
+
+  write(name: string, store?: unknown, more: object = {}): string {
+    const config = {
+      ...{ gossip: anyPort, link: anyPort, admin: anyPort, drainTimeoutMs: 0 },
+      stamps: { keys: [{ id: 'test', secret: 'a secret of the tests alone' }] },
+      http: { listeners: [anyPort.listen], affinityKeys: ['room'] },
+      ...{ application: { kind: 'embedded', module, store }, ...more },
+    };
+    writeFileSync(join(this.folder, name), JSON.stringify(config));
+    return join(this.folder, name);
+  }
+
+  spawn(file: string): Child {
+    return new Child(this.#t, ['start', '-c', file, '--json'], { XDG_STATE_HOME: this.home });
+  }
+
+  async refusal(file: string): Promise<string> {
+    const child = this.spawn(file);
+    assert.equal(await child.firstLine, undefined);
+    assert.equal((await child.closed).code, 1);
+    return child.err;
+  }
+
+  async start(file: string) {
+    const child = this.spawn(file);
+    const line = (await child.firstLine) ?? assert.fail(child.err);
+    const { http, admin, gossip } = JSON.parse(line) as Record<'http' | 'admin' | 'gossip', string>;
+    const page = async (path: string): Promise<string> =>
+      (await fetch(`http://${admin}${path}`)).text();
+    return {
+      ...{ child, gossip, page },
+      count: () => count(`http://${http}`),
+      status: async () => JSON.parse(await page('/status')) as ApiBody<'Status'>,
+      command: async (...words: string[]) => (await run([...words, '--admin', admin])).out,
+      stop: (signal: NodeJS.Signals = 'SIGTERM') => (child.process.kill(signal), child.closed),
+    };
+  }
+}
+
+describe('A single peer without application.store', () => {
+  it('keeps its values in a crash, and in a backup and its restore', async (t) => {
+    if (!requireTool('sqlite3', t)) return;
+    const host = new Host(t);
+    const file = host.write('peer.yaml');
+    const first = await host.start(file);
+    assert.equal(await first.count(), '1');
+    const [, store] = /^session store: SQLite file (.+)$/mu.exec(await first.command('status'))!;
+    const shell = (commands: string): unknown =>
+      execFileSync('sh', ['-c', commands], { cwd: host.folder, env: { ...process.env, store } });
+    shell(guide.commands('.backup sessions'));
+    assert.equal(statSync(join(host.folder, 'sessions.backup')).mode & 0o077, 0);
+    assert.equal(await first.count(), '2');
+    await first.stop('SIGKILL');
+    const second = await host.start(file);
+    assert.equal(await second.count(), '3');
+    assert.doesNotMatch(await second.command('reload'), /restart/u);
+    await second.stop('SIGKILL');
+    shell(guide.commands('-wal'));
+    assert.equal(await (await host.start(file)).count(), '2');
+  });
+
+  it('does not begin empty after its file is copied or gets a dataDir', async (t) => {
+    const host = new Host(t);
+    const [file, copy] = [host.write('peer.yaml'), join(host.folder, 'copy.yaml')];
+    const first = await host.start(file);
+    await first.count();
+    await first.stop();
+    copyFileSync(file, copy);
+    const remedy = /to continue with that, set application\.store: (\S+),/u;
+    assert.match(await host.refusal(copy), remedy);
+    const [, earlier] = remedy.exec(await host.refusal(copy))!;
+    assert.match(await host.refusal(host.write('peer.yaml', undefined, { dataDir: 'd' })), remedy);
+    assert.equal(await (await host.start(host.write('copy.yaml', earlier))).count(), '2');
+    const unrelated = await host.start(host.write('other.yaml', undefined, { name: 'other' }));
+    assert.equal(await unrelated.count(), '1');
+  });
+
+  it('does not start without a data folder', async (t) => {
+    const host = new Host(t);
+    host.home = host.write('peer.yaml');
+    assert.match(await host.refusal(host.home), /no data folder for the module's values/u);
+  });
+
+  it('shares its file among its worker processes', async (t) => {
+    const [port, gossip] = await freeSipPorts(2);
+    const host = new Host(t);
+    const http = { listeners: [{ port }], affinityKeys: ['room'] };
+    const more = { processes: 2, http, gossip: { listen: { port: gossip } } };
+    const file = host.write('peer.yaml', undefined, more);
+    const first = await host.start(file);
+    for (let number = 1; number <= 6; number++) assert.equal(await first.count(), String(number));
+    await first.stop();
+    const second = await host.start(host.write('peer.yaml'));
+    assert.equal(await second.count(), '7');
+  });
+});
+
+it('sailring cluster gives its peers one file', async (t) => {
+  const store = join(new Host(t).folder, 'cluster.db');
+  const args = ['--peers', '2', '--application', module, '--store', store];
+  const { addresses } = await startClusterProcess(t, args);
+  for (const [at, { http }] of addresses.peers.entries())
+    assert.equal(await count(http), String(at + 1));
+  assert.ok(statSync(store).isFile());
+});
+
+it('A newcomer with another store does not become ready, and the first peer stays ready', async (t) => {
+  const host = new Host(t);
+  const first = await host.start(host.write('a.yaml', 'a.db', { name: 'a' }));
+  const gossip = { ...anyPort, seeds: [first.gossip] };
+  const newcomers = Object.entries({ b: 'b.db', c: 'memory' }).map(([name, store]) =>
+    host.spawn(host.write(`${name}.yaml`, store, { name, gossip })),
+  );
+  for (const child of newcomers) await child.complains(/a uses another session store/u);
+  await asked(async () => (await first.status()).differences.length === 2);
+  const { reasons, ring } = await first.status();
+  assert.deepEqual([reasons, ring.members.length], [[], 1]);
+  assert.equal(newcomers.map(({ out }) => out).join(''), '');
+});
+
+it('Peers with PostgreSQL report an outage, start during it, and go on after a restore', async (t) => {
+  if (!requireTool('postgres', t)) return;
+  const server = await Postgres.start();
+  t.after(() => server.remove());
+  const host = new Host(t);
+  const shell = (commands: string): unknown =>
+    execFileSync('sh', ['-ec', commands], {
+      cwd: host.folder,
+      env: { ...process.env, PGHOST: server.folder, PGPORT: `${server.port}`, PGUSER: 'postgres' },
+    });
+  shell(guide.commands('createuser').replaceAll(/sudo -u postgres |--pwprompt/gu, ''));
+  await server.query("ALTER USER sailring PASSWORD 'hunter2'");
+  const url = `postgres://sailring:hunter2@127.0.0.1:${server.port}/sailring`;
+  const wrong = await host.refusal(host.write('wrong.yaml', `${url}2`));
+  assert.match(wrong, /cannot use the session store \(PostgreSQL at .*does not exist/u);
+  writeFileSync(join(host.folder, 'store.url'), `${url}\n`);
+  const file = host.write('a.yaml', { file: 'store.url' }, { name: 'a' });
+  const first = await host.start(file);
+  assert.equal(await first.count(), '1');
+  shell(guide.commands('pg_dump'));
+  assert.match(await first.command('doctor', '-c', file), /^ok +session store/mu);
+
+  await server.crash();
+  await asked(async () => /outage\{cause="down"\} 1/u.test(await first.page('/metrics')));
+  const problem = /^CRITICAL.*sailring\) is down: /su;
+  await asked(async () => problem.test(await first.command('status', '--check')));
+  const gossip = { ...anyPort, seeds: [first.gossip] };
+  const second = await host.start(host.write('b.yaml', url, { name: 'b', gossip }));
+  assert.deepEqual((await first.status()).reasons, []);
+  await server.resume(['synchronous_commit=off']);
+  await asked(async () => (await first.command('status', '--check')).startsWith('OK'));
+  await asked(async () => (await second.count()) !== 'status 503');
+  const doctor = await first.command('doctor', '-c', file);
+  assert.match(doctor, /^WARNING +session store.*synchronous_commit is off/mu);
+  const pages = await Promise.all(['/status', '/config', '/overview'].map(second.page));
+  assert.doesNotMatch([wrong, doctor, first.child.err, second.child.err, pages].join(), /hunter2/u);
+
+  await Promise.all([first.stop(), second.stop()]);
+  shell(guide.commands('pg_restore'));
+  assert.equal(await (await host.start(file)).count(), '2');
+});
