@@ -67,6 +67,8 @@ const beforeRelease = [
   'e2e/containers/module-deployment',
   // `sim/own-sessions/modules` takes a call and a cookie session across a change of the cluster protocol level.
   'e2e/module-upgrade',
+  // `sessions/catalog/` and `cli/sessions` copy sessions between memory and a database.
+  'e2e/store-change',
   // `chaos/chaos` checks web sessions while peers join and leave, and `e2e/http-pools-browser` still runs Chromium.
   'e2e/http-browser',
   // `chaos/single-faults` kills a peer during calls, and `docs/first-steps` and `e2e/processes` still kill real ones.

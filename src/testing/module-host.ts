@@ -81,6 +81,7 @@ export function hostModule(
         envelope === undefined ? host.deliverResponse(message) : host.deliverSip(message, envelope),
       http: (...exchange) => host.serveHttp(...exchange),
       exchanges: () => host.exchanges,
+      sessions: () => host.sessions,
       clients: () => web.size,
       stop: (isSudden) => {
         web.close();

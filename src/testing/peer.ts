@@ -62,6 +62,7 @@ export interface Hosted<Handle> {
   exchanges?(): number;
   /** Returns the number of open requests at the peer's HTTP listener. A shutdown waits for them. */
   clients?(): number;
+  sessions?(): Application['sessions'];
   /** Called when the peer has joined its cluster. */
   start?(): void;
   /**
@@ -329,6 +330,7 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     // The application does not exist yet while the core is being built.
     const exchanges = (): number =>
       (this.#hosted as Hosted<Handle> | undefined)?.exchanges?.() ?? 0;
+    const sessions = (): Application['sessions'] => this.#hosted.sessions?.();
     const { access, calls } = config.log;
     return {
       records: {
@@ -388,6 +390,9 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
       application: {
         get exchanges() {
           return exchanges();
+        },
+        get sessions() {
+          return sessions();
         },
         deliverSip: toApplication,
         deliverResponse: toApplication,

@@ -50,10 +50,14 @@ export async function edit(
   out.out(`${options.json === true ? jsonText(data) : sessionText(data)}\n`);
 }
 
-export async function exportTo(path: string, options: StoreOptions, out: CliOutput): Promise<void> {
+export async function exportTo(
+  path: string,
+  options: StoreOptions & { readonly force?: boolean },
+  out: CliOutput,
+): Promise<void> {
   const progress = (count: number): void => out.progress?.(`exported ${counted(count, 'session')}`);
   const sessions = await withStore('read', options, out, (store) =>
-    writeExport(path, store.pages({ prefix: '', hasData: true }), progress),
+    writeExport(path, store.pages({ prefix: '', hasData: true, force: options.force }), progress),
   );
   report({ sessions }, `exported ${counted(sessions, 'session')} to ${path}`, options, out);
 }

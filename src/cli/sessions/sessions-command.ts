@@ -11,6 +11,7 @@ interface Options extends Actions.SessionOptions, StoreOptions {
   readonly create?: boolean;
   readonly alarm?: string;
   readonly overwrite?: boolean;
+  readonly force?: boolean;
 }
 
 /** Adds `sailring sessions`, which reads, corrects and copies the values and alarms of a module. */
@@ -113,7 +114,9 @@ export function addSessions(program: Command, out: CliOutput, done: Done): void 
         'write all sessions to a file',
         'Writes the values and alarms of all sessions to a new file of JSON lines, which only you can read.',
       ),
-    ).argument('<file>', 'the file to create'),
+    )
+      .argument('<file>', 'the file to create')
+      .option('--force', 'export from memory even though a peer has failed'),
     ({ exportTo }, [file], options) => exportTo(file!, options, out),
   );
   run(

@@ -46,10 +46,15 @@ export function sessionPages(source: SessionsSource, audit: AuditLog): readonly 
     return { ...found, ...(data as SessionData) };
   };
   return [
-    route(source, 'list', 'SessionQuery', (catalog, { prefix = '', hasData = false, next }, by) => {
-      if (hasData && next === undefined) audit(`admin: export of sessions requested by ${by}`);
-      return catalog.listings.read(next, () => catalog.pages({ prefix, hasData }));
-    }),
+    route(
+      source,
+      'list',
+      'SessionQuery',
+      (catalog, { prefix = '', hasData = false, force, next }, by) => {
+        if (hasData && next === undefined) audit(`admin: export of sessions requested by ${by}`);
+        return catalog.listings.read(next, () => catalog.pages({ prefix, hasData, force }));
+      },
+    ),
     route(source, 'get', 'SessionAddress', (catalog, body, by) =>
       edit(catalog, body, { kind: 'get' }, by),
     ),

@@ -512,6 +512,12 @@ function catalogOf(node: ClusterNode): SessionCatalog | undefined {
     ...{ clock, counters, random, epoch, view, router },
     links: () => world.links,
     isInMinority: () => membership.minority !== undefined,
+    failedPeers: () =>
+      membership
+        .members()
+        .flatMap(({ name, state, announced }) =>
+          state === 'dead' && announced?.sessions === 'module' ? name : [],
+        ),
     access: () => world.application.sessions,
     database: driver && new DatabaseCatalog({ driver, idleMs, unixMs: clock.unixMs, random }),
   });

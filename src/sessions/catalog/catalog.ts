@@ -45,7 +45,7 @@ interface Results {
   /** `peers` names the instances with a module, as the replying peer sees them. */
   readonly state: { readonly peers: string; readonly moves: string; readonly hasOrphans: boolean };
   readonly page: Listed;
-  /** `moved` means that the session is not, or no longer, at the replying peer. */
+  /** `moved` means that the replying peer cannot act for the session now. */
   readonly edit: SessionData | Outcome | 'moved';
 }
 
@@ -67,8 +67,10 @@ export interface CatalogOptions {
   readonly view: () => ClusterView;
   readonly links: () => RequestLinks;
   readonly isInMinority: () => boolean;
+  /** Lists the peers with a module that gossip has declared dead. */
+  readonly failedPeers: () => readonly string[];
   readonly router: Pick<SessionRouter, 'locate' | 'store'>;
-  /** Returns undefined until the module has been loaded. */
+  /** Returns undefined until the module has started. */
   readonly access: () => SessionAccess | undefined;
   /** Undefined if values stay in replicated memory. */
   readonly database: DatabaseCatalog | undefined;
@@ -97,8 +99,8 @@ export class SessionCatalog {
   async *pages(selection: Selection): AsyncGenerator<Page> {
     const { database } = this.#options;
     if (database !== undefined) return yield* database.pages(selection);
-    const peers = this.#peers();
-    const before = await this.#whenStill(() => this.#movesAt(peers));
+    let peers: readonly string[] = [];
+    const before = await this.#whenStill(() => this.#movesAt((peers = this.#peers()), selection));
     for (const peer of peers) {
       let cursor: string | undefined;
       do {
@@ -107,7 +109,7 @@ export class SessionCatalog {
         cursor = listed.next;
       } while (cursor !== undefined);
     }
-    if ((await this.#movesAt(peers)) !== before) throw moving();
+    if ((await this.#movesAt(peers, selection)) !== before) throw moving();
   }
 
   /** Applies a change at the session's instance, and resolves once it is committed or replicated. */
@@ -171,22 +173,37 @@ export class SessionCatalog {
   }
 
   async #resultOf(order: Order): Promise<Results[keyof Results]> {
-    const { clock, counters, epoch, router, view } = this.#options;
+    const {
+      counters,
+      epoch,
+      router: { store },
+    } = this.#options;
     const access = this.#options.access();
-    if (access === undefined)
-      throw new CatalogError(503, `${view().self} is still starting; try again in a moment`);
     if (order.kind === 'page')
-      return this.listings.read(order.cursor, () => inPages(this.#held(access, order.selection)));
+      return this.listings.read(order.cursor, () => inPages(this.#held(order.selection)));
     if (order.kind === 'edit')
-      return access.edit(order.key, order.label, (entries) =>
-        applyChange(entries, order.change, clock.unixMs()),
-      );
+      return access === undefined || store.holderOf(order.key) !== undefined
+        ? 'moved'
+        : this.#editHere(access, order);
     const moves = `${epoch}.${counters.get('sessions', 'resumed')}`;
-    return { peers: this.#peers().join(), moves, hasOrphans: router.store.hasOrphans };
+    const hasOrphans = store.hasOrphans || (access === undefined && store.status.held > 0);
+    return { peers: this.#peers().join(), moves, hasOrphans };
   }
 
-  *#held(access: SessionAccess, selection: Selection): Generator<SessionData | undefined> {
-    for (const { label, entries } of access.held()) {
+  /** A refusal waits for the gate too, because it tells of a state that may not be the session's. */
+  async #editHere(
+    access: SessionAccess,
+    { key, label, change }: Order & { kind: 'edit' },
+  ): Promise<Results['edit']> {
+    const result = await access.edit(key, label, (entries) =>
+      applyChange(entries, change, this.#options.clock.unixMs()),
+    );
+    if (result instanceof CatalogError) throw result;
+    return result;
+  }
+
+  *#held(selection: Selection): Generator<SessionData | undefined> {
+    for (const { label, entries } of this.#options.access()?.held() ?? []) {
       const isWanted =
         !isDigestOfCall(entries.key) && (label.name ?? '').startsWith(selection.prefix);
       const data = isWanted ? dataOf(entries, label, this.#options.clock.unixMs()) : undefined;
@@ -201,11 +218,14 @@ export class SessionCatalog {
   }
 
   /** Returns a text that changes with each move of a session, or undefined while some session may have no primary. */
-  async #movesAt(peers: readonly string[]): Promise<string | undefined> {
-    if (this.#options.isInMinority())
+  async #movesAt(peers: readonly string[], selection: Selection): Promise<string | undefined> {
+    // A failed peer may be alive, and have the only copies of sessions: a cluster that drains keeps no replicas.
+    const failed = this.#options.failedPeers();
+    const isStrict = selection.hasData ? selection.force !== true : this.#options.isInMinority();
+    if (isStrict && failed.length > 0)
       throw new CatalogError(
         503,
-        'this peer sees less than half of its cluster, so sessions would be missing; see "sailring status"',
+        `sessions may be missing, because the cluster has lost ${failed.join(', ')}; try again when all peers run, or export without them with --force`,
       );
     const states = await Promise.all(peers.map((peer) => this.#ask(peer, { kind: 'state' })));
     const isStill = states.every((state) => state.peers === peers.join() && !state.hasOrphans);

@@ -10,6 +10,8 @@ export interface Selection {
   readonly prefix: string;
   /** Whether values and alarms are read too. */
   readonly hasData: boolean;
+  /** Whether data is read from replicated memory even though a peer has failed. */
+  readonly force?: boolean | undefined;
 }
 
 /** One page of a listing, which may be empty. The listing is complete when `next` is missing. */

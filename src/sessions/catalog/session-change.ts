@@ -25,23 +25,23 @@ export type SessionChange =
     }
   | { readonly kind: 'import'; readonly data: SessionData; readonly mayOverwrite: boolean };
 
-/** Applies a change. Returns the session as it is afterwards, or the outcome of an import. */
+/** Applies a change. Returns the session as it is afterwards, the outcome of an import, or what is missing. */
 export function applyChange(
   entries: SessionEntries,
   change: SessionChange,
   unixMs: number,
-): SessionData | Outcome {
+): SessionData | Outcome | CatalogError {
   if (change.kind === 'import')
     return importData(entries, change.data, change.mayOverwrite, unixMs);
   const mayCreate = change.kind === 'set' && change.create === true;
   if (!mayCreate && !hasData(dataOf(entries, {}, unixMs))) {
     const hint = change.kind === 'set' ? ', or add --create (API: "create": true)' : '';
-    throw new CatalogError(
+    return new CatalogError(
       404,
       `the session has no values or alarms; see "sailring sessions list"${hint}`,
     );
   }
-  if (change.kind === 'delete') remove(entries, change, unixMs);
+  if (change.kind === 'delete') return remove(entries, change, unixMs);
   if (change.kind === 'set') {
     const { name, value, lifeMs } = change;
     // A correction must not make a timed value, such as a registration, last for ever.
@@ -55,14 +55,15 @@ function remove(
   entries: SessionEntries,
   { name, alarm }: Extract<SessionChange, { kind: 'delete' }>,
   unixMs: number,
-): void {
+): SessionData | CatalogError {
   const missing = (what: string): CatalogError =>
     new CatalogError(404, `the session has no ${what}; see "sailring sessions get"`);
   if (name !== undefined && readValue(entries, name, unixMs) === undefined)
-    throw missing(`value ${JSON.stringify(name)}`);
+    return missing(`value ${JSON.stringify(name)}`);
   if (alarm !== undefined && readAlarm(entries, alarm) === undefined)
-    throw missing(`alarm ${JSON.stringify(alarm)}`);
+    return missing(`alarm ${JSON.stringify(alarm)}`);
   if (name !== undefined) writeValue(entries, name, undefined);
   if (alarm !== undefined) writeAlarm(entries, alarm, undefined);
   if (name === undefined && alarm === undefined) clearData(entries);
+  return dataOf(entries, {}, unixMs);
 }

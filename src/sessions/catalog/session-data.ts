@@ -57,7 +57,7 @@ export function summaryOf(digest: KeyDigest, { name }: SessionLabel): SessionDat
 /** Reads a session without its expired values. Values and alarms are sorted by name. */
 export function dataOf(entries: SessionEntries, label: SessionLabel, unixMs: number): SessionData {
   const [usedUnixMs, isCookie = label.isCookie] = lastUseOf(entries) ?? [];
-  const values = valueNames(entries).flatMap((name) => {
+  const values = allValueNames(entries).flatMap((name) => {
     const value = readValue(entries, name, unixMs);
     const expiresUnixMs = expiryOf(entries, name, unixMs);
     if (value === undefined) return [];
@@ -89,11 +89,11 @@ export function hasData({ values = [], alarms = [] }: SessionData): boolean {
 
 /** Deletes the values and alarms of a session. Its dialogs stay. */
 export function clearData(entries: SessionEntries): void {
-  for (const name of valueNames(entries)) writeValue(entries, name, undefined);
+  for (const name of allValueNames(entries)) writeValue(entries, name, undefined);
   for (const name of alarmNames(entries)) writeAlarm(entries, name, undefined);
 }
 
-/** Gives a session the values and alarms of `data`. If a limit is reached, the session is left unchanged. */
+/** Gives a session the values and alarms of `data`. If a limit is reached, it gets its former ones back. */
 export function importData(
   entries: SessionEntries,
   data: SessionData,
@@ -107,7 +107,7 @@ export function importData(
   try {
     replaceData(entries, wanted);
   } catch (error) {
-    replaceData(entries, before, 'dialog');
+    replaceData(entries, before);
     throw error;
   }
   return 'changed';
@@ -139,19 +139,19 @@ function entriesOf(data: SessionData): SessionEntries {
   return entries;
 }
 
-/** @param use `dialog` lets former data get its room back even at a full instance */
-function replaceData(entries: SessionEntries, data: SessionData, use?: 'dialog'): void {
+function replaceData(entries: SessionEntries, data: SessionData): void {
   clearData(entries);
   for (const { name, value, expiresUnixMs } of data.values ?? [])
-    writeValue(entries, name, JSON.stringify(value), expiresUnixMs, use);
-  for (const { name, ...alarm } of data.alarms ?? []) writeAlarm(entries, name, alarm, use);
+    writeValue(entries, name, JSON.stringify(value), expiresUnixMs);
+  for (const { name, ...alarm } of data.alarms ?? []) writeAlarm(entries, name, alarm);
 }
 
 function contentOf({ values, alarms }: SessionData): string {
   return JSON.stringify([values, alarms]);
 }
 
-function valueNames(entries: SessionEntries): string[] {
+/** Includes expired values, and those that the peer stores for the module. */
+function allValueNames(entries: SessionEntries): string[] {
   const { value } = entryPrefixes;
   return Array.from(entries.namesWith(value), (entry) => entry.slice(value.length)).sort();
 }

@@ -143,8 +143,8 @@ export class ReplicatedStore implements SessionStore {
 
   /** Whether a replica here has lost its primary and has not been promoted yet, so that no instance may hold its session. */
   get hasOrphans(): boolean {
-    for (const { held, isOver, holder } of this.#records.values())
-      if (held === undefined && !isOver && !this.#isReachable(holder)) return true;
+    for (const { role, holder } of this.#records.values())
+      if (role.kind === 'replica' && !this.#reachability.isReachable(holder)) return true;
     return false;
   }
 

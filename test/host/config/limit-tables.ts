@@ -40,6 +40,7 @@ import { http2Limits } from '../../../src/host/io/http/limits.ts';
 import { descriptorLimits } from '../../../src/host/io/limits.ts';
 import { sharedQueueLimits, softLimits } from '../../../src/host/io/upstream-http/limits.ts';
 import { mediaLimits } from '../../../src/proxy/media/limits.ts';
+import { catalogLimits } from '../../../src/sessions/catalog/limits.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
@@ -274,6 +275,9 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Sessions and replicas at which an instance rejects further replicas', `${sessionLimits.replicaFactor} times those limits, or ${sessionLimits.urgentReplicaFactor} times for calls and for a stopping instance`, 'The replica goes to another instance, if one has room.', 'sessions{copies-full}'],
     ['Requests that wait for their session to move, or for its primary to be confirmed', count(sessionLimits.gatedRequestsMax), 'Further requests are rejected.', 'sessions{gate-full}'],
     ['Wait of a request while a move waits for running handlers', time(sessionLimits.handlersMs), 'The session moves, and the requests of those handlers fail if one writes.', 'sessions{set-late}'],
+    ['Unfinished listings of sessions at one peer', `${count(catalogLimits.listingsMax)}, each idle for ${time(catalogLimits.listingIdleMs)}`, 'The listing that has waited longest fails.', 'sessions{listing-dropped}'],
+    ['One request of an import of sessions', `${count(catalogLimits.pageSessions)} sessions, ${bytes(catalogLimits.messageBytesMax)}`, 'The request gets 400 or 413. The command stays below this limit.', 'admin_requests{refused_413}'],
+    ['Wait of a listing or a change of sessions', `${time(catalogLimits.moveMs)} for sessions that move, ${time(catalogLimits.replyMs)} for a peer`, 'It fails with 503.'],
     ['Size of one session', `${count(sessionLimits.entriesMax)} values, ${count(sessionLimits.sessionCharactersMax)} characters`, 'The new value is rejected.'],
     ['Routing key that becomes the name of a session', `${count(keyLimits.keyTextCharactersMax)} characters`, 'The session works, but has no name.', 'sessions{key-too-long}'],
     ['One session value', `${count(sessionLimits.textCharactersMax)} characters`, 'The value is rejected.'],

@@ -161,6 +161,15 @@ const peerStatus = z.object({
     .describe(
       'fill: the used share of the limits on the number and the size of sessions; stranded: primary sessions for whose replica no other instance has room',
     ),
+  sessionStore: z
+    .object({
+      name: text.describe('memory, or the database without its credentials'),
+      loaded: count.describe('sessions of the database whose values are in memory'),
+      waiting: count.describe('sessions that wait for a load or a commit'),
+      outage: z.object({ cause: z.enum(['down', 'full', 'unfit']), text }).exactOptional(),
+    })
+    .exactOptional()
+    .describe("where a module's values and alarms are stored; omitted without a module"),
   udp: z
     .enum(['batched', 'single'])
     .exactOptional()
@@ -385,6 +394,7 @@ export const shapes = {
   SessionQuery: z.object({
     prefix: text.exactOptional().describe('only the sessions whose routing keys start with this'),
     hasData: z.boolean().exactOptional().describe('whether to include values and alarms'),
+    force: z.boolean().exactOptional().describe('includes them even though a peer has failed'),
     next: text.exactOptional().describe('continues a listing; each cursor works once'),
   }),
   Sessions: z.object({
