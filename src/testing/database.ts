@@ -20,7 +20,8 @@ export class SimulatedDatabase {
   readonly unreachableFrom: Set<string> = new Set<string>();
   /** The share of the operations that take effect, but whose connections break before the reply. */
   lostReplyShare = 0;
-  /** The longest time by which a request or a reply is delayed beyond its usual 0.5 ms. */
+  /** The time that a request or a reply takes, and the longest random time that is added to it. */
+  delayMs = 0.5;
   jitterMs = 0;
   readonly #clock: Clock;
   readonly #random: () => number;
@@ -39,16 +40,16 @@ export class SimulatedDatabase {
       new Promise((resolve, reject) => {
         const reply = (delayMs: number, settle: () => void): void =>
           void schedule(this.#clock.nowMs + delayMs, settle);
-        this.#clock.after(this.#delayMs(), () => {
+        this.#clock.after(this.#travelMs(), () => {
           if (this.unreachableFrom.has(peer))
             return reply(timeoutMs, () => reject(new StoreFault('unreachable', 'no reply')));
-          const fault = this.#faultOf(isWrite);
-          if (fault !== undefined) return reply(this.#delayMs(), () => reject(fault));
-          const result = operation();
-          const isLost = this.lostReplyShare > 0 && this.#random() < this.lostReplyShare;
-          reply(this.#delayMs(), () =>
-            isLost ? reject(new StoreFault('unreachable', 'connection reset')) : resolve(result),
-          );
+          try {
+            const result = this.#apply(operation, isWrite);
+            reply(this.#travelMs(), () => resolve(result));
+          } catch (fault) {
+            if (!(fault instanceof StoreFault)) throw fault;
+            reply(this.#travelMs(), () => reject(fault));
+          }
         });
       });
     return {
@@ -62,12 +63,16 @@ export class SimulatedDatabase {
     };
   }
 
-  #faultOf(isWrite: boolean): StoreFault | undefined {
-    if (this.isDown) return new StoreFault('unreachable', 'connection refused');
-    return this.isFull && isWrite ? new StoreFault('full', 'the disk is full') : undefined;
+  #apply<Result>(operation: () => Result, isWrite: boolean): Result {
+    if (this.isDown) throw new StoreFault('unreachable', 'connection refused');
+    if (this.isFull && isWrite) throw new StoreFault('full', 'the disk is full');
+    const result = operation();
+    if (this.lostReplyShare > 0 && this.#random() < this.lostReplyShare)
+      throw new StoreFault('unreachable', 'connection reset');
+    return result;
   }
 
-  #delayMs(): number {
-    return 0.5 + (this.jitterMs > 0 ? this.jitterMs * this.#random() : 0);
+  #travelMs(): number {
+    return this.delayMs + (this.jitterMs > 0 ? this.jitterMs * this.#random() : 0);
   }
 }

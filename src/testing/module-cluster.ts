@@ -80,6 +80,11 @@ export class ModuleCluster implements Cluster {
         cluster.congest(from, to, erraticLinkMsMax * cluster.random());
   }
 
+  /** The simulation behind this cluster, for the tests of Sailring itself. */
+  get simulation(): SimulatedCluster<HostedModule> {
+    return this.#cluster;
+  }
+
   get instances(): readonly string[] {
     return this.#cluster.running.map(({ name }) => name);
   }

@@ -143,7 +143,7 @@ export class Gates {
    */
   afterStep(visit: Visit, callback: () => void): void {
     if (visit.copy === undefined) callback();
-    else queueMicrotask(callback);
+    else void Promise.resolve().then(callback);
   }
 
   /** Records that the running code reads or is about to write a session in replicated memory. */
@@ -161,17 +161,10 @@ export class Gates {
     }
   }
 
-  /**
-   * Applies a write to replicated memory, unless the session has left. A ringing call takes the session back, as its answer
-   * would, because it would otherwise have to fail. So does a handler from which such a call has taken the session.
-   */
+  /** Applies a write to replicated memory, unless the session has left. */
   writeMemory(key: KeyDigest, own: Visit | undefined, apply: () => void): void {
     const { store } = this.#options;
-    if (
-      own?.session !== undefined &&
-      (own.hasRung || (!own.session.isHeld && store.wasOvertaken(key)))
-    )
-      store.takeBack(own.session);
+    if (own !== undefined) this.#takeBack(own);
     this.usesMemory(key, own, true);
     if (store.hasLeft(key)) {
       if (own !== undefined) own.loss = 'conflict';
@@ -183,6 +176,16 @@ export class Gates {
     own.seenOf(key)?.wait((outcome) => {
       if (outcome !== 'kept') own.loss = outcome;
     });
+  }
+
+  /**
+   * A ringing call takes its session back, as its answer would, because it would otherwise have to fail. So does a handler
+   * from which such a call has taken the session.
+   */
+  #takeBack({ key, session, hasRung }: Visit): void {
+    const { store } = this.#options;
+    if (session !== undefined && (hasRung || (!session.isHeld && store.wasOvertaken(key))))
+      store.takeBack(session);
   }
 
   /** Records that the running code has tried to write to a stored session that has left. */
@@ -206,16 +209,14 @@ export class Gates {
     if (!copy.isLoaded || (isWrite && stored!.isDown)) throw this.refuse('down', own);
     if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
       return false;
-    for (const visit of visits) {
-      const isConfirmed = !isWrite && visit.isChecked && visit.copy === copy && !copy.isDirty;
-      if (!isConfirmed) visit.see(key, copy.next, nowMs);
-    }
+    for (const visit of visits)
+      if (isWrite || !visit.hasChecked(copy)) visit.see(key, copy.next, nowMs);
     return true;
   }
 
   /** Returns the error for code that cannot have its session's values. A module may catch it, so its visit records it too. */
   refuse(failure: Failure, own: Visit | undefined): SessionStoreError {
-    for (const visit of this.#visits(own)) visit.refusal = failure;
+    for (const visit of this.#visits(own)) visit.refused(failure);
     return new SessionStoreError(failure);
   }
 

@@ -55,6 +55,11 @@ export class Visit {
     this.session = this.admitsWrite = undefined;
   }
 
+  /** Returns whether a read of a copy needs no further confirmation. */
+  hasChecked(copy: Copy): boolean {
+    return this.isChecked && this.copy === copy && !copy.isDirty;
+  }
+
   seenOf(key: KeyDigest): Confirmation | undefined {
     return this.#seen?.get(key)?.confirmation;
   }
@@ -69,10 +74,13 @@ export class Visit {
   /** Returns whether state that this visit has seen in a session was lost. */
   hasConflict(key: KeyDigest, nowMs: number): boolean {
     this.#forgetOld(nowMs);
-    if (this.seenOf(key)?.outcome !== 'conflict') return false;
-    // A running handler fails for good. A timer that has outlasted its handler fails once, and starts afresh in its next run.
-    if (!this.isRunning) this.#seen!.delete(key);
-    return true;
+    return this.seenOf(key)?.outcome === 'conflict';
+  }
+
+  /** Records that the visit's code has got an error. */
+  refused(failure: Failure): void {
+    this.refusal = failure;
+    this.#forgetConflicts();
   }
 
   /** Returns what the visit's next output must wait for. */
@@ -82,10 +90,17 @@ export class Visit {
     const open: Confirmation[] = [];
     for (const [key, { confirmation }] of this.#seen ?? []) {
       if (confirmation.outcome === 'kept') this.#seen!.delete(key);
-      else if (this.hasConflict(key, nowMs) || confirmation.outcome === undefined)
-        open.push(confirmation);
+      else open.push(confirmation);
     }
+    this.#forgetConflicts();
     return open;
+  }
+
+  /** A running handler fails for good. A timer that has outlasted its handler fails once, and starts afresh in its next run. */
+  #forgetConflicts(): void {
+    if (this.isRunning) return;
+    for (const [key, { confirmation }] of this.#seen ?? [])
+      if (confirmation.outcome === 'conflict') this.#seen!.delete(key);
   }
 
   /** What a timer has read long ago says nothing about its next output. */

@@ -30,9 +30,9 @@ export interface CopyParts {
   /** The setting `application.idleMs`. */
   readonly idleMs: number | undefined;
   now(): number;
-  unixMs(): number;
-  newVersion(): Version;
-  count(reason: string): void;
+  readonly unixMs: () => number;
+  readonly newVersion: () => Version;
+  readonly count: (reason: string) => void;
   /** Asks for a call of {@link Copy.send} at the end of this turn, which therefore never divides a step of a handler. */
   due(copy: Copy): void;
   /** Called when a copy has its first state, a state that another writer has caused, or its first check after a break. */

@@ -17,7 +17,7 @@ export interface Confirmation {
 export class Round implements Confirmation {
   outcome: Confirmation['outcome'];
   isCommit = false;
-  readonly changes: Map<string, string | null> = new Map();
+  readonly changes: Map<string, string | null> = new Map<string, string | null>();
   readonly receipts: string[] = [];
   readonly #awaited: () => void;
   #waiters: ((outcome: Outcome) => void)[] = [];

@@ -7,7 +7,7 @@ import { own } from '../../base/own-text.ts';
 import type { SessionPorts } from '../replication/ports.ts';
 import { Copy, type Check, type CopyParts } from './copy.ts';
 import type { StoreDriver, StoreFaultKind } from './driver.ts';
-import { Lane } from './lane.ts';
+import { Lane, type LaneOptions } from './lane.ts';
 import { storeLimits } from './limits.ts';
 
 /*
@@ -79,7 +79,7 @@ export class SessionDatabase {
     this.clock = { now: clock.now, unixMs: clock.unixMs, after };
     this.count = (reason) => counters.count('session_store', reason);
     this.#log = log;
-    const events = {
+    const events: Omit<LaneOptions<never, never>, 'send'> = {
       after,
       advanced: () => this.#flushSoon(),
       failed: () => this.count('failed-operation'),

@@ -265,7 +265,7 @@ function upgraded(key: string, stream: Duplex): WebSocket {
  * Copies a message, because it is written later, when the module may have reused its buffer. A JavaScript module may pass a
  * number, or any binary type, such as an `Int16Array` of audio samples.
  */
-function copyOf(message: string | ArrayBufferView | ArrayBufferLike): string | Buffer {
+function copyOf(message: string | number | ArrayBufferView | ArrayBufferLike): string | Buffer {
   if (isAnyArrayBuffer(message)) return Buffer.from(new Uint8Array(message));
   if (ArrayBuffer.isView(message))
     return Buffer.from(new Uint8Array(message.buffer, message.byteOffset, message.byteLength));

@@ -181,8 +181,10 @@ export class Alarms {
     // The end of a running handler arms its alarm again, so two runs of one name never overlap.
     if (entries === undefined || this.#firing.has(key + name)) return undefined;
     const alarm = readAlarm(entries, name);
-    if (!mayRun || alarm === undefined || alarm.atUnixMs > this.#options.unixMs())
-      return void this.#arm(entries, name, delayMs);
+    if (!mayRun || alarm === undefined || alarm.atUnixMs > this.#options.unixMs()) {
+      this.#arm(entries, name, delayMs);
+      return undefined;
+    }
     const firing = { key, name, alarm, storedId: alarm.id, visit };
     this.#firing.set(key + name, firing);
     return firing;

@@ -328,7 +328,7 @@ export class StoredDialogs implements SessionOwner {
   /** Removes a dialog that has ended and calls the module's `ended` handler. */
   over(dialog: StoredDialog, ending: Ending): void {
     if (dialog.isOver) return;
-    const { store, stored, application, guard, now, unixMs } = this.#options;
+    const { store, now, unixMs } = this.#options;
     const { id, session } = dialog;
     this.#forget(dialog);
     const held = store.find(session.key);
@@ -341,6 +341,12 @@ export class StoredDialogs implements SessionOwner {
     ) {
       this.#ended.set(id, { key: session.key, atMs: now() });
     }
+    this.#reportEnd(dialog, ending, held);
+  }
+
+  #reportEnd(dialog: StoredDialog, ending: Ending, held: HeldSession | undefined): void {
+    const { store, stored, application, guard } = this.#options;
+    const { session } = dialog;
     if (application.ended !== undefined && stored?.for(session.key) !== undefined)
       return this.#receipts?.owe(dialog, ending, held);
     const report = (): void => {

@@ -100,14 +100,12 @@ export class InternalRequests {
   /** Returns the request's body once it has passed the output gate. */
   async #prepare(request: Request, session: Session | undefined): Promise<Buffer | Failure> {
     const { gates } = this.#options;
-    const key = session?.key;
-    if (session && !isKeyDigest(key ?? ''))
-      throw new TypeError('The session for context.fetch must be one that a handler has received');
+    const key = session ? keyOf(session) : undefined;
     const body = await this.#bodyOf(request);
     await this.#pacer.turn();
     const outcome = await new Promise<Outcome>((done) => {
       if (key === undefined) gates.whenCommitted(done);
-      else gates.whenSynced(key as KeyDigest, done);
+      else gates.whenSynced(key, done);
     });
     return outcome === 'kept' ? body : outcome;
   }
@@ -130,6 +128,11 @@ export class InternalRequests {
     await body?.pipeTo(new WritableStream({ write }), { signal });
     return Buffer.concat(chunks);
   }
+}
+
+function keyOf({ key }: Session): KeyDigest {
+  if (isKeyDigest(key)) return key;
+  throw new TypeError('The session for context.fetch must be one that a handler has received');
 }
 
 /** @param init may be a `Request`, as for the standard `fetch` */
