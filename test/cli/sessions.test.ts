@@ -33,7 +33,11 @@ function folderFor(t: TestContext, store = 'sessions.db') {
     if (content !== undefined) writeFileSync(join(folder, name), content);
     return join(folder, name);
   };
-  const config = { name: 'here', application: { kind: 'embedded', module, store } };
+  const config = {
+    name: 'here',
+    http: { listeners: [{}] },
+    application: { kind: 'embedded', module, store },
+  };
   const flags = ['--offline', '-c', path('peer.yaml', JSON.stringify(config))];
   return { path, flags, offline: (...words: string[]) => run(['sessions', ...words, ...flags]) };
 }
@@ -81,13 +85,13 @@ describe('sailring sessions', () => {
   });
 
   it('normalizes a routing key as a call does, and leaves that call running', async (t) => {
-    const file = join(import.meta.dirname, '../../dcr-examples/conference.xml');
-    const { admin, sessions } = await startPeer(t, { rules: { file } });
+    const file = join(import.meta.dirname, '../../dcr-examples/game-table.xml');
+    const { admin, sessions } = await startPeer(t, { rules: { file, mergeSimilarKeys: true } });
     const { addresses } = await (await fetch(`${admin}/status`)).json();
     const caller = await openUdpCaller(t);
-    const call = await caller.call('room', addresses.sip.udp);
-    assert.match((await sessions('get', 'Room')).out, /"room"\n {2}value "requests" = 1\n/u);
-    await sessions('delete', 'Room');
+    const call = await caller.call('020555', addresses.sip.udp);
+    assert.match((await sessions('get', '020-555')).out, /"020555"\n {2}value "requests" = 1\n/u);
+    await sessions('delete', '020-555');
     assert.deepEqual((await caller.within(call, 'INFO', addresses.sip.udp)).headers('X-Requests'), [
       '1',
     ]);
@@ -108,7 +112,9 @@ describe('sailring sessions', () => {
       lineOf('cy'),
     );
     assert.equal((await sessions('import', path('1', text))).out, 'imported 3 sessions\n');
-    assert.equal((await sessions('export', path('2'), '--json')).out, '{"sessions":3}\n');
+    const exported = await sessions('export', path('2'), '--json');
+    assert.equal(exported.out, '{"sessions":3}\n');
+    assert.match(exported.err, /warning: .*not disabled: here/u);
     assert.equal(statSync(path('2')).mode & 0o777, 0o600);
     assertFails(await sessions('export', path('2')), /exists already/u);
     const shown: string[] = [];
@@ -176,7 +182,7 @@ describe('sailring sessions', () => {
     const { path, offline } = folderFor(t);
     assertFails(await offline('export', path('file')), /cannot use the session store/u);
     assertFails(await folderFor(t, 'memory').offline('export', path('file')), /names no database/u);
-    const { sessions } = await startPeer(t, { application: { kind: 'none' } });
+    const { sessions } = await startPeer(t, { application: undefined });
     assertFails(await sessions('export', path('file')), /runs no embedded module/u);
     assert.equal(existsSync(path('file')), false);
   });

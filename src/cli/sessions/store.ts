@@ -2,7 +2,6 @@ import { describeStore, memoryStore } from '../../base/store-address.ts';
 import type { ApiBody } from '../../host/admin/index.ts';
 import { openStore } from '../../host/io/store/open-store.ts';
 import { DatabaseCatalog } from '../../sessions/catalog/database-catalog.ts';
-import type { Listed } from '../../sessions/catalog/listings.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';
 import { defaultConfigFile } from '../admin-target.ts';
 import type { CliOutput } from '../output.ts';
@@ -31,9 +30,14 @@ function clusterStore(options: AdminOptions, out: CliOutput): Store {
   const post = sessionRequests(options, out);
   return {
     async *pages(selection) {
-      let listed: Listed | undefined;
+      let listed: ApiBody<'Sessions'> | undefined;
       do {
-        listed = (await post('list', { ...selection, next: listed?.next })) as Listed;
+        const next = listed?.next;
+        listed = (await post('list', { ...selection, next })) as ApiBody<'Sessions'>;
+        if (selection.hasData && next === undefined && listed.serving.length > 0)
+          out.err(
+            `sailring: warning: the file will lack later writes, because these instances are not disabled: ${listed.serving.join(', ')}\n`,
+          );
         yield listed.sessions;
       } while (listed.next !== undefined);
     },

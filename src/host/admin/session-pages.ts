@@ -50,9 +50,16 @@ export function sessionPages(source: SessionsSource, audit: AuditLog): readonly 
       source,
       'list',
       'SessionQuery',
-      (catalog, { prefix = '', hasData = false, force, next }, by) => {
+      async (catalog, { prefix = '', hasData = false, force, next }, by) => {
         if (hasData && next === undefined) audit(`admin: export of sessions requested by ${by}`);
-        return catalog.listings.read(next, () => catalog.pages({ prefix, hasData, force }));
+        const listed = await catalog.listings.read(next, () =>
+          catalog.pages({ prefix, hasData, force }),
+        );
+        const serving = [...source.view().instances.values()].flatMap(
+          ({ name, sessions, status }) =>
+            sessions === 'module' && status !== 'disabled' ? name : [],
+        );
+        return { ...listed, serving };
       },
     ),
     route(source, 'get', 'SessionAddress', (catalog, body, by) =>

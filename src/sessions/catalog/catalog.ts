@@ -42,7 +42,7 @@ type Order =
     };
 
 interface Results {
-  /** `peers` names the instances with a module, as the replying peer sees them. */
+  /** `peers` describes the instances with a module, as the replying peer sees them. */
   readonly state: { readonly peers: string; readonly moves: string; readonly hasOrphans: boolean };
   readonly page: Listed;
   /** `moved` means that the replying peer cannot act for the session now. */
@@ -127,6 +127,11 @@ export class SessionCatalog {
           503,
           `no instance accepts the session ${key}; enable one in its pool with "sailring instance enable"`,
         );
+      const instance = this.#options.view().instances.get(peer);
+      // The ring is rebuilt with a delay, so it may still name an instance that is gone.
+      if (instance === undefined) return undefined;
+      if (instance.sessions !== 'module')
+        throw new CatalogError(409, `the session ${key} belongs to ${peer}, which runs no module`);
       const result = await this.#ask(peer, { kind: 'edit', key, label, change });
       return result === 'moved' ? undefined : result;
     });
@@ -187,7 +192,7 @@ export class SessionCatalog {
         : this.#editHere(access, order);
     const moves = `${epoch}.${counters.get('sessions', 'resumed')}`;
     const hasOrphans = store.hasOrphans || (access === undefined && store.status.held > 0);
-    return { peers: this.#peers().join(), moves, hasOrphans };
+    return { peers: this.#peersText(), moves, hasOrphans };
   }
 
   /** A refusal waits for the gate too, because it tells of a state that may not be the session's. */
@@ -217,6 +222,21 @@ export class SessionCatalog {
     return instances.flatMap(({ name, sessions }) => (sessions === 'module' ? name : [])).sort();
   }
 
+  /**
+   * Names the instances with a module, and marks those that get no requests from this peer. A disabled instance serves
+   * the requests of any peer that has not learnt of that yet, so an export waits until all peers agree.
+   */
+  #peersText(): string {
+    const { self, instances, ring } = this.#options.view();
+    const textOf = (name: string): string => {
+      if (instances.get(name)!.status !== 'disabled') return name;
+      return ring.members.some((it) => it.name === name)
+        ? `${name}:on ring of ${self}`
+        : `${name}:off`;
+    };
+    return this.#peers().map(textOf).join();
+  }
+
   /** Returns a text that changes with each move of a session, or undefined while some session may have no primary. */
   async #movesAt(peers: readonly string[], selection: Selection): Promise<string | undefined> {
     // A failed peer may be alive, and have the only copies of sessions: a cluster that drains keeps no replicas.
@@ -227,8 +247,9 @@ export class SessionCatalog {
         503,
         `sessions may be missing, because the cluster has lost ${failed.join(', ')}; try again when all peers run, or export without them with --force`,
       );
+    const seen = this.#peersText();
     const states = await Promise.all(peers.map((peer) => this.#ask(peer, { kind: 'state' })));
-    const isStill = states.every((state) => state.peers === peers.join() && !state.hasOrphans);
+    const isStill = states.every((state) => state.peers === seen && !state.hasOrphans);
     return isStill ? states.map(({ moves }) => moves).join() : undefined;
   }
 

@@ -36,7 +36,7 @@ class Site {
         request.session.set('count', 1);
         request.accept({});
       },
-      alarm: ({ name, id }) => void this.alarms.push(`${name} ${id}`),
+      alarm: (_session, name, { id }) => void this.alarms.push(`${name} ${id}`),
       resumed: () => undefined,
     });
     const config = () => ({ ...moduleConfig(), http: { affinityKeys: ['room'] } });
@@ -213,6 +213,20 @@ describe('A listing of replicated memory', () => {
     await site.time.run(5_000);
     await assert.rejects(site.settled(Array.fromAsync(pages)), /have been moving/u);
     assert.equal((await site.export()).length, 12);
+  });
+
+  it('ends only when no peer still routes requests to a disabled instance', async () => {
+    const site = await Site.start('memory', 12);
+    for (const { name } of site.cluster.running) site.cluster.drain(name);
+    await site.time.run(5_000);
+    for (const { name } of site.cluster.running) site.cluster.disable(name);
+    await site.time.until(
+      () => site.cluster.running.every(({ status }) => status === 'disabled'),
+      5_000,
+    );
+    assert.equal((await site.export()).length, 12);
+    for (const { view } of site.cluster.running)
+      for (const { status } of view.instances.values()) assert.equal(status, 'disabled');
   });
 
   it('fails while a peer does not reply, and exports without a failed one only by force', async () => {

@@ -400,6 +400,7 @@ export const shapes = {
   Sessions: z.object({
     sessions: z.array(session).describe('may be empty, even before the last page'),
     next: text.exactOptional().describe('omitted once the listing is complete'),
+    serving: texts.describe('the instances with a module that still accept requests'),
   }),
   Session: session,
   SessionAddress: sessionAddress,
