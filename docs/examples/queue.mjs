@@ -19,20 +19,23 @@ const ringMs = 15_000;
 const restMs = 5_000;
 const breakMs = 900_000;
 const overflowMs = 60_000;
+const recheckMs = 300_000;
 /** These two limits keep a queue's report within the size of one session value. */
 const waitingMax = 50;
 const nameLengthMax = 40;
 const page = readFileSync(new URL('queue.html', import.meta.url), 'utf8');
 
 const uriOf = (user) => `sip:${user}@${PHONES}`;
-const agentsOf = (session) => queues.get(session.get('queue')) ?? [];
+const queueOf = (session) => session.name?.replace(/^queue-/, '');
+const agentsOf = (session) => queues.get(queueOf(session)) ?? [];
+const callerOf = (session, id) => session.get(`caller ${id}`);
 const empty = (status) => new Response(null, { status });
 
 /** Returns the callers who are not bridged yet, longest wait first. */
 function waiting(session) {
   return session.dialogs
     .filter(({ isCaller, partner }) => isCaller && !partner)
-    .sort((a, b) => session.get(a.id).sinceMs - session.get(b.id).sinceMs);
+    .sort((a, b) => callerOf(session, a.id).sinceMs - callerOf(session, b.id).sinceMs);
 }
 
 /** Returns the message for the pages. A queue without a report is idle. */
@@ -67,7 +70,12 @@ export const createApplication = (context) => {
 
   /** Offers the waiting calls and schedules a report. It runs after every change in a queue. */
   function dispatch(session) {
-    if (!session.get('queue')) return;
+    if (!queues.has(queueOf(session))) return;
+    // A crash of all peers loses the calls without `ended`, but their values stay in the database.
+    const live = session.dialogs.map(({ id }) => `caller ${id}`);
+    for (const name of session.list('caller '))
+      if (!live.includes(name)) session.set(name, undefined);
+    session.setAlarm('recheck', live.length > 0 ? Date.now() + recheckMs : undefined);
     for (const caller of waiting(session).filter(({ id }) => !ringing.has(id))) {
       const agent = agentsOf(session).find((name) => stateOf(session, name) === 'free');
       if (!session.getAlarm(`overflow ${caller.id}`)) void offer(caller, 'voicemail');
@@ -87,14 +95,14 @@ export const createApplication = (context) => {
 
   /** Sends a queue's state to the wallboard. It runs as an alarm, so the peer repeats it after an error or a crash. */
   async function sendReport(session) {
-    // The clock keeps the versions rising when an idle session has expired.
+    // The clock keeps the versions rising if an idle session expires.
     const version = Math.max(Date.now(), (session.get('version') ?? 0) + 1);
     session.set('version', version);
     const body = JSON.stringify({
       version,
-      queue: session.get('queue'),
+      queue: queueOf(session),
       agents: agentsOf(session).map((name) => ({ name, state: stateOf(session, name) })),
-      callers: waiting(session).map(({ id }) => session.get(id)),
+      callers: waiting(session).map(({ id }) => callerOf(session, id)),
     });
     const response = await context.fetch('wallboard', '/report', { method: 'PUT', body, session });
     if (!response.ok) throw new Error(`the wallboard responded with ${response.status}`);
@@ -111,14 +119,12 @@ export const createApplication = (context) => {
       if (waiting(session).length >= waitingMax) return request.respond({ status: 486 });
       const { id } = request.accept();
       const name = (from.displayName ?? from.user).slice(0, nameLengthMax);
-      session.set('queue', user);
-      session.set(id, { name, sinceMs: Date.now() });
+      session.set(`caller ${id}`, { name, sinceMs: Date.now() });
       session.setAlarm(`overflow ${id}`, Date.now() + overflowMs);
       dispatch(session);
     },
     ended(dialog) {
       const { session, id } = dialog;
-      session.set(id, undefined);
       session.setAlarm(`overflow ${id}`, undefined);
       // Either leg can end first, and the rest must begin before the next offer.
       const agent = dialog.isCaller ? dialog.partner : dialog;
@@ -142,7 +148,6 @@ export const createApplication = (context) => {
       const [, queue, agent] = /^\/queues\/([^/]+)\/breaks\/([^/]+)$/.exec(pathname) ?? [];
       if (!queues.get(queue)?.includes(agent) || !['PUT', 'DELETE'].includes(method))
         return empty(404);
-      session.set('queue', queue);
       session.setAlarm(
         `break ${uriOf(agent)}`,
         method === 'PUT' ? Date.now() + breakMs : undefined,
