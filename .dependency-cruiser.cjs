@@ -123,6 +123,8 @@ module.exports = {
           // `doctor` matches the names of a certificate as a peer does, and recognises a peer's placeholder.
           '^src/host/io/(sip-server-identity|self-signed)\\.ts$',
           '^src/host/io/node-internals/(non-blocking|tick-shape)\\.ts$',
+          // `doctor` and offline commands open a session store, and `cluster` keeps one in the user's state folder.
+          '^src/host/io/(store/open-store|state/state-home)\\.ts$',
           // The log files and `dataDir` report a full disk in the same way.
           '^src/host/io/write-failure\\.ts$',
           '/limits\\.ts$',

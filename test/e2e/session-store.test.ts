@@ -18,7 +18,9 @@ const anyPort = { listen: { address: '127.0.0.1', port: 0 } };
 const module = join(import.meta.dirname, '../support/counting-module.ts');
 const guide = new ManualPage('operate/session-store.md');
 const root = mkdtempSync(join(tmpdir(), 'sailring-store-'));
-after(() => rmSync(root, { recursive: true, force: true, maxRetries: 3 }));
+after(() => {
+  rmSync(root, { recursive: true, force: true, maxRetries: 3 });
+});
 
 /** Returns the number of requests that room 42 has had, or the status of a failure. */
 async function count(http: string): Promise<string> {

@@ -54,10 +54,7 @@ export async function doctor(options: AdminOptions, out: CliOutput): Promise<num
     ...(hasNoFile ? [noFile] : ofFile),
     ...unappliedFindings(peer, onDisk, await digestOnDisk(settings)),
     ...statusFindings(peer),
-    ...(await storeFindings(
-      loaded.ok ? loaded.config : undefined,
-      peer.status.body?.sessionStore?.name,
-    )),
+    ...(await storeFindings(loaded, peer)),
     ...pathFindings(peer, settings),
     ...(settings === undefined ? [] : await siteFindings(settings, peer)),
   ];

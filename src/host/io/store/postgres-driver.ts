@@ -120,8 +120,9 @@ export class PostgresDriver implements StoreConnection {
   async #query<Row>(text: string, values: unknown[] = []): Promise<Row> {
     if (this.#isClosed) throw closedFault();
     try {
-      const { rows = [] } = await (this.#pool ??= this.#createPool()).query(text, values);
-      return rows[0] as Row;
+      const results = await (this.#pool ??= this.#createPool()).query(text, values);
+      // A text with several statements has a list of results.
+      return [results].flat()[0]!.rows[0] as Row;
     } catch (error) {
       throw postgresFault(error);
     }

@@ -33,7 +33,7 @@ CREATE INDEX sailring_receipts_aged ON sailring_receipts (at);`;
 
 const hashOf = (text: string): string => `sha256(convert_to(${text}, 'UTF8'))`;
 
-/** A STABLE function sees the database as the statement that calls it does, so the version and the entries match. */
+/** A STABLE function sees the database as the statement that calls it does, so the version and the entries match. They have SQLite's order. */
 const snapshot = `
 CREATE FUNCTION sailring_snapshot(wanted text, known text) RETURNS json LANGUAGE plpgsql STABLE AS $$
 DECLARE stored sailring_sessions;
@@ -41,7 +41,7 @@ BEGIN
   SELECT * INTO stored FROM sailring_sessions WHERE key = wanted;
   IF coalesce(stored.version, '') = known THEN RETURN NULL; END IF;
   RETURN json_build_object('version', coalesce(stored.version, ''), 'name', coalesce(stored.name, ''), 'entries',
-    ARRAY(SELECT json_build_array(name, value) FROM sailring_entries WHERE key = wanted));
+    ARRAY(SELECT json_build_array(name, value) FROM sailring_entries WHERE key = wanted ORDER BY name COLLATE "C"));
 END $$;`;
 
 const load = `

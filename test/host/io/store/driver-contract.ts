@@ -38,8 +38,7 @@ export async function opened(
 
 export async function snapshotOf(driver: StoreConnection, key: string): Promise<Snapshot> {
   const [loaded] = await driver.load([{ key: keyOf(key), known: undefined, receipts: [] }]);
-  const { version, name, entries } = loaded!.snapshot!;
-  return { version, name, entries: entries.toSorted(([a], [b]) => (a < b ? -1 : 1)) };
+  return loaded!.snapshot!;
 }
 
 export function fails(work: Promise<unknown>, kind: StoreFaultKind, text: RegExp): Promise<void> {
@@ -124,6 +123,13 @@ export function driverContract(create: (t: TestContext) => Promise<string> | str
     assert.deepEqual(loaded!.receipts, receipts);
     for (const { key, name = '' } of named.slice(1))
       assert.deepEqual(await driver.list(name, undefined, 1), [{ key, name }]);
+  });
+
+  it('returns entries in the order of their names', async (t) => {
+    const driver = await fresh(t);
+    const entries = ['10', '9', 'B', 'a', 'b', 'é'].map((name) => [name, '1'] as const);
+    await driver.commit([commitOf('k', '', 'v', { changes: entries.toReversed() })]);
+    assert.deepEqual((await snapshotOf(driver, 'k')).entries, entries);
   });
 
   it('lets exactly one of several processes win, also when they create the store', async (t) => {

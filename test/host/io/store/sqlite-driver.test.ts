@@ -14,11 +14,15 @@ import { fails, opened, snapshotOf } from './driver-contract.ts';
 
 describe('The SQLite driver', () => {
   const root = mkdtempSync(join(tmpdir(), 'sailring-sqlite-'));
-  after(() => rmSync(root, { recursive: true, force: true }));
+  after(() => {
+    rmSync(root, { recursive: true, force: true });
+  });
   const newFile = (): string => join(mkdtempSync(join(root, 'store-')), 'sessions.db');
   const other = (t: TestContext, file: string): DatabaseSync => {
     const database = new DatabaseSync(file);
-    t.after(() => database.close());
+    t.after(() => {
+      database.close();
+    });
     return database;
   };
 
@@ -106,11 +110,18 @@ describe('The SQLite driver', () => {
 
   it('refuses old versions of SQLite and file systems without reliable locks', () => {
     for (const old of ['3.51.2', '3.9.9'])
-      assert.throws(() => faults.checkSqliteVersion(old), /3\.51\.3 or later/u);
+      assert.throws(() => {
+        faults.checkSqliteVersion(old);
+      }, /3\.51\.3 or later/u);
     for (const good of ['3.51.3', '3.100.0']) faults.checkSqliteVersion(good);
     const types = { NFS: 0x6969, SMB: 0xff534d42 | 0, '9p': 0x01021997, FUSE: 0x65735546 };
     for (const [name, type] of Object.entries(types))
-      assert.throws(() => faults.checkFileSystem(type), new RegExp(`is on ${name},`, 'u'));
+      assert.throws(
+        () => {
+          faults.checkFileSystem(type);
+        },
+        new RegExp(`is on ${name},`, 'u'),
+      );
     faults.checkFileSystem(0xef53);
   });
 });
