@@ -6,6 +6,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { runProgram } from '../../src/cli/program.ts';
 import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import { catalogLimits } from '../../src/sessions/catalog/limits.ts';
+import { freeTcpPort } from '../support/free-port.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { startPeerHere } from '../support/peer-here.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
@@ -182,7 +183,9 @@ describe('sailring sessions', () => {
     const { path, offline } = folderFor(t);
     assertFails(await offline('export', path('file')), /cannot use the session store/u);
     assertFails(await folderFor(t, 'memory').offline('export', path('file')), /names no database/u);
-    const { sessions } = await startPeer(t, { application: undefined });
+    const { sessions } = await startPeer(t, {
+      application: { kind: 'upstream', sip: { host: '127.0.0.1', port: await freeTcpPort() } },
+    });
     assertFails(await sessions('export', path('file')), /runs no embedded module/u);
     assert.equal(existsSync(path('file')), false);
   });
