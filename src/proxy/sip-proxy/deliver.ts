@@ -10,6 +10,7 @@ import { addressees, addressOf } from './addressed.ts';
 import { followsAnother } from './classify.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
 import { successorsOf } from '../../cluster/routing/locate.ts';
+import { sessionAtModule, type OpenedSession } from './module-session.ts';
 import type { PipelineOptions } from './ports.ts';
 import { readdress } from './rewrite/readdress.ts';
 import type { SipRoute, SipRequest } from './request.ts';
@@ -145,7 +146,12 @@ function deliverBy(
   const { names, ports, counters, events } = options;
   const view = options.view();
   const { name, peer = name } = instance;
-  const { keyDigest, reason, instance: chosen } = route.located;
+  const { reason, instance: chosen } = route.located;
+  const session: OpenedSession =
+    instance.sessions === 'module'
+      ? sessionAtModule(request, route.located, options)
+      : route.located;
+  const { keyDigest } = session;
   const isStamped = reason === 'stamp' && name === chosen;
   const addressed = isStamped ? request : readdress(request, instance, view);
   const final = rewriteRequest(addressed, { bekey: keyDigest, beroute: name }, instance, options);
@@ -167,7 +173,12 @@ function deliverBy(
     return true;
   }
   events.delivering(request, route.located, name);
-  const isDelivered = ports.deliver(final, withMovedFlow(envelope, request), request.message, peer);
+  const isDelivered = ports.deliver(
+    final,
+    withRareFields(envelope, request, session),
+    request.message,
+    peer,
+  );
   if (isDelivered) counters.count('sip_requests', reason);
   else {
     events.unreached();
@@ -176,8 +187,13 @@ function deliverBy(
   return isDelivered;
 }
 
-function withMovedFlow(envelope: Envelope, { movedTo }: SipRequest): Envelope {
-  return movedTo === undefined ? envelope : { ...envelope, flow: movedTo };
+function withRareFields(
+  envelope: Envelope,
+  { movedTo }: SipRequest,
+  { keyText }: OpenedSession,
+): Envelope {
+  const named = keyText === undefined ? envelope : { ...envelope, keyText };
+  return movedTo === undefined ? named : { ...named, flow: movedTo };
 }
 
 /** Whether the sender will retransmit a request, and the retransmission will be forwarded. */
