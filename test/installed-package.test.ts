@@ -70,7 +70,7 @@ function writePeer(cwd: string, module: string): string {
     sip: { listeners: [{ transport: 'udp', ...free }], internal: free },
     http: { listeners: [free] },
     admin: { listen: free },
-    application: { kind: 'embedded', module },
+    application: { kind: 'embedded', module, store: 'sessions.db' },
     drainTimeoutMs: 0,
     log: { level: 'error' },
   };

@@ -89,7 +89,7 @@ export interface StoreDriver {
   ): Promise<readonly NamedSession[]>;
   /** Deletes up to `size` receipts and as many emptied rows from before a time, and returns how many it has deleted. */
   prune(beforeUnixMs: number, size: number): Promise<number>;
-  /** Stores the token of this peer's process, and returns the tokens of all peers by name. */
+  /** Stores the tokens that this peer sees in its row, and returns the rows of all peers by name. */
   register(peer: string, token: string): Promise<ReadonlyMap<string, string>>;
   close(): Promise<void>;
 }
