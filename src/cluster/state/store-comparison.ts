@@ -38,7 +38,7 @@ export interface StoreComparisonParts {
     | undefined;
   /** Returns the live peers, including this one. */
   readonly living: () => readonly Peer[];
-  /** Called after each write, which may have changed the token or a result. */
+  /** Called when the token or a result may have changed. */
   readonly onResult: () => void;
 }
 
@@ -51,8 +51,8 @@ interface Result {
 
 export class StoreComparison {
   readonly #parts: StoreComparisonParts;
-  readonly #token: string | undefined;
   readonly #timer: Timer;
+  #token: string | undefined;
   #results: ReadonlyMap<string, Result> = new Map();
   #written = { text: '', atMs: -Infinity };
   #isStarted = false;
@@ -61,7 +61,7 @@ export class StoreComparison {
 
   constructor(parts: StoreComparisonParts) {
     this.#parts = parts;
-    this.#token = parts.store && (36 ** 7 + Math.floor(parts.random() * 35 * 36 ** 7)).toString(36);
+    this.#token = parts.store && noToken;
     this.#timer = new Timer(parts.clock, () => this.#look());
   }
 
@@ -98,7 +98,10 @@ export class StoreComparison {
   /** Must be called only by a peer that runs a module. */
   start(): void {
     this.#isStarted = true;
-    if (this.#token !== undefined) this.#look();
+    if (this.#token === undefined) return;
+    this.#token = (36 ** 7 + Math.floor(this.#parts.random() * 35 * 36 ** 7)).toString(36);
+    this.#parts.onResult();
+    this.#look();
   }
 
   stop(): void {
