@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
@@ -29,7 +30,7 @@ const fileOf = (...lines: string[]): string =>
 /** A folder with the configuration of a peer that does not run. */
 function folderFor(t: TestContext, store = 'sessions.db') {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-sessions-'));
-  t.after(() => rmSync(folder, { recursive: true }));
+  t.after(() => rm(folder, { recursive: true }));
   const path = (name: string, content?: string | Buffer): string => {
     if (content !== undefined) writeFileSync(join(folder, name), content);
     return join(folder, name);
@@ -69,7 +70,10 @@ describe('sailring sessions', () => {
     assert.equal((await sessions('get', key)).out, `${title}  value "balance" = -5\n`);
     assert.equal((await sessions('list', 'ann')).out, title);
     assert.equal((await sessions('list', '--pool', 'other')).out, '');
-    assert.equal(JSON.parse((await sessions('list', '--json')).out).name, key);
+    assert.deepEqual(JSON.parse((await sessions('list', '--json')).out), {
+      digest: digestOf(key),
+      name: key,
+    });
     const { out } = await sessions(
       'set',
       digestOf(key),
@@ -88,7 +92,9 @@ describe('sailring sessions', () => {
   it('normalizes a routing key as a call does, and leaves that call running', async (t) => {
     const file = join(import.meta.dirname, '../../dcr-examples/game-table.xml');
     const { admin, sessions } = await startPeer(t, { rules: { file, mergeSimilarKeys: true } });
-    const { addresses } = await (await fetch(`${admin}/status`)).json();
+    const { addresses } = (await (await fetch(`${admin}/status`)).json()) as {
+      addresses: { sip: { udp: string } };
+    };
     const caller = await openUdpCaller(t);
     const call = await caller.call('020555', addresses.sip.udp);
     assert.match((await sessions('get', '020-555')).out, /"020555"\n {2}value "requests" = 1\n/u);
@@ -121,8 +127,8 @@ describe('sailring sessions', () => {
     const shown: string[] = [];
     const out = {
       out: () => undefined,
-      err: assert.fail,
-      readStdin: assert.fail,
+      err: (error: string) => assert.fail(error),
+      readStdin: () => assert.fail(),
       progress: (line: string) => void shown.push(line),
     };
     await runProgram(['sessions', 'import', path('2'), ...flags], out);

@@ -79,9 +79,9 @@ export async function importFrom(
     for await (const { sessions, lines } of readExport(path)) {
       const outcomes = await store
         .import(sessions, options.overwrite === true)
-        .catch((error: Error) => {
+        .catch((error: unknown) => {
           throw new Error(
-            `${error.message}; the import has stopped at line ${lines[0]}, and can be repeated`,
+            `${(error as Error).message}; the import has stopped at line ${lines[0]}, and can be repeated`,
           );
         });
       for (const outcome of outcomes) counts[outcome]++;

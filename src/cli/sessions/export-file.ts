@@ -24,9 +24,10 @@ export async function writeExport(
   pages: AsyncIterable<Page>,
   progress: (count: number) => void,
 ): Promise<number> {
-  const file = await open(path, 'wx', 0o600).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'EEXIST') throw new Error(`${path} exists already; name a new file`);
-    throw new Error(`cannot create the export file: ${error.message}`);
+  const file = await open(path, 'wx', 0o600).catch((error: unknown) => {
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST')
+      throw new Error(`${path} exists already; name a new file`);
+    throw new Error(`cannot create the export file: ${(error as Error).message}`);
   });
   const write = (lines: readonly object[]): Promise<void> =>
     file.appendFile(lines.map((line) => `${jsonText(line)}\n`).join(''));
@@ -50,8 +51,8 @@ export async function writeExport(
 
 /** Throws at the first line that cannot be imported, and at the end of a file that is cut. */
 export async function* readExport(path: string): AsyncGenerator<Batch> {
-  const stats = await stat(path).catch((error: Error) => {
-    throw new Error(`cannot read the export file: ${error.message}`);
+  const stats = await stat(path).catch((error: unknown) => {
+    throw new Error(`cannot read the export file: ${(error as Error).message}`);
   });
   if (!stats.isFile())
     throw new Error(`${path} is not a regular file, which an import must read twice`);
@@ -89,9 +90,15 @@ class ExportReader {
   /** Returns the session in a line, or undefined for the header and the end mark. */
   read(text: string): SessionData | undefined {
     if (this.hasEnded) throw new Error('text follows the end mark; import one export at a time');
-    if (this.#count === undefined) return void this.#begin(text);
+    if (this.#count === undefined) {
+      this.#begin(text);
+      return undefined;
+    }
     const value = parseExactly(text, 'the file is cut or damaged, so copy or export it again');
-    if (isRecord(value) && 'end' in value) return void this.#end(value['sessions']);
+    if (isRecord(value) && 'end' in value) {
+      this.#end(value['sessions']);
+      return undefined;
+    }
     const { data, error } = sessionShape.safeParse(value);
     const problem = error === undefined ? importErrorOf(data) : shapeErrorText(error);
     if (problem !== undefined) throw new Error(problem);

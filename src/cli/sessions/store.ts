@@ -75,9 +75,11 @@ async function openDatabase(file: string, mustExist: boolean): Promise<Store> {
       `${file} names no database in application.store or dataDir; leave out --offline to use a running peer`,
     );
   const driver = await openStore(address, { mustExist });
-  await driver.check().catch(async (error: Error) => {
+  await driver.check().catch(async (error: unknown) => {
     await driver.close();
-    throw new Error(`cannot use the session store (${describeStore(address)}): ${error.message}`);
+    throw new Error(
+      `cannot use the session store (${describeStore(address)}): ${(error as Error).message}`,
+    );
   });
   const catalog = new DatabaseCatalog({
     driver,

@@ -72,7 +72,7 @@ export function sessionPages(source: SessionsSource, audit: AuditLog): readonly 
       edit(catalog, body, { ...body, kind: 'delete' }, by),
     ),
     route(source, 'import', 'SessionImport', async (catalog, body, by) => {
-      const sessions = body.sessions as readonly SessionData[];
+      const sessions = body.sessions;
       for (const [at, data] of sessions.entries()) {
         const error = importErrorOf(data);
         if (error !== undefined) throw new CatalogError(422, `sessions.${at}: ${error}`);

@@ -53,7 +53,7 @@ type Reply =
   | { readonly result: Results[keyof Results] }
   | { readonly status: CatalogError['status']; readonly error: string };
 
-export const catalogRequest: PeerRequest<Order, Reply> = new PeerRequest(
+export const catalogRequest: PeerRequest<Order, Reply> = new PeerRequest<Order, Reply>(
   'POST',
   '/catalog',
   catalogLimits.messageBytesMax,
@@ -96,9 +96,12 @@ export class SessionCatalog {
   }
 
   /** Lists the sessions in this peer's store, whatever their pools are. */
-  async *pages(selection: Selection): AsyncGenerator<Page> {
+  pages(selection: Selection): AsyncGenerator<Page> {
     const { database } = this.#options;
-    if (database !== undefined) return yield* database.pages(selection);
+    return database === undefined ? this.#pagesOfPeers(selection) : database.pages(selection);
+  }
+
+  async *#pagesOfPeers(selection: Selection): AsyncGenerator<Page> {
     let peers: readonly string[] = [];
     const before = await this.#whenStill(() => this.#movesAt((peers = this.#peers()), selection));
     for (const peer of peers) {

@@ -18,9 +18,7 @@ import type { sessionShape } from './shape.ts';
 
 /* Converts between the entries of a session and the form that operators see, which is the same for all stores. */
 
-export type SessionData = DeepReadonly<Omit<z.infer<typeof sessionShape>, 'digest'>> & {
-  readonly digest: KeyDigest;
-};
+export type SessionData = DeepReadonly<z.infer<typeof sessionShape>>;
 
 /** `same` means that nothing had to change, and `conflict` that an import has met other data. */
 export type Outcome = 'changed' | 'same' | 'conflict';

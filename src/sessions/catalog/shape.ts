@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import type { KeyDigest } from '../../base/key-digest.ts';
 import { isKeyDigest } from '../../protocol/ring/index.ts';
 
 const unixMs = z.int().min(0);
@@ -9,7 +8,7 @@ export const sessionShape = z.strictObject({
   digest: z
     .string()
     .refine(isKeyDigest, 'a digest has 22 letters, digits, hyphens and underscores')
-    .describe('the digest of the routing key') as unknown as z.ZodType<KeyDigest>,
+    .describe('the digest of the routing key'),
   name: z.string().exactOptional().describe('the routing key, if it is known'),
   isCookie: z.boolean().exactOptional().describe("whether the peer's cookie selects the session"),
   usedUnixMs: unixMs.exactOptional().describe('the last use of a session that expires when idle'),

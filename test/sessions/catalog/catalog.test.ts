@@ -18,6 +18,12 @@ import { lowerLimits } from '../../support/lower-limits.ts';
 
 type Store = 'memory' | 'database';
 
+async function itemsOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all: Item[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
 /** Three peers whose module counts the requests of each session. */
 class Site {
   readonly cluster: SimulatedCluster<HostedModule>;
@@ -88,7 +94,7 @@ class Site {
 
   async export(force = false): Promise<Page> {
     const pages = this.catalog.pages({ prefix: '', hasData: true, force });
-    const all = (await this.settled(Array.fromAsync(pages))).flat();
+    const all = (await this.settled(itemsOf(pages))).flat();
     return all.sort((one, next) => (one.digest < next.digest ? -1 : 1));
   }
 
@@ -176,7 +182,7 @@ for (const store of ['memory', 'database'] as const)
       site.cluster.phone().call('sip:service@example.com');
       await site.time.run(1_000);
       const names = async (prefix: string): Promise<string[]> =>
-        (await site.settled(Array.fromAsync(site.catalog.names(prefix)))).sort();
+        (await site.settled(itemsOf(site.catalog.names(prefix)))).sort();
       assert.deepEqual(await names('room-1'), ['room-1', 'room-10']);
       assert.equal((await names('')).length, 11);
       assert.equal((await site.export()).length, 12);
@@ -211,7 +217,7 @@ describe('A listing of replicated memory', () => {
     await site.settled(pages.next());
     site.cluster.drain(site.cluster.running[2]!.name);
     await site.time.run(5_000);
-    await assert.rejects(site.settled(Array.fromAsync(pages)), /have been moving/u);
+    await assert.rejects(site.settled(itemsOf(pages)), /have been moving/u);
     assert.equal((await site.export()).length, 12);
   });
 
@@ -237,14 +243,14 @@ describe('A listing of replicated memory', () => {
     await site.time.until(() => !site.cluster.running[0]!.view.instances.has(name), 10_000);
     assert.equal((await site.export(true)).length, 12);
     await assert.rejects(site.export(), new RegExp(`has lost ${name};.*--force`, 'u'));
-    assert.equal((await site.settled(Array.fromAsync(site.catalog.names('')))).length, 12);
+    assert.equal((await site.settled(itemsOf(site.catalog.names('')))).length, 12);
   });
 });
 
 it('A module lists only the names of its own pool', async () => {
   const site = await Site.start('database', 1);
   await site.import([{ ...account('ann', 5), digest: digestInPool(digestOf('ann'), 'berlin') }]);
-  assert.deepEqual(await site.settled(Array.fromAsync(site.catalog.names(''))), ['room-0']);
+  assert.deepEqual(await site.settled(itemsOf(site.catalog.names(''))), ['room-0']);
 });
 
 it('A database that is down fails a change and a listing', async () => {
