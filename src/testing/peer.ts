@@ -330,7 +330,8 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
     // The application does not exist yet while the core is being built.
     const exchanges = (): number =>
       (this.#hosted as Hosted<Handle> | undefined)?.exchanges?.() ?? 0;
-    const sessions = (): Application['sessions'] => this.#hosted.sessions?.();
+    const sessions = (): Application['sessions'] =>
+      (this.#hosted as Hosted<Handle> | undefined)?.sessions?.();
     const { access, calls } = config.log;
     return {
       records: {
