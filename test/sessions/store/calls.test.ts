@@ -74,10 +74,7 @@ describe('The end of a call', () => {
 
   it('is charged once if the handler writes after an await', async () => {
     const { cluster, call, writeBehind, stored } = await site({
-      async ended({ session }) {
-        await sleep(100);
-        add(session, 'ended');
-      },
+      ended: ({ session }): unknown => sleep(100).then(() => add(session, 'ended')),
     });
     await (await call()).hangUp();
     await cluster.run(50);
@@ -88,7 +85,7 @@ describe('The end of a call', () => {
 
   it('reaches a handler without values once, although the database is down', async () => {
     let runs = 0;
-    const { cluster, call } = await site({ ended: () => void runs++ });
+    const { cluster, call } = await site({ ended: () => void (runs += 1) });
     const first = await call();
     cluster.stopDatabase();
     await first.hangUp();
@@ -185,7 +182,7 @@ describe('The start of a call', () => {
 });
 
 describe('An alarm in a database', () => {
-  const ring = { alarm: (session, name) => void add(session, name) };
+  const ring: EmbeddedApplication = { alarm: (session, name) => void add(session, name) };
 
   it('is punctual although its session has left memory', async () => {
     const runs: unknown[] = [];
@@ -193,7 +190,9 @@ describe('An alarm in a database', () => {
       alarm: (session) => void runs.push([session.name, Date.now()]),
     });
     const atMs = cluster.now() + 600_000;
-    await act((it) => it.setAlarm('a', atMs));
+    await act((it) => {
+      it.setAlarm('a', atMs);
+    });
     await cluster.run(300_000);
     assert.equal(loaded(), 0);
     await cluster.run(400_000);
@@ -204,7 +203,10 @@ describe('An alarm in a database', () => {
   it('fires once after all peers have restarted, for each of many sessions', async () => {
     const { act, cluster, restartAll, stored, count } = await site(ring);
     const names = Array.from({ length: 300 }, (_, at) => `acc${at}`);
-    for (const name of names) await act((it) => it.setAlarm('a', Date.now() + 4_000), name);
+    for (const name of names)
+      await act((it) => {
+        it.setAlarm('a', Date.now() + 4_000);
+      }, name);
     await restartAll();
     await cluster.run(20_000);
     assert.deepEqual(new Set(names.map((name) => stored('a', name))), new Set([1]));
@@ -213,7 +215,9 @@ describe('An alarm in a database', () => {
 
   it('is woken by another peer if its owner cannot reach the database', async () => {
     const { act, cluster, database, stored } = await site(ring);
-    await act((it) => it.setAlarm('a', Date.now() + 200_000));
+    await act((it) => {
+      it.setAlarm('a', Date.now() + 200_000);
+    });
     database.unreachableFrom.add(cluster.holderOf('acc'));
     await cluster.run(210_000);
     assert.equal(stored('a'), 1);
@@ -222,7 +226,9 @@ describe('An alarm in a database', () => {
   it('does not run twice at once while its handler takes long', async () => {
     let runs = 0;
     const { act, cluster, snapshotOf } = await site({ alarm: () => (runs++, sleep(200_000)) });
-    await act((it) => it.setAlarm('a', Date.now()));
+    await act((it) => {
+      it.setAlarm('a', Date.now());
+    });
     await cluster.run(210_000);
     assert.deepEqual([runs, snapshotOf('acc').entries], [1, []]);
   });
@@ -231,12 +237,14 @@ describe('An alarm in a database', () => {
     const seen: unknown[] = [];
     const it = await site({
       alarm() {
-        const [atMs] = JSON.parse(new Map(it.snapshotOf('acc').entries).get('w:a')!);
+        const [atMs] = JSON.parse(new Map(it.snapshotOf('acc').entries).get('w:a')!) as [number];
         seen.push(Math.round((atMs - Date.now()) / 1_000));
         it.cluster.kill(it.cluster.holderOf('acc'));
       },
     });
-    await it.act((session) => session.setAlarm('a', Date.now() + 100));
+    await it.act((session) => {
+      session.setAlarm('a', Date.now() + 100);
+    });
     await it.cluster.run(10_000);
     assert.deepEqual(seen, [1, 2]);
   });
@@ -248,7 +256,9 @@ describe('An alarm in a database', () => {
     });
     const first = await call();
     for (const name of ['acc', 'accidle'])
-      await act((it) => it.setAlarm('a', Date.now() + 10_000), name);
+      await act((it) => {
+        it.setAlarm('a', Date.now() + 10_000);
+      }, name);
     cluster.stopDatabase();
     await cluster.run(600_000);
     assert.deepEqual([first.state, names], ['ended', ['acc']]);

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Dialog, Session } from '../../../src/sessions/module/interface.ts';
+import type {
+  ApplicationContext,
+  Dialog,
+  EmbeddedHttpResponse,
+  EmbeddedSipRequest,
+  Session,
+} from '../../../src/sessions/module/interface.ts';
 import { account, add, storedSite } from './stored-site.ts';
 
 const bobUri = 'sip:bob@192.0.2.2';
@@ -9,10 +15,17 @@ const bobUri = 'sip:bob@192.0.2.2';
 /** Starts a site in which `bob` takes part in a call of the account, and records all that leaves the module. */
 async function site(store: 'database' | 'memory') {
   const delivered: string[] = [];
-  let onInvite: (request) => unknown = (request) => request.accept();
-  const started = await storedSite(() => ({ sip: async (it) => void (await onInvite(it)) }), {
-    store,
-  });
+  let onInvite: (request: EmbeddedSipRequest) => unknown = (request) => request.accept();
+  const started = await storedSite(
+    () => ({
+      sip: async (it) => {
+        await onInvite(it);
+      },
+    }),
+    {
+      store,
+    },
+  );
   const { cluster, simulation, pathOf, act } = started;
   const bob = cluster.phone(bobUri);
   bob.call(account);
@@ -25,7 +38,7 @@ async function site(store: 'database' | 'memory') {
     if (store === 'database') started.database.delayMs = 30;
     else for (const to of cluster.instances) simulation.congest(holder, to, 60);
   };
-  const handle = (handler: (request) => unknown) => (onInvite = handler);
+  const handle = (handler: (request: EmbeddedSipRequest) => unknown) => (onInvite = handler);
   return { ...started, bob, delivered, target, delay, handle };
 }
 
@@ -35,7 +48,10 @@ const dialogOf = (session: Session): Dialog => session.dialogs[0]!;
 /** Each output follows a write. It returns the status that the module sees, and the function tells whether it has arrived. */
 const outputs: Record<
   string,
-  [(it: Session, context, site: Site) => Promise<{ status }>, (site: Site) => boolean]
+  [
+    (it: Session, context: ApplicationContext, site: Site) => Promise<{ status: number }>,
+    (site: Site) => boolean,
+  ]
 > = {
   'context.fetch': [
     (_, context, { target }) => context.fetch('accother', target),
@@ -61,7 +77,7 @@ describe('The output gate', () => {
     it(`sends no ${name} after a write that was fenced`, async () => {
       const it = await site('database');
       it.writeBehind('n', 10);
-      let status;
+      let status = 0;
       await it.act(async (session, _, context) => {
         add(session, 'n');
         await sleep(50);
@@ -101,7 +117,7 @@ describe('The output gate', () => {
       const { cluster, pathOf, delay } = await site(store);
       const sentAtMs: number[] = [];
       const socket = await cluster.webSocket(
-        pathOf((session) => ({
+        pathOf((session): EmbeddedHttpResponse => ({
           status: 101,
           webSocket: (own) =>
             own.onMessage((text) => {
@@ -127,7 +143,7 @@ describe('The output gate', () => {
     ] as const) {
       const { cluster, pathOf, writeBehind } = await site('database');
       const socket = await cluster.webSocket(
-        pathOf((session) => ({
+        pathOf((session): EmbeddedHttpResponse => ({
           status: 101,
           webSocket: (own) => own.onMessage(() => own.send(`${add(session, 'n')}`)),
         })),
@@ -142,26 +158,37 @@ describe('The output gate', () => {
 
   it('breaks an event stream instead of sending what another handler has failed to write', async () => {
     const { cluster, pathOf, act, writeBehind } = await site('database');
-    let events;
-    const body = new ReadableStream({ start: (controller) => void (events = controller) });
+    let events!: ReadableStreamDefaultController<Buffer>;
+    const body = new ReadableStream<Buffer>({ start: (controller) => void (events = controller) });
     const headers = [['Content-Type', 'text/event-stream']];
     const response = await cluster.fetch(pathOf(() => ({ status: 200, headers, body })));
     const reader = response.body!.getReader();
-    const notify = (session) => events.enqueue(Buffer.from(`data: ${add(session, 'n')}\n\n`));
+    const notify = (session: Session) => {
+      events.enqueue(Buffer.from(`data: ${add(session, 'n')}\n\n`));
+    };
     await act(notify);
-    assert.equal(Buffer.from((await reader.read()).value).toString(), 'data: 2\n\n');
+    assert.equal(Buffer.from((await reader.read()).value as Uint8Array).toString(), 'data: 2\n\n');
     writeBehind('n', 10);
     assert.equal(await act(notify), '503');
     await assert.rejects(reader.read());
   });
 
   it('replaces each kind of SIP response that rests on a lost state', async () => {
-    const handlers = [
-      (request) => request.respond({ status: request.session.get('n') < 5 ? 402 : 486 }),
-      (request) => (request.respond({ status: 200 }), add(request.session, 'n')),
+    const handlers: ((request: EmbeddedSipRequest) => unknown)[] = [
+      (request) => {
+        request.respond({ status: Number(request.session.get('n')) < 5 ? 402 : 486 });
+      },
+      (request) => {
+        request.respond({ status: 200 });
+        add(request.session, 'n');
+      },
       (request) => (request.accept(), add(request.session, 'n')),
       (request) => (add(request.session, 'n'), request.connect({ uri: bobUri })),
-      (request) => (add(request.session, 'n'), request.respond({ status: 183 }), request.accept()),
+      (request) => {
+        add(request.session, 'n');
+        request.respond({ status: 183 });
+        request.accept();
+      },
     ];
     for (const handler of handlers) {
       const { cluster, handle, writeBehind, bob } = await site('database');
@@ -178,13 +205,11 @@ describe('The output gate', () => {
     const { act, cluster, stored, writeBehind } = await site('database');
     const effects: unknown[] = [];
     await act((session) => {
-      setInterval(async () => {
+      setInterval(() => {
         add(session, 'n');
-        effects.push(
-          await session.sync().then(
-            () => stored('n'),
-            ({ name }) => name,
-          ),
+        session.sync().then(
+          () => effects.push(stored('n')),
+          (error: unknown) => effects.push((error as Error).name),
         );
       }, 1_000);
     });

@@ -2,6 +2,7 @@ import type {
   ApplicationContext,
   EmbeddedApplication,
   EmbeddedHttpRequest,
+  EmbeddedHttpResponse,
   Session,
 } from '../../../src/sessions/module/interface.ts';
 import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
@@ -22,7 +23,7 @@ export const add = (session: Session, name: string, amount = 1) => {
   return sum;
 };
 
-type Step = (
+export type Step = (
   session: Session,
   request: EmbeddedHttpRequest,
   context: ApplicationContext,
@@ -40,7 +41,9 @@ export async function storedSite(
         const step = steps[Number(request.target.split('?')[1])]!;
         const result = await step(request.session, request, context);
         const isResponse = typeof result === 'object' && result !== null && 'status' in result;
-        return isResponse ? result : { status: 200, body: JSON.stringify({ result }) };
+        return isResponse
+          ? (result as EmbeddedHttpResponse)
+          : { status: 200, body: JSON.stringify({ result }) };
       },
       ...handlers(context),
     }),
@@ -51,16 +54,18 @@ export async function storedSite(
   const database = simulation.database!;
   const pathOf = (step: Step, name = 'acc') => `/accounts/${name}?${steps.push(step) - 1}`;
   /** Returns the result of a step, or the status of its failure. */
-  const act = async (step: Step, name?: string) => {
+  const act = async (step: Step, name?: string): Promise<unknown> => {
     const response = await cluster.fetch(pathOf(step, name), { method: 'POST' });
-    return response.ok ? ((await response.json()) as { result }).result : `${response.status}`;
+    return response.ok
+      ? ((await response.json()) as { result?: unknown }).result
+      : `${response.status}`;
   };
   const snapshotOf = (name: string) =>
     database.tables.load([{ key: digestOf(name), known: undefined, receipts: [] }])[0]!.snapshot!;
   /** Returns a value as the database has it. */
   const stored = (value: string, name = 'acc') => {
     const text = new Map(snapshotOf(name).entries).get(`v:${value}`);
-    return text === undefined ? undefined : JSON.parse(text);
+    return text === undefined ? undefined : (JSON.parse(text) as number);
   };
   let foreignCount = 0;
   /** Writes as an instance would that the peers know nothing of. */

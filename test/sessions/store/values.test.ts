@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { StoreFault } from '../../../src/sessions/store/driver.ts';
 import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
-import { add, storedSite } from './stored-site.ts';
+import { add, storedSite, type Step } from './stored-site.ts';
 
 const hourMs = 3_600_000;
 
@@ -20,7 +20,9 @@ describe('Values in a database', () => {
   it('keep any text in names and values', async () => {
     const { act, restartAll } = await storedSite();
     const texts = ['a\0b', '\ud800', '\udc00', '"; DROP TABLE entries; --', ''];
-    await act((it) => texts.forEach((text) => it.set(text, text)));
+    await act((it) => {
+      texts.forEach((text) => it.set(text, text));
+    });
     await restartAll();
     assert.deepEqual(await act((it) => texts.map((text) => it.get(text))), texts);
   });
@@ -34,7 +36,7 @@ describe('Values in a database', () => {
   });
 
   it('are never read stale or overwritten after another writer', async () => {
-    for (const step of [(it) => it.get('n'), (it) => add(it, 'n')]) {
+    for (const step of [(it) => it.get('n'), (it) => add(it, 'n')] satisfies Step[]) {
       const { act, writeBehind, stored } = await storedSite();
       await act((it) => add(it, 'n'));
       writeBehind('n', 10);
@@ -49,18 +51,18 @@ describe('Values in a database', () => {
     const { act, writeBehind, stored, count } = await storedSite();
     await act((it) => add(it, 'n'));
     writeBehind('n', 10);
-    let error;
+    let error: Error | undefined;
     const result = await act(async (it) => {
       it.set('debit', 1);
       await sleep(100);
       try {
         it.set('credit', 1);
       } catch (thrown) {
-        error = thrown;
+        error = thrown as Error;
       }
     });
     assert.deepEqual([result, stored('debit'), stored('credit')], ['503', undefined, undefined]);
-    assert.deepEqual([error.name, count('conflict')], ['SessionStoreError', 1]);
+    assert.deepEqual([error?.name, count('conflict')], ['SessionStoreError', 1]);
   });
 
   it('can be listed and cleared, without the expired ones', async () => {
@@ -74,7 +76,9 @@ describe('Values in a database', () => {
       ['a', 'b:1', 'b:2'],
       ['b:1', 'b:2'],
     ]);
-    await act((it) => it.clear());
+    await act((it) => {
+      it.clear();
+    });
     assert.deepEqual(snapshotOf('acc').entries, []);
   });
 
@@ -85,11 +89,11 @@ describe('Values in a database', () => {
   });
 
   it('stay in memory for a session that has only a Call-ID', async () => {
-    const { cluster, count } = await storedSite(({ call }) => ({
+    const { cluster, count } = await storedSite((context) => ({
       async sip(request) {
         add(request.session, 'n');
         request.accept();
-        const { dialog } = await call({ uri: 'sip:bob@192.0.2.2' });
+        const { dialog } = await context.call({ uri: 'sip:bob@192.0.2.2' });
         add(dialog!.session, 'n');
       },
     }));
@@ -123,7 +127,7 @@ describe('A database that is down', () => {
     assert.equal(await act((it) => add(it, 'n')), '503');
     await cluster.run(5_000);
     const sinceMs = cluster.now();
-    const steps = [(it) => add(it, 'n'), (it) => it.get('n'), () => 'plain'];
+    const steps: Step[] = [(it) => add(it, 'n'), (it) => it.get('n'), () => 'plain'];
     for (const name of ['acc', 'accunknown'])
       assert.deepEqual(await Promise.all(steps.map((it) => act(it, name))), [
         '503',
@@ -176,7 +180,7 @@ describe('A database that is down', () => {
     lowerLimits(t, storeLimits, { waitingLoadsMax: 2 });
     const { act, cluster, count } = await storedSite(undefined, { peers: 1 });
     cluster.stopDatabase();
-    const results = [];
+    const results: Promise<unknown>[] = [];
     for (const name of ['acc1', 'acc2', 'acc3']) {
       results.push(act((it) => add(it, 'n'), name));
       await cluster.run(50);
@@ -219,8 +223,10 @@ describe('An idle session', () => {
     const site = await storedSite(() => ({ alarm: () => undefined }), { idleMs: 100_000 });
     const { act, cluster, stored } = site;
     for (const name of ['accidle', 'accread', 'accalarm']) await act((it) => add(it, 'n'), name);
-    await act((it) => it.setAlarm('later', Date.now() + 200_000), 'accalarm');
-    const states = [];
+    await act((it) => {
+      it.setAlarm('later', Date.now() + 200_000);
+    }, 'accalarm');
+    const states: string[] = [];
     for (let step = 0; step < 4; step++) {
       await cluster.run(90_000);
       await act((it) => it.get('n'), 'accread');
@@ -231,7 +237,9 @@ describe('An idle session', () => {
 
   it('loses a value with lifeMs in the database too, and its emptied row after a day', async () => {
     const { act, cluster, snapshotOf } = await storedSite(undefined, { peers: 1 });
-    await act((it) => it.set('code', 1, { lifeMs: 300_000 }));
+    await act((it) => {
+      it.set('code', 1, { lifeMs: 300_000 });
+    });
     await cluster.run(305_000);
     assert.deepEqual([snapshotOf('acc').entries, snapshotOf('acc').version !== ''], [[], true]);
     await cluster.run(storeLimits.receiptMs + 2 * storeLimits.pruneMs);
