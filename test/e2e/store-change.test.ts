@@ -119,6 +119,7 @@ it('The previous release is upgraded under writes, and its values then reach Pos
     }
     await whenAll('level', ownLevel);
     for (const name of names) await sailring('instance', 'drain', name, ...admin());
+    for (const name of names) await sailring('instance', 'drain', name, '--wait', ...admin());
     for (const name of names)
       await sailring('instance', 'disable', name, '--timeout', '0', ...admin());
     await whenAll('state', 'disabled');
