@@ -50,6 +50,7 @@ export function hostModule(
       sessions,
       durable: core.database && { database: core.database, places: core.sessions! },
       idleMs: idleMsIn(core.config),
+      listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,
       http: core.http.memoryContext(),
       outlet: {

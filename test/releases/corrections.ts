@@ -1,17 +1,18 @@
-/** The members of each interface that a stub could omit in the previous release. */
+/** The members of each interface that a stub could omit in the previous release, or that are new. */
 const stubMembers = {
-  ApplicationContext: 'fetch',
+  ApplicationContext: 'fetch|sessions',
   Browser: 'webSocket',
   Call: 'invite|reason|requests|respond|response|responses|send|status',
-  Cluster: 'drain|now|webSocket',
+  Cluster: 'drain|now|startDatabase|stopDatabase|webSocket',
   Dialog: 'callId|partner',
+  DialogEnd: 'id',
   EmbeddedHttpRequest: 'isInternal|isWebSocket',
   EmbeddedSipRequest: 'addresses|authenticate|from|source|target|to',
   Phone: 'credentials|unplug|whenRequested',
   PhoneRequest: 'headers|requestUri',
   ReceivedMessage: 'headers',
   ReceivedResponse: 'headers|reason',
-  Session: 'getAlarm|setAlarm|webSockets',
+  Session: 'clear|getAlarm|list|name|setAlarm|sync|webSockets',
 };
 
 /**

@@ -50,6 +50,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       sessions: core.sessions.store,
       durable: core.database && { database: core.database, places: core.sessions },
       idleMs: application.idleMs,
+      listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,
       http: core.http.memoryContext(),
       counters,

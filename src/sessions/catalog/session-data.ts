@@ -67,7 +67,10 @@ export function dataOf(entries: SessionEntries, label: SessionLabel, unixMs: num
     ...(isCookie === true && { isCookie }),
     ...(usedUnixMs !== undefined && { usedUnixMs }),
     values,
-    alarms: alarms.map((name) => ({ name, ...readAlarm(entries, name)! })),
+    alarms: alarms.map((name) => {
+      const { atUnixMs, id, failures } = readAlarm(entries, name)!;
+      return { name, atUnixMs, id, failures };
+    }),
   };
 }
 

@@ -40,6 +40,7 @@ import { http2Limits } from '../../../src/host/io/http/limits.ts';
 import { descriptorLimits } from '../../../src/host/io/limits.ts';
 import { sharedQueueLimits, softLimits } from '../../../src/host/io/upstream-http/limits.ts';
 import { mediaLimits } from '../../../src/proxy/media/limits.ts';
+import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import { catalogLimits } from '../../../src/sessions/catalog/limits.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
@@ -275,6 +276,10 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Sessions and replicas at which an instance rejects further replicas', `${sessionLimits.replicaFactor} times those limits, or ${sessionLimits.urgentReplicaFactor} times for calls and for a stopping instance`, 'The replica goes to another instance, if one has room.', 'sessions{copies-full}'],
     ['Requests that wait for their session to move, or for its primary to be confirmed', count(sessionLimits.gatedRequestsMax), 'Further requests are rejected.', 'sessions{gate-full}'],
     ['Wait of a request while a move waits for running handlers', time(sessionLimits.handlersMs), 'The session moves, and the requests of those handlers fail if one writes.', 'sessions{set-late}'],
+    ['Wait for the database of a module', time(storeLimits.downMs), 'Requests that use values fail until it replies.', 'session_store{down}'],
+    ['Sessions that wait for their first load from that database', count(storeLimits.waitingLoadsMax), 'A further handler runs without its values, and fails if it uses one.', 'session_store{loads-full}'],
+    ['Sessions of that database in memory', `${count(storeLimits.loadedMax)}, or ${count(storeLimits.loadedCharactersMax)} characters`, `Unused ones leave memory before ${time(storeLimits.unloadMs)} have passed, and keep their values.`, 'session_store{unloaded-for-room}'],
+    ['Age of the receipt that keeps `ended` from counting twice', time(storeLimits.receiptMs), 'A peer that returns from a longer partition with the dialog can repeat its writes.'],
     ['Unfinished listings of sessions at one peer', `${count(catalogLimits.listingsMax)}, each idle for ${time(catalogLimits.listingIdleMs)}`, 'The listing that has waited longest fails.', 'sessions{listing-dropped}'],
     ['One request of an import of sessions', `${count(catalogLimits.pageSessions)} sessions, ${bytes(catalogLimits.messageBytesMax)}`, 'The request gets 400 or 413. The command stays below this limit.', 'admin_requests{refused_413}'],
     ['Wait of a listing or a change of sessions', `${time(catalogLimits.moveMs)} for sessions that move, ${time(catalogLimits.replyMs)} for a peer`, 'It fails with 503.'],

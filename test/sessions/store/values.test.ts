@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { sessionShape } from '../../../src/sessions/catalog/shape.ts';
 import { StoreFault } from '../../../src/sessions/store/driver.ts';
 import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
@@ -261,4 +262,29 @@ describe('An idle session', () => {
     await cluster.run(2.2 * hourMs);
     assert.deepEqual(database.tables.list('', undefined, 10), []);
   });
+});
+
+for (const store of ['database', 'memory'] as const)
+  it(`context.sessions lists the routing keys that have values, with ${store}`, async () => {
+    const { act } = await storedSite(undefined, { store });
+    for (const name of ['acca1', 'acca2', 'accb']) await act((it) => add(it, 'n'), name);
+    await act((it) => it.get('n'), 'acca3');
+    const names = await act(async (_, __, context) =>
+      (await Array.fromAsync(context.sessions('acca'))).sort(),
+    );
+    assert.deepEqual(names, ['acca1', 'acca2']);
+  });
+
+it('an alarm that has begun to run can be exported and imported', async () => {
+  const { act, cluster, simulation } = await storedSite(() => ({ alarm: () => sleep(10_000) }));
+  await act((it) => {
+    it.setAlarm('a', Date.now());
+  });
+  await cluster.run(100);
+  const pages = Array.fromAsync(
+    simulation.running[0]!.core.catalog!.pages({ prefix: '', hasData: true }),
+  );
+  await cluster.run(100);
+  const [session] = (await pages).flat();
+  assert.equal(sessionShape.parse(session).alarms?.[0]?.name, 'a');
 });
