@@ -64,7 +64,7 @@ export interface EmbeddedApplicationHostOptions {
   /** The setting `application.idleMs`. */
   readonly idleMs?: number | undefined;
   /** Lists the names of the cluster's sessions. */
-  readonly listSessions?: ApplicationContext['sessions'];
+  readonly listSessions?: (prefix: string) => AsyncIterable<string>;
   /** Signs digest nonces, so that every peer accepts them. */
   readonly stamper: Stamper;
   /** The metrics registry in which `application_sip` and `application_http` are counted. */
