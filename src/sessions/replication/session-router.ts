@@ -234,6 +234,12 @@ export class SessionRouter {
     this.find(key, (instance) => done(instance ?? this.#placement.of(key, [], [])[0]));
   }
 
+  get hasReadyInstance(): boolean {
+    const { self, instances } = this.#options.cluster.view;
+    const pool = instances.get(self)?.pool;
+    return [...instances.values()].some((it) => it.pool === pool && it.status === 'ready');
+  }
+
   /** See `SessionPlaces.claimTo`. */
   claimTo(key: KeyDigest): 'here' | 'owner' | 'stand-in' | 'none' {
     const { self, instances } = this.#options.cluster.view;

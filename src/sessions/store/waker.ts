@@ -15,6 +15,8 @@ export interface SessionPlaces {
    * begin here, and `none` if another instance is known to have it or this one takes no such session.
    */
   claimTo(key: KeyDigest): 'here' | 'owner' | 'stand-in' | 'none';
+  /** Whether any instance of this one's pool accepts new sessions. */
+  readonly hasReadyInstance: boolean;
   /** Calls back with the instance that has a session, after asking the other peers if necessary. */
   find(key: KeyDigest, done: (instance: string | undefined) => void): void;
 }

@@ -213,6 +213,22 @@ describe('An alarm in a database', () => {
     assert.equal(count('fired', 'module_alarms'), names.length);
   });
 
+  it('does not use up its attempts while all instances are stopping', async () => {
+    const failures: number[] = [];
+    const { act, cluster, restartAll } = await site({
+      alarm: (_session, _name, run) => void failures.push(run.failures),
+    });
+    await act((it) => {
+      it.setAlarm('a', Date.now() + 5_000);
+    });
+    for (const name of cluster.instances) cluster.drain(name);
+    await cluster.run(40_000);
+    assert.deepEqual(failures, []);
+    await restartAll();
+    await cluster.run(2_000);
+    assert.deepEqual(failures, [0]);
+  });
+
   it('is woken by another peer if its owner cannot reach the database', async () => {
     const { act, cluster, database, stored } = await site(ring);
     await act((it) => {

@@ -160,6 +160,7 @@ export class EmbeddedApplicationHost implements Application {
       stored,
       gates,
       sessionOf: (visit) => this.#calls!.dialogs.session(visit.key, 'peer', visit),
+      hasReadyInstance: () => options.durable?.places.hasReadyInstance === true,
       hasDialog: (key) => this.#calls!.dialogs.hasDialog(key),
       settle: (key) => this.#calls!.dialogs.settle(key),
       newToken: options.newTag ?? randomToken,

@@ -39,6 +39,8 @@ export interface AlarmsOptions extends AlarmClock {
   readonly hasDialog: (key: KeyDigest) => boolean;
   /** Updates the expiry of a session after one of its alarms has ended. */
   readonly settle: (key: KeyDigest) => void;
+  /** Returns whether any instance of this one's pool accepts new sessions. */
+  readonly hasReadyInstance: () => boolean;
   readonly newToken: () => string;
   readonly count: (reason: string) => void;
   readonly report: (summary: string, error: unknown) => void;
@@ -190,21 +192,24 @@ export class Alarms {
     return firing;
   }
 
-  /** The alarms of a session with dialogs fire even while the database is down, because they may have to end a call. */
+  /**
+   * An alarm waits while the database is down or all instances are stopping, because its failures would delay it long beyond
+   * that time. The alarms of a session with dialogs fire nevertheless, because they may have to end a call.
+   */
   #claim(visit: Visit, name: string): void {
-    const { stored, hasDialog, unixMs } = this.#options;
+    const { stored, hasDialog, hasReadyInstance, unixMs } = this.#options;
     const { key, copy } = visit;
     const { isDown } = stored!;
-    const delayMs = isDown ? applicationLimits.rerunMs : 0;
-    const firing = this.#begin(visit, name, !isDown || hasDialog(key), delayMs);
+    const mayRun = hasDialog(key) || (!isDown && hasReadyInstance());
+    const firing = this.#begin(visit, name, mayRun, mayRun ? 0 : applicationLimits.rerunMs);
     if (firing === undefined) return;
     const { runs = 0 } = firing.alarm;
     const atUnixMs = Math.ceil(unixMs() + retryDelayMs(runs));
     hasRoom(() => writeAlarm(copy!, name, { ...firing.alarm, atUnixMs, runs: runs + 1 }));
     const claimed = (outcome: Outcome): void => {
-      const mayRun = outcome === 'kept' || (outcome === 'down' && hasDialog(key));
+      const isClaimed = outcome === 'kept' || (outcome === 'down' && hasDialog(key));
       visit.isChecked = outcome === 'kept';
-      if (mayRun && !this.#isStopped && readAlarm(copy, name)?.id === firing.alarm.id)
+      if (isClaimed && !this.#isStopped && readAlarm(copy, name)?.id === firing.alarm.id)
         return this.#fire(firing);
       this.#firing.delete(key + name);
       this.#arm(copy!, name);
