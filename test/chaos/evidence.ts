@@ -21,6 +21,8 @@ export interface Outcome extends Verdicts {
   readonly callIds: readonly string[];
   /** The calls that a server had when it died, and that did not go on elsewhere. No check judges their loss. */
   readonly lostWithServer: readonly string[];
+  /** What the history has done, by name. A series adds these numbers up. */
+  readonly totals?: Readonly<Record<string, number>>;
   /** Returns the messages of a call as readable lines. */
   readonly trace: (callId: string) => string;
 }
@@ -84,6 +86,11 @@ export type ViolationKind =
   | 'wrong-origin'
   | 'write-in-other-session'
   | 'broadcast-missed'
+  | 'read-stale'
+  | 'write-without-cause'
+  | 'charged-twice'
+  | 'charge-missed'
+  | 'memory-leaks'
   | MediaViolation['kind']
   | 'defect';
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import type { SimulatedDatabase } from '../../src/testing/database.ts';
 import type { Deployment, Party } from '../scenarios/rig/deployment.ts';
 import { ruleFile } from '../scenarios/rig/plan.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
@@ -42,6 +43,9 @@ interface Definition {
 
 export const lateFrameMsMax = 2_000;
 const lostPacketShare = 0.1;
+const lostReplyShare = 0.4;
+/** With the longest jitter, the database sometimes counts as down. */
+const jittersMs = [30, 300, 1_500];
 const partitionNoticedMs = 3_000;
 /** The time until the sprayer's health check has noticed a change. */
 const sprayerMs = 1_000;
@@ -139,6 +143,22 @@ function ofEngine(
       begin(outage.engine!);
       await rig.pass(forMs);
       end(outage.engine!);
+    },
+  };
+}
+
+/** Defines a fault of the database by a function that switches it on and off. */
+function ofDatabase(
+  set: (database: SimulatedDatabase, isOn: boolean, stage: Stage) => unknown,
+  strikes: Definition['strikes'] = 'cluster',
+): Definition {
+  return {
+    strikes,
+    async inject(stage) {
+      const database = simulated(stage).site.cluster.database!;
+      set(database, true, stage);
+      await stage.rig.pass(stage.forMs);
+      set(database, false, stage);
     },
   };
 }
@@ -370,6 +390,25 @@ const definitions = {
   },
   'server-power-cut': { strikes: 'server', inject: (stage) => switchOff(stage, [stage.server]) },
   'servers-off': { strikes: 'cluster', inject: (stage) => switchOff(stage, stage.rig.servers) },
+  /** All processes end at once, so only a database keeps anything. */
+  'restart-all': {
+    strikes: 'cluster',
+    async inject({ rig, deployment, forMs }) {
+      for (const peer of deployment.peers) deployment.killPeer(peer, 'process');
+      await rig.pass(forMs);
+      await Promise.all(deployment.peers.map((peer) => deployment.startPeer(peer)));
+    },
+  },
+  'database-down': ofDatabase((it, isOn) => (it.isDown = isOn)),
+  'database-full': ofDatabase((it, isOn) => (it.isFull = isOn)),
+  'database-unreachable': ofDatabase(
+    (it, isOn, { peer }) => it.unreachableFrom[isOn ? 'add' : 'delete'](peer),
+    'peer',
+  ),
+  'lost-replies': ofDatabase((it, isOn) => (it.lostReplyShare = isOn ? lostReplyShare : 0)),
+  'database-jitter': ofDatabase(
+    (it, isOn, { forMs }) => (it.jitterMs = isOn ? jittersMs[forMs % jittersMs.length]! : 0),
+  ),
 } satisfies Record<string, Definition>;
 
 export type FaultKind = keyof typeof definitions;
@@ -377,9 +416,17 @@ export type FaultKind = keyof typeof definitions;
 const sessionMoves: readonly FaultKind[] = ['disable', 'shutdown', 'rolling-restart'];
 /** The faults that need either sidecar or remote servers. Only the layouts in `installed/` play them. */
 const layoutFaults: readonly FaultKind[] = ['kill-both', 'server-power-cut', 'servers-off'];
+/** The faults that need a database. Only the histories in `database/` play them. */
+export const databaseFaults: readonly FaultKind[] = [
+  'database-down',
+  'database-full',
+  'database-unreachable',
+  'lost-replies',
+  'database-jitter',
+];
 /** The faults of all layouts with servers. */
 export const allKinds = (Object.keys(definitions) as FaultKind[]).filter(
-  (kind) => ![...sessionMoves, ...layoutFaults].includes(kind),
+  (kind) => ![...sessionMoves, ...layoutFaults, ...databaseFaults, 'restart-all'].includes(kind),
 );
 export const engineFaults = allKinds.filter((kind) => definitions[kind].strikes === 'engine');
 /** The faults that divide the peers into two sides. */
@@ -410,6 +457,9 @@ export const serverEnds: readonly FaultKind[] = [
   'kill-both',
   'server-power-cut',
 ];
+
+/** The faults that start a peer or send it a command, which they cannot do while all peers restart. */
+const needPeers: readonly FaultKind[] = [...peerEnds, 'join', 'drain', 'disable', 'restart-all'];
 
 /** A process that never resumes is dead. */
 function effectOf({ kind, forMs }: Fault): FaultKind {
@@ -485,6 +535,9 @@ export class Nemesis {
   /** A fault is skipped if its target is not there, or if no peer would be left to serve. */
   #isPossible({ kind, peers: [peer], server, engine }: Outage): boolean {
     if (engine !== undefined) return this.during(engineFaults).every((it) => it.engine !== engine);
+    if (kind === 'restart-all') return this.during(needPeers).length === 0;
+    if (this.during(['restart-all']).length > 0 && [...needPeers, 'pause'].includes(kind))
+      return false;
     const serverStops = [...serverEnds, 'server-pause'] as const;
     const isServerStopped = this.during(serverStops).some((it) => it.server === server);
     if (server !== undefined && serverStops.includes(kind) && isServerStopped) return false;

@@ -36,6 +36,7 @@ export class Series {
   #prohibitedCount = 0;
   readonly #calls = { all: 0, unexcused: 0, excused: 0, lostWithServer: 0 };
   readonly #seedsByFinding = new Map<string, number[]>();
+  readonly #totals = new Map<string, number>();
   readonly #failedShareMax: number;
 
   /** @param failedShareMax the share of the seeds that may show harm without an exception */
@@ -67,6 +68,8 @@ export class Series {
         history.seed,
       ]);
     this.#countCalls(outcome);
+    for (const [name, count] of Object.entries(outcome.totals ?? {}))
+      this.#totals.set(name, (this.#totals.get(name) ?? 0) + count);
   }
 
   describe(): string {
@@ -79,10 +82,12 @@ export class Series {
         ([finding, seeds]) =>
           `${String(seeds.length).padStart(5)} ${finding} (${seeds.slice(0, examplesMax).join(', ')})`,
       );
+    const harm = `Of ${all} calls, ${rate(unexcused + excused + lostWithServer)} per 1,000 were harmed: ${rate(lostWithServer)} ended with their server, ${rate(excused)} have an exception, and ${rate(unexcused)} have none.`;
     return [
+      ...[...this.#totals].map(([name, count]) => `${String(count).padStart(8)} ${name}`),
       ...findings,
       `${this.#failedCount} of ${this.#seedCount} seeds show harm without an exception, and ${this.#prohibitedCount} break a prohibition.`,
-      `Of ${all} calls, ${rate(unexcused + excused + lostWithServer)} per 1,000 were harmed: ${rate(lostWithServer)} ended with their server, ${rate(excused)} have an exception, and ${rate(unexcused)} have none.`,
+      ...(all === 0 ? [] : [harm]),
       `The series ${this.passes ? 'passes' : 'fails'}.`,
     ].join('\n');
   }

@@ -2,6 +2,7 @@ import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { nameOf, type Row } from '../scenarios/options.ts';
 import type { FaultKind } from './faults.ts';
 import type { LayoutName } from './installed/layouts.ts';
+import type { Safeguard } from './database/safeguards.ts';
 
 /** A fault as a seed plans it. Peers and servers are positions in the lists of a deployment. */
 export interface Fault {
@@ -42,6 +43,13 @@ export interface History {
     readonly worker?:
       | { readonly handler: 'http' | 'fetch'; readonly hasAlarms: boolean }
       | undefined;
+  };
+  /** If this is set, the embedded instances keep their values in a database, and `database/` plays the history. */
+  readonly database?: {
+    /** The time that a request to the database or its reply takes. */
+    readonly delayMs: number;
+    /** The safeguard that is removed, to plant a defect. */
+    readonly without?: Safeguard | undefined;
   };
   /** The layout of `sailring init`, if the peers run its files. */
   readonly layout?: LayoutName;
@@ -269,7 +277,8 @@ function longOutage(
 export function describeSite(history: History): string {
   const { seed, row, hostCount, shutdown, isLoopback, hasResumePoints } = history;
   const points = hasResumePoints === true ? ', resume points' : '';
-  const module = history.module === undefined ? '' : `, ${JSON.stringify(history.module)}`;
+  const embedded = history.module ?? history.database;
+  const module = embedded === undefined ? '' : `, ${JSON.stringify(embedded)}`;
   const servers = isLoopback === true ? ' with servers on 127.0.0.1' : '';
   const layout =
     history.layout === undefined

@@ -29,6 +29,7 @@ import { afterLull, describeSite, historyOf, type Choices, type History } from '
 import { SimulatorInsight, type Insight } from './insight.ts';
 import { simulateInstalled } from './installed/play.ts';
 import { callsOf, serviceViolations } from './service-checks.ts';
+import { simulateDatabase } from './database/play.ts';
 import { storedForm } from './stored-history.ts';
 import { verdictsOf } from './verdicts.ts';
 import { Workload } from './workload.ts';
@@ -213,6 +214,7 @@ export async function simulate(history: History): Promise<ServerOutcome> {
 /** Simulates a history of any layout. */
 export function outcomeOf(history: History): Promise<Outcome> {
   if (history.layout !== undefined) return simulateInstalled(history, history.layout);
+  if (history.database !== undefined) return simulateDatabase(history);
   return history.module === undefined ? simulate(history) : simulateEmbedded(history);
 }
 

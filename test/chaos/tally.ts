@@ -14,6 +14,8 @@ import {
   simulatedChoices,
   withSelectedFaults,
 } from './play.ts';
+import { databaseHistory } from './database/histories.ts';
+import type { Safeguard } from './database/safeguards.ts';
 
 /*
  * Runs many seeds, and prints in how many of them each kind of violation and each exception occurred. It exits with 1
@@ -26,6 +28,8 @@ import {
  *   --single       plays the server layouts of `sailring init`, with one fault for each seed
  *   --embedded     plays the embedded layout, with one fault for each seed
  *   --overlapping  plays that layout with several faults for each seed
+ *   --database     plays that layout with a database, and several faults for each seed
+ *   --without NAME removes a safeguard of the database: fence, gate, ended-receipt or answer-receipt
  *   --fault NAME   plays only the seeds that have this fault
  *   --seed N       plays one seed, and prints its violations with the trace of the first one
  *   --trace ID     prints the trace of this call, request or routing key instead
@@ -38,6 +42,8 @@ const { values: options, positionals } = parseArgs({
     single: { type: 'boolean', default: false },
     embedded: { type: 'boolean', default: false },
     overlapping: { type: 'boolean', default: false },
+    database: { type: 'boolean', default: false },
+    without: { type: 'string' },
     fault: { type: 'string' },
     seed: { type: 'string' },
     trace: { type: 'string' },
@@ -51,12 +57,14 @@ const histories = (options.seed === undefined ? seedsOf(200) : [Number(options.s
 const series = new Series(failedShareMax());
 
 function failedShareMax(): number {
-  if (options.single || isSingle || options.seed !== undefined) return 0;
+  if (options.single || options.database || isSingle || options.seed !== undefined) return 0;
   return options.core || options.overlapping ? 0.01 : 1;
 }
 
 function historyOfSeed(seed: number): History {
   if (options.single) return installedHistory(seed);
+  if (options.database)
+    return withSelectedFaults(databaseHistory(seed, options.without as Safeguard | undefined));
   if (options.overlapping) return withSelectedFaults(overlappingHistory(seed));
   if (isSingle) return singleFaultHistory(seed);
   return selectedHistory(seed, options.core ? coreChoices : simulatedChoices);

@@ -102,7 +102,7 @@ export class Gates {
     const { key, copy, mark, writeCount } = visit;
     const seen = visit.seenOf(key);
     const open = this.#unconfirmed(visit);
-    if (copy !== undefined && copy.writeCount !== writeCount) open.push(copy.lastCommit!);
+    if (copy !== undefined && copy.writeCount !== writeCount) open.push(copy.lastWrite!);
     visit.writeCount = copy?.writeCount ?? 0;
     visit.mark = store.mark();
     if (seen instanceof ReplicaConfirmation && seen.isUnsent)

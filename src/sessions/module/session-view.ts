@@ -172,6 +172,7 @@ export class SessionView implements Session {
     const copy = this.#usableCopy(true);
     if (copy === undefined) return;
     write(copy);
+    copy.written();
     if (!isDeletion) stored!.mark(copy);
   }
 

@@ -63,8 +63,10 @@ export class Copy implements SessionEntries {
   isCookie = false;
   /** The round to which a read or a write belongs now. */
   next: Round = this.#newRound();
-  /** The round of the latest write, and the number of writes so far. */
+  /** The round of the latest write. */
   lastCommit: Round | undefined;
+  /** The same for the module's own writes, and their number. No response can report the peer's bookkeeping. */
+  lastWrite: Round | undefined;
   writeCount = 0;
   /** The number of times that the database has replaced the entries. */
   generation = 0;
@@ -143,8 +145,13 @@ export class Copy implements SessionEntries {
   commit(): Round {
     if (!this.next.isCommit) this.#parts.due(this);
     this.next.isCommit = true;
-    this.writeCount++;
     return (this.lastCommit = this.next);
+  }
+
+  /** Must be called after each write of the module. */
+  written(): void {
+    this.lastWrite = this.next;
+    this.writeCount++;
   }
 
   /** Skips the load of a session whose key has just been made up. */

@@ -36,6 +36,8 @@ export interface Plan extends Premises {
   instances: 'sidecar' | 'remote' | 'embedded';
   /** The module of simulated embedded instances. By default, they act as the strict user agents do. */
   module?: CreateApplication;
+  /** Whether simulated embedded instances keep their values in a database. */
+  hasDatabase?: boolean;
   /** If this is set, the simulated servers imitate FreeSWITCH, and call from this port. */
   callingPort?: number;
   /** If this is set, only `trunks` of `config` applies. */

@@ -99,6 +99,7 @@ export class SimulatedDeployment implements Deployment {
       peers: isRemote ? plan.hostCount : pools.length,
       remoteServers: isRemote ? pools.length : 0,
       isEmbedded: plan.instances === 'embedded',
+      hasDatabase: plan.hasDatabase === true,
       isLoopback: plan.isLoopback,
       engines: plan.engineCount,
       hasSdp: plan.lostCalls !== 'ignore' || plan.module !== undefined,

@@ -56,6 +56,8 @@ export interface SiteOptions {
   readonly host?: (peer: SimulatedPeer<unknown>) => Hosted<unknown>;
   /** Whether `host` runs a module in place of the sidecar servers. */
   readonly isEmbedded?: boolean;
+  /** Whether the values of that module are in a database. */
+  readonly hasDatabase?: boolean;
 }
 
 /** The address that the peers share towards the servers. */
@@ -146,6 +148,7 @@ export class Site {
         peers,
         workers,
         countsRequests: options.countsRequests ?? false,
+        hasDatabase: options.hasDatabase ?? false,
         sprayer: options.publicSpread === 'by-source' ? 'flow-sticky' : 'per-packet',
         ...(options.rules && { rules: options.rules }),
         config: (name) => configOf(name, addresses, options),

@@ -1,0 +1,117 @@
+import { inspect } from 'node:util';
+import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
+import type { HostedModule } from '../../../src/testing/module-host.ts';
+import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
+import { planOf } from '../../scenarios/options.ts';
+import { rigOf } from '../../scenarios/play.ts';
+import {
+  SimulatedDeployment,
+  simulatedPremises,
+} from '../../scenarios/rig/simulated-deployment.ts';
+import type { Outcome, Violation } from '../evidence.ts';
+import { Nemesis } from '../faults.ts';
+import { afterLull, type History } from '../history.ts';
+import { accounts } from './accounts.ts';
+import { check, totalsOf } from './checks.ts';
+import { Journal } from './journal.ts';
+import { watchLostDialogs } from './lost-dialogs.ts';
+import { removals } from './safeguards.ts';
+import { AccountWorkload } from './workload.ts';
+
+/*
+ * Plays a history in the embedded layout with a database. Any faults of the peers and the database may overlap. In the
+ * end, all that the module (accounts.ts) has told anybody is compared with the rows of the database (checks.ts).
+ */
+
+/** The time after the workload in which its last handlers finish and its last calls are answered. */
+const runOutMs = 6_000;
+/** The time after the last fault from which all requests must succeed. */
+const recoveryMs = 10_000;
+/** The time in which a drain ends, and in which probes, retries and the idle timeout empty the memory. */
+const patienceMs = 700_000;
+const pollMs = 5_000;
+/** The fields of the error that a peer logs when the database goes down. */
+const outageLine = /^\S+ \{ kind: '(?:unreachable|full)', cause: /u;
+
+export async function simulateDatabase(history: History): Promise<Outcome> {
+  const { seed, row, hostCount, shutdown, busyMs, lull } = history;
+  const { delayMs, without } = history.database!;
+  const journal = new Journal((): number => deployment.nowMs);
+  const plan = planOf(row, { ...simulatedPremises, hostCount });
+  Object.assign(plan, { hasDatabase: true, module: accounts(journal, seed % 2 === 0) });
+  Object.assign(plan.config, { shutdown, drainQuietMs: 1_000 });
+  const deployment = new SimulatedDeployment(plan, seed, true);
+  const { cluster } = deployment.site;
+  const rig = rigOf(row, deployment);
+  const nemesis = new Nemesis(rig, history);
+  const workload = new AccountWorkload(rig, deployment.site, history, journal);
+  const lostDialogs = watchLostDialogs(cluster, workload.keys.map(digestOf));
+  const violations: Violation[] = [];
+
+  const visitAll = async (action: 'read' | 'write'): Promise<void> => {
+    workload.visitAll(action);
+    await rig.pass(pollMs);
+  };
+  const serve = async (): Promise<void> => {
+    await rig.pass(afterLull(busyMs, lull) + runOutMs);
+    workload.finish();
+  };
+  const play = async (): Promise<void> => {
+    await rig.pass(1_000);
+    await workload.start();
+    let isOver = false;
+    const faults = nemesis.run().finally(() => (isOver = true));
+    await Promise.all([faults, serve(), rig.until('all faults have ended', () => isOver, patienceMs)]);
+    // An operator whose command was lost with a peer repeats it.
+    for (const { server } of nemesis.during(['drain', 'disable'], 0, Infinity))
+      await deployment.enable(server!.name);
+    await rig.pass(recoveryMs);
+    await visitAll('write');
+    workload.finish();
+    for (let ms = 0; ms < patienceMs && leftoversIn(cluster).length > 0; ms += pollMs)
+      await rig.pass(pollMs);
+    for (const text of leftoversIn(cluster)) violations.push({ kind: 'memory-leaks', text });
+    await visitAll('read');
+  };
+
+  cluster.database!.delayMs = delayMs;
+  const repairs = without === undefined ? [] : removals[without](cluster.database!.tables);
+  // An uncaught exception would end a real peer.
+  await play().catch((error) => violations.push({ kind: 'defect', text: inspect(error) }));
+  await deployment.stop();
+  for (const repair of repairs) repair();
+  for (const text of deployment.defects()) if (!outageLine.test(text)) violations.push({ kind: 'defect', text });
+  const lists = new Map(workload.keys.map((key) => [key, storedListOf(cluster, key)]));
+  const { outages } = nemesis;
+  const evidence = { journal, workload, outages, lists, lostDialogs };
+  return {
+    history,
+    outages,
+    violations: [...check(evidence), ...violations],
+    excused: [],
+    callIds: [],
+    lostWithServer: [],
+    totals: totalsOf(evidence),
+    trace: (id) => journal.describe(id) || cluster.trace.ofCall(id),
+  };
+}
+
+function storedListOf({ database }: SimulatedCluster<unknown>, name: string): string[] {
+  const [loaded] = database!.tables.load([{ key: digestOf(name), known: undefined, receipts: [] }]);
+  return JSON.parse(new Map(loaded!.snapshot!.entries).get('v:list') ?? '[]') as string[];
+}
+
+/** Describes the sessions that are still in memory, which includes all unpaid debts, and the alarms that are still due. */
+function leftoversIn({ running, database }: SimulatedCluster<unknown>): string[] {
+  const due = database!.tables.due(Number.MAX_SAFE_INTEGER, undefined, 100);
+  return [
+    ...due.map(({ key }) => `${key} still has an alarm`),
+    ...running.flatMap(({ name, core, application }) => {
+      const { sessions } = application as HostedModule;
+      const [{ loaded }, { held, copies }] = [core.database!.status, sessions.status];
+      const entries = Array.from(sessions.held(), (it) => [it.key, ...it.names()]);
+      const text = `${name} has ${loaded} loaded sessions, ${copies} replicas, and ${JSON.stringify(entries)}`;
+      return loaded + held + copies === 0 ? [] : [text];
+    }),
+  ];
+}
