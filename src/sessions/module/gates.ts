@@ -32,7 +32,7 @@ export interface GatesOptions {
 
 const noLabel: SessionLabel = {};
 
-const lostWrite: Confirmation = {
+const lostState: Confirmation = {
   outcome: 'conflict',
   isCommit: false,
   wait: (done) => done('conflict'),
@@ -188,11 +188,11 @@ export class Gates {
       store.takeBack(session);
   }
 
-  /** Records that the running code has tried to write to a stored session that has left. */
-  discard(key: KeyDigest): void {
+  /** Records that the running code uses a stored session that has left. It finds no values, and must not report that. */
+  usesDeparted(key: KeyDigest, isWrite: boolean): void {
     const { store, now } = this.#options;
-    store.discarded(key);
-    this.current.see(key, lostWrite, now());
+    if (isWrite) store.discarded(key);
+    this.current.see(key, lostState, now());
   }
 
   /**

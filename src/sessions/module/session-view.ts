@@ -180,7 +180,7 @@ export class SessionView implements Session {
   #usableCopy(isWrite: boolean): Copy | undefined {
     const { store, stored, gates } = this.#parts;
     if (store.hasLeft(this.key) && !gates.isVisiting(this.key, this.#visit)) {
-      if (isWrite) gates.discard(this.key);
+      gates.usesDeparted(this.key, isWrite);
       return undefined;
     }
     const copy = stored!.copyOf(this.key);

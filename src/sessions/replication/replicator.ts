@@ -229,11 +229,14 @@ export class Replicator {
     return primary !== undefined && this.#events.isUrgent(primary);
   }
 
-  /** Removes the replicas that were lost when their process restarted. */
+  /**
+   * Forgets what the replicas had whose process has restarted. They stay listed, because the new process may have stored an
+   * update before gossip reported its start.
+   */
   #forgetEnded({ copies }: SendingRole): void {
     for (const [name, { epoch }] of copies) {
       const seen = this.#ports.seen(name);
-      if (epoch !== 0 && seen !== undefined && seen.epoch > epoch) copies.delete(name);
+      if (epoch !== 0 && seen !== undefined && seen.epoch > epoch) copies.set(name, newReplica(seen.epoch));
     }
   }
 

@@ -113,9 +113,9 @@ function hasOnlyDatabaseFaults({ outages }: Evidence): boolean {
   return outages.every(({ kind }) => databaseFaults.includes(kind));
 }
 
-/** A handler that has awaited something may be a long poll, whose response reports what another handler wrote meanwhile. */
-function mayReportWrite({ key, waitMs, fromMs, toMs = 0 }: Request, { writes }: Journal): boolean {
-  return waitMs > 0 && writes.some((it) => it.key === key && fromMs < it.atMs && it.atMs < toMs);
+/** Any request may be a long poll, whose response reports what another handler has written to its session meanwhile. */
+function mayReportWrite({ key, fromMs, toMs = 0 }: Request, { writes }: Journal): boolean {
+  return writes.some((it) => it.key === key && fromMs < it.atMs && it.atMs < toMs);
 }
 
 /** The module itself hangs up when its alarm fires, and when a transfer fails. */

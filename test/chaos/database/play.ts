@@ -68,9 +68,9 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
     await rig.pass(recoveryMs);
     await visitAll('write');
     workload.finish();
-    for (let ms = 0; ms < patienceMs && leftoversIn(cluster).length > 0; ms += pollMs)
+    for (let ms = 0; ms < patienceMs && leftoversIn(cluster, workload.keys).length > 0; ms += pollMs)
       await rig.pass(pollMs);
-    for (const text of leftoversIn(cluster)) violations.push({ kind: 'memory-leaks', text });
+    for (const text of leftoversIn(cluster, workload.keys)) violations.push({ kind: 'memory-leaks', text });
     await visitAll('read');
   };
 
@@ -102,15 +102,18 @@ function storedListOf({ database }: SimulatedCluster<unknown>, name: string): st
 }
 
 /** Describes the sessions that are still in memory, which includes all unpaid debts, and the alarms that are still due. */
-function leftoversIn({ running, database }: SimulatedCluster<unknown>): string[] {
+function leftoversIn({ running, database }: SimulatedCluster<unknown>, keys: readonly string[]): string[] {
   const due = database!.tables.due(Number.MAX_SAFE_INTEGER, undefined, 100);
   return [
     ...due.map(({ key }) => `${key} still has an alarm`),
     ...running.flatMap(({ name, core, application }) => {
       const { sessions } = application as HostedModule;
       const [{ loaded }, { held, copies }] = [core.database!.status, sessions.status];
-      const entries = Array.from(sessions.held(), (it) => [it.key, ...it.names()]);
-      const text = `${name} has ${loaded} loaded sessions, ${copies} replicas, and ${JSON.stringify(entries)}`;
+      const entries = keys.flatMap((key) => {
+        const primary = sessions.whereIs(digestOf(key));
+        return primary ? `${key} of ${primary} with ${sessions.peek(digestOf(key))!.join()}` : [];
+      });
+      const text = `${name} has ${loaded} sessions loaded, ${held} held and ${copies} replicas: ${entries.join('; ')}`;
       return loaded + held + copies === 0 ? [] : [text];
     }),
   ];

@@ -212,10 +212,11 @@ export class Receipts {
     return () => {
       if (found === undefined || copy.generation !== generation)
         throw this.#options.gates.refuse(found === undefined ? 'down' : 'conflict', visit);
-      if (isVoid) return false;
       copy.commit().receipts.push(endIdOf(dialog));
-      visit.admitsWrite = undefined;
-      return true;
+      // An ignored write needs its commit too, as a fence against a former primary that still tries to commit the accepting step.
+      visit.see(copy.key, copy.next, this.#options.now());
+      if (!isVoid) visit.admitsWrite = undefined;
+      return !isVoid;
     };
   }
 }

@@ -507,11 +507,24 @@ export class StoredDialogs implements SessionOwner {
     dialog.lacksReceipt = readAnswer(answer).lacksReceipt;
     const resend = (): void =>
       this.#options.store.whenReplicated(held, () => {
-        const text = held.get(entry);
-        if (text !== undefined) this.#options.resendAnswer(readAnswer(text).invite, held.key);
+        // If the dialog has left meanwhile, the module would take the INVITE for a new call.
+        const text = dialog.isOver ? undefined : held.get(entry);
+        if (text === undefined) return;
+        this.#options.resendAnswer(readAnswer(text).invite, held.key);
+        this.#limitWaitForAck(held, dialog);
       });
     if (dialog.lacksReceipt) this.#receipts?.verifyAnswer(dialog, resend);
     else resend();
+  }
+
+  /** If the INVITE has run here too, its transaction has absorbed the stored copy, and never times out for this dialog. */
+  #limitWaitForAck(held: HeldSession, dialog: StoredDialog): void {
+    const { schedule, now, actions } = this.#options;
+    schedule(now() + 2 * transactionLimits.timeoutMs, () => {
+      if (dialog.isOver || held.get(prefixes.answer + dialog.id) === undefined) return;
+      actions.terminate(dialog, { by: dialog.side, cause: 'timeout' });
+      dialog.acknowledge(undefined);
+    });
   }
 
   lost(held: HeldSession): void {
