@@ -79,7 +79,7 @@ function answeredDialogsOf({ call }: PlacedCall): string[] {
 }
 
 function* checkCharges(evidence: Evidence, kept: Map<string, Write>): Generator<Violation> {
-  const { journal, workload, lostDialogs } = evidence;
+  const { journal, workload, outages, lostDialogs } = evidence;
   const charged = new Set([...kept.values()].map((it) => it.kind === 'charge' && it.effect));
   const isBegun = ({ start }: Leg): boolean => start === undefined || kept.has(start);
   const owed = new Map([...journal.legs].filter(([, leg]) => isBegun(leg)));
@@ -93,8 +93,11 @@ function* checkCharges(evidence: Evidence, kept: Map<string, Write>): Generator<
     if (new Set(charges.map(({ effect }) => effect)).size > 1)
       yield violation('answered-twice', call.key, `${call.id} was charged for two dialogs`);
   }
+  // A dialog has a replica, so the fault of one peer cannot lose it.
+  const ofPeers = outages.filter(({ kind }) => !databaseFaults.includes(kind));
+  const mayLose = ofPeers.length > 1 || ofPeers[0]?.kind === 'restart-all';
   for (const [dialog, { id, key }] of owed)
-    if (!charged.has(dialog) && !lostDialogs.has(dialog))
+    if (!charged.has(dialog) && !(mayLose && lostDialogs.has(dialog)))
       yield violation('charge-missed', key, `${id} was not charged for ${dialog}`);
 }
 
