@@ -39,7 +39,7 @@ export class Visit {
   hasRung = false;
   /** Whether the request is an open INVITE. Its answer may come after many moves, so each of its writes is watched. */
   awaitsAnswer = false;
-  /** Decides whether a write of `alarm` or `ended` is applied. It may also throw to end that handler. */
+  /** Decides whether a write of `alarm`, `ended` or an INVITE is applied. It may add a receipt, or throw to end the handler. */
   admitsWrite: (() => boolean) | undefined;
   /** The latest confirmation for each session, oldest first. It is kept only if all earlier ones are. */
   #seen: Map<KeyDigest, Seen> | undefined;

@@ -46,7 +46,10 @@ export interface Commit {
   readonly to: Version;
   /** A null text deletes the entry. */
   readonly changes: readonly (readonly [name: string, text: string | null])[];
-  /** The receipts to store. A receipt proves that a step of a module has been committed. */
+  /**
+   * The receipts to store. A receipt proves that a step of a module has been committed. If one of them exists already, the
+   * commit fails as if it had met another version, so that no step counts twice.
+   */
   readonly receipts: readonly string[];
   /** The time at which the session next has an alarm or an expiry. */
   readonly wakeUnixMs: number | undefined;

@@ -123,7 +123,7 @@ class Accounts {
     this.#append(session, { key, kind: 'charge', effect: id, callId, cause: start });
   }
 
-  /** A SIP request may run again at another primary, so each run is an effect of its own. */
+  /** A MESSAGE may run again at another primary, so each run is an effect of its own. */
   #effectOfSip({ id }: Order): string {
     return `${id} in run ${this.#journal.writes.length} at ${this.#context.instance}`;
   }
@@ -194,7 +194,7 @@ class Accounts {
       return void request.accept();
     }
     // This write throws if the database is down, before the call is accepted.
-    this.#append(session, { key, kind: 'request', effect: this.#effectOfSip(order) });
+    this.#append(session, { key, kind: 'request', effect: id });
     const accepted = action === 'bridge' ? undefined : request.accept();
     if (accepted !== undefined) {
       const start = this.#write(session, order, `start of ${accepted.id}`, accepted);

@@ -91,7 +91,7 @@ function* checkCharges(evidence: Evidence, kept: Map<string, Write>): Generator<
     }
     const charges = [...kept.values()].filter(({ callId }) => callId === call.call.callId);
     if (new Set(charges.map(({ effect }) => effect)).size > 1)
-      yield violation('answered-twice', call.key, `${call.id} was charged for two dialogs`);
+      yield violation('charged-twice', call.key, `${call.id} was charged for two dialogs`);
   }
   // A dialog has a replica, so the fault of one peer cannot lose it.
   const ofPeers = outages.filter(({ kind }) => !databaseFaults.includes(kind));

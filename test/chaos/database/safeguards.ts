@@ -8,21 +8,6 @@ import type { Outcome } from '../../../src/sessions/store/round.ts';
 /** Returns the functions that put the safeguard back, if it belongs to more than one simulation. */
 type Removal = (tables: StoreOperations) => readonly (() => void)[];
 
-const isOfAnswer = (receipt: string): boolean => receipt.endsWith('.2xx');
-
-/** Makes each load report the receipts that a function selects. */
-function misreporting(isFound: (receipt: string, exists: boolean) => boolean): Removal {
-  return (tables) => {
-    const load = tables.load.bind(tables);
-    tables.load = (batch) =>
-      load(batch).map(({ snapshot, receipts }, at) => ({
-        snapshot,
-        receipts: batch[at]!.receipts.filter((it) => isFound(it, receipts.includes(it))),
-      }));
-    return [];
-  };
-}
-
 export const removals = {
   /** Each commit succeeds, whatever version its row has. */
   fence(tables) {
@@ -39,10 +24,23 @@ export const removals = {
     const opened = mock.method(Gates.prototype, 'whenSessionCommitted', open);
     return [() => opened.mock.restore()];
   },
-  /** An instance never learns that another one has committed the writes of `ended`. */
-  'ended-receipt': misreporting((receipt, exists) => exists && isOfAnswer(receipt)),
+  /** The writes of `ended` are committed without their receipt, which is the only one without a suffix. */
+  'ended-receipt'(tables) {
+    const commit = tables.commit.bind(tables);
+    tables.commit = (batch) =>
+      commit(batch.map((it) => ({ ...it, receipts: it.receipts.filter((id) => id.includes('.')) })));
+    return [];
+  },
   /** An instance takes it for granted that the step which accepted a call was committed. */
-  'answer-receipt': misreporting((receipt, exists) => exists || isOfAnswer(receipt)),
+  'answer-receipt'(tables) {
+    const load = tables.load.bind(tables);
+    tables.load = (batch) =>
+      load(batch).map(({ snapshot, receipts }, at) => ({
+        snapshot,
+        receipts: [...receipts, ...batch[at]!.receipts.filter((id) => id.endsWith('.2xx'))],
+      }));
+    return [];
+  },
 } satisfies Record<string, Removal>;
 
 export type Safeguard = keyof typeof removals;

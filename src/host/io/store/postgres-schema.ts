@@ -59,6 +59,10 @@ const commit = `
 CREATE FUNCTION sailring_commit(c jsonb) RETURNS json LANGUAGE plpgsql AS $$
 DECLARE wanted text := c->>'key'; change jsonb;
 BEGIN
+  FOR i IN 0 .. jsonb_array_length(c->'receipts') - 1 LOOP
+    PERFORM FROM sailring_receipts WHERE key = wanted AND id_hash = ${hashOf("c->'receipts'->>i")};
+    IF FOUND THEN RETURN sailring_snapshot(wanted, c->>'to'); END IF;
+  END LOOP;
   IF c->>'from' = '' THEN
     INSERT INTO sailring_sessions
       VALUES (wanted, coalesce(c->>'name', ''), c->>'to', (c->>'wakeAt')::bigint, (c->>'emptiedAt')::bigint)

@@ -113,7 +113,8 @@ export class SqliteTables implements StoreOperations {
     const { key, from, to, wakeUnixMs = null, isEmpty, atUnixMs } = commit;
     const row = this.#rowOf(key);
     if (row.version === to) return undefined;
-    if (row.version !== from) return this.#snapshotOf(key, row);
+    const isRepeated = commit.receipts.some((id) => this.#sql.receipt.get(key, JSON.stringify(id)));
+    if (row.version !== from || isRepeated) return this.#snapshotOf(key, row);
     const name = commit.name === undefined ? row.name : storedName(commit.name);
     this.#sql.putSession.run(key, name, to, wakeUnixMs, isEmpty ? atUnixMs : null);
     for (const [entry, text] of commit.changes) {

@@ -261,7 +261,10 @@ export class DialogRequests implements RequestActions {
   #answerAgain(request: IncomingRequest): Disposition {
     const { dialogs } = this.#calls;
     const dialog = dialogs.answered(request.key, request.message);
-    if (dialog === undefined) return 'for-module';
+    if (dialog === undefined) {
+      dialogs.invited(request.visit, request.message);
+      return 'for-module';
+    }
     const response = dialogs.unacknowledgedAnswer(dialog);
     if (dialog.isVoid) {
       request.answer(failureResponses.conflict);

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import type { KeyDigest } from '../../../base/key-digest.ts';
+import type { SipMessage } from '../../../protocol/sip/index.ts';
 import { hasRoom, type HeldSession } from '../../replication/store.ts';
 import { SessionStoreError } from '../../store/store-error.ts';
 import type { EmbeddedApplication } from '../interface.ts';
@@ -14,6 +15,7 @@ import type { DialogRecord, StoredDialog } from './stored-dialog.ts';
  * A dialog is in replicated memory and the values are in a database, so no single write can change both. A receipt joins
  * them at both ends of a call. It is committed with the module's writes, and any instance can ask for it.
  *
+ * - The first step in which the handler of an INVITE writes has a receipt, so that a second run at another instance fails.
  * - The step that accepts a call commits a receipt before the 2xx is sent. A successor repeats the 2xx only if it finds
  *   that receipt. Without it, the call is rejected, and its `ended` cannot write.
  * - The end of a dialog leaves a debt in replicated memory. `ended` runs until its first writes are committed with a receipt,
@@ -77,6 +79,16 @@ export class Receipts {
   }
 
   // --- The start of a call
+
+  /** Must be called before the handler of an initial INVITE runs. The branch tells a retransmission from a new attempt. */
+  invited(visit: Visit, { callId, fromTag, topVia }: SipMessage): void {
+    visit.admitsWrite = () => {
+      const id = hash('sha256', [callId, fromTag, topVia?.branch].join('\n'), 'base64url');
+      visit.copy?.commit().receipts.push(`${id.slice(0, 22)}.invite`);
+      visit.admitsWrite = undefined;
+      return true;
+    };
+  }
 
   /** Adds a receipt to the writes of the visit that has accepted a dialog, unless they are committed already. */
   accepted(dialog: StoredDialog, visit: Visit): void {
@@ -215,7 +227,7 @@ export class Receipts {
       copy.commit().receipts.push(endIdOf(dialog));
       // An ignored write needs its commit too, as a fence against a former primary that still tries to commit the accepting step.
       visit.see(copy.key, copy.next, this.#options.now());
-      if (!isVoid) visit.admitsWrite = undefined;
+      visit.admitsWrite = isVoid ? (): boolean => false : undefined;
       return !isVoid;
     };
   }

@@ -219,6 +219,11 @@ export class StoredDialogs implements SessionOwner {
     return this.#answered.get(inviteOf(callId, fromTag ?? '', cseqNumber));
   }
 
+  /** See {@link Receipts.invited}. */
+  invited(visit: Visit, invite: SipMessage): void {
+    this.#receipts?.invited(visit, invite);
+  }
+
   /**
    * Calls back when the 2xx that creates a dialog may be sent, or when the request's visit has a `loss`. The 2xx to an
    * INVITE is stored, so that a new primary can retransmit it until the ACK arrives.
@@ -266,12 +271,12 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /**
-   * Deletes the stored 2xx.
+   * Deletes the stored 2xx. It stays while its receipt is in doubt, because the ACK may be that of a failure response.
    * @param ack undefined if the ACK never arrived
    */
   acknowledged(dialog: StoredDialog, ack: SipMessage | undefined): void {
-    this.#options.store.find(dialog.session.key)?.set(prefixes.answer + dialog.id, undefined);
-    dialog.lacksReceipt = false;
+    const held = dialog.lacksReceipt ? undefined : this.#options.store.find(dialog.session.key);
+    held?.set(prefixes.answer + dialog.id, undefined);
     dialog.acknowledge(ack);
   }
 
@@ -510,6 +515,7 @@ export class StoredDialogs implements SessionOwner {
         // If the dialog has left meanwhile, the module would take the INVITE for a new call.
         const text = dialog.isOver ? undefined : held.get(entry);
         if (text === undefined) return;
+        if (!dialog.isAwaitingAck && !dialog.isVoid) return this.acknowledged(dialog, undefined);
         this.#options.resendAnswer(readAnswer(text).invite, held.key);
         this.#limitWaitForAck(held, dialog);
       });

@@ -82,7 +82,7 @@ export function driverContract(create: (t: TestContext) => Promise<string> | str
     assert.deepEqual(await snapshotOf(driver, 'k'), { version: '', name: undefined, entries: [] });
     const changes = [['n', null] as const, ['m', 'null'] as const];
     await driver.commit([commitOf('k', '', 'v1', { name: 'alice', receipts: ['r1'] })]);
-    await driver.commit([commitOf('k', 'v1', 'v2', { changes, receipts: ['r1', 'r2'] })]);
+    await driver.commit([commitOf('k', 'v1', 'v2', { changes, receipts: ['r2', 'r2'] })]);
     const loads = [
       { key: keyOf('k'), known: 'v1', receipts: ['r3', 'r2'] },
       { key: keyOf('other'), known: '', receipts: ['r1'] },
@@ -110,6 +110,17 @@ export function driverContract(create: (t: TestContext) => Promise<string> | str
     assert.deepEqual(await driver.commit([commitOf('a', '', 'x')]), [present]);
     const [loaded] = await driver.load([{ key: stale.key, known: undefined, receipts: ['r'] }]);
     assert.deepEqual(loaded, { snapshot: present, receipts: [] });
+  });
+
+  it('refuses a commit whose receipt an earlier one has stored', async (t) => {
+    const driver = await fresh(t);
+    const first = commitOf('k', '', 'v1', { receipts: ['r'] });
+    for (const commit of [first, first, commitOf('other', '', 'v1', { receipts: ['r'] })])
+      assert.deepEqual(await driver.commit([commit]), [undefined]);
+    const present = await snapshotOf(driver, 'k');
+    const second = commitOf('k', 'v1', 'v2', { receipts: ['new', 'r'] });
+    assert.deepEqual(await driver.commit([second]), [present]);
+    assert.deepEqual(await snapshotOf(driver, 'k'), present);
   });
 
   it('keeps any text as a name, a value or a receipt', async (t) => {
