@@ -516,6 +516,8 @@ export class StoredDialogs implements SessionOwner {
         const text = dialog.isOver ? undefined : held.get(entry);
         if (text === undefined) return;
         if (!dialog.isAwaitingAck && !dialog.isVoid) return this.acknowledged(dialog, undefined);
+        // Another run of the INVITE may have replaced or deleted this entry.
+        this.#answered.set(dialog.invite, dialog);
         this.#options.resendAnswer(readAnswer(text).invite, held.key);
         this.#limitWaitForAck(held, dialog);
       });
