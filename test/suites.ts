@@ -14,7 +14,7 @@ const longComputations = [
   'index',
   'cluster/acme/year-of-faults',
   'bench/growth',
-  'chaos/{chaos,installed,scorecard,single-faults}',
+  'chaos/{chaos,database,installed,scorecard,single-faults}',
   'cluster/recorded/complete',
   'protocol/dcr/released-pairs',
   'protocol/gossip/swim',
@@ -128,7 +128,7 @@ const sharedProcesses = [
  */
 const sharedSimulations = [
   'chaos/chaos',
-  '{chaos/{installed,scorecard,single-faults},scenarios/*}',
+  '{chaos/{database,installed,scorecard,single-faults},scenarios/*}',
   'sim/[a-h]*',
   'sim/[i-z]*',
   'sim/overload/*',

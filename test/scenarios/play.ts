@@ -47,10 +47,10 @@ export async function checkInvariants(
 /** Plays a scenario on a new simulated site, and returns all violations. */
 export async function simulate(
   row: Row,
-  scenario: Pick<Scenario, 'play'>,
+  scenario: Pick<Scenario, 'play' | 'needs'>,
   seed: number,
 ): Promise<{ violations: string[]; site: SimulatedDeployment['site'] }> {
-  const { rig, deployment } = await start(row, seed);
+  const { rig, deployment } = await start(row, seed, scenario.needs);
   const violations = await play(rig, scenario);
   const overviews = [await deployment.overview()];
   const isBusy = (): boolean => deployment.isAwaiting || Boolean(overviews.at(-1)!.totals.calls);
@@ -69,7 +69,7 @@ export async function simulate(
     ...(await deployment.shutDown()),
   );
   for (const twin of rig.figures.size === 0 ? [] : twinsOf(row)) {
-    const other = (await start(twin, seed)).rig;
+    const other = (await start(twin, seed, scenario.needs)).rig;
     await play(other, scenario);
     for (const [name, { value, tolerance }] of rig.figures) {
       const expected = other.figures.get(name)?.value ?? NaN;
@@ -83,8 +83,9 @@ export async function simulate(
 async function start(
   row: Row,
   seed: number,
+  needs: Scenario['needs'],
 ): Promise<{ rig: Rig; deployment: SimulatedDeployment }> {
-  const plan = planOf(row, simulatedPremises);
+  const plan = { ...planOf(row, simulatedPremises), ...needs };
   const deployment = new SimulatedDeployment(plan, seed);
   const rig = rigOf(row, deployment);
   // The modules start, and the gateways get their first probes.

@@ -9,7 +9,9 @@ import type { Member, Party } from './rig/deployment.ts';
 import { hasFailedOver } from './rig/journal.ts';
 import { closeLaterMs } from './rig/module-agent.ts';
 import { Office } from './rig/office.ts';
+import type { Plan } from './rig/plan.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
+import type { SimulatedDeployment } from './rig/simulated-deployment.ts';
 
 /**
  * A scenario drives the parties of a site, and states only the expectations that are its own. The invariants are
@@ -18,6 +20,8 @@ import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
 export interface Scenario {
   readonly name: string;
   readonly without: readonly Partial<Row>[];
+  /** What its site needs beyond the options of a row. */
+  readonly needs?: Partial<Plan> | undefined;
   play(rig: Rig): Promise<void>;
 }
 
@@ -29,9 +33,10 @@ const withLostCalls = ['server-dies', 'peer-dies', 'lost-calls', 'lost-ringing-c
 function scenario(
   name: string,
   play: Scenario['play'],
+  needs?: Scenario['needs'],
 ): { without(...values: Partial<Row>[]): void } {
   const without: Partial<Row>[] = withLostCalls.includes(name) ? [] : [{ lostCalls: 'hang-up' }];
-  scenarios.push({ name, play, without });
+  scenarios.push({ name, play, without, needs });
   return { without: (...values) => void without.push(...values) };
 }
 
@@ -918,6 +923,31 @@ scenario('own-session', async (rig) => {
   for (const [at, browser] of browsers.entries())
     await browser.visit(`/own/${at}`, '?jsessionid=board');
 }).without(...sipOnly, { instances: 'sidecar' }, { instances: 'remote' });
+
+scenario(
+  'database',
+  async (rig) => {
+    const database = (rig.deployment as SimulatedDeployment).site.cluster.database!;
+    const browsers = Array.from({ length: several }, () => rig.browser());
+    const visitAll = async (page: string): Promise<void> => {
+      for (const [at, browser] of browsers.entries())
+        await browser.visit(`/${page}/${at}`, at % 2 === 0 ? '' : `?room=account${at}`);
+    };
+    await visitAll('own');
+    const earlier = await rig.establish(rig.dialIn(several / 2));
+    database.isDown = true;
+    await rig.pass(spreadMs);
+    await visitAll('page');
+    await rig.hangUp([...earlier, ...(await rig.establish(rig.dialIn(several / 2)))]);
+    database.isDown = false;
+    await rig.pass(spreadMs);
+    // Some of the sessions lose both their primary and their replica.
+    for (const { peer } of rig.servers.slice(1)) rig.killPeer(peer!);
+    await rig.pass(2 * spreadMs);
+    await visitAll('owned');
+  },
+  { hasDatabase: true },
+).without(...similar, { instances: 'sidecar' }, { instances: 'remote' });
 
 scenario('room-alarm', async (rig) => {
   const members = await openRooms(rig, several);

@@ -30,8 +30,6 @@ const recoveryMs = 10_000;
 /** The time in which a drain ends, and in which probes, retries and the idle timeout empty the memory. */
 const patienceMs = 700_000;
 const pollMs = 5_000;
-/** The fields of the error that a peer logs when the database goes down. */
-const outageLine = /^\S+ \{ kind: '(?:unreachable|full)', cause: /u;
 
 export async function simulateDatabase(history: History): Promise<Outcome> {
   const { seed, row, hostCount, shutdown, busyMs, lull } = history;
@@ -80,7 +78,7 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
   await play().catch((error) => violations.push({ kind: 'defect', text: inspect(error) }));
   await deployment.stop();
   for (const repair of repairs) repair();
-  for (const text of deployment.defects()) if (!outageLine.test(text)) violations.push({ kind: 'defect', text });
+  for (const text of deployment.defects()) violations.push({ kind: 'defect', text });
   const lists = new Map(workload.keys.map((key) => [key, storedListOf(cluster, key)]));
   const { outages } = nemesis;
   const evidence = { journal, workload, outages, lists, lostDialogs };

@@ -167,7 +167,7 @@ export class ModuleAgent implements Agent {
 
   /**
    * The page `/close-later/ROOM` sets an alarm, whose request to the room's session closes the WebSockets there.
-   * The page `/own/NAME` responds with 409 if its session has had another name.
+   * The page `/own/NAME` responds with 409 if its session has had another name, and `/owned/NAME` unless it has that one.
    */
   #serveWeb(request: embedded.EmbeddedHttpRequest): embedded.EmbeddedHttpResponse {
     const { instance } = this.#context!;
@@ -181,6 +181,7 @@ export class ModuleAgent implements Agent {
       if ((request.session.get('owner') ?? room) !== room) return { status: 409, headers };
       request.session.set('owner', room);
     }
+    if (page === 'owned' && request.session.get('owner') !== room) return { status: 409, headers };
     if (!request.isWebSocket) return { status: 200, headers };
     return { status: 101, headers, webSocket: () => undefined };
   }

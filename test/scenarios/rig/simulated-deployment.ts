@@ -56,6 +56,9 @@ const promiseDelayMsMax = 25;
 /** The time in which the health checks that `sailring init` writes take a dead peer out of service. */
 const installedTakeoverMs = 3_000;
 
+/** The fields of the error that a peer must log when its database is down. */
+const outageLine = /^\S+ \{ kind: '(?:unreachable|full)', cause: /u;
+
 /** Builds the site of a plan in the simulator. */
 export class SimulatedDeployment implements Deployment {
   readonly plan: Plan;
@@ -318,7 +321,7 @@ export class SimulatedDeployment implements Deployment {
     const defects = this.#processes.flatMap(({ name, defects: all }) =>
       all.map((defect) => `${name}: ${inspect(defect)}`),
     );
-    return [...defects, ...this.#moduleErrors];
+    return [...defects.filter((it) => !outageLine.test(it)), ...this.#moduleErrors];
   }
 
   /** Shuts the idle site down, and returns the state that its processes still had and that no metric shows. */

@@ -87,16 +87,17 @@ describe('The start of a call', () => {
   it('counts once if a paused primary and its successor both run the INVITE', async () => {
     const runs = new Set<number>();
     for (let seed = 1; seed <= 4; seed++) {
+      // The paused handler goes on either before or after its instance has learned of the successor.
       const it = await site(seed, (run) => {
         if (run > 1) return;
         it.cluster.standStill(it.holder, 10_000);
-        return sleep(12_000);
+        return sleep(seed % 2 === 0 ? 50 : 12_000);
       });
       const call = it.call();
       await it.cluster.run(20_000);
       if (call.state === 'established') await call.hangUp();
-      await it.cluster.run(40_000);
-      assert.deepEqual(it.counts(), [1, 1]);
+      await it.cluster.run(200_000);
+      assert.deepEqual([it.counts(), it.loaded()], [[1, 1], 0], `seed ${seed}`);
       runs.add(it.invites.length);
     }
     assert.ok(runs.has(2), 'no seed has run the INVITE twice');

@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { bySuite } from '../support/suite.ts';
+import { databaseHistory } from './database/histories.ts';
+import type { Safeguard } from './database/safeguards.ts';
+import type { ViolationKind } from './evidence.ts';
+import { describeSite } from './history.ts';
+import { outcomeOf, report, seedsOf, shrink } from './play.ts';
+
+describe('a module with a database loses nothing in overlapping faults', () => {
+  for (const seed of seedsOf(bySuite({ full: 15, release: 60 }))) {
+    const history = databaseHistory(seed);
+    it(describeSite(history), async () => {
+      const outcome = await outcomeOf(history);
+      const [first] = outcome.violations;
+      if (first) assert.fail(report(await shrink(outcome, first.kind)));
+      assert.ok(outcome.totals!['legs that were charged']! > 0, 'the history has charged no call');
+    });
+  }
+});
+
+describe('the chaos test with a database', { skip: 'SAILRING_CHAOS_SEEDS' in process.env }, () => {
+  const consequences: Record<Safeguard, ViolationKind> = {
+    fence: 'write-lost',
+    gate: 'write-lost',
+    'ended-receipt': 'charged-twice',
+    'answer-receipt': 'write-without-cause',
+  };
+  const seedsMax = 30;
+  for (const [safeguard, kind] of Object.entries(consequences))
+    it(`finds ${kind} without the ${safeguard}`, async () => {
+      for (let seed = 1; seed <= seedsMax; seed++) {
+        const { violations } = await outcomeOf(databaseHistory(seed, safeguard as Safeguard));
+        if (violations.some((it) => it.kind === kind)) return;
+      }
+      assert.fail(`none of ${seedsMax} seeds has noticed it`);
+    });
+});
