@@ -942,7 +942,7 @@ scenario(
     database.isDown = false;
     await rig.pass(spreadMs);
     // Some of the sessions lose both their primary and their replica.
-    for (const { peer } of rig.servers.slice(1)) rig.killPeer(peer!);
+    for (const peer of [...new Set(rig.servers.map((it) => it.peer!))].slice(1)) rig.killPeer(peer);
     await rig.pass(2 * spreadMs);
     await visitAll('owned');
   },

@@ -155,6 +155,25 @@ describe('The start of a call', () => {
   });
 });
 
+it('a call is charged once if a merge brings its debt before it ends here too', async () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    const { cluster, simulation, holder, counts, act } = await site(seed);
+    const ann = cluster.phone('sip:ann@192.0.2.1');
+    const call = ann.call(account);
+    await cluster.run(40_000);
+    ann.whenRequested = () => 'silent';
+    await act((session) => void setTimeout(() => void session.dialogs[0]?.end(), 8_000));
+    cluster.stopDatabase();
+    simulation.divide([holder], 20_000, 500);
+    await cluster.run(4_000);
+    await call.hangUp();
+    await cluster.run(80_000);
+    cluster.startDatabase();
+    await cluster.run(20_000);
+    assert.deepEqual(counts(), [1, 1], `seed ${seed}`);
+  }
+});
+
 it('a restarted instance drops a replica that it has got before gossip reported its start', () => {
   const cluster = new FalseCluster(1, ['a', 'b']);
   const [primary, replica] = cluster.living;

@@ -150,6 +150,8 @@ export class Receipts {
   #add(debt: Debt): void {
     const { id, session } = debt.dialog;
     const debts = this.#debts.get(session.key) ?? new Map<string, Debt>();
+    // After a merge, a dialog can end here although another primary has already left its debt.
+    if (debts.has(id)) return;
     this.#debts.set(session.key, debts.set(id, debt));
     this.#collect(debt);
   }
