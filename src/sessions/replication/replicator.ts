@@ -236,7 +236,8 @@ export class Replicator {
   #forgetEnded({ copies }: SendingRole): void {
     for (const [name, { epoch }] of copies) {
       const seen = this.#ports.seen(name);
-      if (epoch !== 0 && seen !== undefined && seen.epoch > epoch) copies.set(name, newReplica(seen.epoch));
+      if (epoch !== 0 && seen !== undefined && seen.epoch > epoch)
+        copies.set(name, newReplica(seen.epoch));
     }
   }
 

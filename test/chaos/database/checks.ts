@@ -4,7 +4,7 @@ import { databaseFaults, type Outage } from '../faults.ts';
 import type { Journal, Leg, Write } from './journal.ts';
 import type { AccountWorkload, PlacedCall, Request } from './workload.ts';
 
-/* The guarantees of a database in docs/reference/guarantees.md. They hold after any faults, so there are no exceptions. */
+/* The guarantees of a database in docs/reference/guarantees.md. They hold after any faults, so no fault excuses a violation. */
 
 export interface Evidence {
   readonly journal: Journal;
@@ -143,23 +143,29 @@ export function totalsOf(evidence: Evidence): Record<string, number> {
   const answered = workload.calls.filter(({ call }) => call.status === 200);
   const charged = new Set(kept.map(({ effect }) => effect));
   const isUncharged = (it: string): boolean => lostDialogs.has(it) && !charged.has(it);
-  const free = workload.requests.filter((it) => it.action === 'free' && hasOnlyDatabaseFaults(evidence));
+  const lost = answered.filter(
+    (it) => it.action !== 'free' && answeredDialogsOf(it).some(isUncharged),
+  );
+  const hasRestartedAll = outages.some(({ kind }) => kind === 'restart-all');
+  const free = workload.requests.filter(
+    (it) => it.action === 'free' && hasOnlyDatabaseFaults(evidence),
+  );
   const faults = Object.entries(Object.groupBy(outages, ({ kind }) => `faults: ${kind}`));
   return {
     requests: workload.requests.length,
     'requests that failed': workload.requests.filter(({ status }) => status !== 200).length,
     'requests that only read': workload.requests.filter(({ action }) => action === 'read').length,
     'requests without values, with only faults of the database': free.length,
-    'of those, failed behind the write of another handler': free.filter((it) => it.status !== 200).length,
+    'of those, failed behind the write of another handler': free.filter((it) => it.status !== 200)
+      .length,
     'reports that were checked': journal.reports.length,
     'writes that were kept': kept.length,
     'writes that were discarded': journal.writes.length - kept.length,
     'alarms that wrote': kept.filter(({ kind }) => kind === 'alarm').length,
     calls: workload.calls.length,
     'calls that were answered': answered.length,
-    'calls that lost all replicas before their charge': answered.filter(
-      (it) => it.action !== 'free' && answeredDialogsOf(it).some(isUncharged),
-    ).length,
+    'calls that lost all replicas before their charge': lost.length,
+    'of those, without a restart of all peers': hasRestartedAll ? 0 : lost.length,
     'legs that were charged': kept.filter(({ kind }) => kind === 'charge').length,
     faults: outages.length,
     ...Object.fromEntries(faults.map(([name, all]) => [name, all!.length])),

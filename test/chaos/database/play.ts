@@ -59,16 +59,25 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
     await workload.start();
     let isOver = false;
     const faults = nemesis.run().finally(() => (isOver = true));
-    await Promise.all([faults, serve(), rig.until('all faults have ended', () => isOver, patienceMs)]);
+    await Promise.all([
+      faults,
+      serve(),
+      rig.until('all faults have ended', () => isOver, patienceMs),
+    ]);
     // An operator whose command was lost with a peer repeats it.
     for (const { server } of nemesis.during(['drain', 'disable'], 0, Infinity))
       await deployment.enable(server!.name);
     await rig.pass(recoveryMs);
     await visitAll('write');
     workload.finish();
-    for (let ms = 0; ms < patienceMs && leftoversIn(cluster, workload.keys).length > 0; ms += pollMs)
+    for (
+      let ms = 0;
+      ms < patienceMs && leftoversIn(cluster, workload.keys).length > 0;
+      ms += pollMs
+    )
       await rig.pass(pollMs);
-    for (const text of leftoversIn(cluster, workload.keys)) violations.push({ kind: 'memory-leaks', text });
+    for (const text of leftoversIn(cluster, workload.keys))
+      violations.push({ kind: 'memory-leaks', text });
     await visitAll('read');
   };
 
@@ -100,7 +109,10 @@ function storedListOf({ database }: SimulatedCluster<unknown>, name: string): st
 }
 
 /** Describes the sessions that are still in memory, which includes all unpaid debts, and the alarms that are still due. */
-function leftoversIn({ running, database }: SimulatedCluster<unknown>, keys: readonly string[]): string[] {
+function leftoversIn(
+  { running, database }: SimulatedCluster<unknown>,
+  keys: readonly string[],
+): string[] {
   const due = database!.tables.due(Number.MAX_SAFE_INTEGER, undefined, 100);
   return [
     ...due.map(({ key }) => `${key} still has an alarm`),

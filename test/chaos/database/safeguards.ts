@@ -28,7 +28,9 @@ export const removals = {
   'ended-receipt'(tables) {
     const commit = tables.commit.bind(tables);
     tables.commit = (batch) =>
-      commit(batch.map((it) => ({ ...it, receipts: it.receipts.filter((id) => id.includes('.')) })));
+      commit(
+        batch.map((it) => ({ ...it, receipts: it.receipts.filter((id) => id.includes('.')) })),
+      );
     return [];
   },
   /** An instance takes it for granted that the step which accepted a call was committed. */

@@ -57,7 +57,11 @@ export class WebClient {
     for (const close of this.#closers.splice(0)) close();
   }
 
-  #connect(order: Order, ingress: string, ended: () => void): Promise<SimulatedWebSocket | undefined> {
+  #connect(
+    order: Order,
+    ingress: string,
+    ended: () => void,
+  ): Promise<SimulatedWebSocket | undefined> {
     const { clock } = this.#site.cluster;
     const peer = this.#site.cluster.peer(ingress);
     const { promise, resolve } = Promise.withResolvers<SimulatedWebSocket | undefined>();
@@ -99,7 +103,12 @@ export class WebClient {
     ];
     const parsed = parseRequestHead(Buffer.from(`${lines.join('\r\n')}\r\n\r\n`));
     assert.equal(parsed.kind, 'head');
-    const remote = { address: '198.51.100.200', port: this.#port++, isTls: false, isTrusted: false };
+    const remote = {
+      address: '198.51.100.200',
+      port: this.#port++,
+      isTls: false,
+      isTrusted: false,
+    };
     const peer = this.#site.cluster.peer(ingress);
     const visit = { request: parsed.head, body: Buffer.alloc(0), remote, ...callbacks };
     peer.run(() => {

@@ -33,7 +33,16 @@ const requestsPerSecond = 14;
 const callsPerSecond = 2;
 const busyKeyCount = 5;
 const quietKeyCount = 12;
-const requestActions = ['read', 'read', 'read', 'write', 'write', 'halves', 'sync', 'free'] as const;
+const requestActions = [
+  'read',
+  'read',
+  'read',
+  'write',
+  'write',
+  'halves',
+  'sync',
+  'free',
+] as const;
 const callActions = ['accept', 'accept', 'bridge', 'transfer', 'free'] as const;
 
 /** Plays the requests and calls of a seed. All choices are made before the first fault. */

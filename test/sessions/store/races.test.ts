@@ -168,6 +168,9 @@ it('a call is charged once if a merge brings its debt before it ends here too', 
     await cluster.run(4_000);
     await call.hangUp();
     await cluster.run(80_000);
+    // After a pause, all that waits for the database tries again at the same moment.
+    cluster.standStill(cluster.holderOf('acc'), 1_500);
+    await cluster.run(2_000);
     cluster.startDatabase();
     await cluster.run(20_000);
     assert.deepEqual(counts(), [1, 1], `seed ${seed}`);
