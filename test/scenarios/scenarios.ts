@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { callCountLimits, probeLimits } from '../../src/cluster/calls/limits.ts';
 import { banDefaults, banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
 import { transactionLimits } from '../../src/protocol/sip/limits.ts';
@@ -11,7 +12,7 @@ import { closeLaterMs } from './rig/module-agent.ts';
 import { Office } from './rig/office.ts';
 import type { Plan } from './rig/plan.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
-import type { SimulatedDeployment } from './rig/simulated-deployment.ts';
+import { SimulatedDeployment } from './rig/simulated-deployment.ts';
 
 /**
  * A scenario drives the parties of a site, and states only the expectations that are its own. The invariants are
@@ -927,7 +928,11 @@ scenario('own-session', async (rig) => {
 scenario(
   'database',
   async (rig) => {
-    const database = (rig.deployment as SimulatedDeployment).site.cluster.database!;
+    assert.ok(
+      rig.deployment instanceof SimulatedDeployment,
+      'only the simulator has this database',
+    );
+    const database = rig.deployment.site.cluster.database!;
     const browsers = Array.from({ length: several }, () => rig.browser());
     const visitAll = async (page: string): Promise<void> => {
       for (const [at, browser] of browsers.entries())

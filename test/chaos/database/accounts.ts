@@ -101,7 +101,10 @@ class Accounts {
 
   async sip(request: EmbeddedSipRequest): Promise<void> {
     if (request.method === 'ACK') return;
-    if (request.toTag !== undefined) return request.respond({ status: request.dialog ? 200 : 481 });
+    if (request.toTag !== undefined) {
+      request.respond({ status: request.dialog ? 200 : 481 });
+      return;
+    }
     const order = JSON.parse(request.header('x-order')!) as Order;
     if (request.method === 'INVITE') return this.#call(request, order);
     const report = await this.#serve(request.session, order, this.#effectOfSip(order));

@@ -168,6 +168,6 @@ export function totalsOf(evidence: Evidence): Record<string, number> {
     'of those, without a restart of all peers': hasRestartedAll ? 0 : lost.length,
     'legs that were charged': kept.filter(({ kind }) => kind === 'charge').length,
     faults: outages.length,
-    ...Object.fromEntries(faults.map(([name, all]) => [name, all!.length])),
+    ...Object.fromEntries(faults.map(([name, all]) => [name, all.length])),
   };
 }

@@ -84,7 +84,7 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
   cluster.database!.delayMs = delayMs;
   const repairs = without === undefined ? [] : removals[without](cluster.database!.tables);
   // An uncaught exception would end a real peer.
-  await play().catch((error) => violations.push({ kind: 'defect', text: inspect(error) }));
+  await play().catch((error: unknown) => violations.push({ kind: 'defect', text: inspect(error) }));
   await deployment.stop();
   for (const repair of repairs) repair();
   for (const text of deployment.defects()) violations.push({ kind: 'defect', text });

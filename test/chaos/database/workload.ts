@@ -110,7 +110,7 @@ export class AccountWorkload {
     const dice = this.#dice;
     const [atMs, leadMs] = [dice.next() * busyMs, dice.next() * (10 + 6 * database!.delayMs)];
     const [isAimed, fault] = [dice.chance(0.25), dice.pick(faults)];
-    return isAimed && fault ? fault.atMs - leadMs : afterLull(atMs, lull);
+    return isAimed && faults.length > 0 ? fault.atMs - leadMs : afterLull(atMs, lull);
   }
 
   #anyKey(): string {

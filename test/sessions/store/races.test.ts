@@ -39,7 +39,9 @@ describe('A handler that uses no value and outlasts the database', () => {
   it("does not fail because the peer has claimed one of the session's alarms", async () => {
     const { cluster, act } = await site();
     await cluster.run(60_000);
-    await act((session) => session.setAlarm('a', Date.now() + 500));
+    await act((session) => {
+      session.setAlarm('a', Date.now() + 500);
+    });
     cluster.stopDatabase();
     assert.equal(await act(() => sleep(1_000, 'served')), 'served');
   });
@@ -51,7 +53,9 @@ describe('A handler that uses no value and outlasts the database', () => {
     const poll = act(() => promise);
     await cluster.run(100);
     cluster.stopDatabase();
-    await act((session) => resolve(add(session, 'n')));
+    await act((session) => {
+      resolve(add(session, 'n'));
+    });
     assert.equal(await poll, '503');
   });
 });
@@ -61,9 +65,9 @@ it('code at a former primary cannot report that the session is empty', async () 
   const seen: unknown[] = [];
   const target = pathOf(() => 0, 'accother');
   await act((session, _, context) => {
-    setTimeout(async () => {
-      seen.push(session.get('n'), (await context.fetch('accother', target)).status);
-    }, 5_000);
+    void sleep(5_000).then(async () =>
+      seen.push(session.get('n'), (await context.fetch('accother', target)).status),
+    );
   });
   cluster.drain(holder);
   await cluster.run(6_000);
