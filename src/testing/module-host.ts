@@ -50,6 +50,7 @@ export function hostModule(
       sessions,
       durable: core.database && { database: core.database, places: core.sessions! },
       idleMs: idleMsIn(core.config),
+      listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,
       http: core.http.memoryContext(),
       outlet: {
@@ -81,6 +82,7 @@ export function hostModule(
         envelope === undefined ? host.deliverResponse(message) : host.deliverSip(message, envelope),
       http: (...exchange) => host.serveHttp(...exchange),
       exchanges: () => host.exchanges,
+      sessions: () => host.sessions,
       clients: () => web.size,
       stop: (isSudden) => {
         web.close();

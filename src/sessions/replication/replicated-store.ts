@@ -141,6 +141,13 @@ export class ReplicatedStore implements SessionStore {
     return this.#admission.lacksReplicas;
   }
 
+  /** Whether a replica here has lost its primary and has not been promoted yet, so that no instance may hold its session. */
+  get hasOrphans(): boolean {
+    for (const { role, holder } of this.#records.values())
+      if (role.kind === 'replica' && !this.#reachability.isReachable(holder)) return true;
+    return false;
+  }
+
   /** Whether the store has any record, including tombstones. */
   get isUsed(): boolean {
     return this.#records.size > 0;

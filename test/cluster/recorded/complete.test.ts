@@ -77,6 +77,7 @@ const isStructure = (type: ts.Type): boolean => (type.flags & ts.TypeFlags.Struc
 
 /** Whether a value belongs to one branch of a union. */
 function fits(value: unknown, type: ts.Type): boolean {
+  if (type.flags & ts.TypeFlags.Unknown) return true;
   if (!isStructure(type)) {
     const kind = value === null ? 'null' : typeof value;
     return [kind, JSON.stringify(value)].includes(checker.typeToString(type));

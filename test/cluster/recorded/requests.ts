@@ -4,6 +4,7 @@ import type { logReportsRequest } from '../../../src/observability/diagnostics/l
 import type { PeerReport, reportRequest } from '../../../src/observability/status/report.ts';
 import type { pathRequest } from '../../../src/observability/diagnostics/paths/ports.ts';
 import type { traceRequest } from '../../../src/observability/diagnostics/trace/index.ts';
+import type { catalogRequest } from '../../../src/sessions/catalog/catalog.ts';
 import type { testimonyRequest } from '../../../src/sessions/recovery/witness.ts';
 import type { replicationRequest } from '../../../src/sessions/replication/index.ts';
 import recorded from './requests.json' with { type: 'json' };
@@ -148,6 +149,24 @@ const repairedReport = {
 /** The routes in a report have marked a failover since 0.7.0. */
 const failover = { atMs: 1_800_000_000_000, instance: 'p3', reason: 'fallback', isFailover: true };
 
+const sessionData = {
+  digest: '1HNeOiZeFu7gP1lxi5tdAw',
+  name: 'room-7',
+  isCookie: false,
+  usedUnixMs: 1_800_000_000_000,
+  values: [{ name: 'balance', value: 250, expiresUnixMs: 1_800_000_060_000 }],
+  alarms: [{ name: 'bill', atUnixMs: 1_800_000_030_000, id: 'k2m4', failures: 1 }],
+};
+const edit = (change: object, reply: object): object => ({
+  content: {
+    kind: 'edit',
+    key: sessionData.digest,
+    label: { name: 'room-7', isCookie: false },
+    change,
+  },
+  reply,
+});
+
 export const requests = {
   ...recorded,
   'POST /sessions': [
@@ -175,6 +194,30 @@ export const requests = {
     content: { action, ...filters, callId: call.callId },
     reply: [['p2', 1, [{ ...call, instance: 'p2', canBeAsked: true, trunks: ['acme'] }]]],
   })),
+  'POST /catalog': [
+    {
+      content: { kind: 'state' },
+      reply: { result: { peers: 'p1,p2', moves: '1800000000.3', hasOrphans: false } },
+    },
+    {
+      content: {
+        kind: 'page',
+        selection: { prefix: 'r', hasData: true, force: true },
+        cursor: 'q7',
+      },
+      reply: { result: { sessions: [sessionData], next: 'z3' } },
+    },
+    edit({ kind: 'get' }, { result: sessionData }),
+    edit(
+      { kind: 'set', name: 'balance', value: 250, lifeMs: 60_000, create: true },
+      { result: 'moved' },
+    ),
+    edit(
+      { kind: 'delete', name: 'balance', alarm: 'bill' },
+      { status: 404, error: 'no such value' },
+    ),
+    edit({ kind: 'import', data: sessionData, mayOverwrite: false }, { result: 'conflict' }),
+  ],
   'POST /paths': [{ content: { from: 'p2', ports: [port, port] }, reply: [pathResult, null] }],
   'GET /testimony': ['alive', 'own-closed', 'closed', 'silent', 'unknown'].map((server) => ({
     content: { instance: 'p2', isInDoubt: true, mayProbe: true },
@@ -182,6 +225,7 @@ export const requests = {
   })),
 } as unknown as {
   readonly 'GET /testimony': Exchanges<typeof testimonyRequest>;
+  readonly 'POST /catalog': Exchanges<typeof catalogRequest>;
   readonly 'POST /paths': Exchanges<typeof pathRequest>;
   readonly 'POST /sessions': Exchanges<typeof replicationRequest>;
   readonly 'GET /trace': Exchanges<typeof traceRequest>;
