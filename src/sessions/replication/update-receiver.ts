@@ -83,8 +83,8 @@ export class UpdateReceiver {
 
   /**
    * Handles the message that another instance has ended a session. The session continues with its remaining entries in
-   * two cases: this instance is also its primary, or this instance has a replica from a live primary that takes
-   * precedence over the sender or has written to the session after its end.
+   * three cases: this instance is also its primary, it has a replica from a live primary that takes precedence over the
+   * sender or has written to the session after its end, or that of any other primary has entries that the sender never saw.
    */
   #receiveEnd(
     known: SessionRecord,
@@ -99,6 +99,9 @@ export class UpdateReceiver {
     if (role.kind === 'replica' && !isSameProcess(known.holder, holder)) {
       const isLater = precedes(known.holder, holder) || known.entries.clock > clock;
       if (isLater && this.#parts.reachability.isAlive(known.holder)) return { result: 'kept' };
+      known.entries.merge(entries);
+      this.#parts.admission.count(known);
+      if (known.entries.size > 0) return { result: 'kept' };
     }
     // The sender's tombstones keep their times. Those that `clear` creates are later, and could undo the sender's next write.
     known.entries.merge(entries);

@@ -181,6 +181,19 @@ it('a call is charged once if a merge brings its debt before it ends here too', 
   }
 });
 
+it('a call survives that its session leaves memory on the other side of a partition', () => {
+  const cluster = new FalseCluster(1, ['a', 'b']);
+  const [primary, replica] = cluster.living;
+  const key = digestOf('acc');
+  primary!.keeper.open(key)!.set('d:call', '{}');
+  cluster.clock.run(50);
+  const clock = Number.MAX_SAFE_INTEGER;
+  const lists = { homes: [], deaths: [], copies: [], entries: [] };
+  const end = { key, term: 5, order: 'over', since: 0, clock, forgottenTo: 0, ...lists } as const;
+  replica!.keeper.receive({ from: 'c', epoch: 9, keeps: [end] });
+  assert.deepEqual(replica!.keeper.peek(key), ['d:call']);
+});
+
 it('a restarted instance drops a replica that it has got before gossip reported its start', () => {
   const cluster = new FalseCluster(1, ['a', 'b']);
   const [primary, replica] = cluster.living;
