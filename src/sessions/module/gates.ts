@@ -32,7 +32,7 @@ export interface GatesOptions {
 
 const noLabel: SessionLabel = {};
 
-const lostWrite: Confirmation = {
+const lostState: Confirmation = {
   outcome: 'conflict',
   isCommit: false,
   wait: (done) => done('conflict'),
@@ -102,7 +102,7 @@ export class Gates {
     const { key, copy, mark, writeCount } = visit;
     const seen = visit.seenOf(key);
     const open = this.#unconfirmed(visit);
-    if (copy !== undefined && copy.writeCount !== writeCount) open.push(copy.lastCommit!);
+    if (copy !== undefined && copy.writeCount !== writeCount) open.push(copy.lastWrite!);
     visit.writeCount = copy?.writeCount ?? 0;
     visit.mark = store.mark();
     if (seen instanceof ReplicaConfirmation && seen.isUnsent)
@@ -188,11 +188,11 @@ export class Gates {
       store.takeBack(session);
   }
 
-  /** Records that the running code has tried to write to a stored session that has left. */
-  discard(key: KeyDigest): void {
+  /** Records that the running code uses a stored session that has left. It finds no values, and must not report that. */
+  usesDeparted(key: KeyDigest, isWrite: boolean): void {
     const { store, now } = this.#options;
-    store.discarded(key);
-    this.current.see(key, lostWrite, now());
+    if (isWrite) store.discarded(key);
+    this.current.see(key, lostState, now());
   }
 
   /**
