@@ -5,7 +5,7 @@ const stubMembers = {
   Call: 'invite|reason|requests|respond|response|responses|send|status',
   Cluster: 'drain|now|startDatabase|stopDatabase|webSocket',
   Dialog: 'callId|partner',
-  DialogEnd: 'id',
+  DialogEnd: 'at|id',
   EmbeddedHttpRequest: 'isInternal|isWebSocket',
   EmbeddedSipRequest: 'addresses|authenticate|from|source|target|to',
   Phone: 'credentials|unplug|whenRequested',

@@ -153,7 +153,7 @@ export class EmbeddedCalls implements DialogActions {
         guard(() => (credentials = application.credentials?.(realm, uri)));
         return credentials;
       },
-      // The module may write when the call is answered, so a session that has come back must be checked first.
+      // The module may write when the call is answered, and cannot repeat that, so a doubtful copy is checked first.
       recall: (key, done) => store.recall(key, () => this.#whenFresh(key, done)),
       unknown: (response) => this.#acknowledgeOrphan(response),
     });
@@ -212,7 +212,7 @@ export class EmbeddedCalls implements DialogActions {
   }
 
   #whenFresh(key: KeyDigest, done: () => void): void {
-    if (this.#options.stored?.for(key)?.find(key)?.isInDoubt !== true) done();
+    if (this.#options.stored?.for(key)?.find(key) === undefined) done();
     else this.gates.whenLoaded(this.gates.visit(key), done);
   }
 
@@ -458,39 +458,61 @@ export class EmbeddedCalls implements DialogActions {
       );
     }
     const content = checkedContent(given);
-    const passed = this.#passGate();
-    if (passed !== true && !(await passed)) return localAnswer(503);
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
-    const unsent = (status: number): void => resolve(localAnswer(status));
+    const [earlier, passed] = [dialog.sending, this.#passGate()];
+    const turn: PromiseWithResolvers<void> = Promise.withResolvers();
+    const left = (): void => {
+      if (dialog.sending === turn.promise) dialog.sending = undefined;
+      turn.resolve();
+    };
+    const unsent = (status: number): void => {
+      left();
+      resolve(localAnswer(status));
+    };
+    if (earlier !== undefined || passed !== true) {
+      dialog.sending = turn.promise;
+      await earlier;
+      if (!(await passed)) {
+        unsent(503);
+        return promise;
+      }
+    }
     this.dialogs.whenSure(dialog, (isHeld) => {
-      if (!isHeld) return resolve(localAnswer(481));
+      if (!isHeld) return unsent(481);
       // A request that reports a change must not overtake a response that is still waiting for replication.
       this.dialogs.whenReplicated(dialog.session.key, () => {
-        if (method === 'INVITE') {
-          this.client.reinvite(dialog, () => content, {
-            unsent,
-            answered: (response, acknowledge) => {
-              if (isSuccess(response)) acknowledge(plainAcknowledgement);
-              resolve(answerOf(response));
-            },
-          });
-        } else {
-          const answered = (response: SipMessage | undefined): void => resolve(answerOf(response));
-          const sendRequest = (): void => {
-            if (dialog.isOver) return answered(undefined);
-            this.client.sendRequest(
-              dialog,
-              method,
-              this.#withSubscription(dialog, method, content),
-              { answered, unsent },
-            );
-          };
-          if (dialog.method === 'SUBSCRIBE') dialog.whenAcknowledged(sendRequest);
-          else sendRequest();
-        }
+        left();
+        this.#sendNow(dialog, method, content, resolve);
       });
     });
     return promise;
+  }
+
+  #sendNow(
+    dialog: StoredDialog,
+    method: string,
+    content: CheckedContent,
+    resolve: (answer: SipAnswer) => void,
+  ): void {
+    const unsent = (status: number): void => resolve(localAnswer(status));
+    if (method === 'INVITE') {
+      this.client.reinvite(dialog, () => content, {
+        unsent,
+        answered: (response, acknowledge) => {
+          if (isSuccess(response)) acknowledge(plainAcknowledgement);
+          resolve(answerOf(response));
+        },
+      });
+      return;
+    }
+    const answered = (response: SipMessage | undefined): void => resolve(answerOf(response));
+    const sendRequest = (): void => {
+      if (dialog.isOver) return answered(undefined);
+      const complete = this.#withSubscription(dialog, method, content);
+      this.client.sendRequest(dialog, method, complete, { answered, unsent });
+    };
+    if (dialog.method === 'SUBSCRIBE') dialog.whenAcknowledged(sendRequest);
+    else sendRequest();
   }
 
   #withSubscription(

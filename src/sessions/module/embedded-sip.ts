@@ -245,7 +245,7 @@ export class EmbeddedSip {
   #fail(request: IncomingRequest, error: unknown): void {
     if (error instanceof UnknownDialogError) return;
     if (error instanceof InstanceFullError) return this.#answerForModule(request, instanceFull);
-    if (error instanceof SessionStoreError)
+    if (error instanceof SessionStoreError && request.isOpen)
       return this.#answerForModule(request, failureResponses[error.reason]);
     this.#count('handler-error');
     this.#options.errors.report(`the application failed on ${request.method}`, error);

@@ -96,14 +96,14 @@ export class Gates {
   /**
    * The output gate of a response or a chunk. Another handler may have supplied its content, so it also waits for all that
    * has been written to the session since the visit last passed.
+   * @param isEvent whether it is an event, which the handler of any session may have sent in this turn
    */
-  whenSessionCommitted(visit: Visit, done: (outcome: Outcome) => void): void {
-    const { store } = this.#options;
-    const { key, copy, mark, writeCount } = visit;
+  whenSessionCommitted(visit: Visit, done: (outcome: Outcome) => void, isEvent = false): void {
+    const { store, stored } = this.#options;
+    const { key, copy, mark } = visit;
     const seen = visit.seenOf(key);
     const open = this.#unconfirmed(visit);
-    if (copy !== undefined && copy.writeCount !== writeCount) open.push(copy.lastWrite!);
-    visit.writeCount = copy?.writeCount ?? 0;
+    if (stored !== undefined) open.push(...stored.reportableWrites(visit, isEvent));
     visit.mark = store.mark();
     if (seen instanceof ReplicaConfirmation && seen.isUnsent)
       seen.sinceMark = Math.min(seen.sinceMark, mark);
@@ -206,7 +206,8 @@ export class Gates {
     const nowMs = now();
     if (visits.some((visit) => visit.hasConflict(key, nowMs))) throw this.refuse('conflict', own);
     if (!copy.isLoaded) stored!.load(copy);
-    if (!copy.isLoaded || (isWrite && stored!.isDown)) throw this.refuse('down', own);
+    const isRefused = isWrite && stored!.isDown && visits.some(({ hasClient }) => hasClient);
+    if (!copy.isLoaded || isRefused) throw this.refuse('down', own);
     if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
       return false;
     for (const visit of visits)

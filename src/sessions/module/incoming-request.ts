@@ -95,6 +95,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
     this.message = parts.message;
     this.key = parts.visit.key;
     this.visit = parts.visit;
+    this.visit.hasClient = parts.message.method !== 'ACK';
     this.visit.awaitsAnswer = parts.message.method === 'INVITE';
   }
 
@@ -276,7 +277,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   #close(): void {
     this.#isClosed = true;
     this.visit.session = undefined;
-    this.visit.awaitsAnswer = false;
+    this.visit.awaitsAnswer = this.visit.hasClient = false;
     if (this.#isHandled) this.visit.end();
     this.closed?.();
   }

@@ -188,6 +188,8 @@ export interface DialogEnd {
   readonly cause: 'hangup' | 'timeout' | 'lost' | 'expired' | 'replaced' | 'failed';
   /** Identifies the end of this dialog. It is the same if `ended` runs again, so it can serve as an idempotency key. */
   readonly id: string;
+  /** The Unix time in ms at which the dialog ended. Bill by this time, because `ended` can run much later. */
+  readonly at: number;
   /** Returns the first value of an end-to-end header of the BYE, such as `Reason` (RFC 3326) or `User-to-User`. */
   header(name: string): string | undefined;
 }
@@ -213,7 +215,7 @@ export interface CallAnswer extends SipAnswer {
  * values that it has used are confirmed by the store. After a failover or a rolling upgrade, `get` can return a value that
  * another version of the module stored.
  *
- * With a database, each method for values and alarms throws an error named `SessionStoreError` if the database is down, or
+ * With a database, each method for values and alarms can throw an error named `SessionStoreError` if the database is down, or
  * if another instance has changed the session under the running handler. Unless the module catches it, the request fails.
  */
 export interface Session {

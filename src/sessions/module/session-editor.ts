@@ -23,6 +23,7 @@ export class SessionEditor implements SessionAccess {
     const { store, stored, gates, alarms } = this.#parts;
     store.admitted(key);
     const visit = gates.visit(key, label);
+    visit.hasClient = true;
     // An import may have changed the row behind a loaded copy.
     stored?.for(key)?.doubt(key);
     await new Promise<void>((resolve) => gates.whenLoaded(visit, resolve));

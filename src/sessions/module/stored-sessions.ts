@@ -6,6 +6,7 @@ import { hasRoom, type SessionStore } from '../replication/store.ts';
 import type { Copy } from '../store/copy.ts';
 import type { DueSession } from '../store/driver.ts';
 import { storeLimits } from '../store/limits.ts';
+import type { Round } from '../store/round.ts';
 import type { CopyOwner, SessionDatabase } from '../store/session-database.ts';
 import { applicationLimits } from './limits.ts';
 import {
@@ -74,6 +75,22 @@ export class StoredSessions implements CopyOwner {
   find(key: KeyDigest): Copy | undefined {
     const copy = this.#database.peek(key);
     return copy?.isLoaded === true ? copy : undefined;
+  }
+
+  /**
+   * Returns the writes of other handlers that a visit's response may report, and counts them as passed. In an outage, those
+   * of earlier turns wait for long, and must not fail a handler that uses no value.
+   *
+   * @param isEvent whether the writes of this turn count for all sessions
+   */
+  reportableWrites(visit: Visit, isEvent: boolean): Round[] {
+    const { written } = this.#database;
+    const { copy, writeCount } = visit;
+    const copies = isEvent ? [...written] : [];
+    visit.writeCount = copy?.writeCount ?? 0;
+    if (copy !== undefined && copy.writeCount !== writeCount && (!this.isDown || written.has(copy)))
+      copies.push(copy);
+    return copies.map(({ lastWrite }) => lastWrite!);
   }
 
   /** Calls back once a visit may use its session's copy, or cannot get it. */

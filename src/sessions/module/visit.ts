@@ -35,6 +35,8 @@ export class Visit {
   loss: Failure | undefined;
   /** Set if `get` or `set` has thrown, because of the database or because the instance is full. */
   refusal: Failure | 'full' | undefined;
+  /** Whether a client waits, which can be told of an outage. The writes of other code wait for the database instead. */
+  hasClient = false;
   /** Whether the request is a call that has begun to ring, which a move does not wait for. */
   hasRung = false;
   /** Whether the request is an open INVITE. Its answer may come after many moves, so each of its writes is watched. */
@@ -50,8 +52,12 @@ export class Visit {
     this.mark = mark;
   }
 
+  get storeFailure(): Failure | undefined {
+    return this.refusal === 'full' ? undefined : this.refusal;
+  }
+
   end(): void {
-    this.isRunning = this.isChecked = this.awaitsAnswer = false;
+    this.isRunning = this.hasClient = this.isChecked = this.awaitsAnswer = false;
     this.session = this.admitsWrite = undefined;
   }
 

@@ -35,6 +35,9 @@ export interface CopyParts {
   readonly count: (reason: string) => void;
   /** Asks for a call of {@link Copy.send} at the end of this turn, which therefore never divides a step of a handler. */
   due(copy: Copy): void;
+  written(copy: Copy): void;
+  /** Called if a conflict has undone writes of the module of which no request will learn. */
+  lost(copy: Copy): void;
   /** Called when a copy has its first state, a state that another writer has caused, or its first check after a break. */
   loaded(copy: Copy, hasChanged: boolean): void;
   /** Called just before a commit is built, which includes any entries that this call changes. */
@@ -152,6 +155,7 @@ export class Copy implements SessionEntries {
   written(): void {
     this.lastWrite = this.next;
     this.writeCount++;
+    this.#parts.written(this);
   }
 
   /** Skips the load of a session whose key has just been made up. */
@@ -275,8 +279,9 @@ export class Copy implements SessionEntries {
     const rounds = this.#sent?.round === undefined ? [] : [this.#sent.round];
     if (outcome === 'conflict') rounds.push(this.#takeRound());
     for (const round of rounds) round.outcome = outcome;
-    if (outcome === 'conflict' && rounds.some(({ isCommit }) => isCommit))
-      this.#parts.count('conflict');
+    const lost = outcome === 'conflict' ? rounds.filter(({ isCommit }) => isCommit) : [];
+    if (lost.length > 0) this.#parts.count('conflict');
+    if (lost.some((round) => round === this.lastWrite && !round.isAwaited)) this.#parts.lost(this);
     this.#sent = undefined;
     if (this.#hasWork) this.#parts.due(this);
     return rounds;

@@ -52,6 +52,8 @@ export class SessionDatabase {
   readonly idleMs: number | undefined;
   readonly clock: DatabaseClock;
   readonly count: (reason: string) => void;
+  /** The copies to which the module has written in this turn of the event loop. */
+  readonly written: Set<Copy> = new Set<Copy>();
   readonly #log: SessionDatabaseOptions['log'];
   readonly #parts: CopyParts;
   readonly #copies = new Map<KeyDigest, Copy>();
@@ -93,6 +95,15 @@ export class SessionDatabase {
       commits: new Lane({ ...events, send: (batch) => driver.commit(batch) }),
       newVersion: () => `${processToken}.${(++commitCount).toString(36)}`,
       due: (copy) => this.#sendSoon(copy),
+      written: (copy) => {
+        this.written.add(copy);
+        this.#flushSoon();
+      },
+      lost: ({ key }) =>
+        limitedLog.warn(
+          { keyDigest: key },
+          "writes for which no request waited were lost, because another instance had changed their session; an alarm or ended runs again, but a module's timer does not",
+        ),
       loaded: (copy, hasChanged) => this.#owner?.loaded(copy, hasChanged),
       committing: (copy) => this.#owner?.committing(copy),
       rejected: ({ key }, { message: cause }) => {
@@ -222,6 +233,7 @@ export class SessionDatabase {
     const due = [...this.#due];
     this.#isFlushing = false;
     this.#due.clear();
+    this.written.clear();
     for (const copy of due) copy.send();
     for (const copy of this.#backlog) {
       if (loads.isDown) copy.giveUp();

@@ -15,14 +15,9 @@ import { hostModule, moduleConfig, type HostedModule } from '../../../src/testin
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { VirtualTime } from '../../../src/testing/virtual-time.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
+import { itemsOf } from '../store/stored-site.ts';
 
 type Store = 'memory' | 'database';
-
-async function itemsOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
-  const all: Item[] = [];
-  for await (const item of items) all.push(item);
-  return all;
-}
 
 /** Three peers whose module counts the requests of each session. */
 class Site {

@@ -28,7 +28,7 @@ async function site(store: 'database' | 'memory') {
   );
   const { cluster, simulation, pathOf, act } = started;
   const bob = cluster.phone(bobUri);
-  bob.call(account);
+  const call = bob.call(account);
   await cluster.run(500);
   await act((it) => add(it, 'n'));
   const holder = cluster.holderOf('acc');
@@ -39,7 +39,7 @@ async function site(store: 'database' | 'memory') {
     else for (const to of cluster.instances) simulation.congest(holder, to, 60);
   };
   const handle = (handler: (request: EmbeddedSipRequest) => unknown) => (onInvite = handler);
-  return { ...started, bob, delivered, target, delay, handle };
+  return { ...started, bob, call, delivered, target, delay, handle };
 }
 
 type Site = Awaited<ReturnType<typeof site>>;
@@ -113,6 +113,24 @@ describe('The output gate', () => {
   }
 
   for (const store of ['database', 'memory'] as const) {
+    it(`lets no request or hang-up overtake a request that it holds, with ${store}`, async () => {
+      const { cluster, act, call, delay } = await site(store);
+      delay();
+      void act((session) => {
+        add(session, 'n');
+        void dialogOf(session).send({ method: 'INFO' });
+      });
+      await cluster.run(10);
+      await act((session) => {
+        const dialog = dialogOf(session);
+        void dialog.send({ method: 'MESSAGE' });
+        void dialog.end();
+      });
+      await cluster.run(1_000);
+      const sequences = call.requests.map((request) => request.header('CSeq')).sort();
+      assert.deepEqual(sequences, ['1 INFO', '2 MESSAGE', '3 BYE']);
+    });
+
     it(`holds WebSocket messages in their order, with ${store}`, async () => {
       const { cluster, pathOf, delay } = await site(store);
       const sentAtMs: number[] = [];

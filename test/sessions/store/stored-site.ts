@@ -23,6 +23,12 @@ export const add = (session: Session, name: string, amount = 1) => {
   return sum;
 };
 
+export async function itemsOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all: Item[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
 export type Step = (
   session: Session,
   request: EmbeddedHttpRequest,

@@ -5,7 +5,7 @@ import { sessionShape } from '../../../src/sessions/catalog/shape.ts';
 import { StoreFault } from '../../../src/sessions/store/driver.ts';
 import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
-import { add, storedSite, type Step } from './stored-site.ts';
+import { add, itemsOf, storedSite, type Step } from './stored-site.ts';
 
 const hourMs = 3_600_000;
 
@@ -270,7 +270,7 @@ for (const store of ['database', 'memory'] as const)
     for (const name of ['acca1', 'acca2', 'accb']) await act((it) => add(it, 'n'), name);
     await act((it) => it.get('n'), 'acca3');
     const names = await act(async (_, __, context) =>
-      (await Array.fromAsync(context.sessions('acca'))).sort(),
+      (await itemsOf(context.sessions('acca'))).sort(),
     );
     assert.deepEqual(names, ['acca1', 'acca2']);
   });
@@ -281,9 +281,7 @@ it('an alarm that has begun to run can be exported and imported', async () => {
     it.setAlarm('a', Date.now());
   });
   await cluster.run(100);
-  const pages = Array.fromAsync(
-    simulation.running[0]!.core.catalog!.pages({ prefix: '', hasData: true }),
-  );
+  const pages = itemsOf(simulation.running[0]!.core.catalog!.pages({ prefix: '', hasData: true }));
   await cluster.run(100);
   const [session] = (await pages).flat();
   assert.equal(sessionShape.parse(session).alarms?.[0]?.name, 'a');

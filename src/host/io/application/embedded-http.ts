@@ -224,7 +224,10 @@ export class EmbeddedExchange implements RequestReceiver {
     this.#response.head(framed);
     if (this.#mustLeave) this.leave();
     if (isWhole(body)) await this.#send(typeof body === 'object' ? body : Buffer.from(body ?? ''));
-    else await this.#resume(() => this.#stream(body));
+    else
+      await this.#resume(() =>
+        this.#isEventStream ? this.#streamEvents(body) : this.#stream(body),
+      );
     this.#end();
   }
 
@@ -279,6 +282,26 @@ export class EmbeddedExchange implements RequestReceiver {
     await this.#passGate();
   }
 
+  /** Each event is read at once, even while an earlier one waits, because the gate must see the writes of the step that sent it. */
+  async #streamEvents(body: AsyncIterable<Uint8Array>): Promise<void> {
+    let sent = Promise.resolve();
+    let unsentBytes = 0;
+    await this.#pace();
+    for await (const chunk of body) {
+      const event = Buffer.from(chunk);
+      unsentBytes += event.length + 1;
+      sent = Promise.all([sent, this.#passGate()]).then(async () => {
+        await this.#send(event);
+        unsentBytes -= event.length + 1;
+      });
+      sent.catch((error: unknown) => this.#fail(error));
+      if (this.#isPaused || unsentBytes > pieceBytes) await sent;
+      if (!this.#isDone()) await this.#pace();
+      if (this.#isDone()) return;
+    }
+    await Promise.all([sent, this.#passGate()]);
+  }
+
   #resume<Result>(call: () => Result): Result {
     return this.#events.gates === undefined ? call() : this.#events.gates.resume(call);
   }
@@ -287,7 +310,9 @@ export class EmbeddedExchange implements RequestReceiver {
   async #passGate(): Promise<void> {
     const { gates } = this.#events;
     if (gates === undefined) return;
-    const outcome = await new Promise<Outcome>((done) => gates.whenChunkCommitted(done));
+    const outcome = await new Promise<Outcome>((done) =>
+      gates.whenChunkCommitted(done, this.#isEventStream),
+    );
     if (outcome !== 'kept') throw new SessionStoreError(outcome);
   }
 

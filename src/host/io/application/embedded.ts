@@ -26,7 +26,6 @@ import { SessionEditor } from '../../../sessions/module/session-editor.ts';
 import { StoredSessions } from '../../../sessions/module/stored-sessions.ts';
 import type { Visit } from '../../../sessions/module/visit.ts';
 import type { SessionDatabase } from '../../../sessions/store/session-database.ts';
-import { SessionStoreError } from '../../../sessions/store/store-error.ts';
 import { Waker, type SessionPlaces } from '../../../sessions/store/waker.ts';
 import { serviceRestart } from './embedded-web-socket.ts';
 import { Alarms } from '../../../sessions/module/alarms/alarms.ts';
@@ -256,7 +255,9 @@ export class EmbeddedApplicationHost implements Application {
       new Waker(durable.database, durable.places, (due) => stored?.wake(due)).start();
     const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
     sessions.observe({
-      canResume: () => application.resumed !== undefined || this.#alarms.isInUse,
+      // During an outage, only this instance has the values and alarms that its calls need.
+      canResume: () =>
+        (application.resumed !== undefined || this.#alarms.isInUse) && stored?.isDown !== true,
       work: () => this.#work(),
       handlers: () => this.#handlers(),
       ringing: () => this.#sip?.keys(true) ?? [],
@@ -403,7 +404,6 @@ export class EmbeddedApplicationHost implements Application {
   }
 
   #failed(error: unknown): void {
-    if (error instanceof SessionStoreError) return;
     this.#options.counters.count('application_sip', 'handler-error');
     this.#errors.report('the application failed', error);
   }

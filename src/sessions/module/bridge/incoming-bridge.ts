@@ -70,6 +70,7 @@ export class IncomingBridge {
   start(): Promise<CallAnswer> {
     const [request, { relay, gates }] = [this.#request, this.#calls];
     relay.checkSession(this.#call.session, request.session);
+    const caller = gates.current;
     const direction = this.#direction('caller');
     const relayed = relay.requestHeaders(
       request.message,
@@ -86,7 +87,8 @@ export class IncomingBridge {
     const message = { ...direction, method: 'INVITE', status: undefined, type: 'offer' } as const;
     relay.sdp(content.body, message, (body) => {
       if (body === undefined) return this.#fail(500);
-      gates.whenCommitted((outcome) => this.#passed(outcome, { ...content, body }), request.visit);
+      const passed = (outcome: GateOutcome): void => this.#passed(outcome, { ...content, body });
+      gates.run(caller, () => gates.whenCommitted(passed, request.visit));
     });
     return this.#result.promise;
   }
@@ -139,7 +141,13 @@ export class IncomingBridge {
   }
 
   #direction(from: Side, response?: SipMessage): Direction {
-    const { callId, session } = this.#request;
+    const { callId, key, visit } = this.#request;
+    const { dialogs, gates } = this.#calls;
+    // What a hook reads must not make the answer of a ringing call depend on the database.
+    const session =
+      visit.copy === undefined
+        ? this.#request.session
+        : dialogs.session(key, 'call', gates.visit(key, visit.label));
     const calleeId =
       response && dialogName(response.callId, response.fromTag ?? '', response.toTag ?? '');
     return { from, callId, calleeId, session };

@@ -151,7 +151,7 @@ export class Relay {
     });
     const run = async (): Promise<unknown> =>
       application.relaySdp?.(bytes.toString('utf8', start, end), message);
-    run().then(resolve, reject);
+    guard(() => void run().then(resolve, reject));
     guard(async () => {
       let result: Uint8Array | undefined;
       try {

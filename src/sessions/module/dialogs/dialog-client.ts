@@ -319,6 +319,7 @@ export class DialogClient {
    *   routed here
    */
   hangUp(dialog: StoredDialog, ending: Ending, isSure = false): Promise<void> {
+    const { sending } = dialog;
     dialog.ending ??= new Promise((resolve) => {
       const whenSure = (done: (isHeld: boolean) => void): void =>
         isSure ? done(true) : this.#options.dialogs.whenSure(dialog, done);
@@ -326,9 +327,11 @@ export class DialogClient {
         if (!isHeld) return resolve();
         const { dialogs } = this.#options;
         dialogs.change(dialog, { isEnding: true, end: storedEnding(ending) });
-        dialogs.whenReplicated(dialog.session.key, () =>
-          this.#sendTermination(dialog, ending, resolve),
-        );
+        const send = (): void => this.#sendTermination(dialog, ending, resolve);
+        dialogs.whenReplicated(dialog.session.key, () => {
+          if (sending === undefined) send();
+          else void sending.then(send);
+        });
       });
     });
     return dialog.ending;

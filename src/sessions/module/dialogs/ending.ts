@@ -11,10 +11,14 @@ export interface Ending extends Pick<DialogEnd, 'by' | 'cause'> {
   readonly relayed?: { readonly headers: readonly Field[]; readonly body: string };
 }
 
-export function dialogEndOf({ by, cause, headers = [] }: Ending, id: string): DialogEnd {
+export function dialogEndOf(
+  { by, cause, headers = [] }: Ending,
+  id: string,
+  at: number,
+): DialogEnd {
   const header = (name: string): string | undefined =>
     headers.find(([each]) => canonicalName(each) === canonicalName(name))?.[1];
-  return { by, cause, id, header };
+  return { by, cause, id, at, header };
 }
 
 /** Returns the part of an ending that is replicated. A large BYE must not keep its dialog from being stored. */

@@ -37,6 +37,7 @@ export interface ReceiptsOptions extends Pick<SessionParts, 'store' | 'gates'> {
 interface StoredDebt {
   readonly record: DialogRecord;
   readonly ending: Ending;
+  readonly atUnixMs: number;
   readonly partner: readonly [id: string, record: DialogRecord] | undefined;
   readonly lacksReceipt: boolean;
 }
@@ -44,6 +45,7 @@ interface StoredDebt {
 interface Debt {
   readonly dialog: StoredDialog;
   readonly ending: Ending;
+  readonly atUnixMs: number;
   /** False if the session had no room, so that only this instance knows of the debt. */
   readonly isStored: boolean;
   runs: number;
@@ -94,8 +96,9 @@ export class Receipts {
   accepted(dialog: StoredDialog, visit: Visit): void {
     const { key, copy } = visit;
     const { isCommit = false, outcome } = visit.seenOf(key) ?? {};
-    dialog.lacksReceipt = isCommit && outcome !== 'kept';
-    if (!dialog.lacksReceipt || outcome === 'conflict' || copy === undefined) return;
+    dialog.lacksReceipt = visit.loss !== undefined || (isCommit && outcome !== 'kept');
+    const isLost = visit.loss !== undefined || outcome === 'conflict';
+    if (!dialog.lacksReceipt || isLost || copy === undefined) return;
     copy.commit().receipts.push(answerIdOf(dialog));
     visit.see(key, copy.next, this.#options.now());
   }
@@ -122,15 +125,21 @@ export class Receipts {
   // --- The end of a call
 
   /** Must be called in the step that removes a dialog from its session. */
-  owe(dialog: StoredDialog, ending: Ending, held: HeldSession | undefined): void {
+  owe(dialog: StoredDialog, ending: Ending, atUnixMs: number, held: HeldSession | undefined): void {
     const { record, lastPartner, lacksReceipt } = dialog;
     const partner = lastPartner && ([lastPartner.id, lastPartner.record] as const);
-    const debt: StoredDebt = { record, ending: storedEnding(ending), partner, lacksReceipt };
+    const debt: StoredDebt = {
+      record,
+      ending: storedEnding(ending),
+      atUnixMs,
+      partner,
+      lacksReceipt,
+    };
     const store = (it: StoredDebt): boolean =>
       held !== undefined &&
       hasRoom(() => held.set(debtPrefix + dialog.id, JSON.stringify(it), 'dialog'));
     const isStored = store(debt) || store({ ...debt, partner: undefined });
-    this.#add({ dialog, ending, isStored, runs: 0 });
+    this.#add({ dialog, ending, atUnixMs, isStored, runs: 0 });
   }
 
   /** Takes over the debts that a session has got from another instance. */
@@ -139,11 +148,11 @@ export class Receipts {
     for (const entry of [...held.namesWith(debtPrefix)]) {
       const [id, text] = [entry.slice(debtPrefix.length), held.get(entry)];
       if (text === undefined || this.#debts.get(held.key)?.has(id) === true) continue;
-      const { record, ending, partner, lacksReceipt } = JSON.parse(text) as StoredDebt;
+      const { record, ending, atUnixMs, partner, lacksReceipt } = JSON.parse(text) as StoredDebt;
       const dialog = dialogOf(held.key, id, record);
       dialog.lastPartner = partner && dialogOf(held.key, ...partner);
       dialog.lacksReceipt = lacksReceipt;
-      this.#add({ dialog, ending, isStored: true, runs: 0 });
+      this.#add({ dialog, ending, atUnixMs, isStored: true, runs: 0 });
     }
   }
 
@@ -196,11 +205,12 @@ export class Receipts {
 
   async #run(debt: Debt, visit: Visit, found: readonly string[] | undefined): Promise<void> {
     const { application, gates, failed } = this.#options;
-    const { dialog, ending } = debt;
+    const { dialog, ending, atUnixMs } = debt;
     debt.runs++;
     visit.admitsWrite = this.#admission(dialog, visit, found);
     try {
-      const result: unknown = application.ended?.(dialog, dialogEndOf(ending, endIdOf(dialog)));
+      const end = dialogEndOf(ending, endIdOf(dialog), atUnixMs);
+      const result: unknown = application.ended?.(dialog, end);
       if (result instanceof Promise) await result;
     } catch (error) {
       if (!(error instanceof SessionStoreError)) failed(error);

@@ -102,6 +102,8 @@ export class StoredDialog implements Dialog {
   offerEnded: (() => void) | undefined;
   /** The re-INVITE and the UPDATE of the remote party that await our final response. */
   pendingRequests: readonly SipMessage[] = [];
+  /** Resolves when the module's requests that wait at the output gate have left. Later requests and a hang-up follow them. */
+  sending: Promise<void> | undefined;
   /** The promise of the dialog's hang-up; undefined until the hang-up has started. */
   ending: Promise<void> | undefined;
   /** The other leg at the time when this dialog began to end, for the module's `ended` handler. */

@@ -236,14 +236,17 @@ export class StoredDialogs implements SessionOwner {
   ): void {
     const { gates } = this.#options;
     dialog.awaitAck();
+    visit.refusal = undefined;
     gates.afterStep(visit, () => {
+      // The call must not go on without the values that the rest of its step has failed to set.
+      visit.loss ??= visit.storeFailure;
       if (visit.copy !== undefined) this.#receipts?.accepted(dialog, visit);
       this.label(visit.key, visit.label);
       if (dialog.method === 'INVITE' && !dialog.isOver)
         this.#storeAnswer(dialog, message, response);
       gates.whenDialogCommitted(visit, (outcome) => {
-        if (outcome === 'kept') dialog.lacksReceipt = false;
-        else visit.loss = outcome;
+        if (outcome !== 'kept') visit.loss = outcome;
+        if (visit.loss === undefined) dialog.lacksReceipt = false;
         done();
       });
     });
@@ -352,11 +355,12 @@ export class StoredDialogs implements SessionOwner {
   #reportEnd(dialog: StoredDialog, ending: Ending, held: HeldSession | undefined): void {
     const { store, stored, application, guard } = this.#options;
     const { session } = dialog;
+    const atUnixMs = this.#options.unixMs();
     if (application.ended !== undefined && stored?.for(session.key) !== undefined)
-      return this.#receipts?.owe(dialog, ending, held);
+      return this.#receipts?.owe(dialog, ending, atUnixMs, held);
     const report = (): void => {
       if (application.ended !== undefined)
-        guard(() => application.ended?.(dialog, dialogEndOf(ending, endIdOf(dialog))));
+        guard(() => application.ended?.(dialog, dialogEndOf(ending, endIdOf(dialog), atUnixMs)));
       this.settle(session.key, true);
     };
     // If the handler is what kills the process, the next primary must not find the dialog and call it again.
@@ -455,11 +459,15 @@ export class StoredDialogs implements SessionOwner {
     const resumed = (): unknown => application.resumed?.(this.session(held.key));
     if (stored === undefined) return guard(resumed);
     const visit = gates.visit(held.key);
-    const run = (): void => {
-      if (held.isHeld) guard(resumed, visit);
-      if (visit.refusal === 'down')
-        stored.whenUp(applicationLimits.rerunMs, () => this.#resume(held));
+    const attempt = async (): Promise<void> => {
+      try {
+        if (held.isHeld) await resumed();
+      } finally {
+        if (visit.refusal === 'down')
+          stored.whenUp(applicationLimits.rerunMs, () => this.#resume(held));
+      }
     };
+    const run = (): void => guard(attempt, visit);
     stored.whenChecked(visit, [], run, false);
   }
 

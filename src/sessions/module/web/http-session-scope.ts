@@ -37,7 +37,7 @@ export interface ConnectionGates {
   /** Runs a listener of the WebSocket as a handler of its own. */
   listen(call: () => unknown): Promise<unknown>;
   /** Calls back when a chunk of the body, or its end, may be sent. */
-  whenChunkCommitted(done: (outcome: Outcome) => void): void;
+  whenChunkCommitted(done: (outcome: Outcome) => void, isEvent: boolean): void;
   /** Calls back when a WebSocket message of the running code may be sent. */
   whenCommitted(done: (outcome: Outcome) => void): void;
 }
@@ -79,6 +79,7 @@ export class HttpSessionScope implements ConnectionGates {
     this.#pool = pool;
     this.#parts = parts;
     this.#visit = parts.gates.visit(key, label);
+    this.#visit.hasClient = true;
     dialogs.claim(key);
     this.#dialogs = dialogs;
     this.#newToken = newToken;
@@ -116,12 +117,13 @@ export class HttpSessionScope implements ConnectionGates {
     ).finally(() => visit.end());
   }
 
-  whenChunkCommitted(done: (outcome: Outcome) => void): void {
-    this.resume(() => this.#parts.gates.whenSessionCommitted(this.#visit, done));
+  whenChunkCommitted(done: (outcome: Outcome) => void, isEvent: boolean): void {
+    this.resume(() => this.#parts.gates.whenSessionCommitted(this.#visit, done, isEvent));
   }
 
   whenCommitted(done: (outcome: Outcome) => void): void {
-    this.#parts.gates.whenCommitted(done);
+    // A handler may write just after it has sent its message.
+    void Promise.resolve().then(() => this.#parts.gates.whenCommitted(done));
   }
 
   async #serve(request: UnscopedRequest, handler: Handler): Promise<EmbeddedHttpResponse> {
