@@ -57,6 +57,8 @@ export const applicationLimits = {
   sessionAfterCallMs: 1_800_000,
   /** The time for which the outputs of code that has outlasted its handler wait for what it has read. */
   seenMs: 10_000,
+  /** For between one and two times this long, a second run of an INVITE cannot write to a database. */
+  repeatedInviteMs: 64_000,
   /** The pause before `ended` or `resumed` runs again, because the database was down. */
   rerunMs: 500,
   /** The time for which a digest nonce is accepted. A client with an older one is challenged again with `stale=true`. */

@@ -125,8 +125,7 @@ describe('During an outage of the database', () => {
     assert.deepEqual([call.status, (await call.send({ method: 'INVITE' })).status], [200, 200]);
   });
 
-  it('an asynchronous resumed handler runs again afterwards', async (t) => {
-    t.mock.method(console, 'error', () => undefined);
+  it('an asynchronous resumed handler runs again afterwards', async () => {
     const { cluster, place, stop, restart, stored } = await site({
       sip: accept,
       resumed: (session): unknown => sleep(10).then(() => add(session, 'resumed')),

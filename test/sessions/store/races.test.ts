@@ -107,6 +107,28 @@ describe('The start of a call', () => {
     assert.ok(runs.has(2), 'no seed has run the INVITE twice');
   });
 
+  it('can be repeated later by a test tool that uses the same branch', async () => {
+    const { cluster, simulation, holder, counts, invites } = await site();
+    const lines = [
+      `INVITE ${account} SIP/2.0`,
+      'Via: SIP/2.0/UDP 192.0.2.9:5060;branch=z9hG4bK-1-1-0',
+      'From: <sip:sipp@192.0.2.9>;tag=1',
+      `To: <${account}>`,
+      'Call-ID: 1-1@192.0.2.9',
+      'CSeq: 1 INVITE',
+      'Contact: <sip:sipp@192.0.2.9>',
+      'Max-Forwards: 70',
+      'Content-Length: 0',
+    ];
+    for (let run = 1; run <= 2; run++) {
+      simulation
+        .peer(holder)
+        .receive(Buffer.from(`${lines.join('\r\n')}\r\n\r\n`), '192.0.2.9:5060');
+      await cluster.run(130_000);
+      assert.deepEqual([invites.length, counts()[0]], [run, run]);
+    }
+  });
+
   it('is not proved by the ACK of its failure response', async () => {
     for (let seed = 1; seed <= 4; seed++) {
       const { cluster, simulation, database, holder, call, counts, loaded } = await site(seed);

@@ -24,7 +24,7 @@ import type { DialogRecord, StoredDialog } from './stored-dialog.ts';
 
 export const debtPrefix = 'e:';
 
-export interface ReceiptsOptions extends Pick<SessionParts, 'store' | 'gates'> {
+export interface ReceiptsOptions extends Pick<SessionParts, 'store' | 'gates' | 'unixMs'> {
   readonly stored: StoredSessions;
   readonly application: Pick<EmbeddedApplication, 'ended'>;
   readonly failed: (error: unknown) => void;
@@ -82,11 +82,17 @@ export class Receipts {
 
   // --- The start of a call
 
-  /** Must be called before the handler of an initial INVITE runs. The branch tells a retransmission from a new attempt. */
+  /**
+   * Must be called before the handler of an initial INVITE runs. The branch tells a retransmission from a new attempt. A test
+   * tool may use a branch again later, so the receipts name this period and the next, and only a run soon afterwards meets one.
+   */
   invited(visit: Visit, { callId, fromTag, topVia }: SipMessage): void {
+    const period = Math.floor(this.#options.unixMs() / applicationLimits.repeatedInviteMs);
     visit.admitsWrite = () => {
       const id = hash('sha256', [callId, fromTag, topVia?.branch].join('\n'), 'base64url');
-      visit.copy?.commit().receipts.push(`${id.slice(0, 22)}.invite`);
+      visit.copy
+        ?.commit()
+        .receipts.push(...[period, period + 1].map((it) => `${id.slice(0, 22)}.${it}`));
       visit.admitsWrite = undefined;
       return true;
     };

@@ -462,6 +462,8 @@ export class StoredDialogs implements SessionOwner {
     const attempt = async (): Promise<void> => {
       try {
         if (held.isHeld) await resumed();
+      } catch (error) {
+        if (visit.refusal !== 'down') throw error;
       } finally {
         if (visit.refusal === 'down')
           stored.whenUp(applicationLimits.rerunMs, () => this.#resume(held));
