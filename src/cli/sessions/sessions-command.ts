@@ -136,6 +136,7 @@ export function addSessions(program: Command, out: CliOutput, done: Done): void 
 function withKey(command: Command): Command {
   return command
     .argument('<key>', 'the routing key of the session')
+    .showHelpAfterError('(put -- before a key or a digest that begins with a hyphen)')
     .option('--pool <name>', "the pool of the routing key (default: the peer's pool)")
     .addOption(
       new Option('--digest', 'the key is a digest, as "sailring sessions list" shows it').conflicts(

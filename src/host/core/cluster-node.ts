@@ -354,6 +354,7 @@ export class ClusterNode {
       handoverObstacle: () =>
         handoverObstacle(config, view(), membership.members(), world.rules.keys.hasRules),
       handOverSessions: (stage) => this.sessions?.store.handOver(stage) === true,
+      unsavedSessions: () => world.application.sessions?.unsaved ?? 0,
       strandedSessions: () => this.sessions?.store.room.stranded ?? 0,
       announce: (status) => membership.announce(status),
       turnAway: (isLeaving) => world.turnAway(isLeaving),

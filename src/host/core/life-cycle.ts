@@ -66,6 +66,8 @@ export interface LifeCycleOptions {
   readonly handOverSessions?: (stage: DrainStage) => boolean;
   /** Returns the number of sessions that would be lost with this instance, because the others have no room for them. */
   readonly strandedSessions?: () => number;
+  /** Returns the number of sessions with writes or `ended` handlers that only this process can still get into the database. */
+  readonly unsavedSessions?: () => number;
   /** Publishes a new status of the instance to the cluster. */
   readonly announce: (status: InstanceStatus) => void;
   readonly clock: Clock;
@@ -354,17 +356,18 @@ export class LifeCycle {
     const { config, log, exchanges, hasOtherWorker } = this.#options;
     if (this.#isQuiet(drain, nowMs)) this.#retire(nowMs);
     const isRetired = nowMs - this.#retiredAtMs >= lifeLimits.gossipDelayMs;
-    const isOver = isRetired && exchanges() === 0 && !this.#isRinging();
+    const isOver = isRetired && exchanges() === 0 && !this.#isRinging() && this.#unsaved === 0;
     if (isOver || nowMs >= drain.endsAtMs) {
       const calls = this.#awaitedCalls();
       const isCut = (calls > 0 && !hasOtherWorker()) || exchanges() > 0;
       const message = `drain timed out after ${config.drainTimeoutMs / 1_000} s with ${calls} calls and ${exchanges()} HTTP requests still active; raise drainTimeoutMs to wait longer`;
       if (isCut) log.warn(this.progress() ?? {}, message);
       this.#reportStranded();
+      this.#reportUnsaved();
       drain.over.resolve();
     } else if (nowMs - drain.loggedAtMs >= lifeLimits.progressIntervalMs) {
       drain.loggedAtMs = nowMs;
-      log.info(this.progress() ?? {}, 'draining');
+      this.#logProgress();
     }
   }
 
@@ -376,6 +379,24 @@ export class LifeCycle {
     if (this.#retiredAtMs < Infinity || this.#isMovingSessions || this.#stranded > 0) return;
     this.#retiredAtMs = nowMs;
     this.#settle();
+  }
+
+  get #unsaved(): number {
+    return this.#options.unsavedSessions?.() ?? 0;
+  }
+
+  #logProgress(): void {
+    const unsavedSessions = this.#unsaved;
+    const details = { ...this.progress(), ...(unsavedSessions > 0 && { unsavedSessions }) };
+    this.#options.log.info(details, 'draining');
+  }
+
+  #reportUnsaved(): void {
+    if (this.#unsaved === 0) return;
+    this.#options.log.warn(
+      { sessions: this.#unsaved },
+      'the drain timed out, and writes that waited for the session store are lost, including those of ended; repair the database before you stop another peer',
+    );
   }
 
   #reportStranded(): void {

@@ -247,6 +247,13 @@ export class EmbeddedSip {
     if (error instanceof InstanceFullError) return this.#answerForModule(request, instanceFull);
     if (error instanceof SessionStoreError && request.isOpen)
       return this.#answerForModule(request, failureResponses[error.reason]);
+    // A call that began during an outage must not go on without the values and the time limit that its handler sets.
+    if (
+      error instanceof SessionStoreError &&
+      error.reason === 'down' &&
+      request.toTag === undefined
+    )
+      this.#options.dialogs.abort(request);
     this.#count('handler-error');
     this.#options.errors.report(`the application failed on ${request.method}`, error);
     this.#answerForModule(request, { status: 500 });

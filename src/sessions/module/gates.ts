@@ -128,7 +128,7 @@ export class Gates {
       if (store.hasLeft(key) && !this.isVisiting(key, own)) return done('conflict');
       return whenAll(copy?.isDirty === true ? [...open, copy.lastCommit!] : open, done);
     }
-    const held = store.hasLeft(key) ? undefined : store.find(key);
+    const held = store.findUnlessLeft(key);
     const wait = (): void =>
       whenAll([...open, new ReplicaConfirmation(store, key, Infinity)], (outcome) =>
         done(store.hasLeft(key) ? 'conflict' : outcome),

@@ -250,9 +250,9 @@ export interface Session {
    * another instance has taken over the session, and the client of the running request then gets an error.
    *
    * With `lifeMs`, the value expires after that time, and its session lives at least as long. Without it, the value
-   * expires with its session, once that has been unused for `application.idleMs`. By default, the session of a rule's routing
-   * key never expires in a database. Any other expires after two hours, or 30 minutes after its last call if only calls
-   * have stored values in replicated memory.
+   * expires with its session. That of a routing key expires once it has been unused for `application.idleMs`, and by default
+   * never in a database. Any other expires after two hours, or 30 minutes after its last call if only calls have stored
+   * values in replicated memory.
    *
    * @throws {RangeError} if the name, the value, the session or the number of sessions exceeds its limit
    * @throws {TypeError} if the value cannot be serialised as JSON

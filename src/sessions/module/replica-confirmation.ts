@@ -33,7 +33,7 @@ export class ReplicaConfirmation implements Confirmation {
       this.outcome = outcome;
       for (const waiter of waiters.splice(0)) waiter(outcome);
     };
-    const held = store.hasLeft(key) ? undefined : store.find(key);
+    const held = store.findUnlessLeft(key);
     if (held === undefined) judge();
     else store.whenReplicated(held, judge);
   }

@@ -3,6 +3,8 @@ import type { SessionEntries, SessionLabel } from './session-entries.ts';
 
 /** The way to an instance's sessions for code other than the module's. */
 export interface SessionAccess {
+  /** The number of sessions whose writes or `ended` handlers wait for the database, and would be lost with this process. */
+  readonly unsaved: number;
   /**
    * Runs `use` as one step of a handler would run: after the session has been loaded, and with a result that waits until
    * its writes are committed. The caller must have routed the request to this instance.

@@ -15,6 +15,12 @@ export class SessionEditor implements SessionAccess {
     this.#dialogs = dialogs;
   }
 
+  get unsaved(): number {
+    const { store, stored } = this.#parts;
+    const indebted = [...this.#dialogs.indebted()].filter((key) => !store.hasLeft(key));
+    return new Set([...indebted, ...(stored?.uncommitted() ?? [])]).size;
+  }
+
   async edit<Result>(
     key: KeyDigest,
     label: SessionLabel,
@@ -33,7 +39,7 @@ export class SessionEditor implements SessionAccess {
       return await gates.run(visit, async () => {
         const result = use(entries);
         alarms.load(entries);
-        this.#dialogs.settle(key);
+        this.#dialogs.expiry.settle(key);
         await view.sync();
         return result;
       });

@@ -39,7 +39,7 @@ export function lastUseOf(entries: Pick<SessionEntries, 'get'>): LastUse | undef
  * @param idleMs the setting `application.idleMs`
  */
 export function idleMsOf(isCookie: boolean, idleMs: number | undefined): number | undefined {
-  return idleMs ?? (isCookie ? applicationLimits.sessionIdleMs : undefined);
+  return isCookie ? applicationLimits.sessionIdleMs : idleMs;
 }
 
 /** Returns the time of a session's next alarm or expiry. A session is not idle while it has an alarm or a timed value. */

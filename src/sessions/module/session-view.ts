@@ -42,9 +42,11 @@ type Write = (entries: SessionEntries, use?: SessionUse, held?: HeldSession) => 
 export interface SessionDialogs {
   liveDialogs(held: HeldSession): readonly Dialog[];
   hasCall(session: Pick<HeldSession, 'key'>): boolean;
-  outliveCalls(held: HeldSession): void;
-  expiresAt(key: KeyDigest, untilMs: number): void;
-  settle(key: KeyDigest): void;
+  readonly expiry: {
+    outliveCalls(held: HeldSession): void;
+    expiresAt(key: KeyDigest, untilMs: number): void;
+    settle(key: KeyDigest): void;
+  };
 }
 
 /**
@@ -83,7 +85,7 @@ export class SessionView implements Session {
   get dialogs(): readonly Dialog[] {
     const { store, gates } = this.#parts;
     if (this.#copy === undefined) gates.usesMemory(this.key, this.#visit, false);
-    const held = store.hasLeft(this.key) ? undefined : store.find(this.key);
+    const held = store.findUnlessLeft(this.key);
     return held === undefined ? [] : this.#dialogs.liveDialogs(held);
   }
 
@@ -203,14 +205,15 @@ export class SessionView implements Session {
       if (error instanceof InstanceFullError && this.#visit) this.#visit.refusal = 'full';
       throw error;
     } finally {
-      this.#dialogs.settle(this.key);
+      this.#dialogs.expiry.settle(this.key);
     }
   }
 
   /** Keeps a session in replicated memory for as long as a value that has just been set needs it. */
   #extendLife(held: HeldSession, untilMs: number | undefined): void {
-    if (untilMs !== undefined) this.#dialogs.expiresAt(this.key, untilMs);
-    if (this.#user === 'other' || this.#user === 'new-cookie') this.#dialogs.outliveCalls(held);
+    if (untilMs !== undefined) this.#dialogs.expiry.expiresAt(this.key, untilMs);
+    if (this.#user === 'other' || this.#user === 'new-cookie')
+      this.#dialogs.expiry.outliveCalls(held);
     // Such a value is meant to outlast the calls of its session.
     if (this.#user === 'call' ? untilMs !== undefined : this.#user !== 'new-cookie')
       this.#parts.store.claim(this.key);

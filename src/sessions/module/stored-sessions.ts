@@ -93,6 +93,12 @@ export class StoredSessions implements CopyOwner {
     return copies.map(({ lastWrite }) => lastWrite!);
   }
 
+  /** Lists the keys of the sessions in which a write of the module waits for its commit. */
+  *uncommitted(): Generator<KeyDigest> {
+    for (const { key, lastWrite } of this.#database.copies())
+      if (lastWrite?.isCommit === true && lastWrite.outcome === undefined) yield key;
+  }
+
   /** Calls back once a visit may use its session's copy, or cannot get it. */
   enter(visit: Visit, proceed: () => void): void {
     const copy = this.#copyFor(visit);
@@ -228,7 +234,7 @@ export class StoredSessions implements CopyOwner {
 
   unloaded(key: KeyDigest): void {
     const { store, unloaded } = this.#options;
-    if (!store.hasLeft(key)) store.find(key)?.set(labelEntry, undefined);
+    store.findUnlessLeft(key)?.set(labelEntry, undefined);
     unloaded(key);
   }
 
@@ -245,6 +251,7 @@ export class StoredSessions implements CopyOwner {
   }
 
   #begin(visit: Visit, copy: Copy): void {
+    if (!visit.isChecked) copy.missedCheck();
     if (copy.isLoaded && !this.isDown) {
       this.#expire(copy);
       this.#recordUse(copy);

@@ -279,6 +279,10 @@ export class ReplicatedStore implements SessionStore {
     return record && this.#find(record)?.held;
   }
 
+  findUnlessLeft(key: KeyDigest): HeldSession | undefined {
+    return this.hasLeft(key) ? undefined : this.find(key);
+  }
+
   holderOf(key: KeyDigest): string | undefined {
     const record = this.#records.get(key);
     if (record?.role.kind !== 'replica') return undefined;

@@ -91,6 +91,8 @@ export interface SessionStore {
    * one.
    */
   find(key: KeyDigest): HeldSession | undefined;
+  /** Like {@link find}, but never takes back a session that {@link hasLeft}. */
+  findUnlessLeft(key: KeyDigest): HeldSession | undefined;
   /** Returns the primary of a session if that is another, reachable instance. Requests should be forwarded there. */
   holderOf(key: KeyDigest): string | undefined;
   /** Records that a request was routed to the local application, which may therefore begin its session again. */

@@ -86,6 +86,9 @@ export class Copy implements SessionEntries {
   #checks: Check[] = [];
   #sent: Sent | undefined;
   #wasLastLoad = false;
+  /** Whether the copy has been unloaded since its last operation. It exists only because nothing has collected it yet. */
+  #isLeftOver = false;
+  #isWithheld = false;
 
   constructor(key: KeyDigest, parts: CopyParts) {
     this.key = key;
@@ -93,7 +96,7 @@ export class Copy implements SessionEntries {
   }
 
   get isLoaded(): boolean {
-    return this.#version !== undefined;
+    return this.#version !== undefined && !this.#isWithheld;
   }
 
   get size(): number {
@@ -156,6 +159,15 @@ export class Copy implements SessionEntries {
     this.lastWrite = this.next;
     this.writeCount++;
     this.#parts.written(this);
+  }
+
+  unloaded(): void {
+    this.isInDoubt = this.#isLeftOver = true;
+  }
+
+  /** Must be called if a handler could not get a check. What it then finds must not depend on the garbage collector. */
+  missedCheck(): void {
+    this.#isWithheld ||= this.#isLeftOver && !this.isDirty;
   }
 
   /** Skips the load of a session whose key has just been made up. */
@@ -266,12 +278,13 @@ export class Copy implements SessionEntries {
 
   /** @param snapshot the stored state, if it differs from the one on which the copy rests */
   #end(snapshot: Snapshot | undefined): void {
-    const { isLoaded, isInDoubt } = this;
+    const { isInDoubt } = this;
+    const hasChanged = snapshot !== undefined && this.isLoaded && !this.#isLeftOver;
     const rounds = this.#endRounds(snapshot === undefined ? 'kept' : 'conflict');
     if (snapshot !== undefined) this.#replace(snapshot);
-    this.isInDoubt = false;
-    if (snapshot !== undefined || isInDoubt)
-      this.#parts.loaded(this, isLoaded && snapshot !== undefined);
+    if (hasChanged) this.contendedUntilMs = this.#parts.now() + storeLimits.contendedMs;
+    this.isInDoubt = this.#isLeftOver = this.#isWithheld = false;
+    if (snapshot !== undefined || isInDoubt) this.#parts.loaded(this, hasChanged);
     for (const round of rounds) round.release();
   }
 
@@ -288,7 +301,6 @@ export class Copy implements SessionEntries {
   }
 
   #replace({ version, name, entries }: Snapshot): void {
-    if (this.isLoaded) this.contendedUntilMs = this.#parts.now() + storeLimits.contendedMs;
     this.generation++;
     this.#version = version;
     this.#entries = new Entries();

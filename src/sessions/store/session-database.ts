@@ -154,6 +154,10 @@ export class SessionDatabase {
     this.#contendedUntilMs = this.clock.now() + storeLimits.contendedMs;
   }
 
+  copies(): Iterable<Copy> {
+    return this.#copies.values();
+  }
+
   /** Returns the copy of a session if it is in memory. This does not count as a use. */
   peek(key: KeyDigest): Copy | undefined {
     return this.#copies.get(key);
@@ -280,7 +284,7 @@ export class SessionDatabase {
     const isInUse = this.#owner!.inUse();
     for (const [key, copy] of this.#copies) {
       if (nowMs - copy.usedMs < idleMs || copy.isBusy || isInUse(key)) continue;
-      copy.isInDoubt = true;
+      copy.unloaded();
       this.#copies.delete(key);
       this.#dormant.set(key, new WeakRef(copy));
       this.#collected.register(copy, key, copy);

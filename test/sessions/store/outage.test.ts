@@ -138,6 +138,40 @@ describe('During an outage of the database', () => {
     assert.equal(stored('resumed'), 1);
   });
 
+  it('a new call is hung up if its handler cannot set its time limit after the answer', async (t) => {
+    t.mock.method(console, 'error', () => undefined);
+    const { cluster, bob, place, stop } = await site({
+      async sip(request) {
+        await request.connect({ uri });
+        request.session.setAlarm('limit', Date.now() + 60_000);
+      },
+      alarm: () => undefined,
+    });
+    await cluster.run(120_000);
+    await stop();
+    const call = await place();
+    bob.calls[0]!.answer();
+    await cluster.run(1_000);
+    assert.deepEqual([call.status, call.state, bob.calls[0]!.state], [200, 'ended', 'ended']);
+  });
+
+  it('the shutdown of the only peer waits until its ended calls are charged', async () => {
+    const { cluster, simulation, stored } = await storedSite(
+      () => ({ sip: accept, ended: ({ session }) => void add(session, 'ended') }),
+      { peers: 1 },
+    );
+    const call = cluster.phone('sip:ann@192.0.2.1').call(account);
+    await cluster.run(1_000);
+    cluster.stopDatabase();
+    await call.hangUp();
+    void simulation.terminate('p1', 600_000);
+    await cluster.run(120_000);
+    assert.deepEqual(cluster.instances, ['p1']);
+    cluster.startDatabase();
+    await cluster.run(10_000);
+    assert.deepEqual([stored('ended'), cluster.instances], [1, []]);
+  });
+
   it('no event reports the write of another session', async () => {
     const { cluster, act, pathOf } = await storedSite(undefined, { peers: 1 });
     let events!: ReadableStreamDefaultController<Buffer>;

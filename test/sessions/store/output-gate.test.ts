@@ -191,6 +191,23 @@ describe('The output gate', () => {
     await assert.rejects(reader.read());
   });
 
+  it('sends the events that it holds before it breaks a stream whose body has failed', async (t) => {
+    t.mock.method(console, 'error', () => undefined);
+    const { cluster, pathOf } = await site('database');
+    async function* events(session: Session) {
+      await sleep(10);
+      yield Buffer.from(`data: ${add(session, 'n')}\n\n`);
+      throw new Error('the body has failed');
+    }
+    const headers = [['Content-Type', 'text/event-stream']];
+    const response = await cluster.fetch(
+      pathOf((it) => ({ status: 200, headers, body: events(it) })),
+    );
+    const reader = response.body!.getReader();
+    assert.equal(Buffer.from((await reader.read()).value as Uint8Array).toString(), 'data: 2\n\n');
+    await assert.rejects(reader.read());
+  });
+
   it('replaces each kind of SIP response that rests on a lost state', async () => {
     const handlers: ((request: EmbeddedSipRequest) => unknown)[] = [
       (request) => {

@@ -248,7 +248,9 @@ describe('An idle session', () => {
   });
 
   it("of a cookie expires after two hours, and the cookie's text is never stored", async () => {
-    const { cluster, database, pathOf, restartAll } = await storedSite();
+    const { cluster, database, pathOf, restartAll } = await storedSite(undefined, {
+      idleMs: 1_000 * hourMs,
+    });
     const path = pathOf((it) => add(it, 'visits')).replace('/accounts/acc', '/');
     const browser = cluster.browser();
     const first = await browser.fetch(path);

@@ -287,17 +287,23 @@ export class EmbeddedExchange implements RequestReceiver {
     let sent = Promise.resolve();
     let unsentBytes = 0;
     await this.#pace();
-    for await (const chunk of body) {
-      const event = Buffer.from(chunk);
-      unsentBytes += event.length + 1;
-      sent = Promise.all([sent, this.#passGate()]).then(async () => {
-        await this.#send(event);
-        unsentBytes -= event.length + 1;
-      });
-      sent.catch((error: unknown) => this.#fail(error));
-      if (this.#isPaused || unsentBytes > pieceBytes) await sent;
-      if (!this.#isDone()) await this.#pace();
-      if (this.#isDone()) return;
+    try {
+      for await (const chunk of body) {
+        const event = Buffer.from(chunk);
+        unsentBytes += event.length + 1;
+        sent = Promise.all([sent, this.#passGate()]).then(async () => {
+          await this.#send(event);
+          unsentBytes -= event.length + 1;
+        });
+        sent.catch((error: unknown) => this.#fail(error));
+        if (this.#isPaused || unsentBytes > pieceBytes) await sent;
+        if (!this.#isDone()) await this.#pace();
+        if (this.#isDone()) return;
+      }
+    } catch (error) {
+      // The events before a failure of the body may tell the client about it.
+      await sent;
+      throw error;
     }
     await Promise.all([sent, this.#passGate()]);
   }

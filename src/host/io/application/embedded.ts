@@ -161,7 +161,7 @@ export class EmbeddedApplicationHost implements Application {
       sessionOf: (visit) => this.#calls!.dialogs.session(visit.key, 'peer', visit),
       hasReadyInstance: () => options.durable?.places.hasReadyInstance === true,
       hasDialog: (key) => this.#calls!.dialogs.hasDialog(key),
-      settle: (key) => this.#calls!.dialogs.settle(key),
+      settle: (key) => this.#calls!.dialogs.expiry.settle(key),
       newToken: options.newTag ?? randomToken,
       count: (reason) => counters.count('module_alarms', reason),
       report: (summary, error) => errors.report(summary, error),
@@ -179,7 +179,7 @@ export class EmbeddedApplicationHost implements Application {
         }),
       unloaded: (key) => {
         this.#alarms.unload(key);
-        this.#calls?.dialogs.settle(key);
+        this.#calls?.dialogs.expiry.settle(key);
       },
       isInUse: (key) => this.#calls?.dialogs.isOccupied(key) === true,
       handlers: () => [...this.#handlers(), ...(this.#sip?.keys(true) ?? [])],

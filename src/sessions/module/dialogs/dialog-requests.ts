@@ -286,6 +286,12 @@ export class DialogRequests implements RequestActions {
     this.#calls.dialogs.acknowledged(stored, undefined);
   }
 
+  /** Hangs up the call that a request has established, if there is one. */
+  abort({ dialog }: IncomingRequest): void {
+    const stored = dialog && this.#calls.dialogs.find(noDigest, dialog.id);
+    if (stored !== undefined) this.#calls.terminate(stored, { by: 'peer', cause: 'failed' });
+  }
+
   #follow(dialog: StoredDialog, message: SipMessage): void {
     const { record } = dialog;
     const state = afterRequest(record.state, message);

@@ -71,6 +71,10 @@ export class Receipts {
     this.#options = options;
   }
 
+  indebted(): Iterable<KeyDigest> {
+    return this.#debts.keys();
+  }
+
   hasDebt(key: KeyDigest): boolean {
     return this.#debts.has(key);
   }
@@ -176,20 +180,18 @@ export class Receipts {
     const debts = this.#debts.get(key);
     debts?.delete(dialog.id);
     if (debts?.size === 0) this.#debts.delete(key);
-    this.#heldOf(key)?.set(debtPrefix + dialog.id, undefined);
+    this.#options.store.findUnlessLeft(key)?.set(debtPrefix + dialog.id, undefined);
     this.#options.settle(key);
-  }
-
-  #heldOf(key: KeyDigest): HeldSession | undefined {
-    const { store } = this.#options;
-    return store.hasLeft(key) ? undefined : store.find(key);
   }
 
   #collect(debt: Debt): void {
     const { stored, gates } = this.#options;
     const { dialog, isStored } = debt;
     const { key } = dialog.session;
-    if (isStored && this.#heldOf(key)?.get(debtPrefix + dialog.id) === undefined)
+    if (
+      isStored &&
+      this.#options.store.findUnlessLeft(key)?.get(debtPrefix + dialog.id) === undefined
+    )
       return this.#remove(debt);
     const visit = gates.visit(key);
     const receipts = [endIdOf(dialog), ...(dialog.lacksReceipt ? [answerIdOf(dialog)] : [])];

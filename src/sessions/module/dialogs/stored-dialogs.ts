@@ -1,5 +1,4 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { isDigestOfCall } from '../../../protocol/ring/index.ts';
 import { applicationLimits } from '../limits.ts';
 import { transactionLimits } from '../../../protocol/sip/limits.ts';
 import {
@@ -28,9 +27,10 @@ import type { Clock } from '../../../base/clock.ts';
 import { OldestFirstMap } from '../../../base/oldest-first-map.ts';
 import { endIdOf, Receipts } from './receipts.ts';
 import { readAnswer, writeAnswer } from './stored-answer.ts';
-import { hasOnlyLabel, writeLabel } from '../session-label.ts';
+import { writeLabel } from '../session-label.ts';
 import type { Visit } from '../visit.ts';
-import { expireValues, readValue } from '../session-values.ts';
+import { SessionExpiry } from '../session-expiry.ts';
+import { readValue } from '../session-values.ts';
 import { SessionView, type SessionParts, type SessionUser } from '../session-view.ts';
 import { Timer } from '../../../base/timer.ts';
 
@@ -64,11 +64,12 @@ export interface StoredDialogsOptions extends SessionParts {
 }
 
 /**
- * Keeps the module's dialogs and values in the replicated session store, and indexes the dialogs of the sessions for
+ * Keeps the module's dialogs in the replicated session store, and indexes the dialogs of the sessions for
  * which this instance is the primary. It loads the dialogs of a session that is promoted or merged, drops them when the
- * session moves away, and expires idle sessions and subscriptions.
+ * session moves away, and expires subscriptions.
  */
 export class StoredDialogs implements SessionOwner {
+  readonly expiry: SessionExpiry;
   readonly #options: StoredDialogsOptions;
   readonly #dialogs = new Map<string, StoredDialog>();
   /** The local dialogs, by session key. */
@@ -80,12 +81,6 @@ export class StoredDialogs implements SessionOwner {
   readonly #ended = new OldestFirstMap<string, { readonly key: KeyDigest; readonly atMs: number }>(
     applicationLimits.endedMax,
   );
-  /** The expiry time of each session without dialogs, by session key, least recently used first. */
-  readonly #idle = new Map<KeyDigest, number>();
-  /** The Unix time at which the next value of a session expires, by session key, least recently used first. */
-  readonly #timed = new Map<KeyDigest, number>();
-  /** The sessions that may have a value from outside a call, such as a registration, whose life a call must not shorten. */
-  readonly #outlivingCalls = new WeakSet<HeldSession>();
   readonly #sweepTimer: Timer;
   /** Undefined if all values are in replicated memory. */
   readonly #receipts: Receipts | undefined;
@@ -93,6 +88,11 @@ export class StoredDialogs implements SessionOwner {
   constructor(options: StoredDialogsOptions) {
     this.#options = options;
     this.#sweepTimer = new Timer(options, () => this.#sweep());
+    this.expiry = new SessionExpiry({
+      ...options,
+      hasDialog: (key) => this.hasDialog(key),
+      sweepLater: () => this.#sweepLater(),
+    });
     const { stored } = options;
     this.#receipts =
       stored &&
@@ -100,7 +100,7 @@ export class StoredDialogs implements SessionOwner {
         ...options,
         stored,
         dialogOf: (key, id, record) => this.#dialogs.get(id) ?? this.#closed(id, key, record),
-        settle: (key) => this.settle(key),
+        settle: (key) => this.expiry.settle(key),
       });
     options.store.attach(this);
   }
@@ -125,6 +125,11 @@ export class StoredDialogs implements SessionOwner {
   /** Lists the keys of the sessions whose `ended` waits for the database. */
   handlers(): Iterable<KeyDigest> {
     return this.#receipts?.handlers() ?? [];
+  }
+
+  /** Lists the keys of the sessions whose `ended` has yet to count. */
+  indebted(): Iterable<KeyDigest> {
+    return this.#receipts?.indebted() ?? [];
   }
 
   session(key: KeyDigest, user: SessionUser = 'peer', visit?: Visit): KeyedSession {
@@ -171,20 +176,10 @@ export class StoredDialogs implements SessionOwner {
   /** Calls `done`, possibly synchronously, with whether this instance may act for a session, which need not exist yet. */
   whenEntitled(key: KeyDigest, done: (mayAct: boolean) => void): void {
     const { store } = this.#options;
-    const held = store.hasLeft(key) ? undefined : store.find(key);
+    const held = store.findUnlessLeft(key);
     const judge = (): void => done(!store.hasLeft(key));
     if (held === undefined) judge();
     else store.whenSure(held, judge);
-  }
-
-  /** Records that a session has a value that expires at a Unix time. {@link settle} must follow. */
-  expiresAt(key: KeyDigest, untilMs: number): void {
-    if (untilMs < (this.#timed.get(key) ?? 0)) this.#timed.set(key, untilMs);
-  }
-
-  /** Records that a session has a value from outside a call. */
-  outliveCalls(held: HeldSession): void {
-    this.#outlivingCalls.add(held);
   }
 
   /**
@@ -294,7 +289,7 @@ export class StoredDialogs implements SessionOwner {
       !hasRoom(() => held.set(prefixes.dialog + name, JSON.stringify(record), useOf(dialog)))
     ) {
       count('session-full');
-      this.settle(key);
+      this.expiry.settle(key);
       return undefined;
     }
     dialog.owesAck = !record.isCaller;
@@ -361,7 +356,7 @@ export class StoredDialogs implements SessionOwner {
     const report = (): void => {
       if (application.ended !== undefined)
         guard(() => application.ended?.(dialog, dialogEndOf(ending, endIdOf(dialog), atUnixMs)));
-      this.settle(session.key, true);
+      this.expiry.settle(session.key, true);
     };
     // If the handler is what kills the process, the next primary must not find the dialog and call it again.
     if (held !== undefined && store.isPostponed(held)) store.whenReplicated(held, report);
@@ -396,41 +391,6 @@ export class StoredDialogs implements SessionOwner {
     return store.find(key) !== undefined || (stored?.for(key)?.find(key)?.size ?? 0) > 0;
   }
 
-  /**
-   * Updates a session's expiry after the session was used. An empty session is ended at once. A session with values but
-   * no dialogs or alarms expires after `sessionIdleMs`, which starts once no value with its own lifetime is left.
-   * `stored-sessions.ts` has the expiry of the values in a database.
-   *
-   * @param hasCallEnded whether the use was the end of a dialog, after which `sessionAfterCallMs` may apply instead
-   */
-  settle(key: KeyDigest, hasCallEnded = false): void {
-    const { store, alarms, now, unixMs } = this.#options;
-    const knownExpiryMs = this.#timed.get(key);
-    this.#idle.delete(key);
-    this.#timed.delete(key);
-    const held = store.find(key);
-    if (held === undefined) return;
-    const expiryMs = expireValues(held, unixMs(), knownExpiryMs);
-    if (this.#isEmpty(held)) return store.release(held);
-    if (this.#options.stored?.for(key) !== undefined) return this.#sweepLater();
-    if (expiryMs !== undefined) this.#timed.set(key, expiryMs);
-    else if (this.#bySession.has(key) || alarms.keepsAlive(held)) return;
-    else this.#idle.set(key, now() + this.#idleMsOf(held, hasCallEnded));
-    this.#sweepLater();
-  }
-
-  #idleMsOf(held: HeldSession, hasCallEnded: boolean): number {
-    const { sessionAfterCallMs, sessionIdleMs } = applicationLimits;
-    const isShort = hasCallEnded && !this.#outlivingCalls.has(held);
-    const idleMs = isDigestOfCall(held.key) ? undefined : this.#options.idleMs;
-    return idleMs ?? (isShort ? sessionAfterCallMs : sessionIdleMs);
-  }
-
-  /** The label of a session in a database stays for as long as the session is loaded. */
-  #isEmpty(held: HeldSession): boolean {
-    return this.#options.stored?.for(held.key) === undefined ? hasOnlyLabel(held) : held.size === 0;
-  }
-
   // --- Promotion, merging and loss of sessions
 
   resumed(held: HeldSession): void {
@@ -448,7 +408,7 @@ export class StoredDialogs implements SessionOwner {
       completeHangUps();
     });
     if (store.isPostponed(held)) completeHangUps();
-    this.settle(held.key);
+    this.expiry.settle(held.key);
   }
 
   /** Calls the module's `resumed` once the values are loaded, and again if it has found the database down. */
@@ -491,7 +451,7 @@ export class StoredDialogs implements SessionOwner {
       // The ACK arrived at another instance that also acted as the session's primary.
       if (isAcknowledged) this.#dialogs.get(id)?.acknowledge(undefined);
     }
-    this.settle(held.key);
+    this.expiry.settle(held.key);
   }
 
   /** Sends the BYE of a hang-up that another primary began just before it lost the session. */
@@ -546,8 +506,7 @@ export class StoredDialogs implements SessionOwner {
   }
 
   lost(held: HeldSession): void {
-    this.#idle.delete(held.key);
-    this.#timed.delete(held.key);
+    this.expiry.forget(held.key);
     this.#options.alarms.unload(held.key);
     this.#options.stored?.for(held.key)?.left(held.key);
     for (const dialog of this.#dialogsOf(held)) this.#leave(dialog);
@@ -565,9 +524,7 @@ export class StoredDialogs implements SessionOwner {
 
   /** Creates and returns the dialogs of a session that this instance does not have yet. */
   #load(held: HeldSession): readonly StoredDialog[] {
-    // The origin of a value is not replicated, so the values of another primary get the longer life.
-    this.outliveCalls(held);
-    this.#timed.delete(held.key);
+    this.expiry.merged(held);
     const stored = this.#options.stored?.for(held.key);
     const copy = stored?.moved(held.key);
     if (copy === undefined) this.#options.alarms.load(held);
@@ -604,7 +561,7 @@ export class StoredDialogs implements SessionOwner {
 
   #track(dialog: StoredDialog): void {
     const { key } = dialog.session;
-    this.#idle.delete(key);
+    this.expiry.occupied(key);
     this.#dialogs.set(dialog.id, dialog);
     this.#bySession.set(key, [...(this.#bySession.get(key) ?? []), dialog]);
     this.#options.actions.supervise(dialog);
@@ -627,14 +584,6 @@ export class StoredDialogs implements SessionOwner {
 
   // --- Expiry
 
-  #endIdle(key: KeyDigest): void {
-    this.#idle.delete(key);
-    this.#timed.delete(key);
-    if (this.#options.stored?.for(key) === undefined) this.#options.alarms.unload(key);
-    const held = this.#options.store.find(key);
-    if (held !== undefined) this.#options.store.release(held);
-  }
-
   #sweepLater(): void {
     this.#sweepTimer.noLaterThan(this.#options.now() + applicationLimits.sessionSweepMs);
   }
@@ -650,17 +599,9 @@ export class StoredDialogs implements SessionOwner {
       this.#ended.delete(name);
       const held = store.find(key);
       held?.set(prefixes.ended + name, undefined);
-      if (held !== undefined && this.#isEmpty(held)) this.#endIdle(key);
+      if (held !== undefined) this.expiry.endIfEmpty(held);
     }
-    this.#expireSessions();
-    const sizes = this.#subscriptions.size + this.#ended.size + this.#idle.size + this.#timed.size;
-    if (sizes > 0) this.#sweepLater();
-  }
-
-  #expireSessions(): void {
-    const [nowMs, unixMs] = [this.#options.now(), this.#options.unixMs()];
-    for (const [key, untilMs] of this.#idle) if (untilMs <= nowMs) this.#endIdle(key);
-    for (const [key, expiryMs] of this.#timed) if (expiryMs <= unixMs) this.settle(key);
+    if (this.expiry.sweep() || this.#subscriptions.size + this.#ended.size > 0) this.#sweepLater();
   }
 }
 

@@ -132,7 +132,7 @@ export class HttpSessionScope implements ConnectionGates {
       const response = await this.#unlessRefused(request, handler);
       // The client of a connection has no reason to come back with its cookie while that is open.
       if (this.#cookie !== undefined && opensConnection(response)) this.#dialogs.claim(this.key);
-      if (this.#session !== undefined) this.#dialogs.settle(this.key);
+      if (this.#session !== undefined) this.#dialogs.expiry.settle(this.key);
       visit.session = undefined;
       const outcome = await new Promise<Outcome>((resolve) =>
         this.#parts.gates.whenSessionCommitted(visit, resolve),
