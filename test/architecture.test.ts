@@ -123,6 +123,11 @@ const planted: readonly (readonly [rule: string, from: string, to: string])[] = 
     'src/host/io/state/planted.ts',
     'src/protocol/gossip/target.ts',
   ],
+  [
+    'io-store-uses-its-own-protocols',
+    'src/host/io/store/planted.ts',
+    'src/protocol/gossip/target.ts',
+  ],
   ['io-udp-uses-its-own-protocols', 'src/host/io/udp/planted.ts', 'src/protocol/sip/target.ts'],
   [
     'io-upstream-http-uses-its-own-protocols',

@@ -190,8 +190,10 @@ describe('normalized routing keys', () => {
 
   it('include the Call-ID of a call without a rule key, which a page may name', () => {
     const keys = new KeyDeriver(today.rulesOf(file(match('^sip:conf-(.+)'), parameter())));
+    const ofPage = keys.http(today.http(query('a84@PC33.example')), '192.0.2.1', 1);
     assert.deepEqual(keys.sip(today.sip(invite('sip:r@r.example')), 'a84@PC33.example'), {
-      ...keys.http(today.http(query('a84@PC33.example')), '192.0.2.1', 1),
+      kind: 'key',
+      digest: ofPage.kind === 'key' && ofPage.digest,
       reason: 'fallback',
     });
   });
