@@ -245,7 +245,7 @@ export class EmbeddedSip {
   #fail(request: IncomingRequest, error: unknown): void {
     if (error instanceof UnknownDialogError) return;
     if (error instanceof InstanceFullError) return this.#answerForModule(request, instanceFull);
-    if (error instanceof SessionStoreError && request.isOpen)
+    if (error instanceof SessionStoreError && !request.hasSucceeded)
       return this.#answerForModule(request, failureResponses[error.reason]);
     // A call that began during an outage must not go on without the values and the time limit that its handler sets.
     if (

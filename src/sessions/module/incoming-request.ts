@@ -75,6 +75,8 @@ export class IncomingRequest implements EmbeddedSipRequest {
   cancellation: SipMessage | undefined;
   /** True if the request has a To tag but belongs to no dialog that the peer knows. */
   isDialogUnknown = false;
+  /** Whether a 2xx has been sent, so that the client can no longer be told of a failure. */
+  hasSucceeded = false;
   /** Called when the request gets its final response or is abandoned. */
   closed: (() => void) | undefined;
   readonly #parts: IncomingRequestParts;
@@ -240,9 +242,11 @@ export class IncomingRequest implements EmbeddedSipRequest {
       if (outcome === 'kept') respond();
       else this.#send(failureResponses[outcome]);
     };
-    visit.session = undefined;
+    visit.session = visit.refusal = undefined;
     gates.afterStep(visit, () => {
-      if (isSuccess) gates.whenSessionCommitted(visit, passed);
+      // The rest of the step has failed to use a value.
+      if (visit.storeFailure !== undefined) passed(visit.storeFailure);
+      else if (isSuccess) gates.whenSessionCommitted(visit, passed);
       else gates.whenCommitted(passed, visit);
     });
   }
@@ -268,6 +272,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
     send(this.toTag === undefined ? response : actions.inDialog(this, response));
     this.visit.hasRung ||= response.status > 100;
     if (response.status >= 200) {
+      this.hasSucceeded = response.status < 300;
       this.#state = 'answered';
       this.#cancelListeners = [];
       this.#close();

@@ -118,7 +118,7 @@ function hasOnlyDatabaseFaults({ outages }: Evidence): boolean {
 
 /** Any request may be a long poll, whose response reports what another handler has written to its session meanwhile. */
 function mayReportWrite({ key, fromMs, toMs = 0 }: Request, { writes }: Journal): boolean {
-  return writes.some((it) => it.key === key && fromMs < it.atMs && it.atMs < toMs);
+  return writes.some((it) => it.key === key && fromMs < it.atMs && it.atMs <= toMs);
 }
 
 /** The module itself hangs up when its alarm fires, and when a transfer fails. */

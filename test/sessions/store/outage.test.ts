@@ -108,6 +108,18 @@ describe('During an outage of the database', () => {
     }
   });
 
+  it('a request whose step fails after respond gets no success', async () => {
+    const { cluster, stop } = await site({
+      sip(request) {
+        request.respond({ status: 200 });
+        add(request.session, 'messages');
+      },
+    });
+    await stop();
+    const { status } = await cluster.phone(uri).send({ method: 'MESSAGE', uri: account });
+    assert.equal(status, 500);
+  });
+
   it('the hooks of a bridge can read, and a drain leaves their values with them', async () => {
     const { cluster, bob, place, stop } = await site({
       sip: async (request) => {
