@@ -57,7 +57,7 @@ export class Gates {
 
   /** Returns a visit for code that belongs to no request, and must not be taken for part of the code that calls it. */
   endedVisit(): Visit {
-    const visit = new Visit(noDigest, noLabel, 0);
+    const visit = new Visit(noDigest, noLabel, 0, this.#options.now);
     visit.end();
     return visit;
   }
@@ -65,7 +65,7 @@ export class Gates {
   /** Must be called when a request or an event reaches the module. */
   visit(key: KeyDigest, label: SessionLabel = noLabel): Visit {
     const { store } = this.#options;
-    const visit = new Visit(key, label, store.mark());
+    const visit = new Visit(key, label, store.mark(), this.#options.now);
     visit.session = store.find(key);
     return visit;
   }
@@ -148,7 +148,7 @@ export class Gates {
 
   /** Records that the running code reads or is about to write a session in replicated memory. */
   usesMemory(key: KeyDigest, own: Visit | undefined, isWrite: boolean): void {
-    const { store, now } = this.#options;
+    const { store } = this.#options;
     for (const visit of this.#visits(own)) {
       let seen = visit.seenOf(key) as ReplicaConfirmation | undefined;
       if (seen?.outcome === 'conflict' && visit.isRunning) continue;
@@ -157,7 +157,7 @@ export class Gates {
         seen = new ReplicaConfirmation(store, key, sinceMark ?? Infinity);
       }
       if (isWrite) seen.sinceMark = Math.min(seen.sinceMark, store.mark());
-      visit.see(key, seen, now());
+      visit.see(key, seen);
     }
   }
 
@@ -190,9 +190,9 @@ export class Gates {
 
   /** Records that the running code uses a stored session that has left. It finds no values, and must not report that. */
   usesDeparted(key: KeyDigest, isWrite: boolean): void {
-    const { store, now } = this.#options;
+    const { store } = this.#options;
     if (isWrite) store.discarded(key);
-    this.current.see(key, lostState, now());
+    this.current.see(key, lostState);
   }
 
   /**
@@ -200,18 +200,16 @@ export class Gates {
    * @throws {SessionStoreError} if the database is down, or the code has seen a state that was lost
    */
   usesCopy(copy: Copy, own: Visit | undefined, isWrite: boolean): boolean {
-    const { stored, now } = this.#options;
+    const { stored } = this.#options;
     const { key } = copy;
     const visits = this.#visits(own);
-    const nowMs = now();
-    if (visits.some((visit) => visit.hasConflict(key, nowMs))) throw this.refuse('conflict', own);
+    if (visits.some((visit) => visit.hasConflict(key))) throw this.refuse('conflict', own);
     if (!copy.isLoaded) stored!.load(copy);
     const isRefused = isWrite && stored!.isDown && visits.some(({ hasClient }) => hasClient);
     if (!copy.isLoaded || isRefused) throw this.refuse('down', own);
     if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
       return false;
-    for (const visit of visits)
-      if (isWrite || !visit.hasChecked(copy)) visit.see(key, copy.next, nowMs);
+    for (const visit of visits) if (isWrite || !visit.hasChecked(copy)) visit.see(key, copy.next);
     return true;
   }
 
@@ -232,10 +230,9 @@ export class Gates {
   }
 
   #unconfirmed(own: Visit | undefined): Confirmation[] {
-    const nowMs = this.#options.now();
     const current = this.#context.getStore();
-    const open = current?.unconfirmed(nowMs) ?? [];
-    return own === undefined || own === current ? open : [...open, ...own.unconfirmed(nowMs)];
+    const open = current?.unconfirmed() ?? [];
+    return own === undefined || own === current ? open : [...open, ...own.unconfirmed()];
   }
 }
 

@@ -10,7 +10,8 @@ export type Failure = Exclude<Outcome, 'kept'>;
 
 interface Seen {
   readonly confirmation: Confirmation;
-  readonly atMs: number;
+  /** The time of the use, or undefined while the handler runs. */
+  atMs: number | undefined;
 }
 
 /**
@@ -45,8 +46,10 @@ export class Visit {
   admitsWrite: (() => boolean) | undefined;
   /** The latest confirmation for each session, oldest first. It is kept only if all earlier ones are. */
   #seen: Map<KeyDigest, Seen> | undefined;
+  readonly #now: () => number;
 
-  constructor(key: KeyDigest, label: SessionLabel, mark: number) {
+  constructor(key: KeyDigest, label: SessionLabel, mark: number, now: () => number) {
+    this.#now = now;
     this.key = key;
     this.label = label;
     this.mark = mark;
@@ -59,6 +62,7 @@ export class Visit {
   end(): void {
     this.isRunning = this.hasClient = this.isChecked = this.awaitsAnswer = false;
     this.session = this.admitsWrite = undefined;
+    if (this.#seen !== undefined) for (const seen of this.#seen.values()) seen.atMs ??= this.#now();
   }
 
   /** Returns whether a read of a copy needs no further confirmation. */
@@ -70,16 +74,17 @@ export class Visit {
     return this.#seen?.get(key)?.confirmation;
   }
 
-  see(key: KeyDigest, confirmation: Confirmation, nowMs: number): void {
+  see(key: KeyDigest, confirmation: Confirmation): void {
+    if (this.isRunning && this.seenOf(key) === confirmation) return;
     this.#seen ??= new Map();
     this.#seen.delete(key);
-    this.#seen.set(key, { confirmation, atMs: nowMs });
-    this.#forgetOld(nowMs);
+    this.#seen.set(key, { confirmation, atMs: this.isRunning ? undefined : this.#now() });
+    this.#forgetOld();
   }
 
   /** Returns whether state that this visit has seen in a session was lost. */
-  hasConflict(key: KeyDigest, nowMs: number): boolean {
-    this.#forgetOld(nowMs);
+  hasConflict(key: KeyDigest): boolean {
+    this.#forgetOld();
     return this.seenOf(key)?.outcome === 'conflict';
   }
 
@@ -90,9 +95,9 @@ export class Visit {
   }
 
   /** Returns what the visit's next output must wait for. */
-  unconfirmed(nowMs: number): Confirmation[] {
+  unconfirmed(): Confirmation[] {
     this.isChecked = false;
-    this.#forgetOld(nowMs);
+    this.#forgetOld();
     const open: Confirmation[] = [];
     for (const [key, { confirmation }] of this.#seen ?? []) {
       if (confirmation.outcome === 'kept') this.#seen!.delete(key);
@@ -110,10 +115,10 @@ export class Visit {
   }
 
   /** What a timer has read long ago says nothing about its next output. */
-  #forgetOld(nowMs: number): void {
+  #forgetOld(): void {
     if (this.isRunning) return;
     for (const [key, { confirmation, atMs }] of this.#seen ?? []) {
-      if (nowMs - atMs < applicationLimits.seenMs) return;
+      if (this.#now() - atMs! < applicationLimits.seenMs) return;
       if (!confirmation.isCommit || confirmation.outcome === 'kept') this.#seen!.delete(key);
     }
   }

@@ -282,8 +282,7 @@ export class Alarms {
     const held = this.#isStopped ? undefined : (visit.copy ?? this.#heldOf(key));
     // The claim has already stored the time of the next run.
     const wasFenced =
-      visit.copy !== undefined &&
-      (visit.refusal !== undefined || visit.hasConflict(key, this.#options.now()));
+      visit.copy !== undefined && (visit.refusal !== undefined || visit.hasConflict(key));
     visit.end();
     if (held === undefined) return;
     if (wasFenced || readAlarm(held, name)?.id !== alarm.id) this.#arm(held, name);

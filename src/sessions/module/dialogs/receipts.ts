@@ -31,7 +31,6 @@ export interface ReceiptsOptions extends Pick<SessionParts, 'store' | 'gates' | 
   /** Returns a dialog of this instance, or else one that has ended with the given record. */
   readonly dialogOf: (key: KeyDigest, id: string, record: DialogRecord) => StoredDialog;
   readonly settle: (key: KeyDigest) => void;
-  readonly now: () => number;
 }
 
 interface StoredDebt {
@@ -110,7 +109,7 @@ export class Receipts {
     const isLost = visit.loss !== undefined || outcome === 'conflict';
     if (!dialog.lacksReceipt || isLost || copy === undefined) return;
     copy.commit().receipts.push(answerIdOf(dialog));
-    visit.see(key, copy.next, this.#options.now());
+    visit.see(key, copy.next);
   }
 
   /** Finds out whether a former primary has committed the step that accepted a dialog, and keeps it from doing so later. */
@@ -246,7 +245,7 @@ export class Receipts {
         throw this.#options.gates.refuse(found === undefined ? 'down' : 'conflict', visit);
       copy.commit().receipts.push(endIdOf(dialog));
       // An ignored write needs its commit too, as a fence against a former primary that still tries to commit the accepting step.
-      visit.see(copy.key, copy.next, this.#options.now());
+      visit.see(copy.key, copy.next);
       visit.admitsWrite = isVoid ? (): boolean => false : undefined;
       return !isVoid;
     };

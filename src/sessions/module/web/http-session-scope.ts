@@ -100,9 +100,14 @@ export class HttpSessionScope implements ConnectionGates {
 
   /** Runs the handler between the two gates. */
   serve(request: UnscopedRequest, handler: Handler): Promise<EmbeddedHttpResponse> {
-    return new Promise((resolve) =>
-      this.#parts.gates.whenLoaded(this.#visit, () => resolve(this.#serve(request, handler))),
-    );
+    let served: Promise<EmbeddedHttpResponse> | undefined;
+    let resolveLater: ((response: Promise<EmbeddedHttpResponse>) => void) | undefined;
+    this.#parts.gates.whenLoaded(this.#visit, () => {
+      served = this.#serve(request, handler);
+      resolveLater?.(served);
+    });
+    // Most handlers need not wait, and a further promise would cost them three more callbacks.
+    return served ?? new Promise((resolve) => (resolveLater = resolve));
   }
 
   resume<Result>(call: () => Result): Result {
