@@ -821,6 +821,43 @@ const table: readonly Regression[] = [
       ['server-crash', 16682, 3524, 1, 0],
     ],
   },
+  {
+    name: 'a stored alarm comes due while its session is away',
+    seed: 50324,
+    hostCount: 2,
+    busyMs: 24000,
+    shutdown: 'drain',
+    hasOffice: false,
+    database: { delayMs: 0.5 },
+    row: 'instances=embedded,key=rule',
+    faults: [
+      ['database-jitter', 2125, 6956, 0, 1],
+      ['disable', 5689, 11783, 1, 0],
+      ['database-full', 6904, 8352, 0, 1],
+      ['kill', 9263, 11044, 0, 1],
+      ['pause', 12414, 5266, 1, 0],
+      ['disable', 12644, 10076, 1, 0],
+    ],
+  },
+  {
+    name: 'a hang-up waits for an ACK that another primary has received',
+    seed: 50454,
+    hostCount: 5,
+    busyMs: 24000,
+    shutdown: 'drain',
+    hasOffice: false,
+    database: { delayMs: 5 },
+    lull: { atMs: 12000, forMs: 75000 },
+    row: 'instances=embedded,transport=tcp,key=rule',
+    faults: [
+      ['database-down', 3480, 7621, 3, 2],
+      ['partition', 4266, 10232, 1, 3],
+      ['pause', 8252, 2096, 0, 2],
+      ['database-unreachable', 10899, 86122, 0, 1],
+      ['partition', 11560, 4174, 1, 4],
+      ['database-full', 11763, 10530, 1, 0],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect. */

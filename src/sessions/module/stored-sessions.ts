@@ -199,6 +199,8 @@ export class StoredSessions implements CopyOwner {
     if (copy.isInDoubt) database.count('woken');
     const done = (found: readonly string[] | undefined): void => {
       if (found === undefined || !isOverdue()) return;
+      // The row is the truth, so no alarm depends on a local timer that was dropped while the session was away.
+      this.loaded(copy, false);
       this.#expire(copy);
       // After a change of `application.idleMs`, the row has a time at which nothing is due.
       if (copy.wakeUnixMs !== wakeUnixMs && !copy.isDirty && copy.size > 0) copy.commit();

@@ -446,11 +446,9 @@ export class StoredDialogs implements SessionOwner {
     const { now, schedule } = this.#options;
     for (const dialog of added)
       schedule(now() + applicationLimits.mergedLegMs, () => this.#endIfLeftAlone(dialog));
-    for (const { id } of this.session(held.key).dialogs) {
-      const isAcknowledged = held.get(prefixes.answer + id) === undefined;
-      // The ACK arrived at another instance that also acted as the session's primary.
-      if (isAcknowledged) this.#dialogs.get(id)?.acknowledge(undefined);
-    }
+    // The ACK may have arrived at another instance that also acted as the session's primary. A hang-up waits for it too.
+    for (const dialog of this.#dialogsOf(held))
+      if (held.get(prefixes.answer + dialog.id) === undefined) dialog.acknowledge(undefined);
     this.expiry.settle(held.key);
   }
 
