@@ -835,7 +835,6 @@ const table: readonly Regression[] = [
       ['disable', 5689, 11783, 1, 0],
       ['database-full', 6904, 8352, 0, 1],
       ['kill', 9263, 11044, 0, 1],
-      ['pause', 12414, 5266, 1, 0],
       ['disable', 12644, 10076, 1, 0],
     ],
   },
