@@ -7,8 +7,11 @@ import type { ViolationKind } from './evidence.ts';
 import { describeSite } from './history.ts';
 import { outcomeOf, report, seedsOf, shrink } from './play.ts';
 
+/** In this seed, an alarm comes due while its session is away, and the session later begins again at that instance. */
+const returningAlarmSeed = 50_324;
+
 describe('a module with a database loses nothing in overlapping faults', () => {
-  for (const seed of seedsOf(bySuite({ full: 15, release: 60 }))) {
+  for (const seed of [...seedsOf(bySuite({ full: 15, release: 60 })), returningAlarmSeed]) {
     const history = databaseHistory(seed);
     it(describeSite(history), async () => {
       const outcome = await outcomeOf(history);

@@ -822,23 +822,6 @@ const table: readonly Regression[] = [
     ],
   },
   {
-    name: 'a stored alarm comes due while its session is away',
-    seed: 50324,
-    hostCount: 2,
-    busyMs: 24000,
-    shutdown: 'drain',
-    hasOffice: false,
-    database: { delayMs: 0.5 },
-    row: 'instances=embedded,key=rule',
-    faults: [
-      ['database-jitter', 2125, 6956, 0, 1],
-      ['disable', 5689, 11783, 1, 0],
-      ['database-full', 6904, 8352, 0, 1],
-      ['kill', 9263, 11044, 0, 1],
-      ['disable', 12644, 10076, 1, 0],
-    ],
-  },
-  {
     name: 'a hang-up waits for an ACK that another primary has received',
     seed: 50454,
     hostCount: 5,
