@@ -46,6 +46,10 @@ export class LocalSessions implements SessionStore {
     return this.sessions.get(key);
   }
 
+  findUnlessLeft(key: string): HeldSession | undefined {
+    return this.find(key);
+  }
+
   holderOf(): string | undefined {
     return undefined;
   }
