@@ -39,6 +39,12 @@ export const cliLimits = {
   /** The longest time that `sailring cluster` waits for all peers to see each other. */
   clusterReadyTimeoutMs: 30_000,
   clusterPollMs: 50,
+  /** The interval at which `sailring cluster --watch` looks whether a file has changed. */
+  watchPollMs: 100,
+  /** The longest drain under `--watch`. Sessions that have not moved by themselves do so 5 s before its end. */
+  watchDrainMs: 7_000,
+  /** Node's default port for its inspector. */
+  inspectorPort: 9_229,
 } as const;
 
 /** Standard output and standard error of `sailring start` and `sailring cluster`, which carry the log. */

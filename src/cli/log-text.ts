@@ -24,16 +24,24 @@ const levels = new Map<unknown, readonly [name: string, colour: Colour]>([
   [60, ['FATAL', 'red']],
 ]);
 
-/** Turns a JSON line of the log into one line for people: time, level, peer, message and then the other fields. */
-export function textLine(json: string, hasColours: boolean): string {
+/**
+ * Turns a JSON line of the log into text for people: time, level, peer, message and then the other fields.
+ * @param keepsLines whether a message or a stack trace may take several lines; otherwise the result is one line
+ */
+export function textLine(json: string, hasColours: boolean, keepsLines = false): string {
   const { time, level, name, msg = '', ...fields } = JSON.parse(json) as Record<string, unknown>;
   const [label, colour] = levels.get(level) ?? ['LOG', 'gray'];
   const paint = (style: Colour, text: string): string =>
     hasColours ? styleText(style, text, { validateStream: false }) : text;
+  const valueText = (value: unknown): string => {
+    const stack = stackOf(value);
+    if (stack === undefined) return shown(value);
+    return keepsLines ? indented(stack) : shown(stack.replaceAll(/\n\s+at /gu, ' < '));
+  };
   const pairs = Object.entries(fields).map(
-    ([key, value]) => ` ${paint('dim', `${shown(key)}=`)}${shown(withoutRepeats(value))}`,
+    ([key, value]) => ` ${paint('dim', `${shown(key)}=`)}${valueText(value)}`,
   );
-  const message = typeof msg === 'string' ? inert(msg) : shown(msg);
+  const message = typeof msg === 'string' ? (keepsLines ? indented : inert)(msg) : shown(msg);
   const head = `${paint('dim', shown(time))} ${paint(colour, label.padEnd(5))} ${shown(name)}`;
   return `${head}: ${message}${pairs.join('')}`;
 }
@@ -44,8 +52,16 @@ function shown(value: unknown): string {
   return isPlain ? value : inert(JSON.stringify(value ?? null));
 }
 
-/** Reduces an error to its stack trace, which begins with its type and message. */
-function withoutRepeats(value: unknown): unknown {
+/** An error is reduced to its stack trace, which begins with its type and message. */
+function stackOf(value: unknown): string | undefined {
   const stack = isRecord(value) ? value['stack'] : undefined;
-  return typeof stack === 'string' && stack !== '' ? stack.replaceAll(/\n\s+at /gu, ' < ') : value;
+  return typeof stack === 'string' && stack !== '' ? stack : undefined;
+}
+
+/** Indents all lines but the first, so that none can be mistaken for another entry of the log. */
+function indented(text: string): string {
+  return text
+    .split(/\n {0,4}/u)
+    .map(inert)
+    .join('\n    ');
 }

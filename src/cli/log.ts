@@ -17,17 +17,20 @@ export const redact: redactOptions = {
  *
  * @param stderr the buffer that standard error is redirected to
  * @param terminal standard error, if it is a terminal
+ * @param isForDeveloper whether the log is text in which a stack trace keeps its lines
  */
 export function createLog(
   config: Config,
   stderr: BufferedOutput,
   terminal?: { hasColors(): boolean },
+  isForDeveloper = false,
 ): Logger {
   const { format } = config.log;
-  const isText = format === 'text' || (format === 'auto' && terminal !== undefined);
+  const isText =
+    isForDeveloper || format === 'text' || (format === 'auto' && terminal !== undefined);
   const hasColours = terminal?.hasColors() === true;
   const formatted = (json: string): string =>
-    isText ? textLine(json, hasColours) : inert(json.trimEnd());
+    isText ? textLine(json, hasColours, isForDeveloper) : inert(json.trimEnd());
   const log = pino(
     {
       level: config.log.level,

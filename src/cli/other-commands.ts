@@ -1,10 +1,8 @@
-import { type Command, Option } from 'commander';
-import { cliLimits } from './limits.ts';
-import type { ClusterOptions } from './local-cluster/cluster.ts';
+import type { Command } from 'commander';
+import { addCluster } from './local-cluster/cluster-command.ts';
 import type { ExplainOptions } from './dcr/dcr-explain.ts';
 import type { TestOptions } from './dcr/dcr-test.ts';
 import { addTry } from './dcr/try/try-command.ts';
-import { basePortMax } from './local-cluster/cluster-ports.ts';
 import { addBan } from './commands/ban-command.ts';
 import { addCalls } from './commands/calls-command.ts';
 import { addCompletion } from './commands/completion-command.ts';
@@ -14,10 +12,9 @@ import { addImport } from './commands/import-command.ts';
 import { addInit } from './commands/init-command.ts';
 import { addKeys } from './commands/keys-command.ts';
 import { addLog } from './commands/log-command.ts';
-import { printError, type CliOutput, type Done } from './output.ts';
+import type { CliOutput, Done } from './output.ts';
 import { addPin } from './commands/pin-command.ts';
 import { addPolicy } from './commands/policy-command.ts';
-import { leave } from './start/process-output.ts';
 import { addInstance } from './commands/instance-command.ts';
 import { addDoctor } from './commands/doctor-command.ts';
 import { addEngine } from './commands/engine-command.ts';
@@ -28,7 +25,6 @@ import { addSessions } from './sessions/sessions-command.ts';
 import { addSpray } from './commands/spray-command.ts';
 import { addStatus } from './commands/status-command.ts';
 import { addTrace } from './commands/trace-command.ts';
-import { wholeNumber } from './whole-number.ts';
 
 /** Adds all commands that follow `start` in the help, under their headings. */
 export function addOtherCommands(program: Command, out: CliOutput, done: Done): void {
@@ -95,68 +91,6 @@ function addSchema(program: Command, out: CliOutput): void {
       const { configJsonSchema, configReference } = await import('../host/config/index.ts');
       const schema = JSON.stringify(configJsonSchema(), undefined, 2);
       out.out(`${options.table === true ? configReference() : schema}\n`);
-    });
-}
-
-function addCluster(program: Command, out: CliOutput, done: Done): void {
-  program
-    .command('cluster')
-    .summary('run a demo cluster on this machine')
-    .description(
-      'Runs several peers with the demo application on 127.0.0.1, behind a sprayer (L4 load balancer). Ctrl-C stops all of them, SIGUSR2 restarts them one at a time, and SIGHUP reloads their rules.',
-    )
-    .option(
-      '--peers <n>',
-      `number of peers, 1 to ${cliLimits.clusterPeersMax}`,
-      (text: string) => wholeNumber(text, 1, cliLimits.clusterPeersMax),
-      cliLimits.clusterPeersDefault,
-    )
-    .option(
-      '--base-port <n>',
-      'first port of the range to use (default: SIP 5060, HTTP 8080, peers from 7110)',
-      (text: string) => wholeNumber(text, 1, basePortMax(1)),
-    )
-    .option('--dcr <file>', 'rule file (default: the conference example)')
-    .addOption(new Option('--rules <file>', 'another name for --dcr').conflicts('dcr'))
-    .option('--application <file>', 'application module for all peers (default: the demo)')
-    .option(
-      '--store <store>',
-      'SQLite file, PostgreSQL URL or memory (default: a file in your state folder that outlasts the cluster; memory for the demo)',
-    )
-    .addOption(
-      new Option(
-        '--sprayer <mode>',
-        'send each datagram to the next peer, or keep each client on one peer',
-      )
-        .choices(['per-packet', 'flow'])
-        .default('per-packet'),
-    )
-    .option('--json', 'print the addresses as one JSON line when ready')
-    .addHelpText(
-      'after',
-      `
-Ports with --base-port B: sprayer SIP B, HTTP B+1; peer number n has a block from B+10n:
-SIP, internal SIP, HTTP, admin, gossip, link.
-
-Examples:
-  sailring cluster
-  sailring cluster --peers 5 --base-port 21000 --sprayer flow
-  sailring cluster --dcr my-rules.xml --json
-  sailring cluster --application docs/examples/click-to-dial.mjs
-  kill -USR2 <pid of sailring cluster>`,
-    )
-    .action(async (options: ClusterOptions) => {
-      const { basePort, peers } = options;
-      if (basePort !== undefined && basePort > basePortMax(peers)) {
-        printError(
-          out,
-          `--base-port ${basePort} leaves no room for ${peers} peers; use ${basePortMax(peers)} or less`,
-        );
-        done(1);
-        return;
-      }
-      const { cluster } = await import('./local-cluster/cluster.ts');
-      await leave(await cluster(options, out), done);
     });
 }
 

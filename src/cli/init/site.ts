@@ -125,8 +125,9 @@ function resolveText(
   isKept: boolean,
 ): Resolution | string {
   const readPaths: string[] = [];
-  // A kept file may take its secrets from variables that only the host has.
-  const variables = isKept ? [...text.matchAll(/\{ *env: *(\w+) *\}/gu)] : [];
+  // A kept file, and one with an `envFile`, may take its secrets from variables that only the host has.
+  const hasOwnVariables = isKept || valueIn(text, 'application.envFile') !== undefined;
+  const variables = hasOwnVariables ? [...text.matchAll(/\{ *env: *(\w+) *\}/gu)] : [];
   const store = valueIn(text, 'application.store');
   const { file, env } = isRecord(store) ? store : {};
   const storeSources = [typeof file === 'string' && resolve(unitFolders.configuration, file), env];

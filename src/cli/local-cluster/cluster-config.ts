@@ -1,38 +1,121 @@
-import { stringify } from 'yaml';
+import { dirname, resolve } from 'node:path';
+import { isRecord } from '../../base/is-record.ts';
 import { formatHostPort } from '../../base/network.ts';
-import type { ClusterPorts, PeerPorts } from './cluster-ports.ts';
+import { memoryStore } from '../../base/store-address.ts';
+import { parseConfig, type ConfigResult, type ConfigWorld } from '../../host/config/index.ts';
+import { machine, readConfigText } from '../../host/config/parse.ts';
+import { mergeLayers } from '../../host/config/sections/server-settings.ts';
+import { siteSettings } from '../../host/config/site-settings.ts';
+import { peerLimits } from '../../host/core/limits.ts';
+import { packageFile } from '../../host/package.ts';
+import { cliLimits } from '../limits.ts';
+import { clusterAddress, type ClusterPorts, type PeerPorts } from './cluster-ports.ts';
+import { defaultStore } from './cluster-store.ts';
 
-/** The address on which all peers of a local cluster listen. */
-export const clusterAddress = '127.0.0.1';
+/*
+ * The configuration of a peer of `sailring cluster` has three layers: defaults for a first try, the file of
+ * `--settings`, and above both the command's options and the cluster's own addresses.
+ */
 
-/** The rules and the application that all peers run. */
-export interface ClusterFiles {
-  /** The path of the rule file. */
-  readonly rules: string;
-  /** The path of the application module, or `demo`. */
-  readonly module: string;
-  /** The value of `application.store`. */
-  readonly store: string;
+/** All that the launcher has decided. Each peer gets it as JSON, and reads the files itself. All paths are absolute. */
+export interface ClusterPlan {
+  readonly ports: ClusterPorts;
+  /** The secret of the stamp key. */
+  readonly secret: string;
+  /** The temporary folder that holds the peers' data folders. */
+  readonly folder: string;
+  readonly settings?: string | undefined;
+  readonly rules?: string | undefined;
+  readonly module?: string | undefined;
+  readonly envFile?: string | undefined;
+  readonly store?: string | undefined;
+  readonly isWatched: boolean;
 }
 
-/** Generates the configuration file for one peer of `sailring cluster`. */
-export function clusterPeerYaml(
+/** The rules that apply unless the options or the settings name others. */
+export const defaultRules: string = packageFile('dcr-examples/conference.xml');
+
+export interface LocalConfig {
+  readonly result: ConfigResult;
+  /** The keys of the settings that a local cluster cannot use. */
+  readonly ignoredKeys: readonly string[];
+}
+
+/** Reads and validates the configuration of one peer. Errors have their positions in the settings. */
+export function localConfig(
+  plan: ClusterPlan,
   peer: PeerPorts,
-  ports: ClusterPorts,
-  secret: string,
-  { rules, module, store }: ClusterFiles,
-): string {
+  world: ConfigWorld = machine,
+): LocalConfig {
+  const read = plan.settings === undefined ? undefined : readConfigText(plan.settings, world);
+  let ignoredKeys: readonly string[] = [];
+  if (read?.ok === false) return { result: { ok: false, problems: [read.problem] }, ignoredKeys };
+  const name = plan.settings ?? 'sailring cluster';
+  const result = parseConfig(read?.text ?? '', name, world, (content) => {
+    const site = siteSettings(content);
+    ({ ignoredKeys } = site);
+    return isRecord(site.usable) ? layered(site.usable, plan, peer, dirname(name)) : content;
+  });
+  return { result, ignoredKeys };
+}
+
+type Settings = Readonly<Record<string, unknown>>;
+
+/** @param folder the base of the relative paths in the settings */
+function layered(
+  { application: named, ...settings }: Settings,
+  plan: ClusterPlan,
+  peer: PeerPorts,
+  folder: string,
+): object {
+  const application = applicationOf(named, 'instances' in settings, plan, folder);
+  const isDemo = isRecord(application) && application['module'] === 'demo';
+  const defaults = {
+    rules: { file: defaultRules },
+    log: { level: 'warn' },
+    ...(isDemo && { http: { cookies: { sessionCookies: ['CONFSESSION'] } } }),
+  };
+  return mergeLayers(defaults, settings, ownKeys(plan, peer), {
+    ...(application !== undefined && { application }),
+    ...(plan.rules !== undefined && { rules: { file: plan.rules } }),
+    ...(peer.inspector !== undefined && {
+      http: { timeouts: { responseMs: peerLimits.breakpointMs } },
+    }),
+  });
+}
+
+/** The demo runs only if neither the options nor the settings name a module or a server. */
+function applicationOf(
+  named: unknown,
+  hasServers: boolean,
+  { module: chosen, envFile, store, ports }: ClusterPlan,
+  folder: string,
+): unknown {
+  const isEmbedded = isRecord(named) && named['kind'] !== 'upstream';
+  if (!isEmbedded && chosen === undefined && (named !== undefined || hasServers)) return named;
+  const own = isEmbedded ? named : {};
+  const module = chosen ?? own['module'] ?? 'demo';
+  const path = resolve(folder, typeof module === 'string' ? module : '');
+  return {
+    kind: 'embedded',
+    ...own,
+    module,
+    ...(envFile !== undefined && { envFile }),
+    store: store ?? (module === 'demo' ? memoryStore : defaultStore(path, ports.sip)),
+  };
+}
+
+function ownKeys({ ports, secret, folder, isWatched }: ClusterPlan, peer: PeerPorts): object {
   const listen = (port: number): { address: string; port: number } => ({
     address: clusterAddress,
     port,
   });
   const seeds = ports.peers
-    .filter((other) => other !== peer)
+    .filter((other) => other.name !== peer.name)
     .map((other) => formatHostPort(clusterAddress, other.gossip));
-  return stringify({
+  return {
     name: peer.name,
-    // The folder is beside this file, and is removed with it.
-    dataDir: peer.name,
+    dataDir: resolve(folder, peer.name),
     gossip: { listen: listen(peer.gossip), seeds, profile: 'fast' },
     link: { listen: listen(peer.link) },
     stamps: { keys: [{ id: 'cluster', secret }] },
@@ -44,17 +127,11 @@ export function clusterPeerYaml(
       ],
       internal: listen(peer.internal),
     },
-    http: {
-      listeners: [listen(peer.http)],
-      contextRoots: [{ path: '/', kind: 'converged' }],
-      cookies: { sessionCookies: ['CONFSESSION'] },
-    },
-    rules: { file: rules },
-    application: { kind: 'embedded', module, store },
+    http: { listeners: [listen(peer.http)] },
     admin: { listen: listen(peer.admin) },
     // Loopback loses no packets, so a drain need not wait for retransmissions.
     drainQuietMs: 1_000,
     drainStreamsMs: 0,
-    log: { level: 'warn' },
-  });
+    ...(isWatched && { drainTimeoutMs: cliLimits.watchDrainMs }),
+  };
 }

@@ -1,7 +1,10 @@
 import { cliLimits } from '../limits.ts';
 import { defaultPorts } from '../../host/config/ports.ts';
 
-/** The ports of one peer, all on 127.0.0.1. */
+/** The address on which all peers of a local cluster listen. */
+export const clusterAddress = '127.0.0.1';
+
+/** The ports of one peer. */
 export interface PeerPorts {
   readonly name: string;
   /** The SIP port for clients, on UDP and TCP. */
@@ -13,6 +16,8 @@ export interface PeerPorts {
   /** The gossip port, on UDP and TCP. */
   readonly gossip: number;
   readonly link: number;
+  /** The port of Node's inspector, if the peers are debugged. */
+  readonly inspector?: number;
 }
 
 export interface ClusterPorts {
@@ -27,14 +32,22 @@ export interface WantedPort {
   readonly port: number;
   readonly transports: readonly ('udp' | 'tcp')[];
   readonly purpose: string;
+  /** The option that selects the port, unless it is `--base-port`. */
+  readonly option?: string;
 }
 
 /**
  * Assigns the ports of a local cluster. The sprayer uses `basePort` for SIP and the next port for HTTP, or 5060 and
  * 8080 by default. Peer n, counted from 1, uses a block that starts 10·n above the base (default 7100), in the order
  * SIP, internal SIP, HTTP, admin, gossip, link.
+ *
+ * @param inspectorPort the inspector's port at the first peer; the others follow it
  */
-export function clusterPorts(peerCount: number, basePort: number | undefined): ClusterPorts {
+export function clusterPorts(
+  peerCount: number,
+  basePort: number | undefined,
+  inspectorPort?: number,
+): ClusterPorts {
   const peerBase = basePort ?? cliLimits.clusterPeerBasePort;
   return {
     sip: basePort ?? defaultPorts.sip,
@@ -49,6 +62,7 @@ export function clusterPorts(peerCount: number, basePort: number | undefined): C
         admin: block + 3,
         gossip: block + 4,
         link: block + 5,
+        ...(inspectorPort !== undefined && { inspector: inspectorPort + at }),
       };
     }),
   };
@@ -73,5 +87,10 @@ export function wantedPorts(ports: ClusterPorts): WantedPort[] {
       { port: peer.gossip, transports: both, purpose: `${peer.name} gossip` },
       { port: peer.link, transports: tcp, purpose: `${peer.name} link` },
     ]),
+    ...ports.peers.flatMap(({ name, inspector: port }) =>
+      port === undefined
+        ? []
+        : [{ port, transports: tcp, purpose: `${name} inspector`, option: '--inspect' }],
+    ),
   ];
 }

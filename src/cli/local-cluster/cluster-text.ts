@@ -1,4 +1,5 @@
 import { join, relative } from 'node:path';
+import { describeStore, memoryStore } from '../../base/store-address.ts';
 import { programFile } from '../../host/package.ts';
 
 /** The object that `sailring cluster --json` prints when the cluster is ready. */
@@ -17,6 +18,8 @@ export interface ClusterAddresses {
     readonly admin: string;
     readonly gossip: string;
     readonly link: string;
+    /** The `host:port` of Node's inspector, with `--inspect`. */
+    readonly inspector?: string;
   }[];
 }
 
@@ -28,16 +31,26 @@ export interface Trial {
   readonly home: string | undefined;
 }
 
-/** Formats the start-up banner. `trial` is undefined if the peers do not run the demo. */
-export function clusterText(
-  cluster: ClusterAddresses,
-  mode: string,
-  trial: Trial | undefined,
-): string {
+/** What the banner says besides the addresses. */
+export interface ClusterFacts {
+  readonly mode: string;
+  /** It is undefined if the peers do not run the demo. */
+  readonly trial: Trial | undefined;
+  /** The store of the module's values, if the peers run a module. */
+  readonly store: string | undefined;
+  readonly hasOwnRules: boolean;
+  readonly isWatched: boolean;
+  /** The keys of the settings that the cluster does not use. */
+  readonly ignoredKeys: readonly string[];
+}
+
+/** Formats the start-up banner. */
+export function clusterText(cluster: ClusterAddresses, facts: ClusterFacts): string {
+  const { mode, trial } = facts;
   const count = cluster.peers.length;
   const peers = cluster.peers.map(
-    ({ name, pid, sip, http, admin }) =>
-      `  ${name.padEnd(8)} pid ${String(pid).padEnd(8)} sip ${sip}  http ${http}  admin ${admin}`,
+    ({ name, pid, sip, http, admin, inspector }) =>
+      `  ${name.padEnd(8)} pid ${String(pid).padEnd(8)} sip ${sip}  http ${http}  admin ${admin}${inspector === undefined ? '' : `  inspector ${inspector}`}`,
   );
   // The trial asks the user to kill the peer that has the conference.
   const survivor = cluster.peers.find(({ name }) => name !== trial?.home) ?? cluster.peers[0];
@@ -52,8 +65,27 @@ export function clusterText(
     '',
     ...(trial === undefined ? [] : toTry(cluster, trial)),
     `Ctrl-C stops everything. kill -USR2 ${process.pid} restarts all peers, one after another.`,
+    ...notes(facts, count),
     '',
   ].join('\n');
+}
+
+function notes(facts: ClusterFacts, peerCount: number): readonly string[] {
+  const { trial, store, hasOwnRules, isWatched, ignoredKeys } = facts;
+  const lost = store === memoryStore ? 'its calls and values' : 'its calls';
+  return [
+    trial === undefined &&
+      store !== undefined &&
+      `The module's values are stored in: ${describeStore(store)}. Use --store to change that.`,
+    trial === undefined &&
+      !hasOwnRules &&
+      "The conference example's rules select the sessions. Use --dcr FILE for your own.",
+    ignoredKeys.length > 0 && `These settings do not apply here: ${ignoredKeys.join(', ')}.`,
+    isWatched &&
+      (peerCount > 1
+        ? 'An edit restarts the peers, one after another.'
+        : `An edit restarts the peer, which loses ${lost}. Use --peers 2 to keep them.`),
+  ].filter((note) => note !== false);
 }
 
 function toTry({ sip, http, peers }: ClusterAddresses, { rules, home }: Trial): readonly string[] {

@@ -10,6 +10,8 @@ export interface LoadFailure {
   /** The kind is `unknown` if the attempt has failed for a reason that may not exist on the module's host. */
   readonly kind: 'invalid' | 'missing' | 'unknown';
   readonly text: string;
+  /** The lines in which Node shows the file and the code of a syntax error. */
+  readonly excerpt?: string | undefined;
 }
 
 /**
@@ -31,6 +33,9 @@ export async function linkFailure(module: string): Promise<LoadFailure | undefin
   return {
     kind: 'invalid',
     text: isOwnImport ? 'it exports no createApplication' : reason + place,
+    excerpt: isOwnImport
+      ? undefined
+      : /^(?:file:\/\/)?\/.*:\d+\n(?:.*\n)*?(?=\n*SyntaxError)/mu.exec(output)?.[0],
   };
 }
 

@@ -3,6 +3,7 @@ import type { Counters } from '../../base/counters.ts';
 import { readBoundedStream } from '../../host/config/bounded-file.ts';
 import { cliLimits, outputLimits } from '../limits.ts';
 import { BufferedOutput } from '../buffered-output.ts';
+import { labelledLines } from './labelled-lines.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
 
 /**
@@ -44,18 +45,28 @@ const bufferedOutputs: BufferedOutput[] = [];
  * Keeps standard output and standard error from blocking or ending a long-running process. The streams themselves are
  * redirected, so this covers the log, Node's warnings and a module's `console.log` alike.
  *
+ * @param label precedes each line that is written to the streams, but not those that are written to the buffers
  * @returns the buffers of both streams
  */
 export function bufferProcessOutput(
   counters: Counters,
+  label?: string,
 ): Record<'stdout' | 'stderr', BufferedOutput> {
-  return { stdout: redirect(process.stdout, counters), stderr: redirect(process.stderr, counters) };
+  return {
+    stdout: redirect(process.stdout, counters, label),
+    stderr: redirect(process.stderr, counters, label),
+  };
 }
 
-function redirect(stream: NodeJS.WriteStream & { fd: number }, counters: Counters): BufferedOutput {
+function redirect(
+  stream: NodeJS.WriteStream & { fd: number },
+  counters: Counters,
+  label: string | undefined,
+): BufferedOutput {
+  const labelled = label === undefined ? (bytes: Buffer): Buffer => bytes : labelledLines(label);
   const output = new BufferedOutput(stream, counters);
   const take = (chunk: Buffer | string, encoding: BufferEncoding): void =>
-    output.write(typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk);
+    output.write(labelled(typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk));
   stream._write = (chunk: Buffer | string, encoding, done) => {
     take(chunk, encoding);
     done();

@@ -3,7 +3,8 @@ import { lifeLimits } from '../../host/core/limits.ts';
 import { processLimits } from '../../host/config/limits.ts';
 import { processErrors, processName, type Config } from '../../host/config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
-import { PeerProcess, type PeerEnd } from './peer-process.ts';
+import type { PeerEnd } from './child-peer.ts';
+import { PeerProcess } from './peer-process.ts';
 
 /** Returns the number of worker processes. `wanted` comes from the command line and overrides the configuration. */
 export function processCount(config: Config, wanted: number | 'auto' = config.processes): number {

@@ -28,6 +28,7 @@ export function addStart(program: Command, out: CliOutput, done: Done): void {
         .argParser(processNumber)
         .hideHelp(),
     )
+    .addOption(new Option('--local-peer', 'run as a peer of "sailring cluster"').hideHelp())
     .option('--json', 'print the addresses as one JSON line when ready')
     .option('--exit-with-parent', 'stop when standard input ends')
     .addHelpText(
@@ -39,7 +40,7 @@ Examples:
   sailring start --http-server localhost:3001 --http-server localhost:3002`,
     )
     .action(async (options: StartOptions, command: Command) => {
-      const misuse = startMisuse(options);
+      const misuse = options.localPeer === true ? undefined : startMisuse(options);
       if (misuse !== undefined) command.error(`error: ${misuse}`);
       // Loading the peer already causes full garbage collections.
       retainTickShape();

@@ -1,4 +1,6 @@
 import type { Config, ListenAddress } from '../../host/config/index.ts';
+import { ModuleFailure } from '../../host/io/application/load-module.ts';
+import { linkFailure } from '../module-check/trial-load.ts';
 import type { ConfigSource } from '../read-config.ts';
 
 const reasons: Readonly<Record<string, string>> = {
@@ -30,6 +32,15 @@ export function describeStartFailure(error: unknown, config: Config, source: Con
     return `cannot listen: ${host}:${port}${where} ${reasonOf(code, host, config)}`;
   }
   return messages[0] ?? 'the peer did not start';
+}
+
+/** Returns the lines that show where a module has failed to start, or nothing for another failure. */
+export async function placeOfFailure(error: unknown): Promise<string> {
+  if (!(error instanceof ModuleFailure && error.cause instanceof Error)) return '';
+  const { cause, module } = error;
+  const excerpt = cause instanceof SyntaxError ? (await linkFailure(module))?.excerpt : undefined;
+  const frames = cause.stack?.match(/^ +at (?!.*\bnode:internal).*\n?/gmu) ?? [];
+  return excerpt ?? frames.map((frame) => `${frame.trimEnd()}\n`).join('');
 }
 
 function reasonOf(code: string, host: string, { sip }: Config): string {

@@ -10,6 +10,7 @@ import type { BufferedOutput } from '../buffered-output.ts';
 import { readConfig, readConfigWithTls, type ConfigSource } from '../read-config.ts';
 import { createLog } from '../log.ts';
 import { tryPort } from '../local-cluster/free-ports.ts';
+import type { LocalPeer } from '../local-cluster/local-peer.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { watchFiles } from './file-watch.ts';
 import { configFromOptions, type ServerOptions } from './options-config.ts';
@@ -24,7 +25,7 @@ import { supportsProcesses, processCount, Processes, processStarts } from './pro
 import { openRecordOutputs } from './record-outputs.ts';
 import { restartText } from '../restart-text.ts';
 import { OptionError } from './server-address.ts';
-import { describeStartFailure } from './start-failure.ts';
+import { describeStartFailure, placeOfFailure } from './start-failure.ts';
 import { stopSignal, type StopSignal } from './stop-signals.ts';
 
 /*
@@ -50,6 +51,8 @@ export interface StartOptions extends ServerOptions {
   readonly json?: boolean;
   /** Stop when standard input ends. */
   readonly exitWithParent?: boolean;
+  /** Take the configuration from `sailring cluster`, which has started this process. */
+  readonly localPeer?: boolean;
 }
 
 /**
@@ -59,7 +62,11 @@ export interface StartOptions extends ServerOptions {
  */
 export async function start(options: StartOptions, out: CliOutput): Promise<number> {
   const counters = new Counters();
-  const streams = bufferProcessOutput(counters);
+  const local =
+    options.localPeer === true
+      ? new (await import('../local-cluster/local-peer.ts')).LocalPeer()
+      : undefined;
+  const streams = bufferProcessOutput(counters, local?.name);
   const reload = new DeferredReload();
   // Install the handlers first. A service manager may send SIGHUP right after the start, which would kill the process.
   const signal = stopSignal(
@@ -68,7 +75,10 @@ export async function start(options: StartOptions, out: CliOutput): Promise<numb
   );
   // SIGUSR2 is meant for the supervisor, and its default action would kill a worker that also receives it.
   process.on('SIGUSR2', () => undefined);
-  const first = await Promise.race([readFirst(options, out), signal]);
+  const first = await Promise.race([
+    local === undefined ? readFirst(options, out) : local.readFirst(out),
+    signal,
+  ]);
   if (typeof first === 'string') return 0;
   if (first === undefined) return 1;
   const { config, source } = first;
@@ -85,7 +95,7 @@ export async function start(options: StartOptions, out: CliOutput): Promise<numb
   };
   const exitCode = await (number === undefined && count > 1 && typeof source === 'string'
     ? runAll(count, config, { ...options, config: source }, run)
-    : runOne(config, asProcess, options, { ...run, source, counters, ...streams }));
+    : runOne(config, asProcess, options, { ...run, source, counters, local, ...streams }));
   await data.release();
   return exitCode;
 }
@@ -129,6 +139,7 @@ interface Run {
 interface PeerRun extends Run {
   readonly source: ConfigSource;
   readonly counters: Counters;
+  readonly local: LocalPeer | undefined;
   readonly stdout: BufferedOutput;
   readonly stderr: BufferedOutput;
 }
@@ -215,10 +226,15 @@ async function runOne(
   whole: Config,
   asProcess: (config: Config) => Config,
   options: StartOptions,
-  { source, signal, reload, out, counters, stdout, stderr }: PeerRun,
+  { source, signal, reload, out, counters, local, stdout, stderr }: PeerRun,
 ): Promise<number> {
   const config = asProcess(whole);
-  const log = createLog(config, stderr, process.stderr.isTTY ? process.stderr : undefined);
+  const log = createLog(
+    config,
+    stderr,
+    process.stderr.isTTY ? process.stderr : undefined,
+    local !== undefined,
+  );
   const records = openRecordOutputs(config.log, stdout, { log, counters });
   const notices = (): Notice[] => [
     ...stderr.failure.notices('Log lines are being lost.', 'its log to standard error'),
@@ -233,7 +249,12 @@ async function runOne(
   const stopRequest = Promise.race([signal, ...(parentGone === undefined ? [] : [parentGone])]);
   let peer: RunningPeer | undefined;
   try {
-    peer = await startUnless(stopRequest, config, log, read, { counters, records, notices });
+    peer = await startUnless(stopRequest, config, log, read, {
+      counters,
+      records,
+      notices,
+      development: local,
+    });
     if (peer === undefined) {
       log.info({ reason: await stopRequest }, 'stopped before it was ready');
       return 0;
@@ -241,12 +262,15 @@ async function runOne(
   } catch (error) {
     log.debug({ err: error }, 'start failed');
     printError(out, describeStartFailure(error, config, source));
+    out.err(await placeOfFailure(error));
     return 1;
   }
   watchFiles(source, whole, out, (faults, valid) =>
     peer.filesChecked(faults, valid && asProcess(valid)),
   );
-  out.out(`${options.json === true ? asJson(peer) : asText(peer.addresses)}\n`);
+  if (local === undefined)
+    out.out(`${options.json === true ? asJson(peer) : asText(peer.addresses)}\n`);
+  else local.ready();
   reload.canBegin(peer);
   if (options.process === undefined) {
     const hint =

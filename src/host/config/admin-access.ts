@@ -1,10 +1,10 @@
-import { dirname, resolve } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
 import { isWildcard } from './address.ts';
+import { resolverOf } from './env-file.ts';
 import { machine, readConfigText } from './parse.ts';
 import { valueError, type ConfigError, type Problem } from './problem.ts';
 import { configLimits } from './limits.ts';
-import { type ConfigWorld, Resolver } from './resolve.ts';
+import type { ConfigWorld } from './resolve.ts';
 import { admin } from './sections/admin.ts';
 import { ExpandedValues } from './value-forms.ts';
 import { YamlSource } from './yaml-source.ts';
@@ -43,7 +43,10 @@ export function parseAdminAccess(
   const content = source.content();
   if (!content.ok) return content;
   const { listen, token } = (content.value as { admin?: RawSection | null }).admin ?? {};
-  const values = new ExpandedValues({ admin: { listen } }, source, world.env);
+  const resolver = resolverOf(content.value, path, world);
+  // An unreadable `envFile` matters only if the section needs one of its variables, which is then reported as unset.
+  resolver.errors.length = 0;
+  const values = new ExpandedValues({ admin: { listen } }, source, resolver.world.env);
   const parsed = admin.safeParse({
     ...(values.content as { admin: object }).admin,
     ...(token === undefined ? {} : { token }),
@@ -51,7 +54,6 @@ export function parseAdminAccess(
   if (values.errors.length > 0 || !parsed.success || parsed.data.listen.port === 0) {
     return { ok: false, problem: sectionProblem(source, values.errors) };
   }
-  const resolver = new Resolver(dirname(resolve(path)), world);
   const { listen: bound, token: secret } = parsed.data;
   return {
     ok: true,

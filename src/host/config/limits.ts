@@ -34,6 +34,8 @@ export const configLimits = {
   problemsMax: 100,
   /** The maximum size of a file that holds a secret. */
   secretFileBytesMax: 4_096,
+  /** The maximum size of `application.envFile`. */
+  envFileBytesMax: 1_048_576,
   /** The maximum size of a certificate, key or CA file. A bundle of all public CAs has about 250 KB. */
   pemFileBytesMax: 4_194_304,
   stampSecretBytesMin: 16,

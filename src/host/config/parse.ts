@@ -1,13 +1,14 @@
 import { hostname } from 'node:os';
-import { dirname, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { env } from 'node:process';
 import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
+import { resolverOf } from './env-file.ts';
 import { acmeWarnings } from './sections/acme.ts';
 import { missingNumberKeys } from './missing-number-keys.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigError, Problem } from './problem.ts';
-import { type ConfigWorld, readLimited, Resolver } from './resolve.ts';
+import { type ConfigWorld, readLimited } from './resolve.ts';
 import { checkRelations, checkShape, resolveSettings } from './schema.ts';
 import { shapeErrors } from './shape-errors.ts';
 import { ExpandedValues, placeholderRemedy } from './value-forms.ts';
@@ -20,7 +21,7 @@ import { decodeYaml } from './yaml-text.ts';
  * Operators edit the file by hand, so every error carries its line, its column and a next step, and all errors of one
  * stage are reported together. The stages are:
  * 1. Parse the YAML (`yaml-source.ts`).
- * 2. Replace `{ env: NAME }` and durations with plain values (`value-forms.ts`).
+ * 2. Read `application.envFile`, and replace `{ env: NAME }` and durations with plain values (`value-forms.ts`).
  * 3. Check keys and types, and fill in defaults (`schema.ts`, which assembles the files of `sections/`).
  * 4. Read secrets, make paths absolute, and check the relations between keys (also in `sections/`).
  *
@@ -75,11 +76,13 @@ export function readConfigText(path: string, world: ConfigWorld): ReturnType<typ
 /**
  * Validates the text of a configuration and fills in its defaults.
  * @param fileName the name shown in errors; relative paths start at its folder
+ * @param adapt changes the parsed YAML before it is validated; errors keep their positions in the text
  */
 export function parseConfig(
   text: string,
   fileName: string,
   world: ConfigWorld = machine,
+  adapt: (content: unknown) => unknown = (content) => content,
 ): ConfigResult {
   if (/^\s*<[?!a-z]/iu.test(text)) {
     const remedy = 'name the configuration file; "sailring dcr check" checks a rule file';
@@ -93,17 +96,19 @@ export function parseConfig(
   if (broken.length > 0) return { ok: false, problems: blamePlaceholders(broken, text) };
   const content = source.content();
   if (!content.ok) return { ok: false, problems: [content.problem] };
-  const values = new ExpandedValues(content.value, source, world.env);
+  const adapted = adapt(content.value);
+  const resolver = resolverOf(adapted, fileName, world);
+  const values = new ExpandedValues(adapted, source, resolver.world.env);
   const rejected = (problems: readonly Problem[]): ConfigResult => ({
     ok: false,
     problems: [...source.pastedIn(problems), ...problems],
   });
-  if (values.errors.length > 0) return rejected(source.problems(values.errors));
+  const early = resolver.errors.length > 0 ? resolver.errors : values.errors;
+  if (early.length > 0) return rejected(source.problems(early));
   const locate = (errors: readonly ConfigError[]): Problem[] =>
     source.problems(errors.map((found) => values.explain(found)));
   const shape = checkShape(values.content);
   if (!shape.ok) return rejected(locate(shapeErrors(shape.issues)));
-  const resolver = new Resolver(dirname(resolve(fileName)), world);
   const config = resolveSettings(shape.settings, resolver);
   const errors = [...checkRelations({ ...shape.settings, name: config.name }), ...resolver.errors];
   if (errors.length > 0) return rejected(locate(errors));

@@ -63,14 +63,21 @@ export class Resolver {
       return undefined;
     }
     const at = [...path, 'file'];
-    const read = this.#read(at, source.file, configLimits.secretFileBytesMax);
-    if (read.kind === 'too-large')
-      this.reject(at, `${source.file} ${read.excess}`, 'use a file that contains only the secret');
-    if (read.kind !== 'content') return undefined;
-    if (form === 'bytes') return Buffer.from(withoutLineEnd(read.bytes));
-    const decoded = decodeFile(read.bytes);
-    if (decoded.ok) return Buffer.from(withoutLineEnd(Buffer.from(decoded.text)));
-    this.reject(at, `${source.file}: ${decoded.problem.message}`, decoded.problem.remedy);
+    const { secretFileBytesMax } = configLimits;
+    const content =
+      form === 'bytes'
+        ? this.#bytes(at, source.file, secretFileBytesMax)
+        : this.text(at, source.file, secretFileBytesMax);
+    return content === undefined ? undefined : Buffer.from(withoutLineEnd(Buffer.from(content)));
+  }
+
+  /** Reads and decodes a file with secrets. No error quotes its content. */
+  text(path: KeyPath, file: string, bytesMax: number): string | undefined {
+    const bytes = this.#bytes(path, file, bytesMax);
+    if (bytes === undefined) return undefined;
+    const decoded = decodeFile(bytes);
+    if (decoded.ok) return decoded.text;
+    this.reject(path, `${file}: ${decoded.problem.message}`, decoded.problem.remedy);
     return undefined;
   }
 
@@ -115,6 +122,13 @@ export class Resolver {
 
   reject(path: KeyPath, message: string, remedy: string): void {
     this.errors.push({ path, at: 'value', message, remedy });
+  }
+
+  #bytes(path: KeyPath, file: string, bytesMax: number): Uint8Array | undefined {
+    const read = this.#read(path, file, bytesMax);
+    if (read.kind === 'too-large')
+      this.reject(path, `${file} ${read.excess}`, 'use a file that contains only the secret');
+    return read.kind === 'content' ? read.bytes : undefined;
   }
 
   #read(path: KeyPath, file: string, bytesMax: number): LimitedRead {

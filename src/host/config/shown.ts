@@ -58,8 +58,12 @@ export function shownConfig({
 }
 
 function shownApplication(application: ApplicationConfig): object {
-  if (application.kind === 'embedded' && isPostgresUrl(application.store ?? ''))
-    return { ...application, store: mask };
+  if (application.kind === 'embedded')
+    return {
+      ...application,
+      ...(application.envFile && { envFile: application.envFile[0] }),
+      ...(isPostgresUrl(application.store ?? '') && { store: mask }),
+    };
   if (application.kind !== 'upstream' || application.http === undefined) return application;
   const { connectionsMax = httpLimits.upstreamConnectionsMax } = application.http;
   return { ...application, http: { ...application.http, connectionsMax } };

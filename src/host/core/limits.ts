@@ -21,6 +21,8 @@ export const peerLimits = {
   answersPollMs: 10,
   /** The interval at which a single stopping peer checks whether its streams have finished. */
   streamsPollMs: 250,
+  /** The time for which the links and HTTP requests of `sailring cluster` wait for a peer at a breakpoint. */
+  breakpointMs: 86_400_000,
 } as const;
 
 export const floatingLimits = {

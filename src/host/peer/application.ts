@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { Config } from '../config/index.ts';
+import { addVariables, type Config } from '../config/index.ts';
 import type { Application } from '../core/application.ts';
 import type { Core } from '../core/core.ts';
 import { BodyPacer } from '../io/application/body-pacer.ts';
@@ -14,6 +14,7 @@ import type { SipIo } from './sip-io.ts';
 export type ApplicationFactory = (peer: {
   readonly core: Core;
   readonly log: Logger;
+  readonly moduleLog: Logger;
   readonly sipServers: SipIo['upstream'];
   readonly httpServers: HttpIo;
 }) => Application;
@@ -29,13 +30,14 @@ const upstream: ApplicationFactory = ({ core, sipServers, httpServers }) =>
 /** Loads the code for the configured kind of application, which a reload cannot change. */
 export async function applicationFactory({ application }: Config): Promise<ApplicationFactory> {
   if (application.kind !== 'embedded') return upstream;
+  if (application.envFile !== undefined) addVariables(application.envFile, process.env);
   const { EmbeddedApplicationHost } = await import('../io/application/embedded.ts');
   const module =
     application.module === 'demo'
       ? (await import('../../sessions/demo/conference.ts')).createApplication
       : application.module;
   return (peer) => {
-    const { core, log } = peer;
+    const { core, log, moduleLog } = peer;
     const { counters } = core.world;
     if (core.sessions === undefined) return upstream(peer);
     surviveUncaughtErrors(log, counters);
@@ -54,7 +56,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       stamper: core.stamper,
       http: core.http.memoryContext(),
       counters,
-      log: (level, message) => log[level](message),
+      log: (level, message) => moduleLog[level](message),
       clock: peerClock,
       schedule: peerClock.schedule,
       pacer,

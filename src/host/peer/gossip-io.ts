@@ -25,6 +25,7 @@ export class GossipIo {
   agent: GossipAgent | undefined;
   readonly #core: GossipingCore;
   readonly #log: Logger;
+  readonly #maySuspect: (peer: string) => boolean;
   /**
    * The file that stores the gossip encryption keys. It is undefined without `dataDir`, and keys that are changed at
    * run time are then lost with the process.
@@ -32,11 +33,13 @@ export class GossipIo {
   readonly #keyring: KeyringFile | undefined;
   #discovery: Discovery | undefined;
 
-  constructor(core: GossipingCore, log: Logger) {
+  /** @param maySuspect returns whether a peer that does not respond to probes may be reported as suspect */
+  constructor(core: GossipingCore, log: Logger, maySuspect: (peer: string) => boolean) {
     const { dataDir: folder, gossip } = core.config;
     const { counters } = core.world;
     this.#core = core;
     this.#log = log;
+    this.#maySuspect = maySuspect;
     if (folder !== undefined) {
       this.#keyring = new KeyringFile({ folder, configured: gossip.keys, counters, log });
     }
@@ -82,6 +85,7 @@ export class GossipIo {
       ...(advertise && { advertise: { address: advertise.host, port: advertise.port } }),
       seeds: gossip.seeds,
       profile: gossip.profile,
+      maySuspect: this.#maySuspect,
       keys,
       ...(keyring && { keepKeys: (changed: readonly Uint8Array[]) => keyring.save(changed) }),
       allow: gossip.allow,

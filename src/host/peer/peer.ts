@@ -63,6 +63,15 @@ export interface PeerOutputs {
   readonly records?: World['records'];
   /** Returns the faults of these destinations and of the log. */
   readonly notices?: () => readonly Notice[];
+  readonly development?: Development | undefined;
+}
+
+/** How a peer of `sailring cluster` differs from one in production. Its module logs at every level. */
+export interface Development {
+  /** Whether a debugger may pause any peer. A peer then counts as failed only when its process has exited. */
+  readonly isDebugged: boolean;
+  /** Called when the module has started. Resolves when the process that this one replaces has released its ports. */
+  mayListen(): Promise<void>;
 }
 
 export interface RunningPeer {
@@ -127,6 +136,7 @@ class Peer implements RunningPeer, World {
   readonly random = Math.random;
   readonly probePort: World['probePort'] = (port, done) => void probePort(port).then(done);
   readonly log: Logger;
+  readonly moduleLog: Logger;
   readonly counters: Counters;
   readonly records: World['records'];
   readonly stateStore: StateFolder | undefined;
@@ -159,12 +169,14 @@ class Peer implements RunningPeer, World {
     outputs: PeerOutputs,
     { createApplication, store }: LoadedParts,
   ) {
-    const { counters, records } = (this.#outputs = outputs);
+    const { counters, records, development } = (this.#outputs = outputs);
+    const isDebugged = development?.isDebugged === true;
     const { name, dataDir: folder, hasDefaultDataDir: allowsRename = false, link } = config;
     const cluster = config.cluster.name;
     const descriptors = (this.#descriptors = new DescriptorBudget({ counters, log }));
     const buffers = new BufferCollector();
     this.log = log;
+    this.moduleLog = development === undefined ? log : log.child({}, { level: 'debug' });
     this.counters = counters;
     this.records = records;
     this.stateStore =
@@ -187,7 +199,7 @@ class Peer implements RunningPeer, World {
     this.sip = this.#sipIo.sockets;
     this.sipServers = this.#sipIo.upstream;
     this.httpServers = new HttpIo(core, descriptors, buffers.passed);
-    this.gossipIo = new GossipIo(core, log);
+    this.gossipIo = new GossipIo(core, log, (peer) => !isDebugged || this.links.hasEnded(peer));
     this.links = new GrpcLinks({
       self: { name, epoch: this.epoch },
       cluster,
@@ -203,6 +215,7 @@ class Peer implements RunningPeer, World {
       onPeerLeaving: () => membership.refresh(),
       onBodyBytes: buffers.passed,
       raisedExchangesMax: () => config.http.connections.max,
+      limits: isDebugged ? { keepaliveTimeoutMs: peerLimits.breakpointMs } : {},
     });
     const uses = { link: this.links, sip: this.#sipIo.listeners, http: this.httpServers };
     this.certificates = new CertificateWatch(uses, log, Date.now);
@@ -278,6 +291,7 @@ class Peer implements RunningPeer, World {
         'the stored rules of "sailring rules set" take precedence over rules.file; run "sailring rules clear" to use the file',
       );
     await abortable(this.#sipIo.resolveSources(), signal);
+    await abortable(this.#outputs.development?.mayListen(), signal);
     // The kernel sends traffic to a process as soon as it binds a shared port, so such ports are bound after the join.
     const bindsLate = sharesPorts(config);
     if (!bindsLate) await run(this.#sipIo);
@@ -298,7 +312,7 @@ class Peer implements RunningPeer, World {
       await this.httpServers.start();
       this.bound = this.#addresses(adminAddress);
     }
-    await abortable(this.application.finishStart?.() ?? Promise.resolve(), signal);
+    await abortable(this.application.finishStart?.(), signal);
     life.joined();
   }
 
@@ -451,7 +465,10 @@ function connectionLimits({ sip, http }: Config): Record<string, number> {
 }
 
 /** Waits for a promise, but rejects with the signal's reason as soon as the signal is aborted. */
-async function abortable(promise: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+async function abortable(
+  promise: Promise<void> | undefined,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   const aborted = Promise.withResolvers<never>();
   const abort = (): void => aborted.reject(signal?.reason);
   signal?.addEventListener('abort', abort);

@@ -27,6 +27,8 @@ export interface SwimOptions {
   readonly packetOverheadBytes?: number;
   /** Returns whether a member may have this address. By default all addresses are allowed. */
   readonly isAllowed?: (address: string) => boolean;
+  /** Returns whether a member that fails a probe may be reported as suspect. By default any may. */
+  readonly maySuspect?: ((name: string) => boolean) | undefined;
   /** Returns a uniform random number in [0, 1). */
   readonly random: () => number;
 }

@@ -286,9 +286,9 @@ export class Prober {
   }
 
   #judge(probe: Probe): void {
-    const { outbox, isLeaving } = this.#context;
+    const { outbox, isLeaving, options } = this.#context;
     const { target } = probe;
-    if (isLeaving || !isLive(target)) return;
+    if (isLeaving || !isLive(target) || options.maySuspect?.(target.name) === false) return;
     outbox.count('gossip_probes', 'failed');
     // If no relay responded, the problem is more likely with the relays or this peer, so the target gets one more
     // probe.

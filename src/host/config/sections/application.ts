@@ -10,6 +10,7 @@ import {
   parseHostPort,
   type ListenAddress,
 } from '../address.ts';
+import { type EnvFile, resolveEnvFile } from '../env-file.ts';
 import { defaultPorts } from '../ports.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import { moduleExtensions, type Resolver } from '../resolve.ts';
@@ -155,6 +156,11 @@ export const application = z
       .strictObject({
         kind: z.literal('embedded').describe("Runs a module inside the peer's process."),
         module: filePath.describe('Path of the module, or `demo` for the built-in demo.'),
+        envFile: z
+          .exactOptional(filePath)
+          .describe(
+            "File in the `.env` format with the module's settings and secrets. Its variables are added to `process.env`, and also serve `{env: NAME}`. A variable that is already set keeps its value.",
+          ),
         store,
         idleMs: z
           .exactOptional(milliseconds(1_000, 3_650 * dayMs))
@@ -185,7 +191,7 @@ export type ApplicationSettings = Parsed<typeof application> | { readonly kind: 
 type EmbeddedSettings = Extract<ApplicationSettings, { kind: 'embedded' }>;
 export type ApplicationConfig =
   | Exclude<ApplicationSettings, EmbeddedSettings>
-  | Resolved<EmbeddedSettings, { store?: string }>;
+  | Resolved<EmbeddedSettings, { store?: string; envFile?: EnvFile }>;
 export type UpstreamConfig = Extract<ApplicationConfig, { kind: 'upstream' }>;
 export type UpstreamSipConfig = NonNullable<UpstreamConfig['sip']>;
 export type UpstreamHttpConfig = Parsed<typeof upstreamHttp>;
@@ -378,11 +384,12 @@ export function resolveApplication(
   if (application.kind === 'upstream')
     return resolveServerFiles(application, ['application'], resolver);
   if (application.kind !== 'embedded') return application;
-  const { module, store, ...rest } = application;
+  const { module, store, envFile, ...rest } = application;
   const path = ['application', 'module'];
   return {
     ...rest,
     module: module === 'demo' ? module : resolver.fileOfType(path, module, moduleExtensions),
+    ...(envFile !== undefined && { envFile: resolveEnvFile(envFile, resolver) }),
     ...(store !== undefined && { store: resolveStore(store, resolver) }),
   };
 }

@@ -2,6 +2,16 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { CreateApplication } from '../../../sessions/module/interface.ts';
 
+/** An error that a module's own code has caused during its start. `cause` is what that code has thrown. */
+export class ModuleFailure extends Error {
+  readonly module: string;
+
+  constructor(module: string, predicate: string, cause: unknown) {
+    super(`The application module ${module} ${predicate}`, { cause });
+    this.module = module;
+  }
+}
+
 /** Imports an application module, and returns its `createApplication`. */
 export async function loadModule(path: string): Promise<CreateApplication> {
   const url = pathToFileURL(resolve(path)).href;
@@ -10,10 +20,7 @@ export async function loadModule(path: string): Promise<CreateApplication> {
     loaded = await import(url);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new Error(
-      `The application module ${path} cannot be loaded: ${reason}${adviceOn(path, reason)}`,
-      { cause },
-    );
+    throw new ModuleFailure(path, `cannot be loaded: ${reason}${adviceOn(path, reason)}`, cause);
   }
   const create: unknown =
     typeof loaded === 'object' && loaded !== null && 'createApplication' in loaded
@@ -26,10 +33,7 @@ export async function loadModule(path: string): Promise<CreateApplication> {
     try {
       return await (create as CreateApplication)(context);
     } catch (cause) {
-      const details = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause);
-      throw new Error(`The application module ${path} failed in createApplication: ${details}`, {
-        cause,
-      });
+      throw new ModuleFailure(path, `failed in createApplication: ${String(cause)}`, cause);
     }
   };
 }

@@ -16,6 +16,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 const importPattern = /\b(?:from|import|require)\s*(?:\(\s*)?['"`]([^'"`\n]+)['"`]/gu;
 /** Node never loads what such a statement names, and a host may not have installed it. */
 const typeImportPattern = /\b(?:import|export) type (?:\{[^{}]*\}|\w+|\* as \w+) from/gu;
+/** Matches a page, style sheet or script beside the code. Data files are left out, because a module may write them. */
+const assetPattern = /['"`]([^'"`\n]+\.(?:html|css|m?[jt]s))['"`],\s*import\.meta\.url/gu;
 /** `require` tries these endings in this order. */
 const endings = ['', '.js', '.json', '/index.js'];
 
@@ -25,37 +27,65 @@ interface Manifest {
   readonly peerDependencies?: object;
 }
 
+/** What a scan of a module has found so far. */
+interface Scan {
+  /** The name and version of each package, by the path of its `package.json`. */
+  readonly manifests: Map<string, string>;
+  /** The paths at which an edit, or a new file, changes what the module's own code loads. */
+  readonly paths: Set<string>;
+}
+
 /** Returns a short digest. The promise never rejects, and a file that cannot be read counts as empty. */
 export async function moduleVersion(module: string): Promise<string> {
   const digest = createHash('sha256');
-  // The loop also visits the files that it adds.
-  const files = new Set([firstFile([module]) ?? module]);
-  const manifests = new Map<string, string>();
-  for (const file of files) {
-    const text = await textOf(file).catch(() => '');
-    digest.update(`${text.length}:`).update(text);
-    const imports = text.replaceAll(typeImportPattern, '').matchAll(importPattern);
-    for (const specifier of new Set(Array.from(imports, (match) => match[1]!))) {
-      const imported = await follow(specifier, file, manifests);
-      if (imported !== undefined) files.add(imported);
-    }
-  }
+  const { manifests } = await scan(module, (text) => digest.update(`${text.length}:`).update(text));
   // Whether npm has installed a package once or several times makes no difference.
   const packages = [...new Set(manifests.values())].sort();
   return digest.update(packages.join()).digest('hex').slice(0, 8);
+}
+
+/** Returns the paths of a module's own files and of the packages that they import, whether they exist or not. */
+export async function moduleFiles(module: string): Promise<string[]> {
+  return [...(await scan(module, () => undefined)).paths];
+}
+
+/** @param take receives the text of each file of the module's own code */
+async function scan(module: string, take: (text: string) => unknown): Promise<Scan> {
+  const found: Scan = { manifests: new Map(), paths: new Set([module]) };
+  // The loop also visits the files that it adds.
+  const files = new Set([firstFile([module]) ?? module]);
+  for (const file of files) {
+    const text = await textOf(file).catch(() => '');
+    take(text);
+    found.paths.add(file);
+    for (const [, asset] of text.matchAll(assetPattern))
+      found.paths.add(resolve(dirname(file), asset!));
+    const imports = text.replaceAll(typeImportPattern, '').matchAll(importPattern);
+    for (const specifier of new Set(Array.from(imports, (match) => match[1]!))) {
+      const imported = await follow(specifier, file, found);
+      if (imported !== undefined) files.add(imported);
+    }
+  }
+  return found;
 }
 
 /** Returns the file of the module's own code that a specifier names, or adds its package to `manifests`. */
 async function follow(
   specifier: string,
   importer: string,
-  manifests: Map<string, string>,
+  { manifests, paths }: Scan,
 ): Promise<string | undefined> {
   if (isBuiltin(specifier)) return undefined;
-  if (/^[./]/u.test(specifier))
-    return firstFile(endings.map((ending) => resolve(dirname(importer), specifier + ending)));
+  if (/^[./]/u.test(specifier)) {
+    const candidates = endings.map((ending) => resolve(dirname(importer), specifier + ending));
+    const file = firstFile(candidates);
+    if (file === undefined) for (const path of candidates) paths.add(path);
+    return file;
+  }
   const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/');
   const manifest = await addPackage(name, importer, manifests);
+  for (const path of manifest === undefined ? manifestPaths(name, importer) : [manifest])
+    paths.add(path);
   // The code of a linked package, such as a workspace, changes without a new version.
   const isLinked = manifest !== undefined && !manifest.split(sep).includes('node_modules');
   if (!isLinked && !specifier.startsWith('#')) return undefined;
@@ -77,8 +107,7 @@ async function addPackage(
 ): Promise<string | undefined> {
   // An upgrade of Sailring is not a new version of the module.
   if (name === 'sailring') return undefined;
-  const folders = createRequire(importer).resolve.paths(name) ?? [];
-  const path = firstFile(folders.map((folder) => join(folder, name, 'package.json')));
+  const path = firstFile(manifestPaths(name, importer));
   if (path === undefined || manifests.has(path)) return path;
   manifests.set(path, name);
   const { version, dependencies, peerDependencies } = await textOf(path)
@@ -88,6 +117,12 @@ async function addPackage(
   const needed = Object.keys({ ...dependencies, ...peerDependencies });
   for (const each of needed) await addPackage(each, path, manifests);
   return path;
+}
+
+/** Returns the places at which Node looks for the `package.json` of a package. */
+function manifestPaths(name: string, importer: string): string[] {
+  const folders = createRequire(importer).resolve.paths(name) ?? [];
+  return folders.map((folder) => join(folder, name, 'package.json'));
 }
 
 /** Returns the real path of the first candidate that is a regular file. */

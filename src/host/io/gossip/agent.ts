@@ -52,6 +52,8 @@ export interface GossipAgentOptions {
   /** The seeds as `host:port`. Host names are resolved again periodically. */
   readonly seeds: readonly string[];
   readonly profile: 'fast' | 'lan' | 'wan';
+  /** Returns whether a member that fails a probe may be reported as suspect. By default any may. */
+  readonly maySuspect?: (name: string) => boolean;
   /**
    * The gossip encryption keys, of 16, 24 or 32 bytes each. The first key encrypts and any of them decrypts. Without
    * keys, gossip is not encrypted.
@@ -282,7 +284,7 @@ export class GossipAgent {
   }
 
   #createSwim(endpoint: Endpoint): Swim {
-    const { name, epoch, label, profile } = this.#options;
+    const { name, epoch, label, profile, maySuspect } = this.#options;
     return new Swim(
       {
         name,
@@ -291,6 +293,7 @@ export class GossipAgent {
         label,
         seeds: this.#seeds,
         profile: gossipProfiles[profile],
+        maySuspect,
         tags: this.#allTags(),
         packetOverheadBytes: this.#filter.packetOverheadBytes,
         isAllowed: (address) => this.#filter.isAllowed(address),

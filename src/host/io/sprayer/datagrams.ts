@@ -5,7 +5,7 @@ import type { Counters } from '../../../base/counters.ts';
 import { formatHostPort } from '../../../base/network.ts';
 import { sprayerLimits } from './limits.ts';
 import type { Rotation } from './rotation.ts';
-import type { Target } from './target.ts';
+import { sourceFor, type Target } from './target.ts';
 
 export type SprayerMode = 'per-packet' | 'flow';
 
@@ -85,6 +85,8 @@ export class DatagramRelay {
     const stays = this.#mode === 'flow' && last?.isAlive === true;
     const target = stays ? last : this.#rotation.next();
     client.target = target;
+    const source = last === undefined ? sourceFor(from.address, target.sip) : undefined;
+    if (source !== undefined) client.socket.bind(0, source);
     const { host, port } = target.sip;
     this.#count('to_peer');
     client.socket.send(datagram, port, host, (error) => {

@@ -81,6 +81,12 @@ export class Sprayer {
     return this.#targets.filter((target) => target.isAlive).length;
   }
 
+  /** Makes new connections wait until a promise settles, for example while the only peer restarts. */
+  holdConnections(until: Promise<unknown>): void {
+    this.#sip.hold(until);
+    this.#http.hold(until);
+  }
+
   async stop(): Promise<void> {
     for (const target of this.#targets) target.stop();
     this.#datagrams.stop();

@@ -5,7 +5,7 @@ import { sprayerLimits } from './limits.ts';
 import { resetConnection } from '../reset-connection.ts';
 import { rejectSelfConnection } from '../self-connection.ts';
 import type { Rotation } from './rotation.ts';
-import type { Endpoint, Target } from './target.ts';
+import { type Endpoint, sourceFor, type Target } from './target.ts';
 
 /** Pipes each client connection to the next peer, preserving back-pressure and half-close. */
 export class StreamRelay {
@@ -15,6 +15,8 @@ export class StreamRelay {
   readonly #connectionsMax: number;
   readonly #open = new Set<Socket>();
   #server: Server | undefined;
+  /** While it is pending, new connections wait. */
+  #hold: Promise<unknown> | undefined;
 
   constructor(
     protocol: 'sip' | 'http',
@@ -52,15 +54,24 @@ export class StreamRelay {
     await closed;
   }
 
+  hold(until: Promise<unknown>): void {
+    this.#hold = Promise.allSettled([until]).then(() => (this.#hold = undefined));
+  }
+
   #accept(client: Socket): void {
     this.#track(client);
-    const [first, ...others] = this.#rotation.order();
-    this.#tryPeer(client, first, others);
+    const relay = (): void => {
+      const [first, ...others] = this.#rotation.order();
+      if (!client.destroyed) this.#tryPeer(client, first, others);
+    };
+    if (this.#hold === undefined) relay();
+    else void this.#hold.then(relay);
   }
 
   #tryPeer(client: Socket, target: Target, others: readonly Target[]): void {
     const { host, port }: Endpoint = target[this.#protocol];
-    const upstream = connect({ host, port, allowHalfOpen: true, noDelay: true });
+    const localAddress = sourceFor(client.remoteAddress, target.sip);
+    const upstream = connect({ host, port, localAddress, allowHalfOpen: true, noDelay: true });
     this.#track(upstream);
     upstream.setTimeout(sprayerLimits.connectTimeoutMs, () => upstream.destroy());
     const gone = (): void => {

@@ -21,6 +21,15 @@ export function parseEndpoint(text: string): Endpoint {
 }
 
 /**
+ * Returns the address from which the sprayer must send for a client, or undefined if the kernel may choose. On loopback
+ * the sprayer can use the client's own address, so that a peer tells a stand-in for a carrier from a phone.
+ */
+export function sourceFor(client: string | undefined, { host }: Endpoint): string | undefined {
+  const isOtherLoopback = client?.startsWith('127.') === true && client !== '127.0.0.1';
+  return isOtherLoopback && host.startsWith('127.') ? client : undefined;
+}
+
+/**
  * One peer behind the sprayer. Its health check is an idle TCP connection to its SIP port: the kernel closes the
  * connection as soon as the process dies, and the reconnect is then refused. No data is sent over the connection.
  */

@@ -1,0 +1,37 @@
+import { dirname, resolve } from 'node:path';
+import { parseEnv } from 'node:util';
+import { isRecord } from '../../base/is-record.ts';
+import { configLimits } from './limits.ts';
+import { type ConfigWorld, Resolver } from './resolve.ts';
+
+/*
+ * `application.envFile` adds variables to the environment, for the module and for `{ env: NAME }` in the configuration.
+ * As with Node's own `--env-file`, a variable that is already set keeps its value.
+ */
+
+/** The file as it was read. A reload compares a list as one value, so it reports an edited file under its own key. */
+export type EnvFile = readonly [path: string, text: string];
+
+export function resolveEnvFile(file: string, resolver: Resolver): EnvFile {
+  const text = resolver.text(['application', 'envFile'], file, configLimits.envFileBytesMax);
+  return [resolver.absolute(file), text ?? ''];
+}
+
+/**
+ * Returns the resolver for a configuration that has not been validated yet, with the variables of its `envFile`. The
+ * resolver has an error if that file cannot be read.
+ *
+ * @param fileName the configuration file, at whose folder relative paths start
+ */
+export function resolverOf(content: unknown, fileName: string, world: ConfigWorld): Resolver {
+  const env = { ...world.env };
+  const resolver = new Resolver(dirname(resolve(fileName)), { ...world, env });
+  const application = isRecord(content) ? content['application'] : undefined;
+  const file = isRecord(application) ? application['envFile'] : undefined;
+  if (typeof file === 'string' && file !== '') addVariables(resolveEnvFile(file, resolver), env);
+  return resolver;
+}
+
+export function addVariables([, text]: EnvFile, env: NodeJS.ProcessEnv): void {
+  for (const [name, value] of Object.entries(parseEnv(text))) env[name] ??= value;
+}

@@ -1,0 +1,60 @@
+import { isRecord } from '../../base/is-record.ts';
+
+/*
+ * A local or simulated cluster takes the settings of a real site, such as its trunks. It cannot take the keys that
+ * describe the site's hosts, and must not use the site's secrets, database or certificate account.
+ */
+
+/** In these paths, a list stands for each of its entries. */
+const hostKeys: readonly string[] = [
+  'name',
+  'processes',
+  'processPorts',
+  'heir',
+  'gossip',
+  'link',
+  'stamps',
+  'admin',
+  'dataDir',
+  'acme',
+  'hep',
+  'shutdown',
+  'drainTimeoutMs',
+  'drainQuietMs',
+  'drainStreamsMs',
+  'log.format',
+  'log.access',
+  'log.calls',
+  'sip.publicAddress',
+  'sip.useIpLoadBalancerAddressInViaHeaders',
+  'sip.listeners',
+  'sip.internal',
+  'sip.floating',
+  'http.listeners',
+  'trunks.listener',
+  'instances.register',
+  'application.store',
+];
+
+export interface SiteSettings {
+  /** The settings without the keys of the site's hosts. They have not been validated. */
+  readonly usable: unknown;
+  /** The keys that were left out, in the order of the settings. */
+  readonly ignoredKeys: readonly string[];
+}
+
+/** @param content the settings as the YAML parser returns them */
+export function siteSettings(content: unknown): SiteSettings {
+  const ignored = new Set<string>();
+  const usable = (value: unknown, prefix: string): unknown => {
+    if (Array.isArray(value)) return value.map((entry) => usable(entry, prefix));
+    if (!isRecord(value)) return value;
+    const kept: [string, unknown][] = [];
+    for (const [name, inner] of Object.entries(value)) {
+      if (hostKeys.includes(prefix + name)) ignored.add(prefix + name);
+      else kept.push([name, usable(inner, `${prefix}${name}.`)]);
+    }
+    return Object.fromEntries(kept);
+  };
+  return { usable: usable(content, ''), ignoredKeys: [...ignored] };
+}
