@@ -70,7 +70,7 @@ export interface PeerOutputs {
 export interface Development {
   /** Whether a debugger may pause any peer. A peer then counts as failed only when its process has exited. */
   readonly isDebugged: boolean;
-  /** Called when the module has started. Resolves when the process that this one replaces has released its ports. */
+  /** Called when the module has started. Resolves when the process that this one replaces has exited. */
   mayListen(): Promise<void>;
 }
 
@@ -282,8 +282,16 @@ class Peer implements RunningPeer, World {
     this.#descriptors.report(connectionLimits(config));
     await this.rules.start();
     await this.reloader.readModule();
-    await run(state, ...(await this.#loadAcme()), ...this.#loginFile());
-    await run(...this.#store, this.application);
+    const ofFolder = [state, ...(await this.#loadAcme()), ...this.#loginFile()];
+    const ofApplication = [...this.#store, this.application];
+    const { development } = this.#outputs;
+    if (development === undefined) await run(...ofFolder, ...ofApplication);
+    else {
+      // The process that this one replaces keeps the data folder and the ports until the module has started here.
+      await run(...ofApplication);
+      await abortable(development.mayListen(), signal);
+      await run(...ofFolder);
+    }
     // Whoever restarts a peer after editing its file expects the file to apply.
     if (state.rules !== undefined && config.rules.file !== undefined)
       this.log.warn(
@@ -291,7 +299,6 @@ class Peer implements RunningPeer, World {
         'the stored rules of "sailring rules set" take precedence over rules.file; run "sailring rules clear" to use the file',
       );
     await abortable(this.#sipIo.resolveSources(), signal);
-    await abortable(this.#outputs.development?.mayListen(), signal);
     // The kernel sends traffic to a process as soon as it binds a shared port, so such ports are bound after the join.
     const bindsLate = sharesPorts(config);
     if (!bindsLate) await run(this.#sipIo);
