@@ -35,7 +35,7 @@ const slowInRealTime = [
   '{e2e,interop}/**/*',
   '**/*{.slow,-without-koffi}',
   'cli/{local-cluster/cluster,reload,start/process-output}',
-  'docs/{conference,queue}-example',
+  'docs/{conference-example,shipped-tests}',
   'host/peer/tunnel-memory',
   'releases/surface',
 ];
@@ -81,8 +81,8 @@ const beforeRelease = [
   'e2e/{kept-values,minority}',
   // `proxy/sip-proxy/calls` routes the requests that name another call.
   'e2e/belonging',
-  // `testing/registrar-example` takes the same module through a crash and a drain.
-  'docs/registrar-example',
+  // `testing/registrar` takes the same module through a crash and a drain.
+  'e2e/registrar',
   // The scenarios have sidecar servers, and `e2e/sip-servers` and `e2e/sessions` still run real ones.
   'e2e/upstream',
   // `chaos/chaos` plays histories with the same faults, and judges them by the same checks.
@@ -105,7 +105,7 @@ const beforeRelease = [
 const needsSource = [
   'docs/*',
   'e2e/{bad-input,command-line,logs,processes,site-status}',
-  'e2e/{carrier-bridge,chat-example,module-errors,module-start,rtpengine-example}',
+  'e2e/{chat-example,module-errors,module-start,prepaid-example,registrar,rtpengine-example}',
 ];
 
 /** These files judge losses under load or run many peers at once, so no other test may compete with their peers. */

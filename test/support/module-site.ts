@@ -4,7 +4,7 @@
  *
  * @example
  * if (!requireTool('baresip', t) || !requireTool('linphonec', t)) return;
- * const site = await ModuleSite.start(t, { module: 'docs/examples/registrar.mjs', rules });
+ * const site = await ModuleSite.start(t, { module: 'test/fixtures/registrar/registrar.mjs', rules });
  * const [ann, bob] = await Promise.all([site.baresip('ann'), site.linphone('bob')]);
  * ann.dial('bob');
  * await bob.answer();

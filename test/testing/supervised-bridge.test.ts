@@ -1,46 +1,45 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { CreateApplication } from '../../src/sessions/module/interface.ts';
+import type { DialogEnd } from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
 
-process.env['CARRIERS'] = '198.51.100.1:5060,198.51.100.2:5060';
-process.env['CALLERS'] = 'pbx';
-const file = new URL('../../docs/examples/carrier-bridge.mjs', import.meta.url);
-const example = (await import(file.href)) as { createApplication: CreateApplication };
-
-interface CallRecord {
-  readonly attempts: readonly { readonly status: number }[];
-  readonly by: string;
-  readonly cause: string;
-  readonly reason?: string;
-}
-
 const number = 'sip:+15550100@example.com';
+const carriers = ['sip:+15550100@198.51.100.1:5060', 'sip:+15550100@198.51.100.2:5060'] as const;
 
-async function site({ trunk = 'pbx' } = {}) {
-  const records: CallRecord[] = [];
-  const cluster = await simulate(async (context) => {
-    const application = await example.createApplication({
-      ...context,
-      log: (_level, line) =>
-        void records.push(JSON.parse(line.slice(line.indexOf('{'))) as CallRecord),
-    });
-    // The simulated cluster has no trunks, so the test names the caller's trunk itself.
-    return {
-      ...application,
-      sip: (request) =>
-        application.sip?.(Object.defineProperty(request, 'source', { value: { trunk } })),
-    };
-  });
-  const first = cluster.phone('sip:+15550100@198.51.100.1:5060');
-  const second = cluster.phone('sip:+15550100@198.51.100.2:5060');
+/** Starts a module that bridges each call to the first carrier that responds, and records how the call ends. */
+async function site() {
+  const statuses: number[] = [];
+  const records: DialogEnd[] = [];
+  const cluster = await simulate(() => ({
+    probeIntervalMs: 60_000,
+    async sip(request) {
+      if (request.method !== 'INVITE') return;
+      for (const uri of carriers) {
+        const { status } = await request.connect({ uri, responseMs: 2_000 });
+        statuses.push(status);
+        if (status !== 408) return;
+      }
+    },
+    ended({ isCaller }, end) {
+      if (isCaller) records.push(end);
+    },
+  }));
+  const [first, second] = [cluster.phone(carriers[0]), cluster.phone(carriers[1])];
   const ends = (): string[] => records.map(({ by, cause }) => `${by} ${cause}`);
-  return { cluster, records, ends, first, second, ann: cluster.phone('sip:ann@192.0.2.1') };
+  return {
+    cluster,
+    statuses,
+    records,
+    ends,
+    first,
+    second,
+    ann: cluster.phone('sip:ann@192.0.2.1'),
+  };
 }
 
-describe('the carrier bridge', () => {
-  it('skips a silent carrier after 2 s, filters headers, and records the end after a failover', async () => {
-    const { cluster, records, ends, first, second, ann } = await site();
+describe('a bridge to a carrier', () => {
+  it('skips a silent carrier after 2 s, drops an asserted identity, and reports the end after a failover', async () => {
+    const { cluster, statuses, records, ends, first, second, ann } = await site();
     first.whenCalled = 'silent';
     second.whenCalled = 'ring';
     const headers = [
@@ -63,25 +62,10 @@ describe('the carrier bridge', () => {
     await far.hangUp({ headers: [['Reason', 'Q.850;cause=16']] });
     await cluster.run(1_000);
     assert.deepEqual(
-      [call.state, ends(), records[0]?.reason],
+      [call.state, ends(), records[0]?.header('Reason')],
       ['ended', ['callee hangup'], 'Q.850;cause=16'],
     );
-    assert.deepEqual(
-      records[0]?.attempts.map(({ status }) => status),
-      [408, 200],
-    );
-  });
-
-  it('tries no other carrier for a busy callee, and rejects strangers', async () => {
-    const { cluster, ends, first, second, ann } = await site();
-    first.whenCalled = 486;
-    const call = ann.call(number);
-    await cluster.run(1_000);
-    assert.deepEqual([call.status, second.calls, ends()], [486, [], ['callee unanswered']]);
-    const other = await site({ trunk: 'acme' });
-    const rejected = other.ann.call(number);
-    await other.cluster.run(1_000);
-    assert.equal(rejected.status, 403);
+    assert.deepEqual(statuses, [408, 200]);
   });
 
   it('keeps a call whose phones mishandle probes, and ends it when one vanishes after a failover', async () => {

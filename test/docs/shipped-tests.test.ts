@@ -1,4 +1,4 @@
-/* Runs the tests that ship with the queue example. They import the package by name, but a clone has no built files. */
+/* Runs the tests that ship with the examples. They import the package by name, but a clone has no built files. */
 import { registerHooks } from 'node:module';
 
 const source = import.meta.resolve('../../src/testing/index.ts');
@@ -7,6 +7,7 @@ const hooks = registerHooks({
 });
 try {
   await import(import.meta.resolve('../../docs/examples/queue.test.mjs'));
+  await import(import.meta.resolve('../../docs/examples/prepaid/prepaid.test.ts'));
 } finally {
   hooks.deregister();
 }

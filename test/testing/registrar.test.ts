@@ -6,7 +6,7 @@ import { simulate } from '../../src/testing/index.ts';
 import type { Cluster, Phone, ReceivedResponse } from '../../src/testing/interface.ts';
 
 process.env['USERS'] = 'ann:a,bob:b:b';
-const file = new URL('../../docs/examples/registrar.mjs', import.meta.url);
+const file = new URL('../fixtures/registrar/registrar.mjs', import.meta.url);
 const { createApplication } = (await import(file.href)) as { createApplication: CreateApplication };
 const rules = readFileSync(new URL('registrar.xml', file), 'utf8');
 const bob = 'sip:bob@example.com';
@@ -76,16 +76,4 @@ it('the registrar reports busy and decline, whatever the other phone does', asyn
     await cluster.run(waitMs);
     assert.equal(call.status, status);
   }
-});
-
-it("the registrar rejects wrong passwords and others' names, and removes bindings", async () => {
-  const { cluster, ann, desk } = await site();
-  assert.equal((await register(ann)).status, 403);
-  ann.credentials = { user: 'ann', password: 'guess' };
-  const call = ann.call(bob);
-  await cluster.run(1_000);
-  assert.deepEqual([call.status, desk.calls.length], [401, 0]);
-  assert.equal((await register(desk, '*', 60)).status, 400);
-  assert.equal((await register(desk, undefined, 0)).headers('Contact').length, 1);
-  assert.deepEqual((await register(desk, '*', 0)).headers('Contact'), []);
 });

@@ -8,7 +8,7 @@ import type { Line } from '../support/phone-lines.ts';
 import { Phone } from '../support/phone.ts';
 import { requireTool } from '../support/tools.ts';
 
-const rules = readFileSync(new URL('../../docs/examples/registrar.xml', import.meta.url), 'utf8');
+const rules = readFileSync(new URL('../fixtures/registrar/registrar.xml', import.meta.url), 'utf8');
 
 /** Registers a phone for Bob that is reachable only on its WebSocket. It rings but never answers. */
 async function browserPhone(t: TestContext, address: string): Promise<Phone> {
@@ -31,10 +31,14 @@ async function browserPhone(t: TestContext, address: string): Promise<Phone> {
   return phone;
 }
 
-it('the registrar example rings real phones through a crash and a rolling restart', async (t) => {
+it('a registrar module rings real phones through a crash and a rolling restart', async (t) => {
   if (!requireTool('baresip', t) || !requireTool('linphonec', t)) return;
   const env = { REALM: '127.0.0.1', USERS: 'ann:secret-of-ann,bob:secret-of-bob' };
-  const site = await ModuleSite.start(t, { module: 'docs/examples/registrar.mjs', rules, env });
+  const site = await ModuleSite.start(t, {
+    module: 'test/fixtures/registrar/registrar.mjs',
+    rules,
+    env,
+  });
   const [ann, desk, laptop, browser] = await Promise.all([
     site.baresip('ann'),
     site.baresip('bob'),
