@@ -6,7 +6,7 @@ const stubMembers = {
   Cluster: 'drain|now|startDatabase|stopDatabase|webSocket',
   Dialog: 'callId|partner',
   DialogEnd: 'at|id',
-  EmbeddedHttpRequest: 'isInternal|isWebSocket',
+  EmbeddedHttpRequest: 'clientAddress|isInternal|isWebSocket|url',
   EmbeddedSipRequest: 'addresses|authenticate|from|source|target|to',
   Phone: 'credentials|unplug|whenRequested',
   PhoneRequest: 'headers|requestUri',

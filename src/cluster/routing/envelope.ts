@@ -76,6 +76,8 @@ export interface Envelope {
   readonly isInternal?: boolean;
   /** HTTP only: names the client, if the request has no routing key of its own and its server may store values for it. */
   readonly visitor?: string;
+  /** HTTP only: the client's IP address, if the pool runs a module. Only the ingress peer knows which proxies it trusts. */
+  readonly clientAddress?: string;
   /** SIP only: the token of the client's new flow, if the client has reconnected during the call. */
   readonly flow?: string;
 }

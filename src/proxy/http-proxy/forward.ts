@@ -153,7 +153,7 @@ function appended(
 
 const parsedProxies = new WeakMap<ForwardTools['routing'], NetworkSet>();
 
-function proxiesOf(routing: ForwardTools['routing']): NetworkSet {
+export function proxiesOf(routing: ForwardTools['routing']): NetworkSet {
   if (!parsedProxies.has(routing))
     parsedProxies.set(routing, new NetworkSet(routing.trustedProxies));
   return parsedProxies.get(routing)!;

@@ -31,7 +31,14 @@ import type { PendingKey } from '../../cluster/routing/routing-key.ts';
 import { sha256Of16 } from '../../cluster/routing/sha256.ts';
 import { withPathOfSession } from './module-path.ts';
 import { type HttpChoice, type PendingIssuer, routingReasonOf, startsSession } from './choice.ts';
-import { endsHere, forwardHead, hasPassed, type HttpRemote } from './forward.ts';
+import {
+  endsHere,
+  forwardHead,
+  proxiesOf,
+  trustedClientAddress,
+  hasPassed,
+  type HttpRemote,
+} from './forward.ts';
 import { type HttpRedirect, isHttps, redirectOfRoot, toHttps, toOtherHost } from './redirect.ts';
 import { isSessionName } from './issuers/id-rules.ts';
 import type { IssuedIds } from './issuers/issued-ids.ts';
@@ -171,6 +178,12 @@ export class HttpPipeline {
   /** Call this once for each request, before {@link decide}; see {@link AccessControl.admit}. */
   admit(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number | undefined {
     return remote.internal === undefined ? this.#access.admit(request, remote) : undefined;
+  }
+
+  /** Returns the client's address from the headers that an ingress peer has built, for an envelope that lacks it. */
+  clientAddressIn(headers: HeaderBlock): string {
+    const ingress = { address: '', port: 0, isTls: false, isTrusted: true };
+    return trustedClientAddress({ headers, host: '' }, ingress, proxiesOf(this.#parts.routing));
   }
 
   /** The number of instances that may receive one request, including the first. */
@@ -385,6 +398,10 @@ export class HttpPipeline {
       keyDigest,
       keyText,
       visitor,
+      clientAddress:
+        sessionKeeperIn(view) === 'module'
+          ? trustedClientAddress(request, remote, proxiesOf(routing))
+          : undefined,
       isRestamped,
       home,
       head: forwardHead(request, remote, routing.viaName, this.#parts),
@@ -437,12 +454,15 @@ export class HttpPipeline {
   }
 
   #withOptionalMembers(envelope: Envelope, route: HttpRoute): Envelope {
+    const { clientAddress } = route;
     const client = route.remote.login?.client;
     const namesRoot = route.prefix !== undefined || route.root.host !== '';
-    if (client === undefined && route.pool === defaultPool && !namesRoot) return envelope;
+    if ((client ?? clientAddress) === undefined && route.pool === defaultPool && !namesRoot)
+      return envelope;
     return {
       ...envelope,
       ...(client === undefined ? {} : { client }),
+      ...(clientAddress === undefined ? {} : { clientAddress }),
       ...(route.pool === defaultPool ? {} : { pool: route.pool }),
       ...(namesRoot && { contextRoot: nameOfRoot(route.root) }),
     };

@@ -26,6 +26,8 @@ export interface HttpRoute {
   readonly keyText?: string | undefined;
   /** See {@link HttpChoice.visitor}. */
   readonly visitor: string | undefined;
+  /** The client's IP address, if the pool runs a module. */
+  readonly clientAddress?: string | undefined;
   /** Whether an existing session needs new stamps; see {@link HttpChoice.isRestamped}. */
   readonly isRestamped: boolean;
   /** The instance that has the client's session; undefined if no living instance has one. */

@@ -453,6 +453,11 @@ export interface EmbeddedHttpRequest {
   readonly isWebSocket: boolean;
   /** Whether the request comes from {@link ApplicationContext.fetch}. No client can cause this to be true. */
   readonly isInternal: boolean;
+  /**
+   * The client's IP address, as in the access log. Behind one of `http.trustedProxies`, it is the address that the proxy
+   * reports. It is 127.0.0.1 for {@link ApplicationContext.fetch}.
+   */
+  readonly clientAddress: string;
   readonly method: string;
   /** The request target (path and query string), exactly as the client sent it. */
   readonly target: string;
@@ -508,6 +513,8 @@ export interface FetchBindings {
   readonly session: Session;
   /** Whether the request comes from {@link ApplicationContext.fetch}. No client can cause this to be true. */
   readonly isInternal: boolean;
+  /** The client's IP address; see {@link EmbeddedHttpRequest.clientAddress}. */
+  readonly clientAddress: string;
   /**
    * Returns the response with which the handler accepts a WebSocket. You may add headers to it. `opened` is called as
    * {@link EmbeddedHttpResponse.webSocket} is.

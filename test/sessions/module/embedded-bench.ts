@@ -24,6 +24,7 @@ export const envelope: Envelope = {
   ingressPeer: 'a',
   hop: 0,
   transaction: '',
+  clientAddress: '192.0.2.1',
 };
 
 /** Time that moves only when it is told to, for the host and for modules. */
@@ -247,7 +248,11 @@ export class HostBench {
       headers: HeaderBlock.of(headers),
       framing: { kind: 'none' },
     };
-    return { client, sender: this.host.serveHttp(request, { keyDigest, reason }, client) };
+    const clientAddress = request.headers.get('x-forwarded-for') ?? '192.0.2.1';
+    return {
+      client,
+      sender: this.host.serveHttp(request, { keyDigest, reason, clientAddress }, client),
+    };
   }
 
   /** A whole exchange without request body. */

@@ -3,6 +3,7 @@ import type { KeyDigest } from '../../../base/key-digest.ts';
 import { defaultPool } from '../../../base/pool.ts';
 import { SourceQuota } from '../../../base/source-quota.ts';
 import type {
+  HeaderBlock,
   RequestHead,
   RequestReceiver,
   ResponseReceiver,
@@ -30,7 +31,7 @@ import { LeavingSockets } from './leaving-sockets.ts';
 
 export type HttpEnvelope = Pick<
   Envelope,
-  'keyDigest' | 'keyText' | 'reason' | 'pool' | 'isInternal'
+  'keyDigest' | 'keyText' | 'reason' | 'pool' | 'isInternal' | 'clientAddress'
 >;
 
 export interface EmbeddedWebOptions extends Clock {
@@ -39,6 +40,7 @@ export interface EmbeddedWebOptions extends Clock {
   readonly calls: () => EmbeddedCalls | undefined;
   readonly gates: Gates;
   readonly stored: StoredSessions | undefined;
+  readonly clientAddressIn: (headers: HeaderBlock) => string;
   readonly errors: ModuleErrorLog;
   readonly pacer: BodyPacer;
   readonly count: (reason: string) => void;
@@ -66,10 +68,11 @@ export class EmbeddedWeb {
   }
 
   serve(request: RequestHead, envelope: HttpEnvelope, response: ResponseReceiver): RequestReceiver {
-    const { count, errors, now, pacer } = this.#options;
-    const scope = this.#scopeOf(request, envelope);
+    const { count, errors, now, pacer, clientAddressIn } = this.#options;
+    const { clientAddress = clientAddressIn(request.headers) } = envelope;
+    const scope = this.#scopeOf(request, envelope, clientAddress);
     const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
-    const spare = isCrowded ? this.#spareExchanges.reserve(senderOf(request)) : undefined;
+    const spare = isCrowded ? this.#spareExchanges.reserve(clientAddress) : undefined;
     const events: EmbeddedExchangeEvents = {
       count,
       gates: scope,
@@ -146,7 +149,11 @@ export class EmbeddedWeb {
     for (const exchange of [...this.#exchanges.keys()]) exchange.break();
   }
 
-  #scopeOf({ headers }: RequestHead, envelope: HttpEnvelope): HttpSessionScope | undefined {
+  #scopeOf(
+    { headers }: RequestHead,
+    envelope: HttpEnvelope,
+    clientAddress: string,
+  ): HttpSessionScope | undefined {
     const calls = this.#options.calls();
     if (calls === undefined) return undefined;
     const { pool = defaultPool, isInternal = false, keyText: name } = envelope;
@@ -155,7 +162,7 @@ export class EmbeddedWeb {
       key !== '' &&
       name === undefined &&
       moduleSessionOf(moduleSecretIn(headers.all('cookie')), pool) === key;
-    const routing = { key, label: { name, isCookie }, pool, isInternal };
+    const routing = { key, label: { name, isCookie }, pool, isInternal, clientAddress };
     return new HttpSessionScope(routing, this.#options, calls.dialogs, () => calls.newTag());
   }
 
@@ -190,10 +197,4 @@ export class EmbeddedWeb {
       events.listenerRuns(Promise.resolve(work).catch((error: unknown) => events.failed(error)));
     return (request) => serveFetch(head, request, { ...this.#options, application, waitUntil });
   }
-}
-
-/** Returns the address from which the ingress peer received a request. That peer appends it to X-Forwarded-For. */
-function senderOf({ headers }: RequestHead): string {
-  const addresses = headers.get('x-forwarded-for') ?? '';
-  return addresses.slice(addresses.lastIndexOf(',') + 1).trim();
 }

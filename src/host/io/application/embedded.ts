@@ -138,6 +138,7 @@ export class EmbeddedApplicationHost implements Application {
       stored,
       application,
       calls: () => this.#calls,
+      clientAddressIn: (headers) => options.http.pipeline.clientAddressIn(headers),
       errors,
       count,
       pacer,

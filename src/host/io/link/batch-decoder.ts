@@ -429,6 +429,7 @@ type RareFields = Pick<
   | 'isInternal'
   | 'visitor'
   | 'keyText'
+  | 'clientAddress'
 >;
 const noRareFields: RareFields = {};
 
@@ -448,6 +449,7 @@ function readRareField(
   if (tag === 0x62) return { ...rareFields, visitor: reader.shortLatin1(end, clientCharactersMax) };
   if (tag === 0x6a)
     return { ...rareFields, keyText: reader.shortUtf16(end, keyLimits.keyTextCharactersMax) };
+  if (tag === 0x72) return { ...rareFields, clientAddress: reader.latin1(end) };
   reader.skip(tag, end);
   return rareFields;
 }

@@ -307,9 +307,10 @@ export class BatchEncoder {
       bytesSize(envelope.client?.length ?? 0) +
       bytesSize(envelope.flow?.length ?? 0) +
       (envelope.keyText === undefined ? 0 : bytesSize(2 * envelope.keyText.length)) +
-      (envelope.visitor === undefined ? 0 : bytesSize(envelope.visitor.length)) +
-      (envelope.pool === undefined ? 0 : bytesSize(envelope.pool.length)) +
-      (envelope.contextRoot === undefined ? 0 : bytesSize(envelope.contextRoot.length))
+      optionalSize(envelope.visitor) +
+      optionalSize(envelope.pool) +
+      optionalSize(envelope.contextRoot) +
+      optionalSize(envelope.clientAddress)
     );
   }
 
@@ -328,6 +329,7 @@ export class BatchEncoder {
     if (envelope.isInternal === true) this.#out.uint(0x58, 1);
     if (envelope.visitor !== undefined) this.#out.ascii(0x62, envelope.visitor);
     if (envelope.keyText !== undefined) this.#out.utf16(0x6a, envelope.keyText);
+    if (envelope.clientAddress !== undefined) this.#out.ascii(0x72, envelope.clientAddress);
   }
 
   #assignment(fieldTag: number, assignment: Assignment | undefined, size: number): void {
@@ -385,4 +387,8 @@ function framingSize(framing: BodyFraming): number {
     case 'tunnel':
       return 2;
   }
+}
+
+function optionalSize(text: string | undefined): number {
+  return text === undefined ? 0 : bytesSize(text.length);
 }

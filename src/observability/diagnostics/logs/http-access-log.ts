@@ -1,6 +1,6 @@
 import { NetworkSet } from '../../../base/network.ts';
-import { clientAddress, type ReceivedRequest } from '../../../protocol/http/index.ts';
-import { hopOf, type HttpRemote } from '../../../proxy/http-proxy/forward.ts';
+import type { ReceivedRequest } from '../../../protocol/http/index.ts';
+import { type HttpRemote, trustedClientAddress } from '../../../proxy/http-proxy/forward.ts';
 import type { HttpRoute } from '../../../proxy/http-proxy/route.ts';
 import { shownPath } from '../trace/http-trace-buffer.ts';
 import { clipped, isoTime, type WriteRecord } from './line.ts';
@@ -70,9 +70,7 @@ export class HttpAccessLog {
       method: clipped(method),
       host: clipped(host),
       path: clipped(shownPath(target, redact)),
-      client: remote.isTrusted
-        ? clipped(clientAddress(headers, hopOf(request, remote), this.#proxies))
-        : remote.address,
+      client: clipped(trustedClientAddress(request, remote, this.#proxies)),
       version: request.version,
       transport: remote.isTls ? 'HTTPS' : 'HTTP',
       userAgent: userAgent === undefined ? undefined : clipped(userAgent),

@@ -46,6 +46,7 @@ export async function serveFetch(
       return embedded.session;
     },
     isInternal: embedded.isInternal,
+    clientAddress: embedded.clientAddress,
     upgrade: (opened) => {
       webSocket = opened;
       return new Response(null, { status: upgradeStatus });

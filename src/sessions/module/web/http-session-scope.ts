@@ -42,19 +42,20 @@ export interface ConnectionGates {
   whenCommitted(done: (outcome: Outcome) => void): void;
 }
 
+type Sender = Pick<EmbeddedHttpRequest, 'isInternal' | 'clientAddress'>;
+
 /** A request without the members that its {@link HttpSessionScope} adds. */
-export type UnscopedRequest = Omit<EmbeddedHttpRequest, 'session' | 'isInternal'>;
+export type UnscopedRequest = Omit<EmbeddedHttpRequest, 'session' | keyof Sender>;
 
 type Handler = (
   request: EmbeddedHttpRequest,
 ) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
 
-interface Routing {
+interface Routing extends Sender {
   /** The digest of the request's routing key, or an empty string if it has none. */
   readonly key: KeyDigest;
   readonly label: SessionLabel;
   readonly pool: string;
-  readonly isInternal: boolean;
 }
 
 /** Gives one HTTP request access to its session, which is opened only if the handler uses it. */
@@ -63,19 +64,19 @@ export class HttpSessionScope implements ConnectionGates {
   readonly #dialogs: StoredDialogs;
   readonly #newToken: () => string;
   readonly #pool: string;
-  readonly #isInternal: boolean;
+  readonly #sender: Sender;
   readonly #visit: Visit;
   /** The secret of the new session cookie, if the request had no routing key and the handler used the session. */
   #cookie: string | undefined;
   #session: Session | undefined;
 
   constructor(
-    { key, label, pool, isInternal }: Routing,
+    { key, label, pool, isInternal, clientAddress }: Routing,
     parts: Pick<SessionParts, 'gates' | 'stored'>,
     dialogs: StoredDialogs,
     newToken: () => string,
   ) {
-    this.#isInternal = isInternal;
+    this.#sender = { isInternal, clientAddress };
     this.#pool = pool;
     this.#parts = parts;
     this.#visit = parts.gates.visit(key, label);
@@ -158,7 +159,7 @@ export class HttpSessionScope implements ConnectionGates {
     try {
       const response = await handler({
         ...request,
-        isInternal: this.#isInternal,
+        ...this.#sender,
         get session() {
           return openSession();
         },

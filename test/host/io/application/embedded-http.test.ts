@@ -439,7 +439,7 @@ describe('the host’s HTTP exchanges', () => {
     const from = (address: string) => [['X-Forwarded-For', address] as const];
     const flood = async (): Promise<number> => {
       for (let at = 0; at < 1.5 * applicationLimits.httpExchangesMax; at++)
-        bench.open('GET', '/slow', from(`10.0.${at >> 8}.${at & 255}, 203.0.113.9`));
+        bench.open('GET', '/slow', from('203.0.113.9'));
       await settled();
       return bench.host.exchanges;
     };

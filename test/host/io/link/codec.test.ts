@@ -104,22 +104,36 @@ const envelope: fc.Arbitrary<Envelope> = fc
     pool: fc.oneof(fc.constant(''), fc.stringMatching(/^[a-z0-9._-]{1,128}$/)),
     contextRoot: fc.oneof(fc.constant(''), fc.stringMatching(/^\/[!-~]{0,300}$/)),
     isInternal: fc.boolean(),
+    clientAddress: fc.oneof(fc.constant(''), fc.ipV4(), fc.ipV6()),
     keyText: fc.string({
       unit: fc.nat(0xffff).map((unit) => String.fromCharCode(unit)),
       maxLength: 256,
       size: 'max',
     }),
   })
-  .map(({ isInternal, isLastAttempt, client, flow, pool, contextRoot, keyText, ...given }) => ({
-    ...given,
-    ...(keyText === '' ? {} : { keyText }),
-    ...(pool === '' ? {} : { pool }),
-    ...(contextRoot === '' ? {} : { contextRoot }),
-    ...(isInternal ? { isInternal } : {}),
-    ...(isLastAttempt ? { isLastAttempt } : {}),
-    ...(client === '' ? {} : { client }),
-    ...(flow === '' ? {} : { flow }),
-  }));
+  .map(
+    ({
+      isInternal,
+      isLastAttempt,
+      client,
+      flow,
+      pool,
+      contextRoot,
+      keyText,
+      clientAddress,
+      ...given
+    }) => ({
+      ...given,
+      ...(keyText === '' ? {} : { keyText }),
+      ...(clientAddress === '' ? {} : { clientAddress }),
+      ...(pool === '' ? {} : { pool }),
+      ...(contextRoot === '' ? {} : { contextRoot }),
+      ...(isInternal ? { isInternal } : {}),
+      ...(isLastAttempt ? { isLastAttempt } : {}),
+      ...(client === '' ? {} : { client }),
+      ...(flow === '' ? {} : { flow }),
+    }),
+  );
 const assignment: fc.Arbitrary<Assignment> = fc.record({ instance: name, keyDigest });
 const maybe = fc.option(assignment, { nil: undefined });
 const target: fc.Arbitrary<SipTarget> = fc
@@ -293,6 +307,7 @@ function envelopeMessage(given: Envelope): Message {
     pool: given.pool ?? '',
     contextRoot: given.contextRoot ?? '',
     internal: given.isInternal ?? false,
+    clientAddress: given.clientAddress ?? '',
     keyText: Buffer.from(given.keyText ?? '', 'utf16le'),
   };
 }
