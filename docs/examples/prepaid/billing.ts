@@ -39,14 +39,20 @@ function charge(session: Session, id: string, call: Call, steps: number): boolea
   return call.steps + added === steps;
 }
 
-/** Begins to bill a call that the carrier has just answered. */
-export function begin(leg: Dialog, call: Pick<Call, 'user' | 'number' | 'centsPerStep'>): void {
+/** Begins to bill a call that the carrier has just answered, or hangs up if its record cannot be stored. */
+export async function begin(leg: Dialog, call: Omit<Call, 'startMs' | 'steps'>): Promise<void> {
   const { session, id } = leg;
-  void watch(leg);
-  for (const old of callsOf(session).slice(historyMax - 1))
-    session.set(`call:${old.id}`, undefined);
-  session.set(`call:${id}`, { ...call, startMs: Date.now(), steps: 0 });
-  meter(session, id);
+  try {
+    for (const old of callsOf(session).slice(historyMax - 1))
+      session.set(`call:${old.id}`, undefined);
+    session.set(`call:${id}`, { ...call, startMs: Date.now(), steps: 0 });
+    meter(session, id);
+    await session.sync();
+    void watch(leg);
+  } catch (error) {
+    await leg.end();
+    throw error;
+  }
 }
 
 /** Charges the step that has begun, or hangs up. It runs as the call's alarm, which survives a crash. */
@@ -63,13 +69,13 @@ export function meter(session: Session, id: string): void {
   else void leg.end({ headers: [['Reason', 'SIP;cause=402;text="No credit"']] });
 }
 
-/** Corrects the charge to the time at which the call has ended. If both sides of a partition report one, the earlier counts. */
-export function settle({ session, id }: Dialog, end: DialogEnd): void {
+/** Corrects the charge to the call's end. Each leg and each side of a partition reports an end, and the earliest counts. */
+export function settle(leg: Dialog, end: DialogEnd): void {
+  const { session, id } = (leg.isCaller ? leg.partner : undefined) ?? leg;
   const call = callOf(session, id);
-  if (call === undefined) return;
-  const endMs = Math.min(end.at, call.endMs ?? Infinity);
-  const steps = Math.max(1, Math.ceil((endMs - call.startMs) / stepMs));
-  charge(session, id, { ...call, endMs }, steps);
+  if (call === undefined || end.at >= (call.endMs ?? Infinity)) return;
+  const steps = Math.max(1, Math.ceil((end.at - call.startMs) / stepMs));
+  charge(session, id, { ...call, endMs: end.at }, steps);
   session.setAlarm(id, undefined);
 }
 

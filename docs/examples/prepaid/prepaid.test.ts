@@ -70,6 +70,7 @@ test('a call pays for each step that has begun, and the page shows it live', asy
   const { messages } = await browser.webSocket('/tenants/acme/live');
   const call = await dial('+442079460123');
   await cluster.run(12_000);
+  carrier.whenRequested = () => 'silent'; // The tenant must not pay while the BYE has no response.
   await call.hangUp();
   await cluster.run(60_000);
   const shown = messages.map((message) => JSON.parse(message as string) as State);
@@ -132,6 +133,22 @@ for (const fault of ['kill', 'drain', 'partition', 'stopDatabase'] as const) {
   });
 }
 
+test('a call that begins in a partition ends with the credit too', async () => {
+  const { cluster, ann, money, atCarrier } = await start(10);
+  cluster.partition([cluster.holderOf('tenant:acme')]);
+  await cluster.run(10_000);
+  for (let count = 0; count < 3; count++) {
+    ann.call(`sip:${number}@acme.example.com`);
+    await cluster.run(2_000);
+  }
+  assert.ok(atCarrier().includes('established'));
+  await cluster.run(70_000);
+  assert.ok(!atCarrier().includes('established'));
+  cluster.heal();
+  await cluster.run(40_000);
+  assert.equal((await money())[0], 0);
+});
+
 test('an outage of the database rejects new business, and bills a call until its real end', async () => {
   const { cluster, topUp, dial, money } = await start(100);
   const call = await dial();
@@ -145,6 +162,16 @@ test('an outage of the database rejects new business, and bills a call until its
   await cluster.run(10_000);
   assert.equal(await topUp('second', 50), 200);
   assert.deepEqual(await money(), [148, 2]);
+});
+
+test('a call that is answered during an outage is hung up at once', async () => {
+  const { cluster, carrier, dial, atCarrier } = await start(100);
+  carrier.whenCalled = 'ring';
+  await dial();
+  cluster.stopDatabase();
+  carrier.calls[0]!.answer();
+  await cluster.run(3_000);
+  assert.deepEqual(atCarrier(), ['ended']);
 });
 
 test('a call that cannot be charged after a crash during an outage is hung up', async () => {
@@ -199,7 +226,7 @@ test('a colleague is called for free, at the address that has registered', async
     await dial('bob');
   }
   assert.deepEqual([bob.calls.length, carrier.calls.length, await money()], [3, 0, [100]]);
-  await bob.register({ expires: 0 });
+  for (const expires of [60, 0]) await bob.register({ expires });
   assert.equal((await dial('bob')).status, 480);
 });
 

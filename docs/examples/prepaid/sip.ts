@@ -77,7 +77,7 @@ async function callNumber(request: Request, user: string): Promise<void> {
   if (creditOf(session) < centsPerStep) return request.respond({ status: 402 });
   const uri = `sip:${number}@${carrier}`;
   const { dialog } = await request.connect({ uri, to: uri, ringMs });
-  if (dialog !== undefined) begin(dialog, { user, number, centsPerStep });
+  if (dialog !== undefined) await begin(dialog, { user, number, centsPerStep });
 }
 
 export function createSip(): (request: Request) => Promise<void> {
