@@ -133,21 +133,20 @@ for (const fault of ['kill', 'drain', 'partition', 'stopDatabase'] as const) {
   });
 }
 
-test('a call that begins in a partition ends with the credit too', async () => {
-  const { cluster, ann, money, atCarrier } = await start(10);
-  cluster.partition([cluster.holderOf('tenant:acme')]);
-  await cluster.run(10_000);
-  for (let count = 0; count < 3; count++) {
-    ann.call(`sip:${number}@acme.example.com`);
-    await cluster.run(2_000);
-  }
-  assert.ok(atCarrier().includes('established'));
-  await cluster.run(70_000);
-  assert.ok(!atCarrier().includes('established'));
-  cluster.heal();
-  await cluster.run(40_000);
-  assert.equal((await money())[0], 0);
-});
+for (const isHealed of [true, false]) {
+  test(`a call that begins in a ${isHealed ? 'short' : 'long'} partition does not outlast the credit`, async () => {
+    const { cluster, dial, atCarrier } = await start(10);
+    cluster.partition(['p3']);
+    await cluster.run(10_000);
+    assert.equal((await dial()).status, 200);
+    await cluster.run(10_000);
+    if (isHealed) cluster.heal();
+    await cluster.run(48_000);
+    if (isHealed) assert.deepEqual(atCarrier(), ['established']);
+    await cluster.run(3_000);
+    assert.deepEqual(atCarrier(), ['ended']);
+  });
+}
 
 test('an outage of the database rejects new business, and bills a call until its real end', async () => {
   const { cluster, topUp, dial, money } = await start(100);
