@@ -1,3 +1,4 @@
+import { NetworkSet, parseAddress } from '../base/network.ts';
 import {
   receivedRequestOf,
   type MemoryConnection,
@@ -40,9 +41,18 @@ export class SimulatedBrowser implements Browser {
   readonly #time: VirtualTime;
   /** The cookie jar, or undefined if this client stores no cookies. */
   readonly #cookies: Map<string, string> | undefined;
+  readonly #address: string;
   #port = 40_000;
 
-  constructor(cluster: SimulatedCluster<HostedModule>, time: VirtualTime, keepsCookies: boolean) {
+  constructor(
+    cluster: SimulatedCluster<HostedModule>,
+    time: VirtualTime,
+    keepsCookies: boolean,
+    address = '198.51.100.200',
+  ) {
+    if (parseAddress(address) === undefined)
+      throw new TypeError(`The address of a browser must be an IP address, not "${address}"`);
+    this.#address = address;
     this.#cluster = cluster;
     this.#time = time;
     this.#cookies = keepsCookies ? new Map() : undefined;
@@ -112,11 +122,12 @@ export class SimulatedBrowser implements Browser {
       asked.headers.append('cookie', `${name}=${value}`);
     const request = receivedRequestOf(asked, body.length);
     const { clock } = this.#cluster;
+    const proxies = this.#cluster.running[0]?.core.config.http.trustedProxies ?? [];
     const remote = {
-      address: '198.51.100.200',
+      address: this.#address,
       port: this.#port++,
       isTls: false,
-      isTrusted: false,
+      isTrusted: new NetworkSet(proxies).has(parseAddress(this.#address)!),
     };
     const later = (action: () => unknown): void => void clock.after(latencyMs, action);
     let atPeer: ((action: (connection: MemoryConnection) => void) => void) | undefined;

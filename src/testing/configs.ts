@@ -9,6 +9,7 @@ export const publicAddress = '10.0.0.100:5060';
 /** The content of a configuration file as a plain object, in the form that the YAML parser returns. */
 export interface ConfigKeys {
   readonly sip?: object;
+  readonly stamps?: object;
   readonly [key: string]: unknown;
 }
 
@@ -32,22 +33,7 @@ export function configsOf(
   // and so does the server of a peer with several worker processes or with remote servers.
   const inside =
     number % 3 === 0 || workers > 1 || 'instances' in keys ? `10.0.1.${number}` : '127.0.0.1';
-  const text = JSON.stringify({
-    name,
-    trace: false,
-    stamps: { keys: [{ id: 'k1', secret: stampSecret }] },
-    application: { kind: 'upstream', sip: { host: inside, port: 5080 } },
-    ...keys,
-    sip: {
-      listeners: [{ transport: 'udp' }],
-      publicAddress,
-      internal: { address: inside, port: 5070 },
-      // With the sprayer's address in Via, any peer may receive a response, which is the harder case to test.
-      useIpLoadBalancerAddressInViaHeaders: true,
-      protection: { requestsPerSecond: 0 },
-      ...keys.sip,
-    },
-  });
+  const text = JSON.stringify(simulatedKeys(name, inside, keys));
   let config = parsed.get(name + text);
   if (config === undefined) {
     const result = parseConfig(text, 'simulated.yaml', { ...machine, hostname: name });
@@ -58,4 +44,27 @@ export function configsOf(
   const first = config;
   if (workers === 1) return [first];
   return Array.from({ length: workers }, (_, at) => processConfig(first, at + 1, workers));
+}
+
+/**
+ * Adds the simulation's own keys to `keys`.
+ * @param inside the peer's IP address towards its servers
+ */
+export function simulatedKeys(name: string, inside: string, keys: ConfigKeys): ConfigKeys {
+  return {
+    name,
+    trace: false,
+    application: { kind: 'upstream', sip: { host: inside, port: 5080 } },
+    ...keys,
+    stamps: { keys: [{ id: 'k1', secret: stampSecret }], ...keys.stamps },
+    sip: {
+      listeners: [{ transport: 'udp' }],
+      publicAddress,
+      internal: { address: inside, port: 5070 },
+      // With the sprayer's address in Via, any peer may receive a response, which is the harder case to test.
+      useIpLoadBalancerAddressInViaHeaders: true,
+      protection: { requestsPerSecond: 0 },
+      ...keys.sip,
+    },
+  };
 }

@@ -1,18 +1,28 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { formatRuleError, type Rules } from '../protocol/dcr/index.ts';
-import type { ApplicationContext, CreateApplication } from '../sessions/module/interface.ts';
+import type { CreateApplication } from '../sessions/module/interface.ts';
 import { readRulesText } from '../host/io/rules/index.ts';
 import { sessionParameter } from '../proxy/sip-proxy/module-flow.ts';
 import { uriReader } from '../cluster/routing/rule-subjects.ts';
 import { parseUri, viaParameter } from '../protocol/sip/index.ts';
 import { SimulatedBrowser } from './browser.ts';
-import { originMs } from './clock.ts';
-import type { ConfigKeys } from './configs.ts';
+import { Carriers } from './carriers.ts';
+import { Clock, originMs } from './clock.ts';
+import { checkOptions } from './cluster-options.ts';
 import type { SimulatedDatabase } from './database.ts';
-import type { Browser, BrowserSocket, Call, Cluster, ClusterOptions, Phone } from './interface.ts';
-import { hostModule, moduleConfig, type HostedModule } from './module-host.ts';
-import { SimulatedPhone } from './phone.ts';
-import { SimulatedCluster } from './simulated-cluster.ts';
+import type {
+  Browser,
+  BrowserSocket,
+  Call,
+  Cluster,
+  ClusterOptions,
+  LogLine,
+  Phone,
+} from './interface.ts';
+import { hostModule, type HostedModule } from './module-host.ts';
+import { SimulatedPhone, type ProbeFilter } from './phone.ts';
+import { readSettings } from './settings.ts';
+import { phoneHost, SimulatedCluster } from './simulated-cluster.ts';
 import type { UserAgent, UserAgentOptions } from './user-agent.ts';
 import { VirtualTime } from './virtual-time.ts';
 
@@ -22,8 +32,13 @@ const noticedMs = 3_000;
 /** The virtual time that passes, at most, while a module starts. */
 const startMsMax = 60_000;
 
+/** The time for which no peer runs during a restart of all peers. */
+const restartMs = 1_000;
+
 /** The longest delay of a link with erratic timing. A round trip stays below the time for which a replica is awaited. */
 const erraticLinkMsMax = 20;
+
+const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
 
 /** Implements the public `Cluster` of `sailring/testing` on a simulated cluster whose peers all run one module. */
 export class ModuleCluster implements Cluster {
@@ -38,25 +53,62 @@ export class ModuleCluster implements Cluster {
   readonly #defaultProbes = new Set<string>();
   readonly #isErratic: boolean;
 
+  /** The side of each partition, by the function that heals it. */
+  readonly #partitions = new Map<() => void, readonly string[]>();
+  readonly #carriers: Carriers;
+  readonly logs: LogLine[] = [];
+
   constructor(module: CreateApplication, options: ClusterOptions) {
-    const { peers = 3, seed = 1, rules } = options;
+    checkOptions(module, options);
+    const { peers = 3, seed = 1, rules, settings = {} } = options;
+    const { keys, config, rulesFile } = readSettings(settings);
+    if (rulesFile !== undefined && rules === undefined)
+      throw new Error(
+        'The settings have rules.file; pass the text of that file as the option rules',
+      );
+    const clock = new Clock();
+    this.#isErratic = options.timing === 'erratic';
+    this.#time = new VirtualTime(clock);
+    const carriers = new Carriers(config.trunks, this.#time, this.#isDefaultProbe, this.#isErratic);
+    this.#carriers = carriers;
+    const host = hostModule(
+      module,
+      (instance, level, message) => this.#log({ instance, level, message }, config.log.level),
+      (callId, sequence) => this.#defaultProbes.add(`${sequence} ${callId}`),
+    );
     this.#cluster = new SimulatedCluster(
       {
         peers,
         seed,
+        clock,
         sprayer: 'per-packet',
         hasDatabase: options.store !== 'memory',
-        config: () => withIdleMs(moduleConfig(), options.idleMs),
+        config: () => keys,
+        createSipIo: ({ environment }, { sip }) => ({ sip: carriers.connect(environment, sip) }),
         ...(rules === undefined ? {} : readRules(rules)),
       },
-      hostModule(module, logFaults, (callId, sequence) => {
-        this.#defaultProbes.add(`${sequence} ${callId}`);
-      }),
+      (peer) => {
+        const hosted = host(peer);
+        const start = (): void => {
+          carriers.start(peer);
+          hosted.start?.();
+        };
+        // Each module starts in a step of its own, so that the speed of real work cannot change their order.
+        return { ...hosted, start: () => peer.core.world.clock.after(0, start) };
+      },
     );
-    this.#isErratic = options.timing === 'erratic';
-    this.#time = new VirtualTime(this.#cluster.clock);
     this.#browser = new SimulatedBrowser(this.#cluster, this.#time, false);
     this.#unknownUser = this.#cluster.phone({ behaviour: () => 404 });
+  }
+
+  readonly #isDefaultProbe: ProbeFilter = ({ cseqNumber, callId }) =>
+    this.#defaultProbes.has(`${cseqNumber} ${callId}`);
+
+  #log(line: LogLine, printedLevel: string): void {
+    const { instance, level, message } = line;
+    this.logs.push(line);
+    if (logLevels.indexOf(level) >= logLevels.indexOf(printedLevel))
+      console[level](`${instance}: ${message}`);
   }
 
   /** Advances virtual time until the module has started on all peers. */
@@ -107,13 +159,20 @@ export class ModuleCluster implements Cluster {
       return this.#agents.get(`${userOf(called)} ${address}`) ?? this.#unknownUser;
     });
     const create = (options: Partial<UserAgentOptions>): UserAgent => {
-      const agent = this.#cluster.phone({ ...options, isErratic: this.#isErratic });
+      const number = this.#cluster.phones.length + 1;
+      // The settings may give the default address to a trunk.
+      const own = [phoneHost(number), `198.19.${number >> 8}.${number & 255}`].find(
+        (it) => !this.#carriers.isSource(it),
+      );
+      const agent = this.#cluster.phone({ ...options, isErratic: this.#isErratic }, own);
       this.#agents.set(`${userOf(uri)} ${address}`, agent);
       return agent;
     };
-    return new SimulatedPhone(uri, this.#time, create, ({ cseqNumber, callId }) =>
-      this.#defaultProbes.has(`${cseqNumber} ${callId}`),
-    );
+    return new SimulatedPhone(uri, this.#time, create, this.#isDefaultProbe);
+  }
+
+  trunk(name: string, gateway?: string): Phone {
+    return this.#carriers.phoneOf(name, gateway);
   }
 
   async fetch(path: string, request?: RequestInit): Promise<Response> {
@@ -124,8 +183,8 @@ export class ModuleCluster implements Cluster {
     return this.#browser.webSocket(path, request);
   }
 
-  browser(): Browser {
-    return new SimulatedBrowser(this.#cluster, this.#time, true);
+  browser({ address }: { readonly address?: string } = {}): Browser {
+    return new SimulatedBrowser(this.#cluster, this.#time, true, address);
   }
 
   holderOf(callOrKey: Call | string): string {
@@ -172,6 +231,28 @@ export class ModuleCluster implements Cluster {
     this.#cluster.standStill(instance, milliseconds, noticedMs);
   }
 
+  partition(instances: readonly string[]): void {
+    const side = [instances].flat().map((name) => this.#cluster.peer(name).name);
+    if (side.length === 0 || this.instances.every((name) => side.includes(name)))
+      throw new Error(`A partition needs some, but not all, of ${this.instances.join(', ')}`);
+    this.#partitions.set(this.#cluster.partition(side, noticedMs), side);
+  }
+
+  heal(): void {
+    for (const pair of this.#separatedPairs()) this.#cluster.reconnect(...pair);
+    for (const heal of this.#partitions.keys()) heal();
+    this.#partitions.clear();
+  }
+
+  #separatedPairs(): [string, string][] {
+    const all = [...this.#cluster.peers.keys()];
+    return [...this.#partitions.values()].flatMap((side) =>
+      all
+        .filter((other) => !side.includes(other))
+        .flatMap((other) => side.map((name): [string, string] => [name, other])),
+    );
+  }
+
   stopDatabase(): void {
     this.#database.isDown = true;
   }
@@ -191,15 +272,24 @@ export class ModuleCluster implements Cluster {
       throw new Error(`${instance} is already running`);
     }
     const { name } = this.#cluster.join(instance);
-    await this.started();
-    await this.#time.run(this.#cluster.settlesMs);
+    await this.#serving();
     return name;
   }
-}
 
-function withIdleMs(keys: ConfigKeys, idleMs: number | undefined): ConfigKeys {
-  if (idleMs === undefined) return keys;
-  return { ...keys, application: { ...(keys['application'] as object), idleMs } };
+  async restart(): Promise<void> {
+    const { instances } = this;
+    for (const name of instances) this.leave(name);
+    await this.#time.run(restartMs);
+    for (const name of instances) this.#cluster.join(name);
+    await this.#serving();
+  }
+
+  /** Advances time until the peers that have just joined serve. They are subject to the current partitions. */
+  async #serving(): Promise<void> {
+    for (const pair of this.#separatedPairs()) this.#cluster.cut(...pair);
+    await this.started();
+    await this.#time.run(this.#cluster.settlesMs);
+  }
 }
 
 /** The host is ignored, because a phone behind NAT is called at the private address in its Contact. */
@@ -216,11 +306,4 @@ function readRules(text: string): { readonly rules: Rules } {
   const loaded = readRulesText(text, 'rules', tools);
   if (!loaded.ok) throw new Error(loaded.errors.map(formatRuleError).join('\n'));
   return { rules: loaded.rules };
-}
-
-function logFaults(
-  instance: string,
-  ...[level, text]: Parameters<ApplicationContext['log']>
-): void {
-  if (level === 'error') console.error(`${instance}: ${text}`);
 }

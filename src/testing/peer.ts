@@ -74,8 +74,8 @@ export interface Hosted<Handle> {
 
 /** The SIP sockets of a simulated peer, and the listeners that they serve. */
 export interface SipIo extends Pick<World, 'sip'> {
-  readonly servers: ServerNetwork;
-  readonly listeners: readonly ListenerNames[];
+  readonly servers?: ServerNetwork;
+  readonly listeners?: readonly ListenerNames[];
 }
 
 /** Replaces the default sockets, which have only UDP. It is called before the peer's core exists. */
@@ -233,8 +233,9 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   }
 
   receive(bytes: Buffer, from: string): void {
-    const [address = '', port] = from.split(':');
-    const source = { transport: 'UDP', address, port: Number(port) } as const;
+    const colon = from.lastIndexOf(':');
+    const [address, port] = [from.slice(0, colon), Number(from.slice(colon + 1))];
+    const source = { transport: 'UDP', address, port } as const;
     this.run(() =>
       this.core.sip.receive(bytes, { ...source, flow: 'u0', listener: this.#listener }),
     );

@@ -1,5 +1,6 @@
 import type { Content } from '../sessions/module/interface.ts';
-import type { ResponseParts, SipMessage } from '../protocol/sip/index.ts';
+import { parseUri, type ResponseParts, type SipMessage } from '../protocol/sip/index.ts';
+import { withDefaults, type Field } from './header-line.ts';
 import type { Behaviour } from './incoming-call.ts';
 import type { Call, Phone, ReceivedResponse } from './interface.ts';
 import { PlacedCall, ReceivedCall, type Line } from './phone-call.ts';
@@ -21,6 +22,9 @@ export const phoneMedia: string = [
   '',
 ].join('\r\n');
 
+/** Returns whether a request is a call probe that the module has not asked for. */
+export type ProbeFilter = (request: SipMessage) => boolean;
+
 /** Implements the public `Phone` of `sailring/testing` on a simulated user agent. */
 export class SimulatedPhone implements Phone {
   readonly uri: string;
@@ -38,7 +42,7 @@ export class SimulatedPhone implements Phone {
     uri: string,
     time: VirtualTime,
     create: (options: Partial<UserAgentOptions>) => UserAgent,
-    isDefaultProbe: (request: SipMessage) => boolean = () => false,
+    isDefaultProbe: ProbeFilter = () => false,
   ) {
     this.uri = uri;
     const agent = create({
@@ -87,6 +91,18 @@ export class SimulatedPhone implements Phone {
     return finalResponse(time, (answered) => {
       agent.single(method, headerLines(headers), { uri, body, answered });
     });
+  }
+
+  async register(options: Parameters<Phone['register']>[0] = {}): Promise<ReceivedResponse> {
+    const { expires = 3_600, headers = [] } = options;
+    const { scheme, host, port } = parseUri(this.uri)!;
+    const own: Field[] = [
+      ['To', `<${this.uri}>`],
+      ['Contact', this.#line.agent.contact],
+      ['Expires', String(expires)],
+    ];
+    const uri = `${scheme}:${host}${port === undefined ? '' : `:${port}`}`;
+    return this.send({ method: 'REGISTER', uri, headers: withDefaults(own, headers) });
   }
 
   unplug(): void {

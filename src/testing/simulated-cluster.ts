@@ -20,6 +20,8 @@ import { UserAgent, type UserAgentOptions } from './user-agent.ts';
 export interface SimulationOptions {
   readonly seed: number;
   readonly sprayer: SprayerMode;
+  /** A clock that has not run yet. By default the cluster creates one. */
+  readonly clock?: Clock;
   /** The number of peers at the start. Default: 4. */
   readonly peers?: number;
   /** The loss, duplication and latency of datagrams. By default none is lost. */
@@ -63,7 +65,7 @@ export type Death = 'process' | 'host';
  * records every hop of every message. An exception in a peer's SIP pipeline is collected in that peer's `defects`.
  */
 export class SimulatedCluster<Application> {
-  readonly clock: Clock = new Clock();
+  readonly clock: Clock;
   readonly trace: Trace = new Trace(() => this.clock.nowMs);
   readonly random: () => number;
   readonly network: Network;
@@ -85,6 +87,7 @@ export class SimulatedCluster<Application> {
 
   /** @param host creates the application of each peer */
   constructor(options: SimulationOptions, host: PeerOptions<Application>['host']) {
+    this.clock = options.clock ?? new Clock();
     this.#options = options;
     this.#host = host;
     this.#rules = options.rules;
@@ -303,6 +306,11 @@ export class SimulatedCluster<Application> {
     this.#links.cut(peer, other);
   }
 
+  /** Restores a link that {@link cut} has taken down. */
+  reconnect(peer: string, other: string): void {
+    this.#links.join(peer, other);
+  }
+
   /** Blocks the link port of a peer, as a firewall does. The peer's own links to the others stay up. */
   blockLinkPort(name: string): void {
     this.#links.block(name);
@@ -319,15 +327,20 @@ export class SimulatedCluster<Application> {
    * @param noticedMs the time until gossip declares the other part dead
    */
   divide(side: readonly string[], durationMs: number, noticedMs: number): void {
+    this.clock.after(durationMs, this.partition(side, noticedMs));
+  }
+
+  /** Like {@link divide}, but returns the function that heals the partition. */
+  partition(side: readonly string[], noticedMs: number): () => void {
     const others = this.running.map(({ name }) => name).filter((name) => !side.includes(name));
     const pairs = side.flatMap((name) => others.map((other) => [name, other] as const));
     for (const pair of pairs) this.#links.cut(...pair);
     const heal = this.#membership.separate([...side], noticedMs);
-    this.clock.after(durationMs, () => {
+    return () => {
       heal();
       for (const pair of pairs) this.#links.join(...pair);
       for (const peer of this.running) peer.run(() => peer.core.membership.announce());
-    });
+    };
   }
 
   /** Replaces the rules, at a different random time on each peer. */
@@ -363,10 +376,10 @@ export class SimulatedCluster<Application> {
   }
 
   /** Creates a SIP user agent outside the cluster. */
-  phone(own: Partial<UserAgentOptions> = {}): UserAgent {
+  phone(own: Partial<UserAgentOptions> = {}, host = phoneHost(this.phones.length + 1)): UserAgent {
     const number = this.phones.length + 1;
     const name = `phone${number}`;
-    const address = `198.51.${100 + (number >> 8)}.${number & 255}:5062`;
+    const address = `${host}:5062`;
     const { network } = this;
     const phone = new UserAgent({
       name,
@@ -382,4 +395,9 @@ export class SimulatedCluster<Application> {
     this.phones.push(phone);
     return phone;
   }
+}
+
+/** Returns the default IP address of the phone with a serial number. */
+export function phoneHost(number: number): string {
+  return `198.51.${100 + (number >> 8)}.${number & 255}`;
 }

@@ -221,7 +221,9 @@ describe('An idle session', () => {
   });
 
   it('expires after idleMs, which reads renew and alarms suspend', async () => {
-    const site = await storedSite(() => ({ alarm: () => undefined }), { idleMs: 100_000 });
+    const site = await storedSite(() => ({ alarm: () => undefined }), {
+      settings: { application: { idleMs: 100_000 } },
+    });
     const { act, cluster, stored } = site;
     for (const name of ['accidle', 'accread', 'accalarm']) await act((it) => add(it, 'n'), name);
     await act((it) => {
@@ -249,7 +251,7 @@ describe('An idle session', () => {
 
   it("of a cookie expires after two hours, and the cookie's text is never stored", async () => {
     const { cluster, database, pathOf, restartAll } = await storedSite(undefined, {
-      idleMs: 1_000 * hourMs,
+      settings: { application: { idleMs: 1_000 * hourMs } },
     });
     const path = pathOf((it) => add(it, 'visits')).replace('/accounts/acc', '/');
     const browser = cluster.browser();
