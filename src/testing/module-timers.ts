@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
+import { timerStarted } from '../sessions/module/pending-timers.ts';
 import { originMs, type Clock } from './clock.ts';
 import { scheduleIn, type Schedule } from './simulated-process.ts';
 
@@ -17,9 +18,13 @@ class ModuleTimer {
     this.#clock = clock;
     this.#delayMs = delayMs >= 1 ? delayMs : 1;
     // As a real timer does, it runs in the asynchronous context in which it was set.
-    this.#ring = AsyncLocalStorage.bind(ring);
+    this.#ring = AsyncLocalStorage.bind(() => {
+      this.#cancel = undefined;
+      ring();
+    });
     this.#schedule = scheduleIn(clock);
     this.refresh();
+    timerStarted(() => this.#cancel !== undefined);
   }
 
   refresh(): this {
@@ -30,6 +35,7 @@ class ModuleTimer {
 
   close(): void {
     this.#cancel?.();
+    this.#cancel = undefined;
   }
 
   ref(): this {

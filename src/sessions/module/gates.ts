@@ -72,7 +72,8 @@ export class Gates {
 
   /** Runs code of the module as part of a visit. */
   run<Result>(visit: Visit, call: () => Result): Result {
-    return this.#context.run(visit, call);
+    const { stored } = this.#options;
+    return this.#context.run(visit, stored ? () => stored.timers.run(visit, call) : call);
   }
 
   /**

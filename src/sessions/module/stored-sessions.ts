@@ -18,6 +18,7 @@ import {
   type LastUse,
   type SessionEntries,
 } from './session-entries.ts';
+import { PendingTimers } from './pending-timers.ts';
 import { labelEntry, writeLabel } from './session-label.ts';
 import { expireValues } from './session-values.ts';
 import type { Visit } from './visit.ts';
@@ -47,6 +48,7 @@ export interface StoredSessionsOptions {
 }
 
 export class StoredSessions implements CopyOwner {
+  readonly timers: PendingTimers = new PendingTimers();
   readonly #options: StoredSessionsOptions;
   readonly #database: SessionDatabase;
   /** The sessions that have left while a handler may still run here. */
@@ -226,6 +228,12 @@ export class StoredSessions implements CopyOwner {
     const held = store.find(key);
     if (held === undefined) done();
     else store.whenReplicated(held, done);
+  }
+
+  /** A pending timer counts as a use, and marks even a session that has no value yet. */
+  scanning(): void {
+    for (const key of this.timers.keys())
+      if (this.find(key) !== undefined) this.mark(this.copyOf(key));
   }
 
   inUse(): (key: KeyDigest) => boolean {

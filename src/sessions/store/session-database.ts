@@ -42,6 +42,8 @@ export interface SessionDatabaseOptions extends Pick<CopyParts, 'idleMs'> {
 
 /** The callbacks of the code that uses the copies. */
 export interface CopyOwner extends Pick<CopyParts, 'loaded' | 'committing' | 'whenReplicated'> {
+  /** Called at each interval of `scanMs`, before unused copies are unloaded. */
+  scanning(): void;
   /** Returns a function that tells whether a session must stay in memory now. */
   inUse(): (key: KeyDigest) => boolean;
   unloaded(key: KeyDigest): void;
@@ -264,6 +266,7 @@ export class SessionDatabase {
   #unloadLater(scans: number): void {
     const { scanMs, unloadMs } = storeLimits;
     this.clock.after(scanMs, () => {
+      this.#owner!.scanning();
       const isDue = scans * scanMs >= unloadMs / 12;
       if (isDue) this.#unloadUnused(unloadMs);
       for (let idleMs = unloadMs / 2; idleMs > 100 && this.#isCrowded(); idleMs /= 2)

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sessionShape } from '../../../src/sessions/catalog/shape.ts';
+import type { Session } from '../../../src/sessions/module/interface.ts';
 import { StoreFault } from '../../../src/sessions/store/driver.ts';
 import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
@@ -210,6 +211,30 @@ describe('An idle session', () => {
     await cluster.run(500_000);
     assert.equal(stored('n'), 11);
   });
+
+  for (const hasValue of [true, false]) {
+    it(`stays at the instance of its timer when peers join, ${hasValue ? 'with' : 'without'} a value`, async () => {
+      const { act, cluster, stored, loaded } = await storedSite(undefined, { peers: 1 });
+      const names = Array.from({ length: 8 }, (_, at) => `acc${at}`);
+      const later = (session: Session): void => {
+        if (hasValue) session.set('n', 0);
+        setTimeout(() => setTimeout(() => add(session, 'n', 10), 600_000), 600_000);
+        clearTimeout(setTimeout(() => undefined, hourMs));
+      };
+      for (const name of names) await act(later, name);
+      await cluster.run(100_000);
+      await cluster.start();
+      await cluster.start();
+      await cluster.run(1_000_000);
+      for (const name of names) await act((it) => add(it, 'n'), name);
+      await cluster.run(200_000);
+      assert.deepEqual(
+        names.map((name) => stored('n', name)),
+        names.map(() => 11),
+      );
+      assert.equal(loaded(), 0);
+    });
+  }
 
   it('leaves early above loadedMax', async (t) => {
     lowerLimits(t, storeLimits, { loadedMax: 2 });
