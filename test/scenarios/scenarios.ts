@@ -954,6 +954,26 @@ scenario(
   { hasDatabase: true },
 ).without(...similar, { instances: 'sidecar' }, { instances: 'remote' });
 
+// Every browser forges X-Forwarded-For and X-Forwarded-Host.
+scenario('client-address', async (rig) => {
+  const { deployment, journal } = rig;
+  assert.ok(
+    deployment instanceof SimulatedDeployment,
+    'only the simulator lists the ingress peers',
+  );
+  let relayedCount = 0;
+  for (let count = 0; count < 2 * several; count++) {
+    const instance = await rig.browser().visit('/client', `?room=${count}`);
+    const [path, { headers }] = [...journal.pages].at(-1)!;
+    const [, seen] = headers.find(([name]) => name === 'X-Client') ?? [];
+    const expected = `${deployment.browserHost} http://a${path}`;
+    rig.expect(seen === expected, `the module saw "${seen}" instead of "${expected}"`);
+    const server = rig.servers.find(({ name }) => name === instance);
+    if (deployment.visits.at(-1)!.peer !== server?.peer) relayedCount++;
+  }
+  rig.expect(relayedCount > 0, 'no request was relayed');
+}).without(...sipOnly, { instances: 'sidecar' }, { instances: 'remote' });
+
 scenario('room-alarm', async (rig) => {
   const members = await openRooms(rig, several);
   const homes: (string | undefined)[] = [];

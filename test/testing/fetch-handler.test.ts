@@ -41,7 +41,7 @@ describe('A Hono application', () => {
     app.put('/echo', (c) => new Response(c.req.raw.body));
     app.get('/events', (c) =>
       streamSSE(c, async (stream) => {
-        stream.onAbort(() => void aborts.push(c.req.raw.signal.aborted));
+        stream.onAbort(() => void aborts.push(c.req.raw.signal.reason));
         await stream.writeSSE({ data: 'first' });
         await sleep(60_000);
       }),
@@ -52,7 +52,8 @@ describe('A Hono application', () => {
     assert.equal(String((await reader.read()).value), 'data: first\n\n');
     await reader.cancel();
     await time.run(100);
-    assert.deepEqual(aborts, [true]);
+    assert.ok(aborts.length === 1 && aborts[0] instanceof DOMException);
+    assert.match(String(aborts[0]), /^AbortError: The client went away/u);
   });
 
   it('lets virtual time pass during a stream that is always ready', async () => {

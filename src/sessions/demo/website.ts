@@ -82,7 +82,7 @@ export class Website {
   /** Handles a form that hangs up or calls a participant, then returns the updated conference or a redirect to it. */
   async #change(request: EmbeddedHttpRequest, conference: string): Promise<EmbeddedHttpResponse> {
     const origin = request.header('Origin');
-    if (origin !== undefined && URL.parse(origin)?.host !== request.header('Host')) {
+    if (origin !== undefined && URL.parse(origin)?.host !== new URL(request.url).host) {
       return this.#text(403, 'Cross-origin form submissions are not allowed');
     }
     const form = await formOf(request);

@@ -461,6 +461,8 @@ export interface EmbeddedHttpRequest {
   readonly method: string;
   /** The request target (path and query string), exactly as the client sent it. */
   readonly target: string;
+  /** The whole URL, with the scheme, host and port that the client used, also behind one of `http.trustedProxies`. */
+  readonly url: string;
   header(name: string): string | undefined;
   /** Returns the value of the named cookie, or undefined if the request does not carry it. */
   cookie(name: string): string | undefined;
@@ -471,7 +473,7 @@ export interface EmbeddedHttpRequest {
   readonly session: Session;
   /** The request body, in chunks as they arrive. Reading slowly applies backpressure to the client. */
   readonly body: AsyncIterable<Uint8Array>;
-  /** A signal that is aborted when the client disconnects, or when the peer ends an event stream whose session has moved. */
+  /** A signal that is aborted when the client disconnects, or when the peer ends an event stream whose session has moved. Its reason is an `AbortError`. */
   readonly signal: AbortSignal;
 }
 

@@ -177,6 +177,7 @@ export class ModuleAgent implements Agent {
     if (page === 'close-later') request.session.setAlarm(room!, Date.now() + closeLaterMs);
     if (isInternal) for (const socket of request.session.webSockets) socket.close(1012);
     const headers = pageHeaders(instance, target);
+    if (page === 'client') headers.push(['X-Client', `${request.clientAddress} ${request.url}`]);
     if (page === 'own') {
       if ((request.session.get('owner') ?? room) !== room) return { status: 409, headers };
       request.session.set('owner', room);

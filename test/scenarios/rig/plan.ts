@@ -115,6 +115,7 @@ export function basePlan(premises: Premises): Plan {
       initial: {},
       web: {
         'X-Forwarded-For': forged,
+        'X-Forwarded-Host': forged,
         'X-Real-IP': forged,
         'Client-Cert': forged,
         'proxy-keep': forged,

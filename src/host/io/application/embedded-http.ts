@@ -19,6 +19,7 @@ import type {
   ConnectionGates,
   UnscopedRequest,
 } from '../../../sessions/module/web/http-session-scope.ts';
+import { originOf } from '../../../sessions/module/web/client-url.ts';
 import { StreamedBody } from '../../../sessions/module/web/streamed-body.ts';
 import type {
   EmbeddedHttpResponse,
@@ -152,7 +153,7 @@ export class EmbeddedExchange implements RequestReceiver {
   reset(code: ResetCode): void {
     // The ingress peer stops an upload whose response is complete, which is not the client's doing.
     if (this.#isDone() && this.#body.isStrict) this.#body.discard();
-    this.#finish(new Error(`The client went away (${code})`));
+    this.#finish(`The client went away (${code})`);
   }
 
   pause(): void {
@@ -182,7 +183,7 @@ export class EmbeddedExchange implements RequestReceiver {
     if (!this.#isEventStream || this.#isDone()) return;
     this.#end();
     this.#goOn();
-    this.#abort.abort(new Error('The event stream must move to another instance'));
+    this.#abort.abort(abortError('The event stream must move to another instance'));
   }
 
   /** Sends 100 Continue to a client that expects it, once the module reads the body (RFC 9110 section 10.1.1). */
@@ -247,7 +248,7 @@ export class EmbeddedExchange implements RequestReceiver {
       this.#response,
       {
         ...this.#events,
-        ended: () => this.#finish(new Error('The WebSocket has closed')),
+        ended: () => this.#finish('The WebSocket has closed'),
       },
       this.#pacer.forReader(),
     ));
@@ -371,12 +372,13 @@ export class EmbeddedExchange implements RequestReceiver {
 
   #giveUp(code: ResetCode): void {
     if (!this.#isDone()) {
-      this.#finish(new Error(`The exchange was ended (${code})`));
+      this.#finish(`The exchange was ended (${code})`);
       this.#response.reset(code);
     }
   }
 
-  #finish(cause: Error): void {
+  #finish(reason: string): void {
+    const cause = abortError(reason);
     this.#body.fail(cause);
     if (this.#isDone()) {
       return;
@@ -412,6 +414,7 @@ export class EmbeddedExchange implements RequestReceiver {
     return {
       method,
       target,
+      url: (originOf(headers) ?? 'http://localhost') + (target.startsWith('/') ? target : '/'),
       header: (name) => headers.get(name.toLowerCase()),
       cookie: (name) => cookieOf(headers, name),
       body: this.#body,
@@ -419,6 +422,10 @@ export class EmbeddedExchange implements RequestReceiver {
       isWebSocket: webSocketKey(this.#request) !== undefined,
     };
   }
+}
+
+function abortError(message: string): DOMException {
+  return new DOMException(message, 'AbortError');
 }
 
 function cookieOf(headers: HeaderBlock, wanted: string): string | undefined {

@@ -30,6 +30,7 @@ import { Waker, type SessionPlaces } from '../../../sessions/store/waker.ts';
 import { serviceRestart } from './embedded-web-socket.ts';
 import { Alarms } from '../../../sessions/module/alarms/alarms.ts';
 import { InternalRequests } from '../../../sessions/module/web/internal-requests.ts';
+import { trackChangedBodies } from '../../../sessions/module/web/body-headers.ts';
 import { BodyPacer } from './body-pacer.ts';
 import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
 import { loadModule } from './load-module.ts';
@@ -200,6 +201,7 @@ export class EmbeddedApplicationHost implements Application {
    */
   async start(): Promise<void> {
     const { instance, module, log, outlet } = this.#options;
+    trackChangedBodies();
     const create = typeof module === 'string' ? await loadModule(module) : module;
     const needsNetwork: PromiseWithResolvers<void> = Promise.withResolvers();
     if (outlet.publicAddress() === '') this.#network = Promise.withResolvers();

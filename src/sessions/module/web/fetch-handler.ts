@@ -8,6 +8,8 @@ import type {
   FetchBindings,
   FetchContext,
 } from '../interface.ts';
+import { headersOfBody, statedLengthOf } from './body-headers.ts';
+import { originOf } from './client-url.ts';
 import { EmbeddedBody } from './embedded-body.ts';
 import { plainResponse } from './plain-response.ts';
 import { StreamedBody } from './streamed-body.ts';
@@ -57,11 +59,12 @@ export async function serveFetch(
     passThroughOnException: () => undefined,
     props: {},
   });
-  const headers = headersOf(response);
+  const stated = headersOf(response);
+  const headers = [...stated];
   const { status } = response;
   if (webSocket !== undefined && status === upgradeStatus)
     return { status: 101, headers, webSocket };
-  const body = new StreamedBody(response.body, statedLengthOf(headers));
+  const body = new StreamedBody(response.body, statedLengthOf(response.body, stated));
   embedded.signal.addEventListener('abort', () => void body.return());
   const isOmitted = head.method === 'HEAD' && response.body === null;
   return { status, headers, body: isOmitted ? body : await body.wholeIfReady(tools) };
@@ -76,7 +79,7 @@ function requestOf(
   if (forbiddenMethod.test(method)) return plainResponse(501, 'This method is not supported');
   if (!target.startsWith('/') || hasAmbiguousPath(target))
     return plainResponse(400, 'The path must begin with "/", and have no dot segment or backslash');
-  const origin = originOf(head);
+  const origin = originOf(head.headers);
   if (origin === undefined) return plainResponse(400, 'The Host header is not a valid host');
   const headers = new Headers(head.headers.list().map(([name, value]) => [name, value]));
   if (framing.kind === 'length') headers.set('content-length', String(framing.bytes));
@@ -96,26 +99,9 @@ function hasBody({ method, framing }: RequestHead): boolean {
   return framing.kind === 'length' ? framing.bytes > 0 : framing.kind === 'chunked';
 }
 
-function originOf({ headers }: RequestHead): string | undefined {
-  const scheme = /^(?:https|wss)\b/iu.test(headers.get('x-forwarded-proto') ?? '')
-    ? 'https'
-    : 'http';
-  const host = headers.get('host') ?? '';
-  return URL.parse(`${scheme}://${host === '' ? 'localhost' : host}`)?.origin;
-}
-
-function headersOf(response: Response): [name: string, value: string][] {
+function headersOf(response: Response): Headers {
   if (Object.prototype.toString.call(response) !== '[object Response]')
     throw new TypeError('The fetch handler must return a Response, such as new Response("Hello")');
-  // The global `fetch` decodes a compressed body, but keeps the headers of the compressed one.
-  const encoding = response.type === 'default' ? '' : response.headers.get('content-encoding');
-  const isDecoded = /^(?:(?:x-)?gzip|deflate|br|zstd)$/iu.test(encoding ?? '');
-  return [...response.headers].filter(
-    ([name]) => !isDecoded || !/^content-(?:encoding|length)$/u.test(name),
-  );
-}
-
-function statedLengthOf(headers: readonly [name: string, value: string][]): number | undefined {
-  const [, length = ''] = headers.find(([name]) => name === 'content-length') ?? [];
-  return /^\d{1,15}$/u.test(length) ? Number(length) : undefined;
+  // The package `undici` has a `Response` class of its own, whose headers are not corrected yet.
+  return headersOfBody(response, response.headers);
 }
