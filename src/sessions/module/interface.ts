@@ -453,9 +453,16 @@ export interface EmbeddedHttpRequest {
   readonly isWebSocket: boolean;
   /** Whether the request comes from {@link ApplicationContext.fetch}. No client can cause this to be true. */
   readonly isInternal: boolean;
+  /**
+   * The client's IP address, as in the access log. Behind one of `http.trustedProxies`, it is the address that the proxy
+   * reports. It is 127.0.0.1 for {@link ApplicationContext.fetch}.
+   */
+  readonly clientAddress: string;
   readonly method: string;
   /** The request target (path and query string), exactly as the client sent it. */
   readonly target: string;
+  /** The whole URL, with the scheme, host and port that the client used, also behind one of `http.trustedProxies`. */
+  readonly url: string;
   header(name: string): string | undefined;
   /** Returns the value of the named cookie, or undefined if the request does not carry it. */
   cookie(name: string): string | undefined;
@@ -466,7 +473,7 @@ export interface EmbeddedHttpRequest {
   readonly session: Session;
   /** The request body, in chunks as they arrive. Reading slowly applies backpressure to the client. */
   readonly body: AsyncIterable<Uint8Array>;
-  /** A signal that is aborted when the client disconnects, or when the peer ends an event stream whose session has moved. */
+  /** A signal that is aborted when the client disconnects, or when the peer ends an event stream whose session has moved. Its reason is an `AbortError`. */
   readonly signal: AbortSignal;
 }
 
@@ -508,6 +515,8 @@ export interface FetchBindings {
   readonly session: Session;
   /** Whether the request comes from {@link ApplicationContext.fetch}. No client can cause this to be true. */
   readonly isInternal: boolean;
+  /** The client's IP address; see {@link EmbeddedHttpRequest.clientAddress}. */
+  readonly clientAddress: string;
   /**
    * Returns the response with which the handler accepts a WebSocket. You may add headers to it. `opened` is called as
    * {@link EmbeddedHttpResponse.webSocket} is.

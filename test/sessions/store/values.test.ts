@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sessionShape } from '../../../src/sessions/catalog/shape.ts';
+import type { Session } from '../../../src/sessions/module/interface.ts';
 import { StoreFault } from '../../../src/sessions/store/driver.ts';
 import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
@@ -211,6 +212,30 @@ describe('An idle session', () => {
     assert.equal(stored('n'), 11);
   });
 
+  for (const hasValue of [true, false]) {
+    it(`stays at the instance of its timer when peers join, ${hasValue ? 'with' : 'without'} a value`, async () => {
+      const { act, cluster, stored, loaded } = await storedSite(undefined, { peers: 1 });
+      const names = Array.from({ length: 8 }, (_, at) => `acc${at}`);
+      const later = (session: Session): void => {
+        if (hasValue) session.set('n', 0);
+        setTimeout(() => setTimeout(() => add(session, 'n', 10), 600_000), 600_000);
+        clearTimeout(setTimeout(() => undefined, hourMs));
+      };
+      for (const name of names) await act(later, name);
+      await cluster.run(100_000);
+      await cluster.start();
+      await cluster.start();
+      await cluster.run(1_000_000);
+      for (const name of names) await act((it) => add(it, 'n'), name);
+      await cluster.run(200_000);
+      assert.deepEqual(
+        names.map((name) => stored('n', name)),
+        names.map(() => 11),
+      );
+      assert.equal(loaded(), 0);
+    });
+  }
+
   it('leaves early above loadedMax', async (t) => {
     lowerLimits(t, storeLimits, { loadedMax: 2 });
     const { act, cluster, loaded, count } = await storedSite(undefined, { peers: 1 });
@@ -221,7 +246,9 @@ describe('An idle session', () => {
   });
 
   it('expires after idleMs, which reads renew and alarms suspend', async () => {
-    const site = await storedSite(() => ({ alarm: () => undefined }), { idleMs: 100_000 });
+    const site = await storedSite(() => ({ alarm: () => undefined }), {
+      settings: { application: { idleMs: 100_000 } },
+    });
     const { act, cluster, stored } = site;
     for (const name of ['accidle', 'accread', 'accalarm']) await act((it) => add(it, 'n'), name);
     await act((it) => {
@@ -249,7 +276,7 @@ describe('An idle session', () => {
 
   it("of a cookie expires after two hours, and the cookie's text is never stored", async () => {
     const { cluster, database, pathOf, restartAll } = await storedSite(undefined, {
-      idleMs: 1_000 * hourMs,
+      settings: { application: { idleMs: 1_000 * hourMs } },
     });
     const path = pathOf((it) => add(it, 'visits')).replace('/accounts/acc', '/');
     const browser = cluster.browser();
