@@ -92,10 +92,9 @@ describe("The client's address", () => {
   });
 
   it("serves Hono's ipRestriction, and is the loopback address for context.fetch", async () => {
-    type Environment = { Bindings: FetchBindings };
     const addressOf = ({ env }: { env: FetchBindings }): string => env.clientAddress;
     const ask = await site((context) =>
-      new Hono<Environment>()
+      new Hono<{ Bindings: FetchBindings }>()
         .get('/inner', (c) => c.text(addressOf(c)))
         .use(ipRestriction(addressOf, { allowList: ['203.0.113.0/24'] }))
         .get('/', (c) => context.fetch('a', '/inner', { headers: c.req.raw.headers })),
