@@ -5,6 +5,7 @@ import {
 } from '../proxy/http-proxy/exchange/memory-listener.ts';
 import type { Browser, BrowserSocket } from './interface.ts';
 import type { HostedModule } from './module-host.ts';
+import { hasSilentWorker } from './real-work/new-workers.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import type { VirtualTime } from './virtual-time.ts';
 import type { Page, Visit } from './web-entry.ts';
@@ -19,6 +20,9 @@ const patienceMs = 600_000;
 const bodyMs = 3_000;
 /** The one-way delay between the browser and a peer. */
 const latencyMs = 1;
+
+const workerHint =
+  '; the simulation cannot wait for a worker thread that is idle before its first message';
 
 /** The headers of an opening handshake (RFC 6455 section 4.1). */
 const handshake = {
@@ -62,6 +66,7 @@ export class SimulatedBrowser implements Browser {
     const asked = new Request(new URL(path, 'http://example.com'), init);
     const body = Buffer.from(await asked.arrayBuffer());
     const download = this.#visit(asked, body);
+    const abandonedCount = this.#time.abandoned.length;
     init?.signal?.addEventListener('abort', () => download.disconnect());
     await this.#time.until(
       () => download.head !== undefined || download.state !== 'open',
@@ -72,11 +77,15 @@ export class SimulatedBrowser implements Browser {
     await this.#time.until(() => download.state !== 'open', isLive ? latencyMs : bodyMs);
     init?.signal?.throwIfAborted();
     const what = `${asked.method} ${path}`;
-    if (download.head === undefined || (download.state === 'broken' && !isLive)) {
+    const head = download.state === 'broken' && !isLive ? undefined : download.head;
+    this.#explainTimeout(what, head?.status, abandonedCount);
+    if (head === undefined) {
       // The tests of modules match this message by either wording.
-      throw new Error(`No response to ${what} (No answer to ${what})`);
+      throw new Error(
+        `No response to ${what} (No answer to ${what})${hasSilentWorker() ? workerHint : ''}`,
+      );
     }
-    const { status, headers } = download.head;
+    const { status, headers } = head;
     const isEmpty = download.state === 'complete' && download.chunks.length === 0;
     const response = new Response(isEmpty ? null : this.#bodyOf(download, what), {
       status,
@@ -99,6 +108,13 @@ export class SimulatedBrowser implements Browser {
     if (status === 101) return new SimulatedWebSocket(download, this.#time);
     download.disconnect();
     throw new Error(`The WebSocket handshake for ${path} got ${status}`);
+  }
+
+  /** Throws if a request has timed out after virtual time ran ahead of real work, which it would not in production. */
+  #explainTimeout(what: string, status = 504, abandonedCount: number): void {
+    const names = this.#time.abandoned.slice(abandonedCount).join(' and ');
+    if (status === 504 && names !== '')
+      throw new Error(`No response to ${what}: the simulation could not wait for ${names}`);
   }
 
   /** Returns a stream whose reads advance time. It never reads ahead, so time stands still between reads. */

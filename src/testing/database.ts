@@ -8,7 +8,7 @@ const timeoutMs = 5_000;
 
 /**
  * A database that the peers of a simulation share. It runs the production tables in SQLite, in memory and without a
- * worker thread, because virtual time does not wait for threads. An operation takes effect between its request and its reply.
+ * worker thread, which would be slower. An operation takes effect between its request and its reply.
  */
 export class SimulatedDatabase {
   readonly tables: StoreOperations;

@@ -3,7 +3,10 @@ import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
 import { originMs, type Clock } from './clock.ts';
-import { scheduleIn, type Schedule } from './simulated-process.ts';
+import { watchConversations } from './real-work/conversations.ts';
+import { isWaiting } from './real-work/pending.ts';
+import { watchRequests } from './real-work/requests.ts';
+import { isInProcess, scheduleIn, type Schedule } from './simulated-process.ts';
 
 /** The handle that the replaced `setTimeout`, `setInterval` and `setImmediate` return to a module. */
 class ModuleTimer {
@@ -59,7 +62,7 @@ let replaced: { readonly clock: Clock; readonly restore: () => void; users: numb
 
 /**
  * Makes `setTimeout`, `setInterval`, `setImmediate` and `Date` follow a virtual clock in the whole process, including
- * the functions imported from `node:timers` and `node:timers/promises`.
+ * the functions imported from `node:timers` and `node:timers/promises`. Meanwhile the real work of modules is recorded.
  * @returns a function that releases the clock; the real timers return when the last user has released it
  */
 export function replaceTimers(clock: Clock): () => void {
@@ -93,23 +96,41 @@ function replaceAll(clock: Clock): () => void {
     if (timer instanceof ModuleTimer) timer.close();
     else real.clearTimeout(timer as NodeJS.Timeout);
   };
+  /** Whether a mock server or the like is running while the clock waits for it, so that its timers must be real. */
+  const isOutside = (): boolean => isWaiting() && !isInProcess();
+  const choosing =
+    <Args extends unknown[]>(name: keyof typeof real, virtual: (...args: Args) => ModuleTimer) =>
+    (...args: Args): unknown => {
+      // A library that was loaded while this clock ran has kept the function.
+      if (replaced?.clock !== clock) return Reflect.apply(globalThis[name], undefined, args);
+      return isOutside() ? Reflect.apply(real[name], undefined, args) : virtual(...args);
+    };
   const own = {
-    setTimeout: once,
-    setInterval: (callback: Callback, delayMs = 1, ...args: unknown[]) => {
-      const timer = new ModuleTimer(clock, delayMs, () => {
-        timer.refresh();
-        callback(...args);
-      });
-      return timer;
-    },
-    setImmediate: (callback: Callback, ...args: unknown[]) => once(callback, 1, ...args),
+    setTimeout: choosing('setTimeout', once),
+    setInterval: choosing(
+      'setInterval',
+      (callback: Callback, delayMs: number = 1, ...args: unknown[]) => {
+        const timer = new ModuleTimer(clock, delayMs, () => {
+          timer.refresh();
+          callback(...args);
+        });
+        return timer;
+      },
+    ),
+    setImmediate: choosing('setImmediate', (callback: Callback, ...args: unknown[]) =>
+      once(callback, 1, ...args),
+    ),
     clearTimeout: clear,
     clearInterval: clear,
-    clearImmediate: clear,
+    clearImmediate: (timer: unknown) =>
+      timer instanceof ModuleTimer ? timer.close() : real.clearImmediate(timer as NodeJS.Immediate),
   };
   Object.assign(globalThis, own, { Date: dateOf(clock, RealDate) });
   Object.assign(timers, own);
-  Object.assign(promises, { setTimeout: sleepOf(clock) });
+  Object.assign(promises, {
+    setTimeout: (...args: Parameters<typeof realSleep>) =>
+      (isOutside() ? realSleep : sleepOf(clock))(...args),
+  });
   Object.assign(signals, {
     timeout: (delayMs: number) => {
       const abort = new AbortController();
@@ -119,7 +140,10 @@ function replaceAll(clock: Clock): () => void {
     },
   });
   syncBuiltinESMExports();
+  watchRequests();
+  const stopWatching = watchConversations();
   return () => {
+    stopWatching();
     Object.assign(globalThis, real, { Date: RealDate });
     Object.assign(timers, real);
     Object.assign(promises, { setTimeout: realSleep });

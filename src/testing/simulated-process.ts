@@ -3,6 +3,15 @@ import type { Clock } from './clock.ts';
 
 const running = new AsyncLocalStorage<SimulatedProcess>();
 
+/** Whether the current code runs on behalf of a simulated process, as a module's handlers and their callbacks do. */
+export function isInProcess(): boolean {
+  return running.getStore() !== undefined;
+}
+
+export function outsideProcesses(action: () => void): void {
+  running.exit(action);
+}
+
 export type Schedule = Clock['schedule'];
 
 /**

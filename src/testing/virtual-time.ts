@@ -1,8 +1,7 @@
 import type { Clock } from './clock.ts';
 import { replaceTimers } from './module-timers.ts';
-
-/** The most event loop turns for which virtual time waits while a module reads files. */
-const readingTurnsMax = 10_000;
+import { settled } from './real-work/pending.ts';
+import { outsideProcesses } from './simulated-process.ts';
 
 /** A caller that waits for a condition or a deadline. */
 interface Wait {
@@ -12,8 +11,10 @@ interface Wait {
   readonly failed: (error: unknown) => void;
 }
 
-/** Advances a virtual clock for asynchronous code. All pending promise callbacks run before each step of the clock. */
+/** Advances a virtual clock for asynchronous code. Promise callbacks and the real work of modules end before each step. */
 export class VirtualTime {
+  /** The names of the real work for which the clock has stopped waiting, oldest first. */
+  readonly abandoned: string[] = [];
   readonly #clock: Clock;
   readonly #strideMs: number;
   readonly #waits = new Set<Wait>();
@@ -30,7 +31,7 @@ export class VirtualTime {
   /** Abandons all waits, so that the clock stops. Their promises never settle. */
   async stop(): Promise<void> {
     this.#waits.clear();
-    await settled();
+    await settled(this.#abandon);
   }
 
   async run(durationMs: number): Promise<void> {
@@ -45,7 +46,7 @@ export class VirtualTime {
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const endMs = this.#clock.nowMs + atMostMs;
     this.#waits.add({ isOver: fact, endMs, over: resolve, failed: reject });
-    if (this.#waits.size === 1) void this.#pass();
+    if (this.#waits.size === 1) outsideProcesses(() => void this.#pass());
     return promise;
   }
 
@@ -53,7 +54,7 @@ export class VirtualTime {
     const returnRequest = replaceTimers(this.#clock);
     try {
       while (this.#waits.size > 0) {
-        await settled();
+        await settled(this.#abandon);
         // If a caller's wait has just ended, let that caller run before the clock advances any further.
         if (this.#waits.size > 0 && !this.#endWaits()) this.#advance();
       }
@@ -64,6 +65,13 @@ export class VirtualTime {
       returnRequest();
     }
   }
+
+  readonly #abandon = (name: string): void => {
+    this.abandoned.push(name);
+    console.warn(
+      `sailring/testing has stopped waiting for ${name}, so the module's timeouts may now expire; replace it with a test double`,
+    );
+  };
 
   #advance(): void {
     const clock = this.#clock;
@@ -91,21 +99,3 @@ export class VirtualTime {
     return endMs;
   }
 }
-
-/** Resolves when no promise callback and no file operation is pending. */
-async function settled(): Promise<void> {
-  await new Promise<void>((resolve) => {
-    // This callback runs once the microtask queue is empty.
-    process.nextTick(resolve);
-  });
-  for (let turn = 0; turn < readingTurnsMax && isReading(); turn++) {
-    await new Promise(setTurn);
-  }
-}
-
-/** Whether a file operation is pending. File I/O takes real time. */
-function isReading(): boolean {
-  return process.getActiveResourcesInfo().some((name) => /^(?:FSReq|CloseReq)/.test(name));
-}
-
-const setTurn = setImmediate;

@@ -1,0 +1,182 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import crypto from 'node:crypto';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import http from 'node:http';
+import net from 'node:net';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { describe, it, type TestContext } from 'node:test';
+import { promisify } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import zlib from 'node:zlib';
+import { simulate } from '../../src/testing/index.ts';
+import { realWorkLimits } from '../../src/testing/real-work/pending.ts';
+
+const scrypt = () => promisify(crypto.scrypt)('a', 'b', 16);
+const largeFile = new URL('../../docs/config.schema.json', import.meta.url);
+const bytes = crypto.randomBytes(200_000);
+
+async function listen(t: TestContext, server: net.Server): Promise<number> {
+  const sockets: net.Socket[] = [];
+  server.on('connection', (socket) => sockets.push(socket));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  return (server.address() as net.AddressInfo).port;
+}
+
+/** Runs the work twice in a handler, and returns the virtual time that it took. */
+async function virtualMsOf(t: TestContext, work: () => Promise<unknown>): Promise<number> {
+  const warn = t.mock.method(console, 'warn');
+  const fetch = async () => {
+    const beganMs = Date.now();
+    await work();
+    await work();
+    return Response.json(Date.now() - beganMs);
+  };
+  const cluster = await simulate(() => ({ fetch }), { peers: 1 });
+  const tookMs = (await (await cluster.fetch('/')).json()) as number;
+  assert.equal(warn.mock.callCount(), 0);
+  return tookMs;
+}
+
+function shortenReplyLimit(t: TestContext): void {
+  const { replyMsMax } = realWorkLimits;
+  realWorkLimits.replyMsMax = 50;
+  t.after(() => Object.assign(realWorkLimits, { replyMsMax }));
+}
+
+describe('virtual time stands still during', () => {
+  const works: Record<string, () => Promise<unknown>> = {
+    scrypt,
+    pbkdf2: () => promisify(crypto.pbkdf2)('a', 'b', 10_000, 16, 'sha256'),
+    randomBytes: () => promisify(crypto.randomBytes)(16),
+    generateKeyPair: () => promisify(crypto.generateKeyPair)('ed25519', undefined),
+    'crypto.subtle': () => crypto.subtle.digest('SHA-256', bytes),
+    gzip: () => promisify(zlib.gzip)(bytes),
+    brotli: () => promisify(zlib.brotliCompress)(bytes.subarray(0, 1_000)),
+    CompressionStream: () =>
+      buffer(new Blob([bytes]).stream().pipeThrough(new CompressionStream('gzip'))),
+    'a file stream': () => buffer(fs.createReadStream(largeFile).pipe(zlib.createGzip())),
+    'a stream in memory': () => buffer(Readable.from([bytes, bytes, bytes])),
+    'a directory listing': async () => Array.fromAsync(await fs.promises.opendir('.')),
+    'a Blob of a file': async () => (await fs.openAsBlob(largeFile)).text(),
+    FormData: () => {
+      const form = new FormData();
+      form.set('file', new Blob([bytes]));
+      return new Response(form).arrayBuffer();
+    },
+    'an import': () => import(`./keyed-site.ts?${crypto.randomUUID()}`),
+    WebAssembly: () =>
+      (
+        Reflect.get(globalThis, 'WebAssembly') as { compile(code: Buffer): Promise<unknown> }
+      ).compile(Buffer.from('0061736d01000000', 'hex')),
+    'a child process': () => promisify(execFile)('sleep', ['0.05']),
+    'a new worker': () =>
+      once(
+        new Worker('require("worker_threads").parentPort.postMessage(1)', { eval: true }),
+        'message',
+      ),
+  };
+  for (const [name, work] of Object.entries(works))
+    it(name, async (t) => assert.equal(await virtualMsOf(t, work), 0));
+
+  it('the jobs of a worker that the test has started', async (t) => {
+    const code = `const { parentPort } = require('worker_threads');
+      parentPort.on('message', (ms) => setTimeout(() => parentPort.postMessage(ms), ms));`;
+    const worker = new Worker(code, { eval: true });
+    t.after(() => worker.terminate());
+    const work = async () => {
+      for (const ms of [1, 60]) worker.postMessage(ms);
+      await once(worker, 'message');
+      await once(worker, 'message');
+    };
+    assert.equal(await virtualMsOf(t, work), 0);
+  });
+
+  it('requests to a slow mock server', async (t) => {
+    const server = http.createServer((_request, response) => {
+      response.write('a');
+      setTimeout(() => response.end('b'), 60);
+    });
+    const url = `http://127.0.0.1:${await listen(t, server)}`;
+    const post = async () => (await fetch(url, { method: 'POST', body: 'c' })).text();
+    const get = async () => buffer(((await once(http.get(url), 'response')) as [Readable])[0]);
+    // The client calls setImmediate, which takes a virtual millisecond.
+    assert.ok((await virtualMsOf(t, post)) < 10);
+    assert.equal(await virtualMsOf(t, get), 0);
+  });
+
+  it('queries on a connection that the test has opened', async (t) => {
+    const server = net.createServer((it) =>
+      it.on('data', () => setTimeout(() => it.write('r'), 60)),
+    );
+    const socket = net.connect(await listen(t, server), '127.0.0.1');
+    assert.equal(await virtualMsOf(t, () => (socket.write('q'), once(socket, 'data'))), 0);
+  });
+
+  it('the start, timers, alarms and the lookup of a password', async () => {
+    const tookMs: Record<string, number> = {};
+    const measure = async (name: string) => {
+      const beganMs = Date.now();
+      await scrypt();
+      tookMs[name] = Date.now() - beganMs;
+      return 'secret';
+    };
+    const cluster = await simulate(async () => {
+      await measure('start');
+      setTimeout(() => void measure('timer'), 500);
+      return {
+        alarm: async () => void (await measure('alarm')),
+        async sip(request) {
+          const password = () => measure('password');
+          if ((await request.authenticate({ realm: 'example.com', password })) === undefined)
+            return;
+          request.session.setAlarm('soon', Date.now() + 100);
+          request.respond({ status: 200 });
+        },
+      };
+    });
+    const ann = cluster.phone('sip:ann@example.com');
+    ann.credentials = { user: 'ann', password: 'secret' };
+    assert.equal((await ann.register()).status, 200);
+    await cluster.run(1_000);
+    assert.deepEqual(tookMs, { start: 0, timer: 0, alarm: 0, password: 0 });
+  });
+});
+
+describe('virtual time does not wait for', () => {
+  it('idle sockets, servers, watchers and streams, or work that has failed', async (t) => {
+    const port = await listen(t, net.createServer());
+    const work = async () => {
+      const server = net.createServer().listen(0, '127.0.0.1');
+      const [watcher, gzip] = [fs.watch(largeFile), zlib.createGzip()];
+      t.after(() => [server.close(), watcher.close(), gzip.destroy()]);
+      gzip.write('a');
+      crypto.randomBytes(1);
+      await assert.rejects(fs.promises.readFile('/missing'));
+      await assert.rejects(promisify(zlib.gunzip)(bytes));
+      await once(net.connect(port, '127.0.0.1'), 'connect');
+    };
+    assert.equal(await virtualMsOf(t, work), 0);
+  });
+
+  it('a server that never replies, which the error names', async (t) => {
+    shortenReplyLimit(t);
+    const warn = t.mock.method(console, 'warn', () => undefined);
+    const port = await listen(t, net.createServer());
+    const socket = net.connect(port, '127.0.0.1');
+    await once(socket, 'connect');
+    const fetch = async () => (socket.write('q'), await once(socket, 'data'), new Response());
+    const cluster = await simulate(() => ({ fetch }), { peers: 1 });
+    const name = new RegExp(`for a reply on the connection to 127.0.0.1:${port}`);
+    await assert.rejects(cluster.fetch('/', { method: 'POST' }), name);
+    await cluster.fetch('/', { method: 'POST' }).catch(() => undefined);
+    assert.equal(warn.mock.callCount(), 1);
+    assert.match(String(warn.mock.calls[0]!.arguments[0]), name);
+  });
+});
