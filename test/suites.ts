@@ -34,7 +34,7 @@ const longComputations = [
 const slowInRealTime = [
   '{e2e,interop}/**/*',
   '**/*{.slow,-without-koffi}',
-  'cli/{local-cluster/cluster,reload,start/process-output}',
+  'cli/{local-cluster/{cluster,development},reload,start/process-output}',
   'docs/{conference-example,shipped-tests}',
   'host/peer/tunnel-memory',
   'releases/surface',

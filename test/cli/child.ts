@@ -1,9 +1,11 @@
+import assert from 'node:assert/strict';
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
 import { main } from '../support/program.ts';
+import { asked } from '../support/waiting.ts';
 
 /** The program as a process of its own. */
 export class Child {
@@ -38,6 +40,6 @@ export class Child {
 
   /** Waits until standard error has a line that fits. */
   async complains(pattern: RegExp): Promise<void> {
-    while (!pattern.test(this.err)) await once(this.process.stderr, 'data');
+    await asked(() => pattern.test(this.err), 60_000).catch(() => assert.match(this.err, pattern));
   }
 }

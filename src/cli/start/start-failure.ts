@@ -1,5 +1,7 @@
+import { dirname } from 'node:path';
 import type { Config, ListenAddress } from '../../host/config/index.ts';
 import { ModuleFailure } from '../../host/io/application/load-module.ts';
+import { programFile } from '../../host/package.ts';
 import { linkFailure } from '../module-check/trial-load.ts';
 import type { ConfigSource } from '../read-config.ts';
 
@@ -39,8 +41,9 @@ export async function placeOfFailure(error: unknown): Promise<string> {
   if (!(error instanceof ModuleFailure && error.cause instanceof Error)) return '';
   const { cause, module } = error;
   const excerpt = cause instanceof SyntaxError ? (await linkFailure(module))?.excerpt : undefined;
-  const frames = cause.stack?.match(/^ +at (?!.*\bnode:internal).*\n?/gmu) ?? [];
-  return excerpt ?? frames.map((frame) => `${frame.trimEnd()}\n`).join('');
+  const frames = cause.stack?.match(/^ +at (?!.*\bnode:internal).*/gmu) ?? [];
+  const ofModule = frames.filter((frame) => !frame.includes(`${dirname(programFile())}/`));
+  return excerpt ?? ofModule.map((frame) => `${frame}\n`).join('');
 }
 
 function reasonOf(code: string, host: string, { sip }: Config): string {

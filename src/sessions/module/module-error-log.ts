@@ -37,10 +37,19 @@ export class ModuleErrorLog {
   }
 }
 
-/** Never throws, although a module can throw values whose conversion to text fails. */
-function errorText(error: unknown): string {
+/**
+ * Returns the stack traces of an error and its causes. Its other members are left out, because those of HTTP clients
+ * hold credentials. Never throws, although a module can throw values whose conversion to text fails.
+ */
+function errorText(error: unknown, seen = new Set<unknown>()): string {
   try {
-    return String(error instanceof Error ? (error.stack ?? error.message) : error);
+    if (!(error instanceof Error)) return String(error);
+    const { stack, message, cause } = error;
+    seen.add(error);
+    const own = stack ?? message;
+    return cause instanceof Error && !seen.has(cause)
+      ? `${own}\nCaused by: ${errorText(cause, seen)}`
+      : own;
   } catch {
     return 'the thrown value cannot be printed';
   }

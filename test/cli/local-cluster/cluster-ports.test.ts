@@ -1,12 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { clusterPeerYaml } from '../../../src/cli/local-cluster/cluster-config.ts';
 import {
   basePortMax,
   clusterPorts,
   wantedPorts,
 } from '../../../src/cli/local-cluster/cluster-ports.ts';
-import { formatProblem, parseConfig } from '../../../src/host/config/index.ts';
 
 describe('the ports of a cluster', () => {
   it('are the usual ones without a base port', () => {
@@ -66,27 +64,4 @@ describe('the ports of a cluster', () => {
       assert.equal(new Set(ports).size, ports.length);
       assert.ok(ports.every((port) => port >= 1 && port <= 65_535));
     });
-});
-
-describe('the configuration of a peer in a cluster', () => {
-  it('is accepted, knows the other peers and the public address', () => {
-    const ports = clusterPorts(3, 20_000);
-    const secret = 's'.repeat(43);
-    const text = clusterPeerYaml(ports.peers[1]!, ports, secret, {
-      rules: '/rules.xml',
-      module: 'demo',
-    });
-    const result = parseConfig(text, '/tmp/peer-2.yaml', {
-      hostname: 'x',
-      env: {},
-      readFile: () => new Uint8Array(),
-    });
-    assert.ok(result.ok, result.ok ? '' : result.problems.map(formatProblem).join('\n'));
-    const { config } = result;
-    assert.equal(config.name, 'peer-2');
-    assert.deepEqual(config.gossip.seeds, ['127.0.0.1:20014', '127.0.0.1:20034']);
-    assert.equal(config.sip.publicAddress, '127.0.0.1:20000');
-    assert.equal(config.rules.file, '/rules.xml');
-    assert.equal(Buffer.from(config.stamps.keys[0]!.secret).toString(), secret);
-  });
 });

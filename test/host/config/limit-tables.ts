@@ -308,6 +308,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   files: [
     ['Client connections', `${descriptorLimits.clientShare * 100} % of the file descriptors`, `New connections are closed. The share applies after a reserve of up to ${count(descriptorLimits.reserveMax)}; raise \`ulimit -n\` or \`LimitNOFILE\`.`, 'descriptor_limit{client}'],
     ['Configuration file', bytes(configLimits.fileBytesMax), 'The file is rejected.'],
+    ['Env file of a module', bytes(configLimits.envFileBytesMax), 'The file is rejected.'],
     ['Rule file', bytes(dcrLimits.fileBytesMax), 'The file is rejected.'],
     ['Prefix table', `${bytes(dcrLimits.prefixFileBytesMax)}, and ${count(dcrLimits.prefixesMax)} prefixes`, 'The file is rejected.', 'reloads{refused}'],
     ['Request body at the admin server', bytes(adminLimits.bodyBytesMax), 'The request gets 413.', 'admin_requests{refused_413}'],

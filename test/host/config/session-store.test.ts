@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { describeStore, parsePostgresUrl } from '../../../src/base/store-address.ts';
-import { clusterStore } from '../../../src/cli/local-cluster/cluster-store.ts';
+import { defaultStore } from '../../../src/cli/local-cluster/cluster-store.ts';
 import { formatProblem, parseConfig } from '../../../src/host/config/index.ts';
 import { shownConfig, storeOf, type ConfigResult } from '../../../src/host/config/index.ts';
 
@@ -71,8 +71,8 @@ describe('application.store', () => {
 });
 
 it('sailring cluster keeps one file for each module and port, and none for the demo', () => {
-  const file = clusterStore(undefined, '/srv/app.mjs', 5060);
+  const file = defaultStore(undefined, '/srv/app.mjs', 5060);
   assert.match(file, /\/clusters\/app-\w+-5060\.db$/u);
-  assert.notEqual(clusterStore(undefined, '/other/app.mjs', 5060), file);
-  assert.equal(clusterStore(undefined, 'demo', 5060), 'memory');
+  assert.notEqual(defaultStore(undefined, '/other/app.mjs', 5060), file);
+  assert.equal(defaultStore(undefined, 'demo', 5060), 'memory');
 });

@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { localConfig } from '../../../src/cli/local-cluster/cluster-config.ts';
+import { clusterPorts } from '../../../src/cli/local-cluster/cluster-ports.ts';
+import { formatProblem, storeOf } from '../../../src/host/config/index.ts';
+
+const ports = clusterPorts(3, 20_000);
+const secret = 's'.repeat(43);
+
+function read(settings: string | undefined, options: object = {}) {
+  const path = settings === undefined ? undefined : '/site/settings.yaml';
+  const plan = { ports, secret, folder: '/tmp/c', isWatched: false, settings: path, ...options };
+  const readFile = (name: string) => Buffer.from(name === path ? settings! : '');
+  return localConfig(plan, ports.peers[1]!, { hostname: 'x', env: {}, readFile });
+}
+
+function configOf(settings?: string, options?: object) {
+  const { result } = read(settings, options);
+  assert.ok(result.ok, result.ok ? '' : result.problems.map(formatProblem).join('\n'));
+  return result.config;
+}
+
+describe('the configuration of a peer of "sailring cluster"', () => {
+  it('knows the other peers and the public address', () => {
+    const config = configOf(undefined, { rules: '/rules.xml' });
+    assert.equal(config.name, 'peer-2');
+    assert.deepEqual(config.gossip.seeds, ['127.0.0.1:20014', '127.0.0.1:20034']);
+    assert.equal(config.sip.publicAddress, '127.0.0.1:20000');
+    assert.equal(config.rules.file, '/rules.xml');
+    assert.equal(Buffer.from(config.stamps.keys[0]!.secret).toString(), secret);
+  });
+
+  it("takes a site's trunks, but neither its addresses nor its database", () => {
+    const settings = `application: { kind: embedded, module: app.mjs, store: postgres://db/production }
+sip: { publicAddress: 192.0.2.1:5060, listeners: [{ name: out, transport: tls }] }
+trunks: [{ name: acme, gateways: [sip.example.com], transport: tls, listener: out }]`;
+    const config = configOf(settings);
+    assert.equal(config.trunks[0]!.name, 'acme');
+    assert.equal(config.sip.publicAddress, '127.0.0.1:20000');
+    assert.match(storeOf(config)!, /clusters.*\.db$/u);
+    const ignored = ['application.store', 'sip.publicAddress', 'sip.listeners', 'trunks.listener'];
+    assert.deepEqual(read(settings).ignoredKeys, ignored);
+  });
+
+  it('lets the options override the settings', () => {
+    const settings = 'application: { kind: embedded, module: a.mjs }\nrules: { file: a.xml }';
+    const config = configOf(settings, { module: '/b.mjs', rules: '/b.xml', store: 'memory' });
+    assert.partialDeepStrictEqual(config.application, { module: '/b.mjs', store: 'memory' });
+    assert.equal(config.rules.file, '/b.xml');
+  });
+
+  it("runs the settings' own servers instead of the demo", () => {
+    const config = configOf('instances: { remote: [{ name: a, http: { host: 127.0.0.1, port: 81 } }] }');
+    assert.notEqual(config.application.kind, 'embedded');
+  });
+
+  it('reports a mistake at its line in the settings', () => {
+    const { result } = read('name: a\ntrunks: [{ nmae: acme }]');
+    assert.match(result.ok ? '' : formatProblem(result.problems[0]!), /settings\.yaml:2:/u);
+  });
+});
