@@ -5,7 +5,6 @@ import {
 } from '../proxy/http-proxy/exchange/memory-listener.ts';
 import type { Browser, BrowserSocket } from './interface.ts';
 import type { HostedModule } from './module-host.ts';
-import { hasSilentWorker } from './real-work/new-workers.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import type { VirtualTime } from './virtual-time.ts';
 import type { Page, Visit } from './web-entry.ts';
@@ -20,9 +19,6 @@ const patienceMs = 600_000;
 const bodyMs = 3_000;
 /** The one-way delay between the browser and a peer. */
 const latencyMs = 1;
-
-const workerHint =
-  '; the simulation cannot wait for a worker thread that is idle before its first message';
 
 /** The headers of an opening handshake (RFC 6455 section 4.1). */
 const handshake = {
@@ -81,9 +77,7 @@ export class SimulatedBrowser implements Browser {
     this.#explainTimeout(what, head?.status, abandonedCount);
     if (head === undefined) {
       // The tests of modules match this message by either wording.
-      throw new Error(
-        `No response to ${what} (No answer to ${what})${hasSilentWorker() ? workerHint : ''}`,
-      );
+      throw new Error(`No response to ${what} (No answer to ${what})`);
     }
     const { status, headers } = head;
     const isEmpty = download.state === 'complete' && download.chunks.length === 0;
@@ -112,7 +106,7 @@ export class SimulatedBrowser implements Browser {
 
   /** Throws if a request has timed out after virtual time ran ahead of real work, which it would not in production. */
   #explainTimeout(what: string, status = 504, abandonedCount: number): void {
-    const names = this.#time.abandoned.slice(abandonedCount).join(' and ');
+    const names = [...new Set(this.#time.abandoned.slice(abandonedCount))].join(' and ');
     if (status === 504 && names !== '')
       throw new Error(`No response to ${what}: the simulation could not wait for ${names}`);
   }

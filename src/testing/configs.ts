@@ -9,7 +9,6 @@ export const publicAddress = '10.0.0.100:5060';
 /** The content of a configuration file as a plain object, in the form that the YAML parser returns. */
 export interface ConfigKeys {
   readonly sip?: object;
-  readonly stamps?: object;
   readonly [key: string]: unknown;
 }
 
@@ -39,7 +38,8 @@ export function configsOf(
     const result = parseConfig(text, 'simulated.yaml', { ...machine, hostname: name });
     if (!result.ok) throw new Error(result.problems.map(formatProblem).join('\n'));
     config = result.config;
-    parsed.set(name + text, config);
+    // A test may change a variable before its next simulation.
+    if (!text.includes('"env":')) parsed.set(name + text, config);
   }
   const first = config;
   if (workers === 1) return [first];
@@ -55,8 +55,8 @@ export function simulatedKeys(name: string, inside: string, keys: ConfigKeys): C
     name,
     trace: false,
     application: { kind: 'upstream', sip: { host: inside, port: 5080 } },
+    stamps: { keys: [{ id: 'k1', secret: stampSecret }] },
     ...keys,
-    stamps: { keys: [{ id: 'k1', secret: stampSecret }], ...keys.stamps },
     sip: {
       listeners: [{ transport: 'udp' }],
       publicAddress,

@@ -61,8 +61,8 @@ export class ModuleCluster implements Cluster {
   constructor(module: CreateApplication, options: ClusterOptions) {
     checkOptions(module, options);
     const { peers = 3, seed = 1, rules, settings = {} } = options;
-    const { keys, config, rulesFile } = readSettings(settings);
-    if (rulesFile !== undefined && rules === undefined)
+    const { keys, config, hasRulesFile } = readSettings(settings);
+    if (hasRulesFile && rules === undefined)
       throw new Error(
         'The settings have rules.file; pass the text of that file as the option rules',
       );

@@ -98,6 +98,13 @@ function replaceAll(clock: Clock): () => void {
   const realTimeout = signals.timeout.bind(signals);
   const once = (callback: Callback, delayMs = 1, ...args: unknown[]): ModuleTimer =>
     new ModuleTimer(clock, delayMs, () => callback(...args));
+  const repeatedly = (callback: Callback, delayMs = 1, ...args: unknown[]): ModuleTimer => {
+    const timer = new ModuleTimer(clock, delayMs, () => {
+      timer.refresh();
+      callback(...args);
+    });
+    return timer;
+  };
   const clear = (timer: unknown): void => {
     if (timer instanceof ModuleTimer) timer.close();
     else real.clearTimeout(timer as NodeJS.Timeout);
@@ -113,23 +120,16 @@ function replaceAll(clock: Clock): () => void {
     };
   const own = {
     setTimeout: choosing('setTimeout', once),
-    setInterval: choosing(
-      'setInterval',
-      (callback: Callback, delayMs: number = 1, ...args: unknown[]) => {
-        const timer = new ModuleTimer(clock, delayMs, () => {
-          timer.refresh();
-          callback(...args);
-        });
-        return timer;
-      },
-    ),
+    setInterval: choosing('setInterval', repeatedly),
     setImmediate: choosing('setImmediate', (callback: Callback, ...args: unknown[]) =>
       once(callback, 1, ...args),
     ),
     clearTimeout: clear,
     clearInterval: clear,
-    clearImmediate: (timer: unknown) =>
-      timer instanceof ModuleTimer ? timer.close() : real.clearImmediate(timer as NodeJS.Immediate),
+    clearImmediate: (timer: unknown) => {
+      if (timer instanceof ModuleTimer) timer.close();
+      else real.clearImmediate(timer as NodeJS.Immediate);
+    },
   };
   Object.assign(globalThis, own, { Date: dateOf(clock, RealDate) });
   Object.assign(timers, own);

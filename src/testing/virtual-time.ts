@@ -67,10 +67,11 @@ export class VirtualTime {
   }
 
   readonly #abandon = (name: string): void => {
+    if (!this.abandoned.includes(name))
+      console.warn(
+        `sailring/testing cannot wait for ${name}, so the module's timeouts may expire; replace it with a test double`,
+      );
     this.abandoned.push(name);
-    console.warn(
-      `sailring/testing has stopped waiting for ${name}, so the module's timeouts may now expire; replace it with a test double`,
-    );
   };
 
   #advance(): void {

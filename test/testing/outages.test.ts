@@ -47,8 +47,12 @@ describe('a partition of a simulated cluster', () => {
       const { links } = cluster.simulation.peer('p1').core.world;
       return cluster.instances.filter((name) => name !== 'p1' && links.isUp(name));
     };
-    assert.throws(() => cluster.partition(['p1', 'p2', 'p3']), /some, but not all/);
-    assert.throws(() => cluster.partition(['p9']), /no peer p9/);
+    assert.throws(() => {
+      cluster.partition(['p1', 'p2', 'p3']);
+    }, /some, but not all/);
+    assert.throws(() => {
+      cluster.partition(['p9']);
+    }, /no peer p9/);
     cluster.partition(['p1']);
     await cluster.start();
     await cluster.run(60_000);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import crypto from 'node:crypto';
-import { once } from 'node:events';
+import { on, once } from 'node:events';
 import fs from 'node:fs';
 import http from 'node:http';
 import net from 'node:net';
@@ -63,7 +63,7 @@ describe('virtual time stands still during', () => {
       buffer(new Blob([bytes]).stream().pipeThrough(new CompressionStream('gzip'))),
     'a file stream': () => buffer(fs.createReadStream(largeFile).pipe(zlib.createGzip())),
     'a stream in memory': () => buffer(Readable.from([bytes, bytes, bytes])),
-    'a directory listing': async () => Array.fromAsync(await fs.promises.opendir('.')),
+    'a directory listing': () => fs.promises.readdir('.'),
     'a Blob of a file': async () => (await fs.openAsBlob(largeFile)).text(),
     FormData: () => {
       const form = new FormData();
@@ -75,28 +75,15 @@ describe('virtual time stands still during', () => {
       (
         Reflect.get(globalThis, 'WebAssembly') as { compile(code: Buffer): Promise<unknown> }
       ).compile(Buffer.from('0061736d01000000', 'hex')),
+    'a child process with input': () => {
+      const run = promisify(execFile)('cat');
+      run.child.stdin!.end('a');
+      return run;
+    },
     'a child process': () => promisify(execFile)('sleep', ['0.05']),
-    'a new worker': () =>
-      once(
-        new Worker('require("worker_threads").parentPort.postMessage(1)', { eval: true }),
-        'message',
-      ),
   };
   for (const [name, work] of Object.entries(works))
     it(name, async (t) => assert.equal(await virtualMsOf(t, work), 0));
-
-  it('the jobs of a worker that the test has started', async (t) => {
-    const code = `const { parentPort } = require('worker_threads');
-      parentPort.on('message', (ms) => setTimeout(() => parentPort.postMessage(ms), ms));`;
-    const worker = new Worker(code, { eval: true });
-    t.after(() => worker.terminate());
-    const work = async () => {
-      for (const ms of [1, 60]) worker.postMessage(ms);
-      await once(worker, 'message');
-      await once(worker, 'message');
-    };
-    assert.equal(await virtualMsOf(t, work), 0);
-  });
 
   it('requests to a slow mock server', async (t) => {
     const server = http.createServer((_request, response) => {
@@ -119,6 +106,23 @@ describe('virtual time stands still during', () => {
     assert.equal(await virtualMsOf(t, () => (socket.write('q'), once(socket, 'data'))), 0);
   });
 
+  const queries = { simple: 'Q\0\0\0\x06;\0', extended: 'S\0\0\0\x04' };
+  for (const [kind, query] of Object.entries(queries))
+    it(`a pause in the reply of PostgreSQL to a query of the ${kind} protocol`, async (t) => {
+      const server = net.createServer((it) =>
+        it.on('data', () => {
+          it.write('a notice, and then Z\0');
+          setTimeout(() => it.write('\0\0\x05I'), 100);
+        }),
+      );
+      const socket = net.connect(await listen(t, server), '127.0.0.1');
+      const work = async () => {
+        socket.write(Buffer.from(query));
+        for await (const [chunk] of on(socket, 'data')) if (String(chunk).endsWith('I')) return;
+      };
+      assert.equal(await virtualMsOf(t, work), 0);
+    });
+
   it('the start, timers, alarms and the lookup of a password', async () => {
     const tookMs: Record<string, number> = {};
     const measure = async (name: string) => {
@@ -131,7 +135,9 @@ describe('virtual time stands still during', () => {
       await measure('start');
       setTimeout(() => void measure('timer'), 500);
       return {
-        alarm: async () => void (await measure('alarm')),
+        async alarm() {
+          await measure('alarm');
+        },
         async sip(request) {
           const password = () => measure('password');
           if ((await request.authenticate({ realm: 'example.com', password })) === undefined)
@@ -155,7 +161,11 @@ describe('virtual time does not wait for', () => {
     const work = async () => {
       const server = net.createServer().listen(0, '127.0.0.1');
       const [watcher, gzip] = [fs.watch(largeFile), zlib.createGzip()];
-      t.after(() => [server.close(), watcher.close(), gzip.destroy()]);
+      t.after(() => {
+        server.close();
+        watcher.close();
+        gzip.destroy();
+      });
       gzip.write('a');
       crypto.randomBytes(1);
       await assert.rejects(fs.promises.readFile('/missing'));
@@ -164,6 +174,26 @@ describe('virtual time does not wait for', () => {
     };
     assert.equal(await virtualMsOf(t, work), 0);
   });
+
+  for (const creator of ['test', 'module'])
+    it(`a worker that the ${creator} has started, which the error names`, async (t) => {
+      const warn = t.mock.method(console, 'warn', () => undefined);
+      const start = () => {
+        const worker = new Worker('setInterval(() => {}, 1_000)', { eval: true });
+        t.after(() => worker.terminate());
+        return worker;
+      };
+      const shared = creator === 'test' ? start() : undefined;
+      async function fetch() {
+        shared?.postMessage('job');
+        await once(shared ?? start(), 'message');
+        return new Response();
+      }
+      const cluster = await simulate(() => ({ fetch }), { peers: 1 });
+      for (const method of ['POST', 'PUT'])
+        await assert.rejects(cluster.fetch('/', { method }), /could not wait for a worker thread$/);
+      assert.equal(warn.mock.callCount(), 1);
+    });
 
   it('a server that never replies, which the error names', async (t) => {
     shortenReplyLimit(t);

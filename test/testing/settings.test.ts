@@ -43,6 +43,7 @@ stamps: { keys: [{ id: a, secret: { env: UNSET_STAMP } }] }
 log: { level: warn, calls: /missing/calls.log }
 application: { module: main.ts, store: { file: store.url }, envFile: module.env, idleMs: 30d }
 media: { engines: [{ name: a, address: 192.0.2.9:2223 }] }
+pools: { video: { optional: true, media: srtp } }
 http:
   listeners: [{ port: 443, tls: { certificate: /missing/a.pem, key: /missing/a.key } }]
 sip:
@@ -143,6 +144,19 @@ describe('the trunks of a simulated cluster', () => {
   });
 });
 
+it('each simulation reads the variables that the test has set', async (t) => {
+  t.after(() => Reflect.deleteProperty(process.env, 'ACME'));
+  const acme = { env: 'ACME' };
+  const trunk = { name: 'acme', gateways: [acme], outgoingHeaders: { set: { 'X-Token': acme } } };
+  for (const value of ['a.example', 'b.example']) {
+    process.env['ACME'] = value;
+    const cluster = await simulate(exchange(), { settings: { trunks: [trunk] } });
+    await dial(cluster, '42');
+    const { invite } = cluster.trunk('acme').calls[0]!;
+    assert.deepEqual([invite!.requestUri, invite!.header('X-Token')], [`sip:42@${value}`, value]);
+  }
+});
+
 describe('a mistake in the options of a simulated cluster', () => {
   const mistakes: [object, RegExp][] = [
     [{ trunks: [] }, /no option "trunks".*belong in settings/],
@@ -153,6 +167,7 @@ describe('a mistake in the options of a simulated cluster', () => {
     [{ settings: 'name: a\ntrunks:\n  - name: a\n    gateway: b' }, /settings:4:5: .*"gateway"/],
     [{ settings: { outbound: [{ trunks: ['acme'] }] } }, /settings: error: .*acme/],
     [{ settings: 'sip: { country: { env: UNSET_COUNTRY } }' }, /UNSET_COUNTRY is not set/],
+    [{ settings: 'sip: udp' }, /settings:1:6: .*sip/],
     [{ settings: 'rules: { file: rules.xml }' }, /as the option rules/],
   ];
   for (const [options, message] of mistakes)

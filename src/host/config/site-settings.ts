@@ -5,7 +5,7 @@ import { isRecord } from '../../base/is-record.ts';
  * describe the site's hosts, and must not use the site's secrets, database or certificate account.
  */
 
-/** In these paths, a list stands for each of its entries. */
+/** In these paths, a list stands for each of its entries, and `pools.*` for each pool. */
 const hostKeys: readonly string[] = [
   'name',
   'processes',
@@ -43,16 +43,21 @@ export interface SiteSettings {
   readonly ignoredKeys: readonly string[];
 }
 
-/** @param content the settings as the YAML parser returns them */
-export function siteSettings(content: unknown): SiteSettings {
+/**
+ * @param content the settings as the YAML parser returns them
+ * @param furtherKeys other keys that the caller cannot use
+ */
+export function siteSettings(content: unknown, furtherKeys: readonly string[] = []): SiteSettings {
+  const unusable = new Set([...hostKeys, ...furtherKeys]);
   const ignored = new Set<string>();
   const usable = (value: unknown, prefix: string): unknown => {
     if (Array.isArray(value)) return value.map((entry) => usable(entry, prefix));
     if (!isRecord(value)) return value;
     const kept: [string, unknown][] = [];
     for (const [name, inner] of Object.entries(value)) {
-      if (hostKeys.includes(prefix + name)) ignored.add(prefix + name);
-      else kept.push([name, usable(inner, `${prefix}${name}.`)]);
+      const key = prefix === 'pools.' ? 'pools.*' : prefix + name;
+      if (unusable.has(key)) ignored.add(key);
+      else kept.push([name, usable(inner, `${key}.`)]);
     }
     return Object.fromEntries(kept);
   };

@@ -1,5 +1,5 @@
 /*
- * Records the sockets, workers and child processes from which a module expects a reply.
+ * Records the sockets and child processes from which a module expects a reply, and its use of worker threads.
  *
  * Node does not know whether a reply will come. A module is taken to expect one after it has sent something, so an idle
  * connection delays nothing. A party that has not replied within the limit is not awaited again until it sends something.
@@ -7,11 +7,15 @@
 import { ChildProcess } from 'node:child_process';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { Socket } from 'node:net';
-import { MessagePort, Worker } from 'node:worker_threads';
+import { MessagePort } from 'node:worker_threads';
 import { awaitTurn, isForModule, pending, replyDueMs, steady } from './pending.ts';
 
 /** The real time without data after which a reply on a socket counts as complete. */
 const quietMs = 25;
+
+/** The messages of PostgreSQL that end a query and its reply: Sync and ReadyForQuery. */
+const sync = Buffer.from('S\0\0\0\x04');
+const readyForQuery = Buffer.from('Z\0\0\0\x05');
 
 /** The members of a socket that Node's types omit. */
 interface SocketDetails {
@@ -22,17 +26,13 @@ interface SocketDetails {
 
 /** The number of bytes that each socket had received when the wait for its reply was abandoned. */
 const silentSockets = new WeakMap<Socket, number>();
-const silentPorts = new WeakSet<object>();
-/** The number of messages on each port that have no reply yet. */
-const unanswered = new WeakMap<object, number>();
 /** The sockets that carry HTTP requests, whose clients release a socket when the response is complete. */
 const httpSockets = new WeakSet<Socket>();
-/** The standard output of each child process, by its standard input. */
-const outputs = new WeakMap<object, Socket>();
+/** The number of bytes that each connection to PostgreSQL had received at its last ReadyForQuery. */
+const readyBytes = new WeakMap<Socket, number>();
 let hasConversed = false;
-let isPostingToWorker = false;
 
-/** @param hasReplied whether the other party has begun its reply */
+/** @param hasReplied whether the other party has replied, as far as that can be known */
 function awaitSocket(socket: Socket, hasReplied: () => boolean): void {
   if (silentSockets.get(socket) === socket.bytesRead) return;
   hasConversed = true;
@@ -58,16 +58,37 @@ function connecting(socket: Socket & SocketDetails): void {
   awaitSocket(socket, () => !socket.connecting && socket.secureConnecting !== true);
 }
 
-function written(writer: Socket & SocketDetails, chunk: unknown): void {
-  // A server's writes are replies, and nothing replies to the standard output.
-  if (writer.server || 'fd' in writer) return;
-  const socket = outputs.get(writer) ?? writer;
+function written(socket: Socket & SocketDetails, chunk: unknown): void {
+  // A server's writes are replies, and nothing replies on a pipe such as the standard output.
+  if (socket.server || 'fd' in socket || !socket.readable) return;
   if (typeof chunk === 'string' && /^\S+ \S+ HTTP\/1\.1\r\n/.test(chunk)) {
     if (/^upgrade:/im.test(chunk)) httpSockets.delete(socket);
     else httpSockets.add(socket);
   }
   const { bytesRead } = socket;
-  awaitSocket(socket, () => socket.bytesRead > bytesRead);
+  if (isPostgresQuery(chunk)) {
+    // PostgreSQL may pause within a reply, for example after a notice.
+    watchPostgres(socket);
+    awaitSocket(socket, () => readyBytes.get(socket)! > bytesRead);
+  } else awaitSocket(socket, () => socket.bytesRead > bytesRead);
+}
+
+function isPostgresQuery(chunk: unknown): boolean {
+  if (!Buffer.isBuffer(chunk) || chunk.length < sync.length) return false;
+  const isSimple =
+    chunk.toString('latin1', 0, 1) === 'Q' && chunk.readUInt32BE(1) === chunk.length - 1;
+  return isSimple || chunk.subarray(-sync.length).equals(sync);
+}
+
+function watchPostgres(socket: Socket): void {
+  if (readyBytes.has(socket)) return;
+  readyBytes.set(socket, 0);
+  let recent = Buffer.alloc(0);
+  // Unlike `on`, this method does not make a paused socket flow.
+  socket.prependListener('data', (chunk: Buffer | string) => {
+    recent = Buffer.concat([recent.subarray(1 - readyForQuery.length), Buffer.from(chunk)]);
+    if (recent.includes(readyForQuery)) readyBytes.set(socket, socket.bytesRead);
+  });
 }
 
 /** The socket of each request of `fetch`. */
@@ -84,42 +105,24 @@ function fetchEnded(message: unknown): void {
   if (socket !== undefined) pending.delete(socket);
 }
 
-function posted(port: MessagePort & { hasRef(): boolean }): void {
-  if (silentPorts.has(port)) return;
-  const isToWorker = isPostingToWorker;
-  hasConversed = true;
-  unanswered.set(port, (pending.has(port) ? unanswered.get(port)! : 0) + 1);
-  pending.set(port, {
-    name: () => 'a reply from a worker thread',
-    dueMs: replyDueMs(),
-    called: () => unanswered.set(port, unanswered.get(port)! - 1),
-    // Pools keep a port referenced while it owes a reply, but a test may unreference a whole worker.
-    isOver: () => unanswered.get(port)! <= 0 || !(isToWorker || port.hasRef()),
-    abandoned: () => silentPorts.add(port),
-  });
-}
-
-/** Makes a port that has been silent count again, because a message has arrived on it. */
-export function portCalled(resource: object): void {
-  if (hasConversed) silentPorts.delete(resource);
+/** Nothing shows whether a worker owes a reply, so the wait for it is abandoned at once. */
+function workerUsed(): void {
+  if (isForModule()) pending.set(workerUsed, { name: () => 'a worker thread', dueMs: 0 });
 }
 
 function spawned(child: ChildProcess & SocketDetails): void {
   let isClosed = false;
   child.once('close', () => (isClosed = true));
-  if (child.stdin && child.stdout instanceof Socket) outputs.set(child.stdin, child.stdout);
-  const isConversing = (): boolean =>
-    child.stdin instanceof Socket && child.stdin.writable && child.stdin.bytesWritten > 0;
   pending.set(child, {
     name: () => `the end of the child process ${child.spawnfile}`,
     dueMs: replyDueMs(),
-    // A process that reads commands does not end. Its replies are awaited like those on a socket.
-    isOver: () => isClosed || child._handle?.hasRef?.() === false || isConversing(),
+    isOver: () => isClosed || child._handle?.hasRef?.() === false,
   });
 }
 
 /** V8 compiles WebAssembly on threads of its own, without one of Node's resources. */
-function compiling(promise: Promise<unknown>): void {
+function compiling(_compiler: object, _code: unknown, result: unknown): void {
+  const promise = result as Promise<unknown>;
   const end = (): boolean => pending.delete(promise);
   pending.set(promise, { name: () => 'the compilation of WebAssembly' });
   promise.then(end, end);
@@ -127,20 +130,18 @@ function compiling(promise: Promise<unknown>): void {
 
 type Method = (this: unknown, ...args: unknown[]) => unknown;
 
-/**
- * Reports the calls that modules make to a method, and returns a function that restores it.
- * @param around runs the call
- */
+/** Reports the successful calls that modules make to a method, and returns a function that restores it. */
 function intercept<Self>(
   owner: Self & object,
   name: string,
-  around: (self: Self, call: () => unknown, first: unknown) => unknown,
+  report: (self: Self, first: unknown, result: unknown) => void,
 ): () => void {
   const own = Object.getOwnPropertyDescriptor(owner, name);
   const method = Reflect.get(owner, name) as Method;
   Reflect.set(owner, name, function (this: Self, ...args: unknown[]) {
-    const call = (): unknown => method.apply(this, args);
-    return isForModule() ? around(this, call, args[0]) : call();
+    const result = method.apply(this, args);
+    if (isForModule()) report(this, args[0], result);
+    return result;
   });
   return () =>
     own === undefined
@@ -148,28 +149,10 @@ function intercept<Self>(
       : Object.defineProperty(owner, name, own);
 }
 
-/** Returns an interceptor that reports a call after it has succeeded. */
-function after<Self>(report: (self: Self, first: unknown, result: unknown) => void) {
-  return (self: Self, call: () => unknown, first: unknown): unknown => {
-    const result = call();
-    report(self, first, result);
-    return result;
-  };
-}
-
-function postToWorker(worker: Worker, call: () => unknown): unknown {
-  // The thread of module hooks replies on shared memory.
-  isPostingToWorker = worker.constructor.name !== 'InternalWorker';
-  try {
-    return call();
-  } finally {
-    isPostingToWorker = false;
-  }
-}
-
 const subscriptions = [
   ['undici:client:sendHeaders', fetchSent],
   ['undici:request:trailers', fetchEnded],
+  ['worker_threads', workerUsed],
 ] as const;
 
 /** Records the conversations of modules until the returned function is called. */
@@ -177,15 +160,13 @@ export function watchConversations(): () => void {
   // The test may have made a server send something since time last advanced.
   if (hasConversed) awaitTurn();
   const compiler = Reflect.get(globalThis, 'WebAssembly') as object;
-  const compiled = after((_self, _first, result) => compiling(result as Promise<unknown>));
   const restorers = [
-    intercept(Socket.prototype, 'connect', after(connecting)),
-    intercept(Socket.prototype, 'write', after(written)),
-    intercept(MessagePort.prototype, 'postMessage', after(posted)),
-    intercept(Worker.prototype, 'postMessage', postToWorker),
-    intercept(ChildProcess.prototype, 'spawn', after(spawned)),
+    intercept(Socket.prototype, 'connect', connecting),
+    intercept(Socket.prototype, 'write', written),
+    intercept(MessagePort.prototype, 'postMessage', workerUsed),
+    intercept(ChildProcess.prototype, 'spawn', spawned),
     ...['compile', 'instantiate', 'compileStreaming', 'instantiateStreaming'].map((name) =>
-      intercept(compiler, name, compiled),
+      intercept(compiler, name, compiling),
     ),
   ];
   for (const [channel, listener] of subscriptions) subscribe(channel, listener);

@@ -2,7 +2,7 @@
  * Holds virtual time back while modules wait for work that takes real time.
  *
  * `requests.ts` records the work whose end Node reports, such as that of the thread pool. `conversations.ts` records
- * the sockets, workers and child processes from which a module expects a reply. Both record only what a module has begun,
+ * the sockets and child processes from which a module expects a reply. Both record only what a module has begun,
  * so a listening server, a file watcher and the test runner delay nothing.
  */
 import { isInProcess, outsideProcesses } from '../simulated-process.ts';

@@ -6,8 +6,6 @@ import {
   executionAsyncResource,
 } from 'node:async_hooks';
 import { isInProcess } from '../simulated-process.ts';
-import { portCalled } from './conversations.ts';
-import { watchWorkers } from './new-workers.ts';
 import { awaitTurn, isForModule, pending, recheck, replyDueMs, tickQueued } from './pending.ts';
 
 /** The types of Node's resources that stand for one operation with one callback. */
@@ -68,9 +66,8 @@ function isOfAddon(type: string, resource: object): boolean {
 }
 
 function before(): void {
-  const resource = executionAsyncResource();
-  portCalled(resource);
   if (pending.size === 0) return;
+  const resource = executionAsyncResource();
   pending.get(resource)?.called?.();
   if ('pull' in resource) blobRead();
   recheck();
@@ -78,14 +75,13 @@ function before(): void {
 
 /** The read of a Blob from a file has no callback of its own, because it ends in one of the Blob's reader. */
 function blobRead(): void {
-  const read = pending.keys().find((it) => callbackRequests.has(it) && !('oncomplete' in it));
+  const read = [...pending.keys()].find((it) => callbackRequests.has(it) && !('oncomplete' in it));
   if (read !== undefined) pending.delete(read);
 }
 
 const hook = createHook({ init, before, trackPromises: false });
 
-/** Begins to record requests and new workers, for the rest of the process's life. */
+/** Begins to record requests, for the rest of the process's life. */
 export function watchRequests(): void {
   hook.enable();
-  watchWorkers();
 }
