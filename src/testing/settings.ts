@@ -13,6 +13,7 @@ const standInSecret = 'simulated secret';
 
 /** The keys that a local cluster can use but a simulation cannot, because they need files, sockets or other machines. */
 const unsimulatedKeys = [
+  'application.kind',
   'application.module',
   'application.envFile',
   'rules.file',
