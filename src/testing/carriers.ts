@@ -146,14 +146,14 @@ export class Carriers {
         sendRequest: send,
         sendResponse: send,
       });
-      host = new CarrierBorder(agent, trunk.credentials);
+      host = new CarrierBorder(agent, asText(trunk.credentials));
       network.attach(address, host);
       return agent;
     };
     const domain = trunk.domain ?? gateways[0] ?? formatHostPort(source, port);
     const uri = `sip:${trunk.name}@${domain}`;
     const phone = new SimulatedPhone(uri, this.#time, create, this.#isDefaultProbe);
-    phone.credentials = trunk.accept;
+    phone.credentials = asText(trunk.accept);
     this.#carriers.set(key, { phone, host: host! });
   }
 
@@ -193,4 +193,8 @@ function addressIn(network: string): string {
   const { groups, bits } = parseNetwork(network);
   const own = groups.with(-1, groups.at(-1)! | (bits < groups.length * 16 ? 1 : 0));
   return own.length > 2 ? ipv6Text(own) : own.flatMap((it) => [it >> 8, it & 255]).join('.');
+}
+
+function asText(credentials: Trunk['credentials']): Phone['credentials'] {
+  return credentials && { user: credentials.user, password: credentials.password.toString() };
 }
