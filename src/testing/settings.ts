@@ -5,7 +5,7 @@ import { isSecret, schemasBelow, type JsonSchema } from '../host/config/json-sch
 import { machine } from '../host/config/parse.ts';
 import { plainJsonSchema } from '../host/config/schema.ts';
 import { mergeLayers } from '../host/config/sections/server-settings.ts';
-import { siteSettings } from '../host/config/site-settings.ts';
+import { overUdp, siteSettings } from '../host/config/site-settings.ts';
 import { simulatedKeys, type ConfigKeys } from './configs.ts';
 
 /** The value of a secret that is in a file or in an unset variable. */
@@ -25,7 +25,6 @@ const unsimulatedKeys = [
   'pools.*.media',
   'trunks.media',
   'trunks.mediaOptions',
-  'trunks.tls',
 ];
 
 type Group = Readonly<Record<string, unknown>>;
@@ -74,15 +73,9 @@ function forSimulation(usable: Group, site: Group): ConfigKeys {
   const hasAlias = typeof publicAddress === 'string' && Array.isArray(aliases);
   return mergeLayers(defaults, usable, {
     ...(hasAlias && { sip: { aliases: [...(aliases as unknown[]), publicAddress] } }),
+    // The simulated network has only UDP.
     ...(Array.isArray(trunks) && { trunks: trunks.map(overUdp) }),
   });
-}
-
-/** The simulated network has only UDP. */
-function overUdp(trunk: unknown): unknown {
-  if (!isRecord(trunk)) return trunk;
-  const isStream = trunk['transport'] === 'tcp' || trunk['transport'] === 'tls';
-  return { ...trunk, ...(isStream && { transport: 'udp' }), largeRequestsOverTcp: false };
 }
 
 /** Returns a copy whose secrets are plain text. Files are not read, because they belong to the production hosts. */

@@ -8,6 +8,7 @@ const stubMembers = {
   DialogEnd: 'at|id',
   EmbeddedHttpRequest: 'clientAddress|isInternal|isWebSocket|url',
   EmbeddedSipRequest: 'addresses|authenticate|from|source|target|to',
+  FetchBindings: 'clientAddress',
   Phone: 'credentials|register|unplug|whenRequested',
   PhoneRequest: 'headers|requestUri',
   ReceivedMessage: 'headers',

@@ -2,10 +2,11 @@ import { dirname, resolve } from 'node:path';
 import { isRecord } from '../../base/is-record.ts';
 import { formatHostPort } from '../../base/network.ts';
 import { memoryStore } from '../../base/store-address.ts';
+import { isLoopback, parseHostPort } from '../../host/config/address.ts';
 import { parseConfig, type ConfigResult, type ConfigWorld } from '../../host/config/index.ts';
 import { machine, readConfigText } from '../../host/config/parse.ts';
 import { mergeLayers } from '../../host/config/sections/server-settings.ts';
-import { siteSettings } from '../../host/config/site-settings.ts';
+import { overUdp, siteSettings } from '../../host/config/site-settings.ts';
 import { peerLimits } from '../../host/core/limits.ts';
 import { packageFile } from '../../host/package.ts';
 import { cliLimits } from '../limits.ts';
@@ -69,6 +70,7 @@ function layered(
   folder: string,
 ): object {
   const application = applicationOf(named, 'instances' in settings, plan, folder);
+  const { trunks } = settings;
   const isDemo = isRecord(application) && application['module'] === 'demo';
   const defaults = {
     rules: { file: defaultRules },
@@ -77,11 +79,27 @@ function layered(
   };
   return mergeLayers(defaults, settings, ownKeys(plan, peer), {
     ...(application !== undefined && { application }),
+    ...(Array.isArray(trunks) && { trunks: trunks.map(confined) }),
     ...(plan.rules !== undefined && { rules: { file: plan.rules } }),
     ...(peer.inspector !== undefined && {
       http: { timeouts: { responseMs: peerLimits.breakpointMs } },
     }),
   });
+}
+
+/**
+ * A peer that reached the site's carrier would register its account, and so take the site's calls. Datagrams cannot leave
+ * from the loopback address, so only a trunk whose gateways are on this machine may use TCP.
+ */
+function confined(trunk: unknown): unknown {
+  const { gateways = [], transport } = isRecord(trunk) ? trunk : {};
+  return transport !== 'tls' && [gateways].flat().every(isLocalGateway) ? trunk : overUdp(trunk);
+}
+
+/** @param gateway an entry of a trunk's `gateways` */
+export function isLocalGateway(gateway: unknown): boolean {
+  const address = isRecord(gateway) ? gateway['address'] : gateway;
+  return typeof address === 'string' && isLoopback(parseHostPort(address)?.host ?? address);
 }
 
 /** The demo runs only if neither the options nor the settings name a module or a server. */

@@ -42,6 +42,8 @@ export interface ClusterFacts {
   readonly isWatched: boolean;
   /** The keys of the settings that the cluster does not use. */
   readonly ignoredKeys: readonly string[];
+  /** The names of the trunks that have a gateway on another host. */
+  readonly remoteTrunks: readonly string[];
 }
 
 /** Formats the start-up banner. */
@@ -71,7 +73,7 @@ export function clusterText(cluster: ClusterAddresses, facts: ClusterFacts): str
 }
 
 function notes(facts: ClusterFacts, peerCount: number): readonly string[] {
-  const { trial, store, hasOwnRules, isWatched, ignoredKeys } = facts;
+  const { trial, store, hasOwnRules, isWatched, ignoredKeys, remoteTrunks } = facts;
   const lost = store === memoryStore ? 'its calls and values' : 'its calls';
   return [
     trial === undefined &&
@@ -81,6 +83,8 @@ function notes(facts: ClusterFacts, peerCount: number): readonly string[] {
       !hasOwnRules &&
       "The conference example's rules select the sessions. Use --dcr FILE for your own.",
     ignoredKeys.length > 0 && `These settings do not apply here: ${ignoredKeys.join(', ')}.`,
+    remoteTrunks.length > 0 &&
+      `These trunks cannot reach other hosts, so give them a gateway on 127.0.0.1: ${remoteTrunks.join(', ')}.`,
     isWatched &&
       (peerCount > 1
         ? 'An edit restarts the peers, one after another.'

@@ -8,7 +8,7 @@ import { readConfig } from '../read-config.ts';
 import { restartText } from '../restart-text.ts';
 import { bufferProcessOutput, exitProcess } from '../start/process-output.ts';
 import { stopSignal } from '../start/stop-signals.ts';
-import { type ClusterPlan, defaultRules, localConfig } from './cluster-config.ts';
+import { type ClusterPlan, defaultRules, isLocalGateway, localConfig } from './cluster-config.ts';
 import { type ClusterOptions, planOf } from './cluster-options.ts';
 import { clusterText } from './cluster-text.ts';
 import { RunningCluster } from './running-cluster.ts';
@@ -148,7 +148,7 @@ class Launcher {
   async #readyText(config: Config, ignoredKeys: readonly string[]): Promise<string> {
     const { addresses } = this.running;
     if (this.#options.json === true) return `${JSON.stringify(addresses)}\n`;
-    const { application, rules } = config;
+    const { application, rules, trunks } = config;
     const isDemo = application.kind === 'embedded' && application.module === 'demo';
     return clusterText(addresses, {
       mode: this.#options.sprayer,
@@ -157,6 +157,7 @@ class Launcher {
       hasOwnRules: rules.file !== defaultRules,
       isWatched: this.#plan.isWatched,
       ignoredKeys,
+      remoteTrunks: trunks.filter((it) => !it.gateways.every(isLocalGateway)).map((it) => it.name),
     });
   }
 

@@ -24,11 +24,13 @@ export function resolveEnvFile(file: string, resolver: Resolver): EnvFile {
  * @param fileName the configuration file, at whose folder relative paths start
  */
 export function resolverOf(content: unknown, fileName: string, world: ConfigWorld): Resolver {
-  const env = { ...world.env };
-  const resolver = new Resolver(dirname(resolve(fileName)), { ...world, env });
+  const folder = dirname(resolve(fileName));
   const application = isRecord(content) ? content['application'] : undefined;
   const file = isRecord(application) ? application['envFile'] : undefined;
-  if (typeof file === 'string' && file !== '') addVariables(resolveEnvFile(file, resolver), env);
+  if (typeof file !== 'string' || file === '') return new Resolver(folder, world);
+  const env = { ...world.env };
+  const resolver = new Resolver(folder, { ...world, env });
+  addVariables(resolveEnvFile(file, resolver), env);
   return resolver;
 }
 

@@ -32,6 +32,7 @@ const hostKeys: readonly string[] = [
   'sip.floating',
   'http.listeners',
   'trunks.listener',
+  'trunks.tls',
   'instances.register',
   'application.store',
 ];
@@ -62,4 +63,11 @@ export function siteSettings(content: unknown, furtherKeys: readonly string[] = 
     return Object.fromEntries(kept);
   };
   return { usable: usable(content, ''), ignoredKeys: [...ignored] };
+}
+
+/** Makes the settings of a trunk use nothing but UDP. */
+export function overUdp(trunk: unknown): unknown {
+  if (!isRecord(trunk)) return trunk;
+  const isStream = trunk['transport'] === 'tcp' || trunk['transport'] === 'tls';
+  return { ...trunk, ...(isStream && { transport: 'udp' }), largeRequestsOverTcp: false };
 }

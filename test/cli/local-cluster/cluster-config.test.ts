@@ -27,6 +27,7 @@ describe('the configuration of a peer of "sailring cluster"', () => {
     assert.deepEqual(config.gossip.seeds, ['127.0.0.1:20014', '127.0.0.1:20034']);
     assert.equal(config.sip.publicAddress, '127.0.0.1:20000');
     assert.equal(config.rules.file, '/rules.xml');
+    assert.equal(storeOf(config), 'memory');
     assert.equal(Buffer.from(config.stamps.keys[0]!.secret).toString(), secret);
   });
 
@@ -42,6 +43,15 @@ trunks: [{ name: acme, gateways: [sip.example.com], transport: tls, listener: ou
     assert.deepEqual(read(settings).ignoredKeys, ignored);
   });
 
+  it('lets only a trunk on this machine open connections', () => {
+    const { trunks } = configOf(`trunks:
+  - { name: far, gateways: [127.0.0.1:5091, { address: 192.0.2.1 }], transport: tcp }
+  - { name: named, gateways: [sip.example.com] }
+  - { name: near, gateways: [127.0.0.2:5092], transport: tcp }`);
+    const transports = trunks.map((it) => `${it.transport} ${it.largeRequestsOverTcp}`);
+    assert.deepEqual(transports, ['udp false', 'udp false', 'tcp false']);
+  });
+
   it('lets the options override the settings', () => {
     const settings = 'application: { kind: embedded, module: a.mjs }\nrules: { file: a.xml }';
     const config = configOf(settings, { module: '/b.mjs', rules: '/b.xml', store: 'memory' });
@@ -50,7 +60,9 @@ trunks: [{ name: acme, gateways: [sip.example.com], transport: tls, listener: ou
   });
 
   it("runs the settings' own servers instead of the demo", () => {
-    const config = configOf('instances: { remote: [{ name: a, http: { host: 127.0.0.1, port: 81 } }] }');
+    const config = configOf(
+      'instances: { list: [{ name: a, http: { host: 127.0.0.1, port: 81 } }] }',
+    );
     assert.notEqual(config.application.kind, 'embedded');
   });
 

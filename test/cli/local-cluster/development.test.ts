@@ -73,7 +73,9 @@ describe('sailring cluster as a development loop', () => {
     await child.complains(/^peer-1: printed$/mu);
     await child.complains(/INFO +peer-1: logged$/mu);
     assert.equal((await ask('/fail')).status, 500);
-    await child.complains(/Error: outer\n +at .*main\.mjs:9:[^]*\nCaused by: Error: inner\n +at /u);
+    await child.complains(
+      /Error: outer\n +at .*main\.mjs:9:[^]*\n +Caused by: Error: inner\n +at /u,
+    );
     const call = await (await openUdpCaller(t)).call('7', cluster.sip.udp);
     assert.equal(call.instance, 'carrier');
 
@@ -103,7 +105,9 @@ describe('sailring cluster as a development loop', () => {
     const home = cluster.peers.find(({ name }) => name === instance)!;
     const [entry, victim] = cluster.peers.filter((peer) => peer !== home);
     const targets = await (await fetch(`http://${home.inspector}/json`)).json();
-    const debuggee = new WebSocket((targets as [{ webSocketDebuggerUrl: string }])[0].webSocketDebuggerUrl);
+    const debuggee = new WebSocket(
+      (targets as [{ webSocketDebuggerUrl: string }])[0].webSocketDebuggerUrl,
+    );
     let events = '';
     debuggee.addEventListener('message', ({ data }) => (events += String(data)));
     await once(debuggee, 'open');

@@ -10,7 +10,8 @@ const text = `name: { env: PEER }
 stamps: { keys: [{ id: k, secret: { env: STAMP } }] }
 http: { listeners: [{}] }
 application: { kind: embedded, module: app.mjs, envFile: app.env }`;
-const variables = 'PEER=file\nexport STAMP="a secret of the tests alone"\nTOKEN=hunter2 # a comment\n';
+const variables =
+  'PEER=file\nexport STAMP="a secret of the tests alone"\nTOKEN=hunter2 # a comment\n';
 
 function parsed(t: TestContext, files: FileTree, env = {}) {
   const folder = temporaryTree(t, { 'app.mjs': '', ...files });

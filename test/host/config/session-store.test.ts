@@ -70,9 +70,8 @@ describe('application.store', () => {
     });
 });
 
-it('sailring cluster keeps one file for each module and port, and none for the demo', () => {
-  const file = defaultStore(undefined, '/srv/app.mjs', 5060);
+it('sailring cluster keeps one file for each module and port', () => {
+  const file = defaultStore('/srv/app.mjs', 5060);
   assert.match(file, /\/clusters\/app-\w+-5060\.db$/u);
-  assert.notEqual(defaultStore(undefined, '/other/app.mjs', 5060), file);
-  assert.equal(defaultStore(undefined, 'demo', 5060), 'memory');
+  assert.notEqual(defaultStore('/other/app.mjs', 5060), file);
 });
