@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import {
-  addVariables,
+  loadEnvFile,
   checkTlsFiles,
   formatProblem,
   processConfig,
@@ -69,8 +69,7 @@ export async function check(
   if (config === undefined || !supportsProcesses(processCount(config), config, file, out)) return 1;
   if (!namesProcesses(file, config, out)) return 1;
   const { application = configuredModule(config), runsTopLevel = true } = options;
-  if (config.application.kind === 'embedded' && config.application.envFile !== undefined)
-    addVariables(config.application.envFile, process.env);
+  loadEnvFile(config.application);
   const hasModule = application !== undefined && application !== 'demo';
   if (hasModule && !(await checkModule(file, resolve(application), runsTopLevel, out))) return 1;
   await printPrefixes(config, out);

@@ -113,14 +113,18 @@ function applicationOf(
   if (!isEmbedded && chosen === undefined && (named !== undefined || hasServers)) return named;
   const own = isEmbedded ? named : {};
   const module = chosen ?? own['module'] ?? 'demo';
-  const path = resolve(folder, typeof module === 'string' ? module : '');
   return {
     kind: 'embedded',
     ...own,
     module,
     ...(envFile !== undefined && { envFile }),
-    store: store ?? (module === 'demo' ? memoryStore : defaultStore(path, ports.sip)),
+    store: store ?? storeFor(module, folder, ports),
   };
+}
+
+function storeFor(module: unknown, folder: string, { sip }: ClusterPorts): string {
+  const isFile = typeof module === 'string' && module !== 'demo';
+  return isFile ? defaultStore(resolve(folder, module), sip) : memoryStore;
 }
 
 function ownKeys({ ports, secret, folder, isWatched }: ClusterPlan, peer: PeerPorts): object {

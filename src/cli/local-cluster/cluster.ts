@@ -61,7 +61,7 @@ class Launcher {
   readonly #plan: ClusterPlan;
   readonly #options: ClusterOptions;
   readonly #out: CliOutput;
-  readonly #allEnded = Promise.withResolvers<void>();
+  readonly #allEnded = Promise.withResolvers<undefined>();
   /** The start or restart that is in progress. */
   #change: Promise<unknown> | undefined;
   #hasStarted = false;
@@ -80,7 +80,7 @@ class Launcher {
       onExit: (text, runningCount) => {
         const rest = plan.isWatched ? 'it returns at the next change' : 'it is not restarted';
         this.#report(`${text}; ${runningCount > 0 ? 'the other peers keep running' : rest}`);
-        if (runningCount === 0) this.#allEnded.resolve();
+        if (runningCount === 0) this.#allEnded.resolve(undefined);
       },
     });
   }
@@ -112,7 +112,7 @@ class Launcher {
     void this.#inTurn(async () => {
       await this.running.restart().catch((error: unknown) => {
         this.#report(`the rolling restart was aborted: ${messageOf(error)}`);
-        if (!this.running.isServing) this.#allEnded.resolve();
+        if (!this.running.isServing) this.#allEnded.resolve(undefined);
       });
     });
   }

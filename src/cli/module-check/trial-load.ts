@@ -29,14 +29,9 @@ export async function linkFailure(module: string): Promise<LoadFailure | undefin
   if (name.includes('ERR_MODULE_NOT_FOUND')) return { kind: 'missing', text: reason };
   const line = /^(?:file:\/\/)?(\/.*:\d+)$/mu.exec(output)?.[1];
   const place = line === undefined ? '' : ` (${line})`;
-  const isOwnImport = place.includes('[eval');
-  return {
-    kind: 'invalid',
-    text: isOwnImport ? 'it exports no createApplication' : reason + place,
-    excerpt: isOwnImport
-      ? undefined
-      : /^(?:file:\/\/)?\/.*:\d+\n(?:.*\n)*?(?=\n*SyntaxError)/mu.exec(output)?.[0],
-  };
+  if (place.includes('[eval')) return { kind: 'invalid', text: 'it exports no createApplication' };
+  const excerpt = /^(?:file:\/\/)?\/.*:\d+\n(?:.*\n)*?(?=\n*SyntaxError)/mu.exec(output)?.[0];
+  return { kind: 'invalid', text: reason + place, excerpt };
 }
 
 async function runTopLevel(module: string): Promise<TopLevelOutcome> {

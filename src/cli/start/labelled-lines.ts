@@ -1,7 +1,6 @@
 const newline = 0x0a;
 
 /** Matches a frame of a stack trace, which Node may have coloured. */
-// oxlint-disable-next-line no-control-regex
 const stackFrame = /^(?:\u001b\[\d+m)?\s+at /u;
 
 /**

@@ -34,6 +34,16 @@ export function resolverOf(content: unknown, fileName: string, world: ConfigWorl
   return resolver;
 }
 
-export function addVariables([, text]: EnvFile, env: NodeJS.ProcessEnv): void {
+/** Adds the variables to the environment of this process, before it imports the module. */
+export function loadEnvFile({
+  envFile,
+}: {
+  readonly kind: string;
+  readonly envFile?: EnvFile;
+}): void {
+  if (envFile !== undefined) addVariables(envFile, process.env);
+}
+
+function addVariables([, text]: EnvFile, env: NodeJS.ProcessEnv): void {
   for (const [name, value] of Object.entries(parseEnv(text))) env[name] ??= value;
 }

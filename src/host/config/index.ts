@@ -12,7 +12,7 @@ export {
   hasSipServers,
   type ReplaceableConfig,
 } from './difference.ts';
-export { addVariables } from './env-file.ts';
+export { loadEnvFile } from './env-file.ts';
 export { findsOthers } from './sections/discovery.ts';
 export { configuredPools } from './configured-pools.ts';
 export { dnsNamesOf } from './sections/instances.ts';

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { addVariables, type Config } from '../config/index.ts';
+import { loadEnvFile, type Config } from '../config/index.ts';
 import type { Application } from '../core/application.ts';
 import type { Core } from '../core/core.ts';
 import { BodyPacer } from '../io/application/body-pacer.ts';
@@ -32,7 +32,7 @@ const upstream: ApplicationFactory = ({ core, sipServers, httpServers }) =>
 /** Loads the code for the configured kind of application, which a reload cannot change. */
 export async function applicationFactory({ application }: Config): Promise<ApplicationFactory> {
   if (application.kind !== 'embedded') return upstream;
-  if (application.envFile !== undefined) addVariables(application.envFile, process.env);
+  loadEnvFile(application);
   const { EmbeddedApplicationHost } = await import('../io/application/embedded.ts');
   const module =
     application.module === 'demo'

@@ -60,9 +60,7 @@ trunks: [{ name: acme, gateways: [sip.example.com], transport: tls, listener: ou
   });
 
   it("runs the settings' own servers instead of the demo", () => {
-    const config = configOf(
-      'instances: { list: [{ name: a, http: { host: 127.0.0.1, port: 81 } }] }',
-    );
+    const config = configOf('instances: { list: [{ name: a, http: 127.0.0.1:81 }] }');
     assert.notEqual(config.application.kind, 'embedded');
   });
 

@@ -61,7 +61,9 @@ async function develop(t: TestContext, options: (base: number) => string[]) {
   const ask = (path: string, http = cluster.http) =>
     fetch(`${http}${path}?room=42`, { headers: { connection: 'close' } });
   const page = async (path = '/', http?: string) => (await (await ask(path, http)).json()) as Page;
-  const save = (name: string, text: string) => writeFileSync(join(folder, name), text);
+  const save = (name: string, text: string) => {
+    writeFileSync(join(folder, name), text);
+  };
   return { child, cluster, ask, page, save };
 }
 
@@ -80,7 +82,7 @@ describe('sailring cluster as a development loop', () => {
     assert.equal(call.instance, 'carrier');
 
     save('version.mjs', 'export const version = ;\n');
-    await child.complains(/version\.mjs:1\nexport const version = ;[^]*former version keeps/u);
+    await child.complains(/version\.mjs:1\n.*export const version = ;[^]*former version keeps/u);
     assert.deepEqual(await page(), { ...first, count: 2 });
 
     save('version.mjs', 'export const version = 2;\n');
