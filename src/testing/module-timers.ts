@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { timerStarted } from '../sessions/module/pending-timers.ts';
 import { originMs, type Clock } from './clock.ts';
 import { watchConversations } from './real-work/conversations.ts';
@@ -16,6 +17,7 @@ class ModuleTimer {
   readonly #ring: () => void;
   readonly #schedule: Schedule;
   #cancel: (() => void) | undefined;
+  #hasRef = true;
 
   constructor(clock: Clock, delayMs: number, ring: () => void) {
     this.#clock = clock;
@@ -27,7 +29,7 @@ class ModuleTimer {
     });
     this.#schedule = scheduleIn(clock);
     this.refresh();
-    timerStarted(() => this.#cancel !== undefined);
+    timerStarted(() => this.#hasRef && this.#cancel !== undefined);
   }
 
   refresh(): this {
@@ -42,15 +44,17 @@ class ModuleTimer {
   }
 
   ref(): this {
+    this.#hasRef = true;
     return this;
   }
 
   unref(): this {
+    this.#hasRef = false;
     return this;
   }
 
   hasRef(): boolean {
-    return true;
+    return this.#hasRef;
   }
 
   [Symbol.dispose](): void {
@@ -133,10 +137,10 @@ function replaceAll(clock: Clock): () => void {
   };
   Object.assign(globalThis, own, { Date: dateOf(clock, RealDate) });
   Object.assign(timers, own);
-  Object.assign(promises, {
-    setTimeout: (...args: Parameters<typeof realSleep>) =>
-      (isOutside() ? realSleep : sleepOf(clock))(...args),
-  });
+  const sleep = (...args: Parameters<typeof realSleep>): Promise<unknown> =>
+    (isOutside() ? realSleep : sleepOf(clock))(...args);
+  Object.assign(promises, { setTimeout: sleep });
+  Object.assign(own.setTimeout, { [promisify.custom]: sleep });
   Object.assign(signals, {
     timeout: (delayMs: number) => {
       const abort = new AbortController();
@@ -159,10 +163,11 @@ function replaceAll(clock: Clock): () => void {
 }
 
 function sleepOf(clock: Clock): typeof promises.setTimeout {
-  return (delayMs, value, { signal } = {}) =>
+  return (delayMs, value, { signal, ref } = {}) =>
     new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       const timer = new ModuleTimer(clock, delayMs ?? 1, () => resolve(value!));
+      if (ref === false) timer.unref();
       signal?.addEventListener('abort', () => {
         timer.close();
         reject(signal.reason as Error);

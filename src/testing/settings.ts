@@ -5,7 +5,7 @@ import { isSecret, schemasBelow, type JsonSchema } from '../host/config/json-sch
 import { machine } from '../host/config/parse.ts';
 import { plainJsonSchema } from '../host/config/schema.ts';
 import { mergeLayers } from '../host/config/sections/server-settings.ts';
-import { overUdp, siteSettings } from '../host/config/site-settings.ts';
+import { mediaKeys, overUdp, siteSettings } from '../host/config/site-settings.ts';
 import { simulatedKeys, type ConfigKeys } from './configs.ts';
 
 /** The value of a secret that is in a file or in an unset variable. */
@@ -18,13 +18,9 @@ const unsimulatedKeys = [
   'application.envFile',
   'rules.file',
   'rules.prefixes',
-  'instances',
   'sip.dns',
   'sip.connections',
-  'media',
-  'pools.*.media',
-  'trunks.media',
-  'trunks.mediaOptions',
+  ...mediaKeys,
 ];
 
 type Group = Readonly<Record<string, unknown>>;

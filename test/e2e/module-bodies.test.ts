@@ -36,6 +36,7 @@ export const createApplication = (context) => new Hono()
   .get('/clone', changed((it) => it.clone()))
   .get('/read', changed(async (it) => new Response(await it.text(), it)))
   .get('/piped', changed((it) => new Response(it.body.pipeThrough(longer()), it)))
+  .get('/piped-clone', changed((it) => new Response(it.body.pipeThrough(longer()), it).clone()))
   .get('/pumped', changed((it, pipe = longer()) => (it.body.pipeTo(pipe.writable), new Response(pipe.readable, it))))
   .get('/compressed', compress(), upstream)
   .get('/stored', changed(async (it) => new Response(gzipSync(await it.text()), { headers: { 'Content-Encoding': 'gzip' } })))
@@ -70,7 +71,16 @@ it("a response of the global fetch keeps only the headers that fit the module's 
   };
 
   for (const coding of ['', 'gzip', 'deflate', 'zstd', 'gzip, br']) {
-    for (const path of ['/same', '/cors', '/copy', '/clone', '/read', '/piped', '/pumped']) {
+    for (const path of [
+      '/same',
+      '/cors',
+      '/copy',
+      '/clone',
+      '/read',
+      '/piped',
+      '/piped-clone',
+      '/pumped',
+    ]) {
       const { encoding, body } = await ask(path, coding);
       const expected = path.startsWith('/p') ? `${text}!` : text;
       assert.ok(encoding === undefined && String(body) === expected, `${path} ${coding}`);

@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { CreateApplication } from '../../src/sessions/module/interface.ts';
+import type {
+  ApplicationContext,
+  CreateApplication,
+  Session,
+} from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
-import type { Cluster } from '../../src/testing/interface.ts';
+import type { Cluster, Phone } from '../../src/testing/interface.ts';
 import { ModuleCluster } from '../../src/testing/module-cluster.ts';
 
 const settings = { http: { affinityKeys: ['key'] } };
@@ -15,6 +19,55 @@ const counter: CreateApplication = () => ({
 });
 
 const count = async (cluster: Cluster) => (await cluster.fetch('/?key=a')).text();
+
+describe('the alarm of a call', () => {
+  const rules = `<user-centric-rules><sip-rules>
+    <header name="To" return="request.to.uri.user"><exist/></header>
+  </sip-rules></user-centric-rules>`;
+  const withAlarm =
+    (
+      alarm: (context: ApplicationContext, session: Session, name: string) => unknown,
+    ): CreateApplication =>
+    (context) => ({
+      sip(request) {
+        if (request.method !== 'INVITE' || request.dialog) return;
+        request.session.setAlarm(request.accept().id, Date.now() + 30_000);
+      },
+      alarm: async (session, name) => {
+        await alarm(context, session, name);
+      },
+    });
+
+  it('fires on the side of a partition that has the call', async () => {
+    const hangUp = withAlarm((_, { dialogs }, name) =>
+      dialogs.find(({ id }) => id === name)?.end(),
+    );
+    const cluster = await simulate(hangUp, { rules });
+    cluster.partition(['p1']);
+    await cluster.run(20_000);
+    const calls = Array.from({ length: 12 }, (_, n) =>
+      cluster.phone(`sip:a@127.0.0.1:${5091 + n}`).call(`sip:${n % 4}@example.com`),
+    );
+    await cluster.run(40_000);
+    assert.deepEqual(
+      new Set(calls.map((it) => `${it.status} ${it.state}`)),
+      new Set(['200 ended']),
+    );
+  });
+
+  it('is repeated if an outage of the database has held back its call', async () => {
+    const ring = withAlarm((context, session) => context.call({ uri: bob.uri, session }));
+    const cluster = await simulate(ring, { rules });
+    const bob: Phone = cluster.phone('sip:bob@127.0.0.1:5092');
+    cluster.phone('sip:ann@127.0.0.1:5091').call('sip:1@example.com');
+    await cluster.run(1_000);
+    cluster.stopDatabase();
+    await cluster.run(60_000);
+    cluster.startDatabase();
+    await cluster.run(120_000);
+    assert.equal(bob.calls.length, 1);
+  });
+});
 
 describe('a restart of all simulated peers', () => {
   for (const [store, expected] of [

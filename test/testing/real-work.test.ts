@@ -123,6 +123,22 @@ describe('virtual time stands still during', () => {
       assert.equal(await virtualMsOf(t, work), 0);
     });
 
+  it("a request after the client's idle connection has expired", async (t) => {
+    const url = `http://127.0.0.1:${await listen(
+      t,
+      http.createServer((_, it) => it.end()),
+    )}`;
+    const tookMs: number[] = [];
+    const call = async () => {
+      const beganMs = Date.now();
+      await (await fetch(url)).text();
+      tookMs.push(Date.now() - beganMs);
+    };
+    const module = () => (setInterval(() => void call(), 10_000), {});
+    await (await simulate(module, { peers: 1 })).run(35_000);
+    assert.ok(tookMs.length >= 3 && Math.max(...tookMs) < 10, tookMs.join());
+  });
+
   it('the start, timers, alarms and the lookup of a password', async () => {
     const tookMs: Record<string, number> = {};
     const measure = async (name: string) => {

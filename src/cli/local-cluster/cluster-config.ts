@@ -6,7 +6,7 @@ import { isLoopback, parseHostPort } from '../../host/config/address.ts';
 import { parseConfig, type ConfigResult, type ConfigWorld } from '../../host/config/index.ts';
 import { machine, readConfigText } from '../../host/config/parse.ts';
 import { mergeLayers } from '../../host/config/sections/server-settings.ts';
-import { overUdp, siteSettings } from '../../host/config/site-settings.ts';
+import { mediaKeys, overUdp, siteSettings } from '../../host/config/site-settings.ts';
 import { peerLimits } from '../../host/core/limits.ts';
 import { packageFile } from '../../host/package.ts';
 import { cliLimits } from '../limits.ts';
@@ -53,7 +53,7 @@ export function localConfig(
   if (read?.ok === false) return { result: { ok: false, problems: [read.problem] }, ignoredKeys };
   const name = plan.settings ?? 'sailring cluster';
   const result = parseConfig(read?.text ?? '', name, world, (content) => {
-    const site = siteSettings(content);
+    const site = siteSettings(content, isRecord(content) ? keysOfOtherHosts(content) : []);
     ({ ignoredKeys } = site);
     return isRecord(site.usable) ? layered(site.usable, plan, peer, dirname(name)) : content;
   });
@@ -69,17 +69,17 @@ function layered(
   peer: PeerPorts,
   folder: string,
 ): object {
-  const application = applicationOf(named, 'instances' in settings, plan, folder);
+  const application = applicationOf(named, plan, folder);
   const { trunks } = settings;
-  const isDemo = isRecord(application) && application['module'] === 'demo';
+  const isDemo = application['module'] === 'demo';
   const defaults = {
     rules: { file: defaultRules },
     log: { level: 'warn' },
     ...(isDemo && { http: { cookies: { sessionCookies: ['CONFSESSION'] } } }),
   };
   return mergeLayers(defaults, settings, ownKeys(plan, peer), {
-    ...(application !== undefined && { application }),
-    ...(Array.isArray(trunks) && { trunks: trunks.map(confined) }),
+    application,
+    ...(Array.isArray(trunks) && { trunks: trunks.map(withoutTls) }),
     ...(plan.rules !== undefined && { rules: { file: plan.rules } }),
     ...(peer.inspector !== undefined && {
       http: { timeouts: { responseMs: peerLimits.breakpointMs } },
@@ -87,31 +87,32 @@ function layered(
   });
 }
 
-/**
- * A peer that reached the site's carrier would register its account, and so take the site's calls. Datagrams cannot leave
- * from the loopback address, so only a trunk whose gateways are on this machine may use TCP.
- */
-function confined(trunk: unknown): unknown {
-  const { gateways = [], transport } = isRecord(trunk) ? trunk : {};
-  return transport !== 'tls' && [gateways].flat().every(isLocalGateway) ? trunk : overUdp(trunk);
+/** Lists the keys with which a peer would use the site's servers or media engines. Trunks cannot leave the loopback address. */
+function keysOfOtherHosts({ application, media }: Settings): string[] {
+  const engines = isRecord(media) ? [media['engines']].flat() : [];
+  return [
+    ...(isRecord(application) && application['kind'] === 'upstream' ? ['application'] : []),
+    ...(engines.every(isOnThisMachine) ? [] : mediaKeys),
+  ];
 }
 
-/** @param gateway an entry of a trunk's `gateways` */
-export function isLocalGateway(gateway: unknown): boolean {
-  const address = isRecord(gateway) ? gateway['address'] : gateway;
+/** @param server a gateway or a media engine, as the settings have it */
+export function isOnThisMachine(server: unknown): boolean {
+  const address = isRecord(server) ? server['address'] : server;
   return typeof address === 'string' && isLoopback(parseHostPort(address)?.host ?? address);
 }
 
-/** The demo runs only if neither the options nor the settings name a module or a server. */
+function withoutTls(trunk: unknown): unknown {
+  return isRecord(trunk) && trunk['transport'] === 'tls' ? overUdp(trunk) : trunk;
+}
+
+/** The demo runs if neither the options nor the settings name a module. */
 function applicationOf(
   named: unknown,
-  hasServers: boolean,
   { module: chosen, envFile, store, ports }: ClusterPlan,
   folder: string,
-): unknown {
-  const isEmbedded = isRecord(named) && named['kind'] !== 'upstream';
-  if (!isEmbedded && chosen === undefined && (named !== undefined || hasServers)) return named;
-  const own = isEmbedded ? named : {};
+): Settings {
+  const own = isRecord(named) ? named : {};
   const module = chosen ?? own['module'] ?? 'demo';
   return {
     kind: 'embedded',

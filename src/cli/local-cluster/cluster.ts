@@ -8,7 +8,7 @@ import { readConfig } from '../read-config.ts';
 import { restartText } from '../restart-text.ts';
 import { bufferProcessOutput, exitProcess } from '../start/process-output.ts';
 import { stopSignal } from '../start/stop-signals.ts';
-import { type ClusterPlan, defaultRules, isLocalGateway, localConfig } from './cluster-config.ts';
+import { type ClusterPlan, defaultRules, isOnThisMachine, localConfig } from './cluster-config.ts';
 import { type ClusterOptions, planOf } from './cluster-options.ts';
 import { clusterText } from './cluster-text.ts';
 import { RunningCluster } from './running-cluster.ts';
@@ -55,6 +55,8 @@ export async function cluster(options: ClusterOptions, out: CliOutput): Promise<
   }
 }
 
+const never = new Promise<never>(() => undefined);
+
 /** Starts and restarts the cluster, and tells the user what happens. */
 class Launcher {
   readonly running: RunningCluster;
@@ -87,7 +89,7 @@ class Launcher {
 
   /** Starts the peers once. Resolves with the exit code if they do not start, or when all have exited. */
   async run(): Promise<number> {
-    if (!(await this.#inTurn(() => this.#deploy(new Promise(() => undefined))))) return 1;
+    if (!(await this.#inTurn(() => this.#deploy(never)))) return 1;
     await this.#allEnded.promise;
     this.#report('all peers have exited');
     return 1;
@@ -110,6 +112,10 @@ class Launcher {
   restart(): void {
     if (this.#change !== undefined) return;
     void this.#inTurn(async () => {
+      if (this.#plan.isWatched) {
+        await this.#deploy(never);
+        return;
+      }
       await this.running.restart().catch((error: unknown) => {
         this.#report(`the rolling restart was aborted: ${messageOf(error)}`);
         if (!this.running.isServing) this.#allEnded.resolve(undefined);
@@ -157,7 +163,7 @@ class Launcher {
       hasOwnRules: rules.file !== defaultRules,
       isWatched: this.#plan.isWatched,
       ignoredKeys,
-      remoteTrunks: trunks.filter((it) => !it.gateways.every(isLocalGateway)).map((it) => it.name),
+      remoteTrunks: trunks.filter((it) => !it.gateways.every(isOnThisMachine)).map((it) => it.name),
     });
   }
 

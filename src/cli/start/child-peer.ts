@@ -17,8 +17,8 @@ export interface ChildStart {
 }
 
 /**
- * A peer that runs as a child process. The peer stops when its standard input closes, so it cannot outlive this
- * process, even after SIGKILL.
+ * A peer that runs as a child process. The peer stops when its standard input closes, so it ends even if this
+ * process is killed, unless its module blocks the event loop.
  */
 export abstract class ChildPeer {
   readonly name: string;

@@ -2,7 +2,7 @@ import { isRecord } from '../../base/is-record.ts';
 
 /*
  * A local or simulated cluster takes the settings of a real site, such as its trunks. It cannot take the keys that
- * describe the site's hosts, and must not use the site's secrets, database or certificate account.
+ * describe the site's hosts, and must not use the site's servers, secrets, database or certificate account.
  */
 
 /** In these paths, a list stands for each of its entries, and `pools.*` for each pool. */
@@ -33,8 +33,16 @@ const hostKeys: readonly string[] = [
   'http.listeners',
   'trunks.listener',
   'trunks.tls',
-  'instances.register',
+  'instances',
   'application.store',
+];
+
+/** The keys that need the site's media engines. */
+export const mediaKeys: readonly string[] = [
+  'media',
+  'pools.*.media',
+  'trunks.media',
+  'trunks.mediaOptions',
 ];
 
 export interface SiteSettings {

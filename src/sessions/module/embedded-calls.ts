@@ -220,7 +220,12 @@ export class EmbeddedCalls implements DialogActions {
   #passGate(): boolean | Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     let mayPass: boolean | undefined;
-    this.gates.whenCommitted((outcome) => resolve((mayPass = outcome === 'kept')));
+    const visit = this.gates.current;
+    this.gates.whenCommitted((outcome) => {
+      // The module sees only a 503, so an alarm or `ended` must not count as done.
+      if (outcome === 'down') visit.refused(outcome);
+      resolve((mayPass = outcome === 'kept'));
+    });
     return mayPass ?? promise;
   }
 

@@ -240,6 +240,10 @@ export class SessionRouter {
     return [...instances.values()].some((it) => it.pool === pool && it.status === 'ready');
   }
 
+  isDead(instance: string): boolean {
+    return this.#members.get(instance)?.state === 'dead';
+  }
+
   /** See `SessionPlaces.claimTo`. */
   claimTo(key: KeyDigest): 'here' | 'owner' | 'stand-in' | 'none' {
     const { self, instances } = this.#options.cluster.view;

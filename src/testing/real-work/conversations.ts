@@ -163,6 +163,8 @@ export function watchConversations(): () => void {
   const restorers = [
     intercept(Socket.prototype, 'connect', connecting),
     intercept(Socket.prototype, 'write', written),
+    // A pool opens its next connection only after the former one has reported its close.
+    intercept(Socket.prototype, 'destroy', awaitTurn),
     intercept(MessagePort.prototype, 'postMessage', workerUsed),
     intercept(ChildProcess.prototype, 'spawn', spawned),
     ...['compile', 'instantiate', 'compileStreaming', 'instantiateStreaming'].map((name) =>

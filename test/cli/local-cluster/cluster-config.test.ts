@@ -43,13 +43,11 @@ trunks: [{ name: acme, gateways: [sip.example.com], transport: tls, listener: ou
     assert.deepEqual(read(settings).ignoredKeys, ignored);
   });
 
-  it('lets only a trunk on this machine open connections', () => {
-    const { trunks } = configOf(`trunks:
-  - { name: far, gateways: [127.0.0.1:5091, { address: 192.0.2.1 }], transport: tcp }
-  - { name: named, gateways: [sip.example.com] }
-  - { name: near, gateways: [127.0.0.2:5092], transport: tcp }`);
-    const transports = trunks.map((it) => `${it.transport} ${it.largeRequestsOverTcp}`);
-    assert.deepEqual(transports, ['udp false', 'udp false', 'tcp false']);
+  it('uses media engines only if all are on this machine', () => {
+    const media = (address: string) =>
+      `media: { engines: [{ name: a, address: 127.0.0.1:2223 }, { name: b, address: ${address}:2223 }] }`;
+    assert.equal(configOf(media('127.0.0.2')).media?.engines.length, 2);
+    assert.equal(configOf(media('192.0.2.1')).media, undefined);
   });
 
   it('lets the options override the settings', () => {
@@ -59,9 +57,11 @@ trunks: [{ name: acme, gateways: [sip.example.com], transport: tls, listener: ou
     assert.equal(config.rules.file, '/b.xml');
   });
 
-  it("runs the settings' own servers instead of the demo", () => {
-    const config = configOf('instances: { list: [{ name: a, http: 127.0.0.1:81 }] }');
-    assert.notEqual(config.application.kind, 'embedded');
+  it("runs the demo instead of the site's servers", () => {
+    const settings = `instances: { list: [{ name: a, http: 192.0.2.1:80 }] }
+application: { kind: upstream, sip: { host: 192.0.2.2 } }`;
+    assert.partialDeepStrictEqual(configOf(settings).application, { module: 'demo' });
+    assert.deepEqual(read(settings).ignoredKeys, ['instances', 'application']);
   });
 
   it('reports a mistake at its line in the settings', () => {

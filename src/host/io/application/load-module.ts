@@ -38,8 +38,10 @@ export async function loadModule(path: string): Promise<CreateApplication> {
   };
 }
 
-/** Node only strips the types, so two kinds of import fail that a TypeScript compiler accepts. */
+/** `npm init` selects CommonJS. Node only strips types, so two kinds of import fail that a TypeScript compiler accepts. */
 function adviceOn(path: string, reason: string): string {
+  if (/outside a module|Unexpected token 'export'/u.test(reason))
+    return '; run "npm pkg set type=module" in its folder';
   if (!/\.m?ts$/u.test(path)) return '';
   if (reason.includes('does not provide an export')) return '; write "import type" for types';
   return /find module '.*\.js'/u.test(reason) ? '; import a TypeScript file with .ts' : '';

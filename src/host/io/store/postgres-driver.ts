@@ -138,6 +138,8 @@ export class PostgresDriver implements StoreConnection {
       Client: class extends pg.Client {
         constructor(settings?: pg.ClientConfig) {
           super({ ...settings, password, ssl: tlsOf(address) });
+          // The driver would otherwise take PGOPTIONS, which a module may have set for a database of its own.
+          Object.assign(Reflect.get(this, 'connectionParameters') as object, { options });
         }
       },
       enableChannelBinding: address.channel_binding === 'require',

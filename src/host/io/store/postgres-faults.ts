@@ -7,7 +7,7 @@ const rights = 'let the user own the database, or a schema in its search_path';
 /** SQLSTATE codes or their classes, the most specific first. The server's messages for these never quote a value. */
 const knownStates: readonly (readonly [RegExp, StoreFaultKind, remedy?: string])[] = [
   [/^53100/u, 'full'],
-  [/^(?:28|3D)/u, 'unfit', 'correct the URL in application.store'],
+  [/^(?:28|3D)/u, 'unfit', "correct the store's URL"],
   [/^(?:42501|3F)/u, 'unfit', rights],
   [/^25006/u, 'unfit', 'the database is read-only, which some providers use for a full disk'],
   [/^42/u, 'unfit'],
@@ -54,8 +54,7 @@ function stateFault(code: string, message: string): StoreFault {
 }
 
 function connectionFault(message: string, syscall: string | undefined): StoreFault {
-  if (wrongUrl.test(message))
-    return new StoreFault('unfit', `${message}; correct the URL in application.store`);
+  if (wrongUrl.test(message)) return new StoreFault('unfit', `${message}; correct the store's URL`);
   if (syscall === 'open' || (syscall === undefined && wrongTls.test(message)))
     return new StoreFault(
       'unfit',

@@ -8,6 +8,7 @@ import {
 } from '../../replication/store.ts';
 import type { Outcome } from '../../store/round.ts';
 import { SessionStoreError } from '../../store/store-error.ts';
+import type { SessionPlaces } from '../../store/waker.ts';
 import type { Gates } from '../gates.ts';
 import type { EmbeddedApplication, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
@@ -39,8 +40,9 @@ export interface AlarmsOptions extends AlarmClock {
   readonly hasDialog: (key: KeyDigest) => boolean;
   /** Updates the expiry of a session after one of its alarms has ended. */
   readonly settle: (key: KeyDigest) => void;
-  /** Returns whether any instance of this one's pool accepts new sessions. */
-  readonly hasReadyInstance: () => boolean;
+  /** It is defined if `stored` is. */
+  readonly places: SessionPlaces | undefined;
+  readonly instance: string;
   readonly newToken: () => string;
   readonly count: (reason: string) => void;
   readonly report: (summary: string, error: unknown) => void;
@@ -102,7 +104,9 @@ export class Alarms {
     if (atUnixMs === undefined) writeAlarm(held, name, undefined);
     else {
       this.#checkNew(held, name);
-      writeAlarm(held, name, { atUnixMs, id: this.#options.newToken(), failures: 0 }, use);
+      const { newToken, stored, instance } = this.#options;
+      const origin = stored?.for(held.key) && { runs: 0, setBy: instance };
+      writeAlarm(held, name, { atUnixMs, id: newToken(), failures: 0, ...origin }, use);
     }
     const firing = this.#firing.get(held.key + name);
     if (firing !== undefined) firing.storedId = readAlarm(held, name)?.id;
@@ -197,10 +201,12 @@ export class Alarms {
    * that time. The alarms of a session with dialogs fire nevertheless, because they may have to end a call.
    */
   #claim(visit: Visit, name: string): void {
-    const { stored, hasDialog, hasReadyInstance, unixMs } = this.#options;
+    const { stored, hasDialog, places, unixMs } = this.#options;
     const { key, copy } = visit;
+    const waitMs = this.#headStartLeftMs(readAlarm(copy, name));
+    if (waitMs > 0) return this.#arm(copy!, name, waitMs);
     const { isDown } = stored!;
-    const mayRun = hasDialog(key) || (!isDown && hasReadyInstance());
+    const mayRun = hasDialog(key) || (!isDown && places!.hasReadyInstance);
     const firing = this.#begin(visit, name, mayRun, mayRun ? 0 : applicationLimits.rerunMs);
     if (firing === undefined) return;
     const { runs = 0 } = firing.alarm;
@@ -216,6 +222,16 @@ export class Alarms {
     };
     if (isDown) claimed('down');
     else copy!.commit().wait(claimed);
+  }
+
+  /**
+   * An instance that counts as dead may only be cut off, and then it alone has the calls for which it has set its alarms.
+   * Both sides reach the database, so it gets a head start for its claim.
+   */
+  #headStartLeftMs(alarm: StoredAlarm | undefined): number {
+    const { places, unixMs } = this.#options;
+    if (alarm?.setBy === undefined || !places!.isDead(alarm.setBy)) return 0;
+    return alarm.atUnixMs + applicationLimits.alarmHeadStartMs - unixMs();
   }
 
   #fire(firing: Firing): void {

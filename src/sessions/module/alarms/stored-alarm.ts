@@ -12,13 +12,17 @@ export interface StoredAlarm {
   readonly failures: number;
   /** In a database, the number of runs that have begun. */
   readonly runs?: number | undefined;
+  /** In a database, the instance that has set the alarm. It is stored only with `runs`. */
+  readonly setBy?: string | undefined;
 }
+
+type Fields = [atUnixMs: number, id: string, failures: number, runs?: number, setBy?: string];
 
 export function readAlarm(held: SessionEntries | undefined, name: string): StoredAlarm | undefined {
   const text = held?.get(prefix + name);
   if (text === undefined) return undefined;
-  const [atUnixMs, id, failures, runs] = JSON.parse(text) as [number, string, number, number?];
-  return { atUnixMs, id, failures, ...(runs !== undefined && { runs }) };
+  const [atUnixMs, id, failures, runs, setBy] = JSON.parse(text) as Fields;
+  return { atUnixMs, id, failures, ...(runs !== undefined && { runs, setBy }) };
 }
 
 /** Stores an alarm, or deletes it. Throws a RangeError if a limit of the session would be exceeded. */
@@ -28,7 +32,7 @@ export function writeAlarm(
   alarm: StoredAlarm | undefined,
   use?: SessionUse,
 ): void {
-  const fields = alarm && [alarm.atUnixMs, alarm.id, alarm.failures, alarm.runs];
+  const fields = alarm && [alarm.atUnixMs, alarm.id, alarm.failures, alarm.runs, alarm.setBy];
   held.set(prefix + name, fields && JSON.stringify(fields.filter((it) => it !== undefined)), use);
 }
 

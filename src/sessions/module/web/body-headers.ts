@@ -41,6 +41,14 @@ export function trackChangedBodies(): void {
   prototype.pipeThrough = function (...parameters) {
     return transformed(pipeThrough.apply(this, parameters)) as never;
   };
+  const clone = Reflect.get(Response.prototype, 'clone');
+  Reflect.set(Response.prototype, 'clone', function (this: Response) {
+    const isTransformed = this.body !== null && transformedBodies.has(this.body);
+    const copy = clone.call(this);
+    // Both responses get new streams.
+    if (isTransformed) for (const { body } of [this, copy]) transformed(body!);
+    return copy;
+  });
 }
 
 function transformed<Stream extends object>(stream: Stream): Stream {

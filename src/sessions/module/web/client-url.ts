@@ -16,9 +16,10 @@ export function originOf(headers: HeaderBlock): string | undefined {
   const direct = urlOf(host === '' ? 'localhost' : host);
   const forwarded = urlOf(headers.get('x-forwarded-host'));
   if (direct === null || forwarded === null) return direct?.origin;
+  if (forwarded.hostname === direct.hostname)
+    return (direct.port === '' ? forwarded : direct).origin;
   // A public name in Host shows that the proxy keeps that header, so another name may be the client's own invention.
-  if (forwarded.hostname !== direct.hostname && !privateHost.test(direct.hostname))
-    return direct.origin;
-  forwarded.port = headers.get('x-forwarded-port') ?? forwarded.port;
+  if (!privateHost.test(direct.hostname)) return direct.origin;
+  if (forwarded.port === '') forwarded.port = headers.get('x-forwarded-port') ?? '';
   return forwarded.origin;
 }

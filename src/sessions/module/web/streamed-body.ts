@@ -34,6 +34,9 @@ export class StreamedBody implements AsyncIterableIterator<Uint8Array> {
   async next(): Read {
     const read = await (this.#readAhead.shift() ?? this.#read());
     this.#sentBytes += read.value?.length ?? 0;
+    // The last bytes wait for the end, because the client would take a body that goes on for complete.
+    if (read.done !== true && this.#sentBytes === this.bytes)
+      this.#sentBytes += (await (this.#readAhead.shift() ?? this.#read())).value?.length ?? 0;
     const { bytes = this.#sentBytes } = this;
     if (read.done === true ? this.#sentBytes === bytes : this.#sentBytes <= bytes) return read;
     throw new RangeError(
