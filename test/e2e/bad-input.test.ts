@@ -96,8 +96,12 @@ describe('Bad input gets one clear message', () => {
 
   const modules: readonly [name: string, code: string, complaint: string][] = [
     ['no-export.mjs', 'export const other = 1;', 'exports no function createApplication'],
-    ['throws.mjs', 'throw new Error("a fault of its own");', 'a fault of its own'],
-    ['syntax.mjs', 'export const = 1;', "Unexpected token '='"],
+    ['throws.mjs', 'throw new Error("a fault of its own");', 'a fault of its own\n    at FILE:1:7'],
+    [
+      'syntax.mjs',
+      'export const = 1;',
+      "Unexpected token '='\nFILE:1\nexport const = 1;\n             ^",
+    ],
   ];
   for (const [name, code, fault] of modules) {
     it(`start: an application module that cannot be used, ${name}`, async (t) => {
@@ -107,7 +111,7 @@ describe('Bad input gets one clear message', () => {
         `${rest}application: { kind: embedded, module: ${name}, store: memory }\n`,
       );
       const word = name === 'no-export.mjs' ? fault : `cannot be loaded: ${fault}`;
-      const complaint = `sailring: error: The application module ${module} ${word}`;
+      const complaint = `sailring: error: The application module ${module} ${word.replace('FILE', `file://${module}`)}`;
       await fails(t, ['start', '-c', path], complaint);
     });
   }
@@ -125,8 +129,7 @@ describe('Bad input gets one clear message', () => {
     const [, , [, , complaint]] = files as readonly [unknown, unknown, (typeof files)[number]];
     await fails(t, ['cluster', '--dcr', brokenRules], complaint(''));
     const missing = join(folder, 'nowhere.xml');
-    const fault = `ENOENT: no such file or directory, open '${missing}'`;
-    const word = `${missing}: error: the file cannot be read: ${fault}`;
+    const word = `sailring: error: --dcr ${missing} does not exist; correct the path`;
     await fails(t, ['cluster', '--dcr', missing], word);
   });
 

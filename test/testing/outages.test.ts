@@ -38,22 +38,25 @@ describe('the alarm of a call', () => {
       },
     });
 
-  it('fires on the side of a partition that has the call', async () => {
-    const hangUp = withAlarm((_, { dialogs }, name) =>
-      dialogs.find(({ id }) => id === name)?.end(),
-    );
-    const cluster = await simulate(hangUp, { rules });
-    cluster.partition(['p1']);
-    await cluster.run(20_000);
-    const calls = Array.from({ length: 12 }, (_, n) =>
-      cluster.phone(`sip:a@127.0.0.1:${5091 + n}`).call(`sip:${n % 4}@example.com`),
-    );
-    await cluster.run(40_000);
-    assert.deepEqual(
-      new Set(calls.map((it) => `${it.status} ${it.state}`)),
-      new Set(['200 ended']),
-    );
-  });
+  for (const isEarly of [true, false])
+    it(`fires at a call that has begun ${isEarly ? 'before' : 'in'} a partition`, async () => {
+      const hangUp = withAlarm((_, { dialogs }, name) =>
+        dialogs.find(({ id }) => id === name)?.end(),
+      );
+      const cluster = await simulate(hangUp, { rules, peers: 4, timing: 'erratic' });
+      if (!isEarly) cluster.partition(['p1']);
+      await cluster.run(20_000);
+      const calls = Array.from({ length: 24 }, (_, n) =>
+        cluster.phone(`sip:a@127.0.0.1:${5091 + n}`).call(`sip:${n % 8}@example.com`),
+      );
+      await cluster.run(1_000);
+      if (isEarly) cluster.partition(['p1']);
+      await cluster.run(40_000);
+      assert.deepEqual(
+        new Set(calls.map((it) => `${it.status} ${it.state}`)),
+        new Set(['200 ended']),
+      );
+    });
 
   it('is repeated if an outage of the database has held back its call', async () => {
     const ring = withAlarm((context, session) => context.call({ uri: bob.uri, session }));

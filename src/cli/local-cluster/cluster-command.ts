@@ -67,7 +67,12 @@ Examples:
   sailring cluster --application main.ts --rules rules.xml --env-file .env --watch --inspect
   kill -USR2 <pid of sailring cluster>`,
     )
-    .action(async (options: ClusterOptions) => {
+    .action(async (options: ClusterOptions, command: Command) => {
+      const { peers, basePort = 0 } = options;
+      if (basePort > basePortMax(peers))
+        command.error(
+          `error: --base-port ${basePort} leaves no room for ${peers} peers; use ${basePortMax(peers)} or less`,
+        );
       const { cluster } = await import('./cluster.ts');
       await leave(await cluster(options, out), done);
     });

@@ -6,7 +6,7 @@ import { isSqlitePath } from '../../base/store-address.ts';
 import type { SprayerMode } from '../../host/io/sprayer/sprayer.ts';
 import { cliLimits } from '../limits.ts';
 import type { ClusterPlan } from './cluster-config.ts';
-import { basePortMax, clusterAddress, clusterPorts, wantedPorts } from './cluster-ports.ts';
+import { clusterAddress, clusterPorts, wantedPorts } from './cluster-ports.ts';
 import { findOccupied } from './free-ports.ts';
 import { hasInspectOption } from './inspector-options.ts';
 
@@ -34,10 +34,6 @@ export interface ClusterOptions {
  */
 export async function planOf(options: ClusterOptions, folder: string): Promise<ClusterPlan> {
   const { peers, basePort, store } = options;
-  if (basePort !== undefined && basePort > basePortMax(peers))
-    throw new Error(
-      `--base-port ${basePort} leaves no room for ${peers} peers; use ${basePortMax(peers)} or less`,
-    );
   const ownInspectorPort = releaseInspector();
   const plan = {
     ports: clusterPorts(peers, basePort, options.inspect ?? ownInspectorPort),

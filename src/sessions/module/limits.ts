@@ -101,7 +101,7 @@ export const applicationLimits = {
   bodyShareChunks: 256,
   /** The time in each turn for all bodies that have used an earlier share. */
   bodyQueueMs: 10,
-  /** The time by which other instances delay the alarms that a dead one has set. It covers a commit and the clocks' skew. */
+  /** The time by which other instances delay the alarms of one that may be cut off. It covers a commit and the clocks' skew. */
   alarmHeadStartMs: 1_000,
   /** The delay after which an alarm is repeated if its handler has failed. It doubles with each failure, up to the maximum. */
   alarmRetryMs: 1_000,

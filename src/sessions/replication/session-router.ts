@@ -83,6 +83,8 @@ export class SessionRouter {
   /** The values that an upstream server stores in its sessions; undefined if the application is an embedded module. */
   readonly values: StoredValues | undefined;
   readonly forwarded: ForwardedRequests = new ForwardedRequests();
+  /** See `SessionPlaces.deadPeers`. */
+  deadPeers: ReadonlySet<string> = new Set();
   readonly #options: SessionRouterOptions;
   readonly #time: SessionTime;
   readonly #startedMs: number;
@@ -179,6 +181,7 @@ export class SessionRouter {
     if (seen === this.#seen) return;
     this.#seen = seen;
     this.#members = new Map(known.map((member) => [member.name, member]));
+    this.deadPeers = new Set(known.filter(({ state }) => state === 'dead').map(({ name }) => name));
     this.#unable = [...cluster.view.instances.values()]
       .filter(({ isServer, applications, workers }) => {
         // In the view, a peer with only an HTTP server is indistinguishable from one with an embedded module. If such a
@@ -238,10 +241,6 @@ export class SessionRouter {
     const { self, instances } = this.#options.cluster.view;
     const pool = instances.get(self)?.pool;
     return [...instances.values()].some((it) => it.pool === pool && it.status === 'ready');
-  }
-
-  isDead(instance: string): boolean {
-    return this.#members.get(instance)?.state === 'dead';
   }
 
   /** See `SessionPlaces.claimTo`. */

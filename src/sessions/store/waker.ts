@@ -17,8 +17,8 @@ export interface SessionPlaces {
   claimTo(key: KeyDigest): 'here' | 'owner' | 'stand-in' | 'none';
   /** Whether any instance of this one's pool accepts new sessions. */
   readonly hasReadyInstance: boolean;
-  /** Whether gossip has declared an instance dead. One that has left is not. */
-  isDead(instance: string): boolean;
+  /** The peers that gossip has declared dead, without those that have left. */
+  readonly deadPeers: ReadonlySet<string>;
   /** Calls back with the instance that has a session, after asking the other peers if necessary. */
   find(key: KeyDigest, done: (instance: string | undefined) => void): void;
 }

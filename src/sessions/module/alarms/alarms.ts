@@ -104,9 +104,8 @@ export class Alarms {
     if (atUnixMs === undefined) writeAlarm(held, name, undefined);
     else {
       this.#checkNew(held, name);
-      const { newToken, stored, instance } = this.#options;
-      const origin = stored?.for(held.key) && { runs: 0, setBy: instance };
-      writeAlarm(held, name, { atUnixMs, id: newToken(), failures: 0, ...origin }, use);
+      const id = this.#options.newToken();
+      writeAlarm(held, name, { atUnixMs, id, failures: 0, ...this.#originIn(held.key) }, use);
     }
     const firing = this.#firing.get(held.key + name);
     if (firing !== undefined) firing.storedId = readAlarm(held, name)?.id;
@@ -203,7 +202,7 @@ export class Alarms {
   #claim(visit: Visit, name: string): void {
     const { stored, hasDialog, places, unixMs } = this.#options;
     const { key, copy } = visit;
-    const waitMs = this.#headStartLeftMs(readAlarm(copy, name));
+    const waitMs = this.#headStartLeftMs(key, readAlarm(copy, name));
     if (waitMs > 0) return this.#arm(copy!, name, waitMs);
     const { isDown } = stored!;
     const mayRun = hasDialog(key) || (!isDown && places!.hasReadyInstance);
@@ -224,13 +223,25 @@ export class Alarms {
     else copy!.commit().wait(claimed);
   }
 
+  #originIn(key: KeyDigest): Pick<StoredAlarm, 'runs' | 'setBy'> | undefined {
+    const { stored, places, instance, hasDialog } = this.#options;
+    if (stored?.for(key) === undefined) return undefined;
+    const hasDeadPeers = places!.deadPeers.size > 0;
+    return hasDeadPeers || hasDialog(key)
+      ? { runs: 0, setBy: [instance, hasDeadPeers] }
+      : undefined;
+  }
+
   /**
-   * An instance that counts as dead may only be cut off, and then it alone has the calls for which it has set its alarms.
-   * Both sides reach the database, so it gets a head start for its claim.
+   * An instance that counts as dead may only be cut off, and then it may alone have the calls for which it has set an alarm.
+   * Both sides reach the database, so it gets a head start for its claim. Its replica has those calls too, unless the
+   * partition had already begun.
    */
-  #headStartLeftMs(alarm: StoredAlarm | undefined): number {
-    const { places, unixMs } = this.#options;
-    if (alarm?.setBy === undefined || !places!.isDead(alarm.setBy)) return 0;
+  #headStartLeftMs(key: KeyDigest, alarm: StoredAlarm | undefined): number {
+    const { places, hasDialog, unixMs } = this.#options;
+    if (alarm?.setBy === undefined) return 0;
+    const [instance, hadDeadPeers] = alarm.setBy;
+    if (!places!.deadPeers.has(instance) || (hasDialog(key) && !hadDeadPeers)) return 0;
     return alarm.atUnixMs + applicationLimits.alarmHeadStartMs - unixMs();
   }
 

@@ -5,6 +5,8 @@ import { entryPrefixes, type SessionEntries } from '../session-entries.ts';
 
 const prefix = entryPrefixes.alarm;
 
+export type AlarmSetter = readonly [instance: string, hadDeadPeers: boolean];
+
 export interface StoredAlarm {
   readonly atUnixMs: number;
   /** Identifies one call of `setAlarm`, through all repetitions. */
@@ -12,11 +14,11 @@ export interface StoredAlarm {
   readonly failures: number;
   /** In a database, the number of runs that have begun. */
   readonly runs?: number | undefined;
-  /** In a database, the instance that has set the alarm. It is stored only with `runs`. */
-  readonly setBy?: string | undefined;
+  /** In a database, the instance that has set the alarm, if it may have calls that no other has. It needs `runs`. */
+  readonly setBy?: AlarmSetter | undefined;
 }
 
-type Fields = [atUnixMs: number, id: string, failures: number, runs?: number, setBy?: string];
+type Fields = [atUnixMs: number, id: string, failures: number, runs?: number, setBy?: AlarmSetter];
 
 export function readAlarm(held: SessionEntries | undefined, name: string): StoredAlarm | undefined {
   const text = held?.get(prefix + name);
