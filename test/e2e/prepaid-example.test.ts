@@ -35,7 +35,9 @@ it('the prepaid example ends a call with its credit, although its primary is kil
   cpSync(join(root, 'docs/examples/prepaid'), folder, { recursive: true });
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
   const settings = join(folder, 'settings.yaml');
-  writeFileSync(settings, readFileSync(settings, 'utf8').replace('5091', String(carrier.port)));
+  const text = readFileSync(settings, 'utf8').replace('5091', String(carrier.port));
+  // SIPp would count a probe as its one call.
+  writeFileSync(settings, `${text}    probeIntervalMs: 0\n`);
   async function run(commands: string, admin = ''): Promise<string> {
     const script = commands.replaceAll('npx sailring', `"${process.execPath}" "${main}"`);
     const options = { cwd: folder, env: { ...process.env, SAILRING_ADMIN: admin } };
@@ -69,7 +71,7 @@ it('the prepaid example ends a call with its credit, although its primary is kil
 
   const ann = await startSipp(t, {
     scenario: `${examples}/prepaid/caller`,
-    target: cluster.sip,
+    target: cluster.sip.udp,
     args: ['-s', '+15550100', '-au', 'ann', '-ap', 'password-of-ann', '-m', '1', '-aa'],
   });
   // The second step shows that the call is set up, and that its alarm has fired.
