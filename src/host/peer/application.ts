@@ -63,6 +63,8 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       clock: peerClock,
       schedule: peerClock.schedule,
       pacer,
+      atTurnEnd,
+      replacesGlobals: true,
     });
   };
 }

@@ -15,11 +15,8 @@ import {
 } from '../../../sessions/module/web/embedded-body.ts';
 import type { Outcome } from '../../../sessions/store/round.ts';
 import { SessionStoreError } from '../../../sessions/store/store-error.ts';
-import type {
-  ConnectionGates,
-  UnscopedRequest,
-} from '../../../sessions/module/web/http-session-scope.ts';
-import { originOf } from '../../../sessions/module/web/client-url.ts';
+import type { ConnectionGates } from '../../../sessions/module/web/http-session-scope.ts';
+import type { RequestParts } from '../../../sessions/module/web/module-request.ts';
 import { StreamedBody } from '../../../sessions/module/web/streamed-body.ts';
 import type {
   EmbeddedHttpResponse,
@@ -37,7 +34,7 @@ const { STATUS_CODES, validateHeaderName, validateHeaderValue } =
  * member before it calls the module.
  */
 export type HttpHandler = (
-  request: UnscopedRequest,
+  request: RequestParts,
 ) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
 
 export interface EmbeddedExchangeEvents {
@@ -202,8 +199,12 @@ export class EmbeddedExchange implements RequestReceiver {
     if (handler === undefined || this.#isDone()) {
       return;
     }
+    const head = this.#request;
+    const isWebSocket = webSocketKey(head) !== undefined;
     try {
-      await this.#answer(await handler(this.#moduleRequest()));
+      await this.#answer(
+        await handler({ head, body: this.#body, abort: this.#abort, isWebSocket }),
+      );
     } catch (error) {
       this.#fail(error);
     }
@@ -220,11 +221,16 @@ export class EmbeddedExchange implements RequestReceiver {
       return;
     }
     this.#state = 'answering';
-    const framed = { ...head, framing: framingOf(body) };
+    const { status, reason, headers } = head;
+    const framed = { status, reason, headers, framing: framingOf(body) };
     this.#isEventStream = kindOpenedBy(framed, this.#request.method) === 'events';
     this.#response.head(framed);
     if (this.#mustLeave) this.leave();
-    if (isWhole(body)) await this.#send(typeof body === 'object' ? body : Buffer.from(body ?? ''));
+    if (this.#isShort(framed.framing) && isWhole(body)) {
+      // The bytes are written later, when the module may have reused its buffer.
+      if (body !== undefined && body.length > 0) this.#response.data(Buffer.from(body as string));
+    } else if (isWhole(body))
+      await this.#send(typeof body === 'object' ? body : Buffer.from(body ?? ''));
     else
       await this.#resume(() =>
         this.#isEventStream ? this.#streamEvents(body) : this.#stream(body),
@@ -401,43 +407,19 @@ export class EmbeddedExchange implements RequestReceiver {
     return this.#state === 'done';
   }
 
-  #hasBody(status: number): boolean {
-    return this.#request.method !== 'HEAD' && status !== 204 && status !== 304;
+  /** Whether a body can leave together with its head. */
+  #isShort(framing: BodyFraming): boolean {
+    const isOnePiece = framing.kind === 'length' && framing.bytes <= pieceBytes;
+    return isOnePiece && !this.#isPaused && !this.#isDone();
   }
 
-  #moduleRequest(): UnscopedRequest {
-    const { method, target, framing } = this.#request;
-    const isTunnel = framing.kind === 'tunnel';
-    const headers = isTunnel
-      ? this.#request.headers.filtered((lower) => lower !== 'upgrade')
-      : this.#request.headers;
-    return {
-      method,
-      target,
-      url: (originOf(headers) ?? 'http://localhost') + (target.startsWith('/') ? target : '/'),
-      header: (name) => headers.get(name.toLowerCase()),
-      cookie: (name) => cookieOf(headers, name),
-      body: this.#body,
-      signal: this.#abort.signal,
-      isWebSocket: webSocketKey(this.#request) !== undefined,
-    };
+  #hasBody(status: number): boolean {
+    return this.#request.method !== 'HEAD' && status !== 204 && status !== 304;
   }
 }
 
 function abortError(message: string): DOMException {
   return new DOMException(message, 'AbortError');
-}
-
-function cookieOf(headers: HeaderBlock, wanted: string): string | undefined {
-  for (const value of headers.all('cookie')) {
-    for (const pair of value.split(';')) {
-      const equals = pair.indexOf('=');
-      if (equals > 0 && pair.slice(0, equals).trim() === wanted) {
-        return pair.slice(equals + 1).trim();
-      }
-    }
-  }
-  return undefined;
 }
 
 /** @throws {RangeError} for an invalid status, or a TypeError for an invalid header */

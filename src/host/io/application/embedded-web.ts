@@ -195,6 +195,7 @@ export class EmbeddedWeb {
       return () => plainResponse(404, 'Not Found');
     const waitUntil = (work: Promise<unknown>): void =>
       events.listenerRuns(Promise.resolve(work).catch((error: unknown) => events.failed(error)));
-    return (request) => serveFetch(head, request, { ...this.#options, application, waitUntil });
+    const { now, schedule, count } = this.#options;
+    return (request) => serveFetch(head, request, { now, schedule, count, application, waitUntil });
   }
 }

@@ -30,6 +30,7 @@ import { Waker, type SessionPlaces } from '../../../sessions/store/waker.ts';
 import { serviceRestart } from './embedded-web-socket.ts';
 import { Alarms } from '../../../sessions/module/alarms/alarms.ts';
 import { InternalRequests } from '../../../sessions/module/web/internal-requests.ts';
+import { replaceGlobals, restoreGlobals } from '../../../sessions/module/web/lazy/lazy-globals.ts';
 import { trackChangedBodies } from '../../../sessions/module/web/body-headers.ts';
 import { BodyPacer } from './body-pacer.ts';
 import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
@@ -70,6 +71,10 @@ export interface EmbeddedApplicationHostOptions {
   /** The metrics registry in which `application_sip` and `application_http` are counted. */
   readonly counters: Counters;
   readonly log: ApplicationContext['log'];
+  /** Calls back after the pending I/O. By default, `schedule` does so. */
+  readonly atTurnEnd?: (callback: () => void) => void;
+  /** Whether a `fetch` handler may get lazy messages, for which three globals of the process must be replaced. */
+  readonly replacesGlobals?: boolean;
   /** The source of monotonic time in ms. */
   readonly clock: { now(): number };
   /** Schedules a callback on `clock`, and returns a function that cancels it. */
@@ -147,6 +152,7 @@ export class EmbeddedApplicationHost implements Application {
     this.#listener = new MemoryListener(options.http, clock);
     this.#internalRequests = new InternalRequests({
       ...clock,
+      atTurnEnd: options.atTurnEnd ?? ((callback) => schedule(clock.now(), callback)),
       listener: this.#listener,
       pool,
       gates,
@@ -201,8 +207,9 @@ export class EmbeddedApplicationHost implements Application {
    * at once, and {@link finishStart} waits for the application.
    */
   async start(): Promise<void> {
-    const { instance, module, log, outlet } = this.#options;
+    const { instance, module, log, outlet, replacesGlobals = false } = this.#options;
     trackChangedBodies();
+    if (replacesGlobals) replaceGlobals();
     const create = typeof module === 'string' ? await loadModule(module) : module;
     const needsNetwork: PromiseWithResolvers<void> = Promise.withResolvers();
     if (outlet.publicAddress() === '') this.#network = Promise.withResolvers();
@@ -225,7 +232,9 @@ export class EmbeddedApplicationHost implements Application {
       sessions: (prefix = '') => this.#options.listSessions!(prefix),
     };
     this.#created = (async () => {
-      this.#serve(await create(context));
+      const application = await create(context);
+      if (replacesGlobals && application.fetch === undefined) restoreGlobals();
+      this.#serve(application);
     })();
     await Promise.race([this.#created, needsNetwork.promise]);
   }

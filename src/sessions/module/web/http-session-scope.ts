@@ -9,6 +9,7 @@ import { SessionStoreError } from '../../store/store-error.ts';
 import type { SessionLabel } from '../session-entries.ts';
 import type { SessionParts } from '../session-view.ts';
 import type { Visit } from '../visit.ts';
+import { ModuleRequest, type RequestParts, type RequestScope } from './module-request.ts';
 import { plainResponse } from './plain-response.ts';
 
 /** The handler has run, so the ingress peer must not repeat the request, as it would after a reset. */
@@ -42,16 +43,11 @@ export interface ConnectionGates {
   whenCommitted(done: (outcome: Outcome) => void): void;
 }
 
-type Sender = Pick<EmbeddedHttpRequest, 'isInternal' | 'clientAddress'>;
-
-/** A request without the members that its {@link HttpSessionScope} adds. */
-export type UnscopedRequest = Omit<EmbeddedHttpRequest, 'session' | keyof Sender>;
-
 type Handler = (
   request: EmbeddedHttpRequest,
 ) => EmbeddedHttpResponse | Promise<EmbeddedHttpResponse>;
 
-interface Routing extends Sender {
+interface Routing extends Omit<RequestScope, 'session'> {
   /** The digest of the request's routing key, or an empty string if it has none. */
   readonly key: KeyDigest;
   readonly label: SessionLabel;
@@ -59,12 +55,13 @@ interface Routing extends Sender {
 }
 
 /** Gives one HTTP request access to its session, which is opened only if the handler uses it. */
-export class HttpSessionScope implements ConnectionGates {
+export class HttpSessionScope implements ConnectionGates, RequestScope {
+  readonly isInternal: boolean;
+  readonly clientAddress: string;
   readonly #parts: Pick<SessionParts, 'gates' | 'stored'>;
   readonly #dialogs: StoredDialogs;
   readonly #newToken: () => string;
   readonly #pool: string;
-  readonly #sender: Sender;
   readonly #visit: Visit;
   /** The secret of the new session cookie, if the request had no routing key and the handler used the session. */
   #cookie: string | undefined;
@@ -76,7 +73,8 @@ export class HttpSessionScope implements ConnectionGates {
     dialogs: StoredDialogs,
     newToken: () => string,
   ) {
-    this.#sender = { isInternal, clientAddress };
+    this.isInternal = isInternal;
+    this.clientAddress = clientAddress;
     this.#pool = pool;
     this.#parts = parts;
     this.#visit = parts.gates.visit(key, label);
@@ -91,6 +89,10 @@ export class HttpSessionScope implements ConnectionGates {
     return this.#visit.key;
   }
 
+  get session(): Session {
+    return this.#opened();
+  }
+
   /** Returns the key under which the request's WebSocket is listed. Clients without a routing key must not share one. */
   socketKey(): KeyDigest {
     this.#opened();
@@ -100,7 +102,7 @@ export class HttpSessionScope implements ConnectionGates {
   }
 
   /** Runs the handler between the two gates. */
-  serve(request: UnscopedRequest, handler: Handler): Promise<EmbeddedHttpResponse> {
+  serve(request: RequestParts, handler: Handler): Promise<EmbeddedHttpResponse> {
     let served: Promise<EmbeddedHttpResponse> | undefined;
     let resolveLater: ((response: Promise<EmbeddedHttpResponse>) => void) | undefined;
     this.#parts.gates.whenLoaded(this.#visit, () => {
@@ -132,7 +134,7 @@ export class HttpSessionScope implements ConnectionGates {
     void Promise.resolve().then(() => this.#parts.gates.whenCommitted(done));
   }
 
-  async #serve(request: UnscopedRequest, handler: Handler): Promise<EmbeddedHttpResponse> {
+  async #serve(request: RequestParts, handler: Handler): Promise<EmbeddedHttpResponse> {
     const visit = this.#visit;
     try {
       const response = await this.#unlessRefused(request, handler);
@@ -153,17 +155,10 @@ export class HttpSessionScope implements ConnectionGates {
   }
 
   /** Responds with 503 if the handler fails for lack of room or of its values. A framework turns that error into 500 itself. */
-  async #unlessRefused(request: UnscopedRequest, handler: Handler): Promise<EmbeddedHttpResponse> {
+  async #unlessRefused(request: RequestParts, handler: Handler): Promise<EmbeddedHttpResponse> {
     const visit = this.#visit;
-    const openSession = (): Session => this.#opened();
     try {
-      const response = await handler({
-        ...request,
-        ...this.#sender,
-        get session() {
-          return openSession();
-        },
-      });
+      const response = await handler(new ModuleRequest(request, this));
       if (response.status !== 500 || visit.refusal === undefined) return response;
       await closeUnread(response.body);
     } catch (error) {

@@ -1,4 +1,3 @@
-import type { Clock } from '../../../base/clock.ts';
 import {
   receivedRequestOf,
   type MemoryListener,
@@ -12,14 +11,14 @@ import type { InternalRequestInit, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 import type { Pace, Paces } from './embedded-body.ts';
 import { InternalResponse } from './internal-response.ts';
-import { RequestPacer } from './request-pacer.ts';
+import { RequestPacer, type TurnClock } from './request-pacer.ts';
 
 /*
  * Implements `context.fetch`. The request enters this peer's HTTP pipeline with a fixed routing key, so it finds its
  * session's primary, waits for a move and fails over like the request of a client.
  */
 
-export interface InternalRequestsOptions extends Clock {
+export interface InternalRequestsOptions extends TurnClock {
   readonly listener: MemoryListener;
   readonly pool: string;
   readonly gates: Gates;

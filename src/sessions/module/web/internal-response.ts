@@ -7,14 +7,14 @@ import type {
 } from '../../../proxy/http-proxy/exchange/memory-listener.ts';
 import { applicationLimits } from '../limits.ts';
 import type { Paces } from './embedded-body.ts';
+import { bodilessStatuses, LazyResponse } from './lazy/lazy-response.ts';
 
 interface ResponseTools extends Clock {
   readonly count: (reason: string) => void;
   readonly pacer: Paces;
 }
 
-/** A `Response` with one of these statuses must have no body. */
-const bodilessStatuses: ReadonlySet<number> = new Set([204, 205, 304]);
+type Head = Pick<Page, 'status' | 'headers'>;
 
 /** Receives the response to `context.fetch`. A short body is buffered, so the request ends even if the module never reads it. */
 export class InternalResponse {
@@ -27,6 +27,8 @@ export class InternalResponse {
   /** Set while the body is open. */
   #body: ReadableStreamDefaultController<Uint8Array> | undefined;
   #stream: ReadableStream<Uint8Array> | undefined;
+  /** The chunks that have arrived in the same step as the head. It is undefined before and after that step. */
+  #arrived: Buffer[] | undefined;
   #isFull = false;
 
   constructor(
@@ -39,7 +41,7 @@ export class InternalResponse {
     this.#timer = new Timer(tools, () => this.#timedOut());
     this.#connection = open({
       reader: { head: (head) => this.#head(head), data: (chunk) => this.#data(chunk) },
-      answered: (page) => this.#ended(page !== undefined),
+      answered: (page) => this.#ended(page),
     });
   }
 
@@ -51,16 +53,29 @@ export class InternalResponse {
     return this.#response.promise;
   }
 
-  #head({ status, headers }: Pick<Page, 'status' | 'headers'>): void {
-    const hasBody = this.#request.method !== 'HEAD' && !bodilessStatuses.has(status);
-    if (hasBody) this.#stream = this.#openBody();
+  /** A short response arrives in one piece with its head, and then needs no stream. */
+  #head(head: Head): void {
+    this.#arrived = [];
+    queueMicrotask(() => this.#beginStream(head));
+  }
+
+  #beginStream({ status, headers }: Head): void {
+    const chunks = this.#arrived;
+    if (chunks === undefined) return;
+    this.#arrived = undefined;
+    if (this.#hasBody(status)) this.#stream = this.#openBody();
     this.#awaitRead();
+    for (const chunk of chunks) this.#data(chunk);
     this.#response.resolve(
       new Response(this.#stream, {
         status,
         headers: headers.map(([name, value]) => [name, value]),
       }),
     );
+  }
+
+  #hasBody(status: number): boolean {
+    return this.#request.method !== 'HEAD' && !bodilessStatuses.has(status);
   }
 
   /** The buffer is a stream of its own, because a stream cannot delay the reads of the chunks that it holds. */
@@ -83,6 +98,7 @@ export class InternalResponse {
   }
 
   #data(chunk: Buffer): void {
+    this.#arrived?.push(chunk);
     this.#body?.enqueue(chunk);
     this.#setFull((this.#body?.desiredSize ?? 0) < 0);
   }
@@ -108,9 +124,14 @@ export class InternalResponse {
     this.#fail(new Error(`The response to context.fetch was not read for ${seconds} s`));
   }
 
-  #ended(isComplete: boolean): void {
+  #ended(page: Head | undefined): void {
+    const chunks = this.#arrived;
+    this.#arrived = undefined;
     this.#timer.stop();
-    if (isComplete) this.#body?.close();
+    if (page !== undefined && chunks !== undefined) {
+      const body = this.#hasBody(page.status) ? Buffer.concat(chunks) : undefined;
+      this.#response.resolve(LazyResponse.of(page.status, page.headers, body));
+    } else if (page !== undefined) this.#body?.close();
     else {
       const text =
         'The response to context.fetch broke off, because its handler failed or a peer stopped';
