@@ -226,16 +226,21 @@ export class EmbeddedExchange implements RequestReceiver {
     this.#isEventStream = kindOpenedBy(framed, this.#request.method) === 'events';
     this.#response.head(framed);
     if (this.#mustLeave) this.leave();
-    if (this.#isShort(framed.framing) && isWhole(body)) {
-      // The bytes are written later, when the module may have reused its buffer.
-      if (body !== undefined && body.length > 0) this.#response.data(Buffer.from(body as string));
-    } else if (isWhole(body))
-      await this.#send(typeof body === 'object' ? body : Buffer.from(body ?? ''));
-    else
-      await this.#resume(() =>
+    const sending = this.#sendBody(body);
+    if (sending !== undefined) await sending;
+    this.#end();
+  }
+
+  /** Returns undefined for a short body, which leaves in the same step as its head. */
+  #sendBody(body: EmbeddedHttpResponse['body']): Promise<void> | undefined {
+    if (!isWhole(body))
+      return this.#resume(() =>
         this.#isEventStream ? this.#streamEvents(body) : this.#stream(body),
       );
-    this.#end();
+    const bytes = typeof body === 'object' ? body : Buffer.from(body ?? '');
+    if (bytes.length > pieceBytes || this.#isPaused) return this.#send(bytes);
+    this.#write(bytes);
+    return undefined;
   }
 
   async #upgrade(
@@ -339,9 +344,13 @@ export class EmbeddedExchange implements RequestReceiver {
         });
       }
       if (this.#isDone()) return;
-      // The bytes are written later, when the module may have reused its buffer.
-      this.#response.data(Buffer.from(chunk.subarray(start, start + pieceBytes)));
+      this.#write(chunk.subarray(start, start + pieceBytes));
     }
+  }
+
+  /** The bytes are written later, when the module may have reused its buffer, so they are copied. */
+  #write(piece: Uint8Array): void {
+    if (piece.length > 0 && !this.#isDone()) this.#response.data(Buffer.from(piece));
   }
 
   #end(): void {
@@ -405,12 +414,6 @@ export class EmbeddedExchange implements RequestReceiver {
   /** This is a method so that TypeScript does not narrow `#state`, which can change during an `await`. */
   #isDone(): boolean {
     return this.#state === 'done';
-  }
-
-  /** Whether a body can leave together with its head. */
-  #isShort(framing: BodyFraming): boolean {
-    const isOnePiece = framing.kind === 'length' && framing.bytes <= pieceBytes;
-    return isOnePiece && !this.#isPaused && !this.#isDone();
   }
 
   #hasBody(status: number): boolean {

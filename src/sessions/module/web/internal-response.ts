@@ -56,7 +56,7 @@ export class InternalResponse {
   /** A short response arrives in one piece with its head, and then needs no stream. */
   #head(head: Head): void {
     this.#arrived = [];
-    queueMicrotask(() => this.#beginStream(head));
+    void Promise.resolve().then(() => this.#beginStream(head));
   }
 
   #beginStream({ status, headers }: Head): void {

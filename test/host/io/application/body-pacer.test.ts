@@ -164,13 +164,15 @@ describe('a module that works on each chunk', () => {
     const pacer = new BodyPacer(clock.now, (next) => clock.schedule(clock.now() + 1, next));
     const tools = { ...clock, pacer, count: () => undefined };
     const internal = new InternalResponse(new Request('http://a/'), tools, (receiver) => {
-      const begin = (): void => {
+      const begin = async (): Promise<void> => {
         const page = { status: 200, headers: [], body: Buffer.alloc(0) };
         receiver.reader!.head(page);
+        // A body that arrives together with its head is one chunk.
+        await Promise.resolve();
         for (let count = 0; count < 10; count++) receiver.reader!.data(Buffer.from('x'));
         receiver.answered(page);
       };
-      return { begin } as unknown as MemoryConnection;
+      return { begin, pauseResponse: () => undefined } as unknown as MemoryConnection;
     });
     void read(site, (await internal.start(Infinity)).body!);
     await assertPaced(site);

@@ -1,3 +1,4 @@
+import { isRecord } from '../../../../base/is-record.ts';
 import type { HeaderList } from '../../../../protocol/http/index.ts';
 import { toStandard } from './lazy-message.ts';
 import { LazyRequest } from './lazy-request.ts';
@@ -8,32 +9,32 @@ import { bodilessStatuses, LazyResponse } from './lazy-response.ts';
  * read a lazy request. Each replacement is a proxy, so its prototype, its static members and its subclasses stay standard.
  */
 
-const standard = { Request, Response, fetch };
+const standard = { Request, Response, fetch: globalThis.fetch };
 
 /** Matches a header that `Headers` would accept unchanged. */
 const plainName = /^[\w-]+$/u;
 const plainValue = /^[!-~](?:[ -~]*[!-~])?$/u;
 
 /** Returns a lazy response, or undefined if the arguments need the standard constructor or its errors. */
-function lazyResponse(
-  body: unknown,
-  init: ResponseInit | null = null,
-  type: string,
-): Response | undefined {
-  const { status = 200, statusText = '', headers } = init ?? {};
-  const isValid = Number.isInteger(status) && status >= 200 && status <= 599;
-  if (!isValid || statusText !== '' || typeof init !== 'object') return undefined;
+function lazyResponse(body: unknown, init: ResponseInit = {}, type: string): Response | undefined {
+  if (!isRecord(init)) return undefined;
+  const { status = 200, statusText = '', headers } = init as ResponseInit;
+  if (!isFinal(status) || statusText !== '') return undefined;
   if (body === undefined || body === null)
     return LazyResponse.of(status, copyOf(headers), undefined);
   if (typeof body !== 'string' || bodilessStatuses.has(status)) return undefined;
   return LazyResponse.of(status, withType(copyOf(headers), type), body);
 }
 
+function isFinal(status: number): boolean {
+  return Number.isInteger(status) && status >= 200 && status <= 599;
+}
+
 function copyOf(headers: ResponseInit['headers']): HeaderList | Headers {
   if (headers === undefined) return [];
-  const isRecord =
+  const isLiteral =
     (headers as object | null)?.constructor === Object && !(Symbol.iterator in headers);
-  const list = isRecord ? Object.entries<unknown>(headers) : undefined;
+  const list = isLiteral ? Object.entries<unknown>(headers) : undefined;
   return list?.every(isPlain) === true ? (list as HeaderList) : new Headers(headers);
 }
 
@@ -53,8 +54,8 @@ function withType(headers: HeaderList | Headers, type: string): HeaderList | Hea
 function json(...parameters: [value: unknown, init?: ResponseInit]): Response {
   const [value, init] = parameters;
   const text = JSON.stringify(value) as string | undefined;
-  const response = text && lazyResponse(text, init, 'application/json');
-  return response || standard.Response.json(...parameters);
+  const response = text === undefined ? undefined : lazyResponse(text, init, 'application/json');
+  return response ?? standard.Response.json(...parameters);
 }
 
 function withStandardInput(parameters: unknown[]): unknown[] {

@@ -82,6 +82,7 @@ export class LazyResponse extends Base {
     return this.#status;
   }
 
+  // oxlint-disable-next-line typescript/class-literal-property-style -- A standard response has no own members.
   get statusText(): string {
     return '';
   }
