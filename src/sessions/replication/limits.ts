@@ -139,6 +139,11 @@ export const sessionLimits = {
   /** The size above which no further session update is added to a replication message. */
   messageCharactersMax: 262_144,
   /**
+   * The maximum number of session updates in a replication message. A busy instance must be able to apply all messages in
+   * flight well within `keptMs`, or it would be skipped as unresponsive.
+   */
+  messageSessionsMax: 128,
+  /**
    * The maximum number of unacknowledged replication messages to one instance. Changes in the meantime go into the next
    * message.
    */

@@ -26,6 +26,9 @@ export interface ReplicationQueueEvents {
 /**
  * The queue of updates for one other instance. Only a few messages are in flight at a time. An update is built when it
  * is sent, so all changes to a session in the meantime are coalesced.
+ *
+ * While the instance is skipped, the queue takes only the sessions for which a caller waits. The scanner supplies the
+ * others in batches once the instance responds again, because a long backlog would delay every new write.
  */
 export class ReplicationQueue {
   /** The name of the receiving instance. */
@@ -61,7 +64,8 @@ export class ReplicationQueue {
   }
 
   add(record: SessionRecord): void {
-    this.#waiting.add(record);
+    const isAwaited = (record.primary?.waits.length ?? 0) > 0;
+    if (!this.#isSkipped || isAwaited) this.#waiting.add(record);
   }
 
   /** Sends queued updates up to the limit of messages in flight. */
@@ -84,14 +88,17 @@ export class ReplicationQueue {
   #skip(concerned: readonly SessionRecord[] = []): void {
     if (this.#isSkipped) return;
     this.#isSkipped = true;
-    this.#events.changed(this, [...concerned, ...this.#waiting]);
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    this.#events.changed(this, [...concerned, ...waiting]);
   }
 
   #nextItems(): Item[] {
+    const { messageCharactersMax, messageSessionsMax } = sessionLimits;
     const items: Item[] = [];
     let characters = 0;
     for (const record of this.#waiting) {
-      if (characters >= sessionLimits.messageCharactersMax) break;
+      if (characters >= messageCharactersMax || items.length === messageSessionsMax) break;
       this.#waiting.delete(record);
       const item = this.#events.itemOf(record, this);
       if (item === undefined) continue;

@@ -29,7 +29,7 @@ const noPlacement: Placement = { version: -1, wanted: [], awaited: [] };
  */
 export class Replicator {
   readonly #ports: SessionPorts;
-  readonly #scanner: Pick<SessionScanner, 'track'>;
+  readonly #scanner: Pick<SessionScanner, 'track' | 'rescan'>;
   readonly #events: ReplicatorEvents;
   readonly #queues = new Map<string, ReplicationQueue>();
   readonly #changed = new Set<SessionRecord>();
@@ -41,7 +41,7 @@ export class Replicator {
 
   constructor(
     ports: SessionPorts,
-    scanner: Pick<SessionScanner, 'track'>,
+    scanner: Pick<SessionScanner, 'track' | 'rescan'>,
     events: ReplicatorEvents,
   ) {
     this.#ports = ports;
@@ -164,10 +164,12 @@ export class Replicator {
     const { record } = primary;
     const { clock } = record.entries;
     const placement = clock === 0 ? noPlacement : this.#placesOf(primary);
-    const { awaited } = placement;
-    primary.addReplicas([...placement.wanted, ...awaited]);
+    const { wanted, awaited } = placement;
+    primary.addReplicas([...wanted, ...awaited]);
     const isSettled = this.#enqueue(primary, placement);
-    const isCopied = clock === 0 || (awaited.length > 0 && hasAll(primary, awaited, clock));
+    // A settled session is not checked again, so it must count as copied even while every instance is skipped.
+    const required = awaited.length > 0 ? awaited : wanted;
+    const isCopied = clock === 0 || (required.length > 0 && hasAll(primary, required, clock));
     if (isCopied) this.#uncopied.delete(record);
     else this.#uncopied.add(record);
     if (!isSettled && this.#isStranded(primary)) this.#stranded.add(record);
@@ -304,6 +306,7 @@ export class Replicator {
       changed: (_, concerned) => {
         this.#version++;
         if (queue.isSkipped) this.#ports.counters.count('sessions', 'passed-over');
+        else this.#scanner.rescan();
         for (const record of concerned) this.reconcile(record);
       },
     });

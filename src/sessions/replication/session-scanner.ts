@@ -23,6 +23,7 @@ export class SessionScanner {
   #round: Iterator<SessionRecord> | undefined;
   /** Whether a scan of all sessions has been requested and has not begun. */
   #isDue = false;
+  #isRescanDue = false;
   #left = 0;
   #dueMs = Infinity;
   #cancel: (() => void) | undefined;
@@ -45,6 +46,12 @@ export class SessionScanner {
   /** Requests a full scan. A running scan finishes first, so that frequent changes cannot starve any session. */
   scanAll(): void {
     this.#isDue = true;
+    this.#wake(0);
+  }
+
+  /** Brings the next periodic rescan forward. */
+  rescan(): void {
+    this.#isRescanDue = true;
     this.#wake(0);
   }
 
@@ -85,6 +92,7 @@ export class SessionScanner {
   }
 
   #begin(): Iterator<SessionRecord> {
+    this.#isRescanDue = false;
     this.#events.begun();
     if (!this.#isDue) return [...this.#pending].values();
     this.#isDue = false;
@@ -95,7 +103,7 @@ export class SessionScanner {
   #end(): void {
     this.#round = undefined;
     this.#left = 0;
-    if (this.#isDue) this.#wake(0);
+    if (this.#isDue || this.#isRescanDue) this.#wake(0);
     else if (this.#pending.size > 0) this.#wake(sessionLimits.retryMs);
   }
 }
