@@ -134,8 +134,13 @@ export const sessionLimits = {
   ringingPatienceMs: 60_000,
   /** The time for which a session's requests wait for its replica to take over. The handover is then tried again. */
   handoverMs: 1_000,
-  /** The number of sessions that are handed over at a time, four times a second. */
+  /** The number of sessions that are selected for a handover at a time, four times a second. */
   handoverBatchSessions: 2_500,
+  /**
+   * The number of those sessions that are offered and not yet taken over. A busy instance must be able to take them all
+   * well within `handoverMs`.
+   */
+  offersMax: 256,
   /** The size above which no further session update is added to a replication message. */
   messageCharactersMax: 262_144,
   /**

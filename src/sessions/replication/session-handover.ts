@@ -37,6 +37,9 @@ interface Drain {
   earlyWork?: WeakSet<object>;
   /** Whether a session stays for as long as one of its callers waits for an answer. */
   sparesRinging?: boolean;
+  isEnding?: boolean;
+  /** The rest of the current batch, whose gates stay open until there is room for further offers. */
+  batch: PrimaryRole[];
 }
 
 interface Closing {
@@ -52,6 +55,8 @@ export class SessionHandover {
   readonly #closing = new Map<SessionRecord, Closing>();
   /** The sessions that this instance has asked back, each with the callers that wait for it. */
   readonly #recalled = new Map<KeyDigest, (() => void)[]>();
+  /** The sessions whose offer may still be open. */
+  #offered: PrimaryRole[] = [];
   #isPolling = false;
   #drain: Drain | undefined;
 
@@ -104,7 +109,8 @@ export class SessionHandover {
   /** Starts to move the next batch of sessions. Returns whether any session is still to be moved. */
   step(stage: DrainStage): boolean {
     const { ports, activity } = this.#parts;
-    this.#drain = stage === 'none' ? undefined : (this.#drain ?? { beganMs: ports.now() });
+    this.#drain =
+      stage === 'none' ? undefined : (this.#drain ?? { beganMs: ports.now(), batch: [] });
     const drain = this.#drain;
     if (drain === undefined) return false;
     const elapsedMs = ports.now() - drain.beganMs;
@@ -113,15 +119,20 @@ export class SessionHandover {
     if (drain.earlyWork === undefined) activity.drainBegan();
     drain.earlyWork ??= new WeakSet(Array.from(activity.work(), ([, each]) => each));
     drain.sparesRinging = isEarly && elapsedMs < sessionLimits.ringingPatienceMs;
-    if (!isEarly) return this.#moveAllBut(new Set());
-    return activity.canResume() && this.#moveAllBut(this.#awaited(drain.earlyWork, elapsedMs));
+    drain.isEnding = !isEarly;
+    if (isEarly && !activity.canResume()) return false;
+    drain.batch = this.#nextBatch(this.#awaited(drain));
+    const isMoving = drain.batch.length > 0;
+    this.#advance();
+    return isMoving;
   }
 
   /** Returns the keys of the sessions whose work a drain awaits with an open gate. */
-  #awaited(early: WeakSet<object>, elapsedMs: number): ReadonlySet<KeyDigest> {
-    const isPatient = elapsedMs < sessionLimits.handoverPatienceMs;
+  #awaited({ beganMs, earlyWork, isEnding }: Drain): ReadonlySet<KeyDigest> {
+    if (isEnding === true) return new Set();
+    const isPatient = this.#parts.ports.now() - beganMs < sessionLimits.handoverPatienceMs;
     const work = [...this.#parts.activity.work()].filter(
-      ([, each]) => isPatient || early.has(each),
+      ([, each]) => isPatient || earlyWork?.has(each) === true,
     );
     return new Set(work.map(([key]) => key));
   }
@@ -139,15 +150,30 @@ export class SessionHandover {
     this.#poll();
   }
 
-  #moveAllBut(busy: ReadonlySet<KeyDigest>): boolean {
-    let count = 0;
+  #nextBatch(busy: ReadonlySet<KeyDigest>): PrimaryRole[] {
+    const batch: PrimaryRole[] = [];
     for (const { key, primary } of this.#parts.records.values()) {
       if (primary === undefined || busy.has(key) || this.#takerOf(primary) === undefined) continue;
-      this.#close(primary, undefined);
-      if (++count === sessionLimits.handoverBatchSessions) break;
+      if (batch.push(primary) === sessionLimits.handoverBatchSessions) break;
+    }
+    return batch;
+  }
+
+  /** Moves further sessions of the batch at the pace of their receivers, because an offer that waits in a queue expires there. */
+  #advance(): void {
+    const drain = this.#drain;
+    const nowMs = this.#parts.ports.now();
+    this.#offered = this.#offered.filter((it) => it.isCurrent && nowMs < it.offeredUntilMs);
+    if (drain !== undefined && drain.batch.length > 0) {
+      const busy = this.#awaited(drain);
+      const fullSize = this.#closing.size + sessionLimits.offersMax - this.#offered.length;
+      while (drain.batch.length > 0 && this.#closing.size < fullSize) {
+        const primary = drain.batch.shift()!;
+        if (primary.isCurrent && !busy.has(primary.record.key)) this.#close(primary, undefined);
+      }
     }
     this.#offerSettled();
-    return count > 0;
+    this.#poll();
   }
 
   #takerOf(primary: PrimaryRole): string | undefined {
@@ -207,15 +233,17 @@ export class SessionHandover {
     const { ports, replicator } = this.#parts;
     if (to === undefined) return;
     replicator.offer(primary, to);
+    this.#offered.push(primary);
     primary.offeredUntilMs = ports.now() + sessionLimits.handoverMs;
   }
 
   #poll(): void {
-    if (this.#isPolling || this.#closing.size === 0) return;
+    const left = this.#closing.size + this.#offered.length + (this.#drain?.batch.length ?? 0);
+    if (this.#isPolling || left === 0) return;
     this.#isPolling = true;
     this.#parts.ports.after(sessionLimits.gatePollMs, () => {
       this.#isPolling = false;
-      this.#offerSettled();
+      this.#advance();
     });
   }
 }

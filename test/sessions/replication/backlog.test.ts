@@ -3,16 +3,31 @@ import { describe, it } from 'node:test';
 import { Counters } from '../../../src/base/counters.ts';
 import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
 import { ReplicatedStore } from '../../../src/sessions/replication/replicated-store.ts';
+import type { SessionActivity } from '../../../src/sessions/replication/store.ts';
 import { Clock } from '../../../src/testing/clock.ts';
 import { silentLog } from '../../support/silent-log.ts';
 
 const { batchSessions, keptMs } = sessionLimits;
 const sessionCount = 12 * batchSessions;
-const updateMs = 0.1;
 
-/** Another instance, which works through its messages in turn and needs `updateMs` for each update. */
+const idleModule: SessionActivity = {
+  work: () => [],
+  handlers: () => [],
+  ringing: () => [],
+  bridging: () => [],
+  canResume: () => true,
+  drainBegan: () => undefined,
+  closeWebSockets: () => new Set(),
+  moved: () => undefined,
+  beganElsewhere: () => undefined,
+  hasTransaction: () => false,
+  sessionOfDialog: () => undefined,
+};
+
+/** Another instance, which works through its messages in turn */
 class Receiver {
   readonly keys = new Set<string>();
+  updateMs = 0.1;
   busyUntilMs = 0;
   updates = 0;
 }
@@ -38,13 +53,13 @@ class Primary {
         this.placementsMax = Math.max(this.placementsMax, turn.placements);
         return [...this.#receivers.keys()].filter((name) => !without.includes(name)).slice(0, 1);
       },
-      seen: () => ({ epoch: 1, isServing: true, isLinked: true }),
+      seen: () => ({ epoch: 1, isServing: true, isLinked: true, takesOver: true }),
       detourTo: () => 'none',
       hasLeft: () => true,
       send: (to, updates, answered) => {
         const receiver = this.#receivers.get(to)!;
         const startMs = Math.max(receiver.busyUntilMs, clock.nowMs + 1);
-        receiver.busyUntilMs = startMs + updates.length * updateMs;
+        receiver.busyUntilMs = startMs + updates.length * receiver.updateMs;
         clock.at(receiver.busyUntilMs, () => {
           receiver.updates += updates.length;
           for (const { key, order } of updates) {
@@ -52,6 +67,13 @@ class Primary {
             else receiver.keys.add(key);
           }
           answered(updates.map(() => ({ result: 'kept' })));
+          const taken = updates.filter(({ order }) => order === 'take');
+          const keeps = taken.map(({ order: _, ...it }) => ({
+            ...it,
+            term: it.term + 1,
+            since: 0,
+          }));
+          this.store.receive({ from: to, epoch: 1, keeps });
         });
       },
       now: () => clock.nowMs,
@@ -108,6 +130,18 @@ describe('a primary with many sessions', () => {
     assert.ok(counters.get('sessions', 'late') <= 4, `${counters.get('sessions', 'late')} late`);
     assert.equal(store.status.uncopied, 0);
     assert.deepEqual([joining.keys.size, old.keys.size], [sessionCount + 100, 0]);
+  });
+
+  it('offers no more sessions at a time than a slow instance can take over', () => {
+    const taker = new Receiver();
+    const { clock, store, counters } = new Primary({ taker });
+    store.observe(idleModule);
+    taker.updateMs = 0.5;
+    for (let step = 0; step < 40; step++) {
+      store.handOver('ending');
+      clock.run(250);
+    }
+    assert.equal(counters.get('sessions', 'handed-over'), sessionCount);
   });
 
   it('counts only the changed session as uncopied while its only receiver pauses, and none afterwards', () => {
