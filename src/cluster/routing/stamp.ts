@@ -274,6 +274,8 @@ export class Stamper {
    * @param value must not contain a line feed
    */
   sign(kind: Exclude<StampKind, ScopedKind>, value: string): string {
+    // A nonce comes back about once, so caching it would only displace the signatures that recur.
+    if (kind === 'nonce') return this.#signer.sign(signedText(kind, value, ''));
     const known = this.#others.get(value);
     if (known?.kind === kind && this.#isSigners(known.signature)) return known.signature;
     const signature = this.#signer.sign(signedText(kind, value, ''));
@@ -286,6 +288,7 @@ export class Stamper {
    * was made for another value or for another kind of stamp.
    */
   verify(kind: Exclude<StampKind, ScopedKind>, value: string, signature: string): boolean {
+    if (kind === 'nonce') return this.#check(signedText(kind, value, ''), signature) !== undefined;
     const known = this.#others.get(value);
     if (known?.kind === kind && isEqual(known.signature, signature)) return true;
     const valid = this.#check(signedText(kind, value, ''), signature);

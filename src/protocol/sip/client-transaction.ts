@@ -50,6 +50,8 @@ const transactionTimeoutMs = 64 * sipTimers.t1Ms;
 class Entry implements ClientTransaction, Timed {
   readonly branch: string;
   readonly method: string;
+  /** The key of the transaction in the table. */
+  readonly name: string;
   /**
    * The parts of the request that are needed to build an ACK or a CANCEL. Undefined once no ACK or CANCEL can be sent.
    */
@@ -74,6 +76,7 @@ class Entry implements ClientTransaction, Timed {
     this.owner = owner ?? this;
     this.branch = parts.branch;
     this.method = parts.method;
+    this.name = nameOf(parts.branch, parts.method);
     this.parts = parts;
     this.bytes = bytes;
     this.retransmitAt = now + this.intervalMs;
@@ -186,7 +189,7 @@ export class ClientTransactions {
     const transaction = new Entry(parts, undefined, now);
     transaction.isProceeding = isProceeding;
     transaction.retransmitAt = Infinity;
-    this.#byName.set(name, transaction);
+    this.#byName.set(transaction.name, transaction);
     this.#schedule(transaction);
     const effects: ClientEffect[] = [];
     this.#requestWake(effects);
@@ -221,7 +224,7 @@ export class ClientTransactions {
   }
 
   #remove(entry: Entry): void {
-    this.#byName.delete(nameOf(entry.branch, entry.method));
+    this.#byName.delete(entry.name);
     this.#completed.delete(entry);
     this.#timers.remove(entry);
   }
@@ -229,7 +232,7 @@ export class ClientTransactions {
   #send(parts: RequestParts, now: number, effects: ClientEffect[], owner?: Entry): Entry {
     const bytes = buildRequest(parts);
     const entry = new Entry(parts, bytes, now, owner);
-    this.#byName.set(nameOf(parts.branch, parts.method), entry);
+    this.#byName.set(entry.name, entry);
     this.#schedule(entry);
     effects.push({ kind: 'send', bytes, transaction: entry.owner });
     return entry;

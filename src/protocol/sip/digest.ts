@@ -77,7 +77,7 @@ interface Challenge {
 /** Returns the first supported challenge of each realm (RFC 8760 section 2.4), or undefined for a realm with none. */
 function challengesByRealm(values: readonly string[]): Map<string, Challenge | undefined> {
   const chosen = new Map<string, Challenge | undefined>();
-  for (const parameters of values.flatMap(digestParameters)) {
+  for (const parameters of digestParameters(values)) {
     const realm = unescaped(parameters.get('realm'));
     chosen.set(realm, chosen.get(realm) ?? readChallenge(parameters));
   }
@@ -88,17 +88,49 @@ function challengesByRealm(values: readonly string[]): Map<string, Challenge | u
 const wordPattern =
   /([\w!%*.`'~+-]+)(?:\s*=\s*(?:"([^"\\]*(?:\\.[^"\\]*)*)"|([^\s,"\\]*))|(\s+)(?=[^\s,=]))?/gs;
 
-/** Returns the parameters of each Digest challenge in a header value. Other schemes are skipped. */
-function digestParameters(value: string): Map<string, string>[] {
+/** A match of {@link wordPattern}. The name is in lower case, and the value keeps its escapes. */
+interface Word {
+  readonly name: string;
+  readonly value: string | undefined;
+  readonly isScheme: boolean;
+}
+
+/** The latest result of {@link wordsOf}, because the bans and then a module read the same credentials. */
+let last: { readonly header: string; readonly words: readonly Word[] } | undefined;
+
+function wordsOf(header: string): readonly Word[] {
+  if (last?.header === header) return last.words;
+  const words: Word[] = [];
+  // `matchAll` would copy the pattern for each header.
+  for (let match; (match = wordPattern.exec(header)) !== null;) {
+    const name = match[1]!.toLowerCase();
+    words.push({ name, value: match[2] ?? match[3], isScheme: match[4] !== undefined });
+  }
+  last = { header, words };
+  return words;
+}
+
+/** Returns the unescaped value of each parameter with a name, whichever scheme it belongs to. */
+function valuesNamed(headers: readonly string[], wanted: string): string[] {
+  const values: string[] = [];
+  for (const header of headers)
+    for (const { name, value } of wordsOf(header))
+      if (name === wanted) values.push(unescaped(value));
+  return values;
+}
+
+/** Returns the parameters of each Digest challenge in the values of a header. Other schemes are skipped. */
+function digestParameters(headers: readonly string[]): Map<string, string>[] {
   const found: Map<string, string>[] = [];
-  let parameters = new Map<string, string>();
-  for (const [, name = '', quoted, bare, gap] of value.matchAll(wordPattern)) {
-    const text = quoted ?? bare;
-    if (text !== undefined) {
-      parameters.set(name.toLowerCase(), text);
-    } else if (gap !== undefined) {
-      parameters = new Map();
-      if (name.toLowerCase() === 'digest') found.push(parameters);
+  for (const header of headers) {
+    let parameters: Map<string, string> | undefined;
+    for (const { name, value, isScheme } of wordsOf(header)) {
+      if (value !== undefined) {
+        parameters?.set(name, value);
+      } else if (isScheme) {
+        parameters = name === 'digest' ? new Map() : undefined;
+        if (parameters !== undefined) found.push(parameters);
+      }
     }
   }
   return found;
@@ -189,8 +221,7 @@ export function readCredentials(
   realm: string,
   header: 'authorization' | 'proxy-authorization' = 'authorization',
 ): PresentedCredentials | undefined {
-  const values = request.headers(header);
-  const found = values.flatMap(digestParameters).find((each) => isOfRealm(each, realm));
+  const found = digestParameters(request.headers(header)).find((each) => isOfRealm(each, realm));
   if (found === undefined) return undefined;
   const text = (name: string): string => unescaped(found.get(name));
   const algorithm = text('algorithm') || 'MD5';
@@ -223,7 +254,7 @@ function isOfRealm(parameters: ReadonlyMap<string, string>, realm: string): bool
 }
 
 function unescaped(quoted = ''): string {
-  return quoted.replace(/\\(.)/gs, '$1');
+  return quoted.includes('\\') ? quoted.replace(/\\(.)/gs, '$1') : quoted;
 }
 
 function escaped(text: string): string {
@@ -256,43 +287,46 @@ export interface Claims {
  */
 export function claimsOf(request: SipMessage): Claims | undefined {
   if (!hasCredentials(request)) return undefined;
-  const values = authHeaderNames.flatMap(([, name]) => request.headers(name));
-  const parameters = values.flatMap(authParameters);
-  const named = (wanted: string): string[] => [
-    ...new Set(parameters.flatMap(([name, text]) => (name === wanted ? text : []))),
-  ];
-  const isAmbiguous = parameters.some(([, text]) =>
-    /[\s,](?:username|nonce|response)\s*=/i.test(text),
-  );
+  const values = credentialsIn(request);
+  const named = (name: string): string[] => [...new Set(valuesNamed(values, name))];
+  const isAmbiguous = values.some((it) => wordsOf(it).some(holdsClaim));
   const isTried =
-    isAmbiguous || named('response').some(Boolean) || values.some((it) => !/^digest\s/i.test(it));
+    isAmbiguous ||
+    valuesNamed(values, 'response').some(Boolean) ||
+    values.some((it) => !/^digest\s/i.test(it));
   return isTried ? { users: named('username'), nonces: named('nonce'), isAmbiguous } : undefined;
 }
 
-export function authParameters(value: string): [name: string, text: string][] {
-  return Array.from(value.matchAll(wordPattern), ([, name = '', quoted, bare]) => [
-    name.toLowerCase(),
-    unescaped(quoted ?? bare),
-  ]);
+function holdsClaim({ value = '' }: Word): boolean {
+  return value.includes('=') && /[\s,](?:username|nonce|response)\s*=/i.test(unescaped(value));
+}
+
+/** Returns the values of a request's Authorization and Proxy-Authorization headers. */
+export function credentialsIn(request: SipMessage): string[] {
+  return request.headers('authorization').concat(request.headers('proxy-authorization'));
+}
+
+function challengesIn(response: SipMessage): string[] {
+  return response.headers('www-authenticate').concat(response.headers('proxy-authenticate'));
+}
+
+export function authParameters(header: string): [name: string, text: string][] {
+  return wordsOf(header).map(({ name, value }) => [name, unescaped(value)]);
 }
 
 /** Returns a parameter of a challenge or of credentials, or an empty string. */
 export function authParameter(value: string, name: 'realm' | 'nonce'): string {
-  return authParameters(value).find(([each]) => each === name)?.[1] ?? '';
+  return valuesNamed([value], name)[0] ?? '';
 }
 
 /** Returns the nonces in the challenges of a response. */
 export function noncesOf(response: SipMessage): string[] {
-  const parameters = authHeaderNames
-    .flatMap(([name]) => response.headers(name))
-    .flatMap(authParameters);
-  return parameters.flatMap(([name, text]) => (name === 'nonce' ? text : []));
+  return valuesNamed(challengesIn(response), 'nonce');
 }
 
 /** Whether a 401 or 407 rejects only the nonce, and not the password (RFC 7616 section 3.3). */
 export function isStaleChallenge(response: SipMessage): boolean {
-  return authHeaderNames
-    .flatMap(([name]) => response.headers(name))
-    .flatMap((value) => (/stale/i.test(value) ? digestParameters(value) : []))
-    .some((parameters) => parameters.get('stale')?.toLowerCase() === 'true');
+  return digestParameters(challengesIn(response).filter((value) => /stale/i.test(value))).some(
+    (parameters) => parameters.get('stale')?.toLowerCase() === 'true',
+  );
 }

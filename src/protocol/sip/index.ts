@@ -24,6 +24,7 @@ export {
   authParameter,
   authParameters,
   claimsOf,
+  credentialsIn,
   digestChallenge,
   hasCredentials,
   isChallenge,

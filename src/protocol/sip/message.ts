@@ -204,6 +204,12 @@ export class SipMessage {
     return this.text.slice(this.valueStart(line), this.valueEnd(line));
   }
 
+  /** Returns the value of a line, unfolded and decoded as UTF-8. */
+  value(line: number): string {
+    const text = decoded(this.latin1(line));
+    return text.includes('\r') ? text.replace(/\r\n[ \t]+/g, ' ') : text;
+  }
+
   /**
    * Returns the first value of a header, unfolded and decoded as UTF-8. Names match in any case and in compact form.
    */
@@ -211,7 +217,7 @@ export class SipMessage {
     const field = fieldName(name);
     const line = this.#lineNamed(field, 0);
     if (line < 0) return undefined;
-    const value = this.#text(line);
+    const value = this.value(line);
     return field.isList && value.includes(',') ? splitList(value)[0] : value;
   }
 
@@ -220,7 +226,7 @@ export class SipMessage {
     const field = fieldName(name);
     const values: string[] = [];
     for (let line = this.#lineNamed(field, 0); line >= 0; line = this.#lineNamed(field, line + 1)) {
-      const value = this.#text(line);
+      const value = this.value(line);
       if (field.isList && value.includes(',')) values.push(...splitList(value));
       else values.push(value);
     }
@@ -325,11 +331,6 @@ export class SipMessage {
     return (this.#cseq ??= cseqOf(this.first(HeaderId.cseq)));
   }
 
-  #text(line: number): string {
-    const text = decoded(this.latin1(line));
-    return text.includes('\r') ? text.replace(/\r\n[ \t]+/g, ' ') : text;
-  }
-
   #lineNamed(field: FieldName, from: number): number {
     if (field.id !== HeaderId.other) return this.line(field.id, from);
     for (let line = from; line < this.lineCount; line++) {
@@ -378,10 +379,7 @@ export interface HeaderIndex {
 
 /** Decodes raw latin1 text as UTF-8. ASCII text is returned without a copy. */
 function decoded(latin1: string): string {
-  for (let at = 0; at < latin1.length; at++) {
-    if (latin1.charCodeAt(at) > 0x7f) return Buffer.from(latin1, 'latin1').toString('utf8');
-  }
-  return latin1;
+  return /[\x80-\xff]/.test(latin1) ? Buffer.from(latin1, 'latin1').toString('utf8') : latin1;
 }
 
 /** Splits a comma list; commas in quotes and angle brackets belong to their value. */

@@ -1,3 +1,5 @@
+import { latin1OfUtf8, withBody } from './message-text.ts';
+
 /** The parts from which a request is built. */
 export interface RequestParts {
   readonly method: string;
@@ -27,22 +29,23 @@ export interface RequestParts {
  * @throws TypeError if a part other than the body contains a line break
  */
 export function buildRequest(parts: RequestParts): Buffer {
-  const { method, headers = [], body = new Uint8Array() } = parts;
+  const { method, headers = [] } = parts;
   const hasHops = headers.some(([name]) => name.toLowerCase() === 'max-forwards');
-  const lines = [
-    `${method} ${parts.uri} SIP/2.0`,
-    `Via: ${parts.via ?? `SIP/2.0/UDP ${parts.sentBy};branch=${parts.branch}`}`,
-    ...parts.routes.map((route) => `Route: ${route}`),
-    ...(hasHops ? [] : ['Max-Forwards: 70']),
-    `From: ${parts.from}`,
-    `To: ${parts.to}`,
-    `Call-ID: ${parts.callId}`,
-    `CSeq: ${parts.sequence} ${method}`,
-    ...headers.map(([name, value]) => `${name}: ${value}`),
-    `Content-Length: ${body.length}`,
-  ];
-  if (lines.some((line) => /[\r\n]/.test(line))) {
+  const via =
+    parts.via === undefined
+      ? `SIP/2.0/UDP ${written(parts.sentBy)};branch=${written(parts.branch)}`
+      : written(parts.via);
+  let head = `${written(method)} ${written(parts.uri)} SIP/2.0\r\nVia: ${via}\r\n`;
+  for (const route of parts.routes) head += `Route: ${written(route)}\r\n`;
+  if (!hasHops) head += 'Max-Forwards: 70\r\n';
+  head += `From: ${written(parts.from)}\r\nTo: ${written(parts.to)}\r\n`;
+  head += `Call-ID: ${written(parts.callId)}\r\nCSeq: ${parts.sequence} ${written(method)}\r\n`;
+  for (const [name, value] of headers) head += written(`${name}: ${value}`) + '\r\n';
+  return withBody(head, parts.body);
+}
+
+function written(text: string): string {
+  if (/[\r\n]/.test(text))
     throw new TypeError('A SIP request must not contain a line break before its body');
-  }
-  return Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`), body]);
+  return latin1OfUtf8(text);
 }

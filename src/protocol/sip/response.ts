@@ -1,5 +1,6 @@
 import { HeaderId } from './header-names.ts';
 import type { SipMessage } from './message.ts';
+import { latin1OfUtf8, withBody } from './message-text.ts';
 import { reasonPhrase } from './reason-phrases.ts';
 import { tagOf } from './tag.ts';
 
@@ -20,17 +21,12 @@ export interface ResponseParts {
  */
 export function buildResponse(request: SipMessage, parts: ResponseParts): Buffer {
   const reason = parts.reason ?? reasonPhrase(parts.status);
-  const body = parts.body ?? Buffer.alloc(0);
   let head = `SIP/2.0 ${parts.status} ${checked(reason)}\r\n`;
   for (let line = 0; line < request.lineCount; line++) head += copied(request, line, parts);
   for (const [name, value] of parts.headers ?? []) {
     head += `${latin1OfUtf8(checked(name))}: ${latin1OfUtf8(checked(value))}\r\n`;
   }
-  head += `Content-Length: ${body.length}\r\n\r\n`;
-  const result = Buffer.allocUnsafe(head.length + body.length);
-  result.write(head, 0, 'latin1');
-  result.set(body, head.length);
-  return result;
+  return withBody(head, parts.body);
 }
 
 function copied(request: SipMessage, line: number, parts: ResponseParts): string {
@@ -70,9 +66,4 @@ function makesDialog(request: SipMessage, status: number): boolean {
 function checked(text: string): string {
   if (/[\r\n\0]/.test(text)) throw new TypeError('A SIP header must not contain a line break');
   return text;
-}
-
-/** Encodes text as UTF-8 with one character per byte, because the headers are written as latin1. */
-function latin1OfUtf8(text: string): string {
-  return Buffer.from(text, 'utf8').toString('latin1');
 }

@@ -249,10 +249,11 @@ export class ServerTransactions {
       return;
     }
     if (message.method === 'ACK') return this.#onAck(message, via, now, effects);
-    const known = this.#byKey.get(this.#keyOf(message, via, message.method));
+    const key = this.#keyOf(message, via, message.method);
+    const known = this.#byKey.get(key);
     if (known !== undefined) return this.#onRetransmission(known, message, now, effects);
     if (!this.#makeRoom(message, effects)) return this.#rejectFull(message, effects);
-    const entry = this.#begin(message, via, isReliable, now);
+    const entry = this.#begin(key, message, isReliable, now);
     if (message.method === 'CANCEL') {
       this.#onCancel(entry, message, via, now, effects);
     } else if (this.#isMerged(entry, message)) {
@@ -295,12 +296,11 @@ export class ServerTransactions {
     return false;
   }
 
-  #begin(message: SipMessage, via: Via, isReliable: boolean, now: number): Entry {
+  #begin(key: string, message: SipMessage, isReliable: boolean, now: number): Entry {
     const machine =
       message.method === 'INVITE'
         ? new InviteMachine(isReliable, now)
         : new NonInviteMachine(isReliable, now);
-    const key = this.#keyOf(message, via, message.method);
     const entry = new Entry(key, machine, message, this.#options.newTag());
     this.#byKey.set(key, entry);
     this.#timers.schedule(entry, machine.dueAt);

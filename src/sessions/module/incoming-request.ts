@@ -64,6 +64,8 @@ export const failureResponses: Readonly<Record<Failure, ResponseParts>> = {
 /** The response to a request whose dialog or values find no room. */
 export const instanceFull: ResponseParts = { status: 503, headers: [['Retry-After', '5']] };
 
+const noBody = Buffer.alloc(0);
+
 /** The implementation of {@link EmbeddedSipRequest}. It tracks whether the request has been answered or cancelled. */
 export class IncomingRequest implements EmbeddedSipRequest {
   readonly message: SipMessage;
@@ -361,5 +363,6 @@ function checkedParts(response: EmbeddedSipResponse): ResponseParts {
     name,
     String(value),
   ]);
-  return { ...response, headers: fields, body: Buffer.from(checkedBody(response.body)) };
+  const body = response.body === undefined ? noBody : Buffer.from(checkedBody(response.body));
+  return { ...response, headers: fields, body };
 }

@@ -116,9 +116,11 @@ export function cancelOf(invite: SipMessage): string | undefined {
   const { text, toTag, topVia, secondVia, cseqNumber } = invite;
   if (toTag !== undefined || topVia?.branch === undefined || secondVia !== undefined)
     return undefined;
-  const repeated = Array.from({ length: invite.lineCount }, (_, line) => line)
-    .filter((line) => repeatedHeaders.includes(invite.idOfLine(line)))
-    .map((line) => text.slice(invite.lineStart(line), invite.valueEnd(line)));
+  const repeated: string[] = [];
+  for (let line = 0; line < invite.lineCount; line++) {
+    if (repeatedHeaders.includes(invite.idOfLine(line)))
+      repeated.push(text.slice(invite.lineStart(line), invite.valueEnd(line)));
+  }
   return [
     `CANCEL ${text.slice(invite.uriStart, invite.uriEnd)} SIP/2.0`,
     `Via: SIP/2.0/UDP ${standInHosts.server};branch=${topVia.branch}`,

@@ -120,8 +120,8 @@ export class SessionHandover {
     drain.earlyWork ??= new WeakSet(Array.from(activity.work(), ([, each]) => each));
     drain.sparesRinging = isEarly && elapsedMs < sessionLimits.ringingPatienceMs;
     drain.isEnding = !isEarly;
-    if (isEarly && !activity.canResume()) return false;
-    drain.batch = this.#nextBatch(this.#awaited(drain));
+    const mayMove = !isEarly || activity.canResume();
+    drain.batch = mayMove ? this.#nextBatch(this.#awaited(drain)) : [];
     const isMoving = drain.batch.length > 0;
     this.#advance();
     return isMoving;

@@ -1,7 +1,7 @@
 import { OldestFirstMap } from '../../../base/oldest-first-map.ts';
-import { own } from '../../../base/own-text.ts';
 import {
   claimsOf,
+  credentialsIn,
   hash64,
   isChallenge,
   isStaleChallenge,
@@ -22,7 +22,14 @@ import type { Logins } from './logins.ts';
 import type { BanParts } from './parts.ts';
 
 type Parts = BanParts & { readonly evidence: Evidence; readonly logins: Logins };
-type Tracked = Attempt & { readonly atMs: number; readonly isLogin: boolean; isOpen: boolean };
+
+interface Tracked extends Attempt {
+  /** The name of the request's transaction at its source. */
+  readonly key: string;
+  readonly atMs: number;
+  readonly isLogin: boolean;
+  isOpen: boolean;
+}
 
 /**
  * Matches requests that have credentials with their responses, and reports the outcome. A response returns through the
@@ -43,7 +50,7 @@ export class Attempts implements Partial<SipEvents> {
     if ((sender ?? trunk) !== undefined || followsAnother(message)) return;
     if (arrival.transport !== 'UDP') this.#addresses.set(arrival.flow, arrival.address);
     const attempt = this.#attemptOf(request);
-    if (attempt !== undefined) this.#track(transactionOf(attempt.source, message), attempt);
+    if (attempt !== undefined) this.#track(attempt);
   }
 
   passwordChecked(request: SipRequest, isRight: boolean): void {
@@ -62,18 +69,22 @@ export class Attempts implements Partial<SipEvents> {
     const claims = claimsOf(message);
     if (claims === undefined || request.isBanned || isExempt(arrival.address)) return undefined;
     const isConnected = arrival.transport !== 'UDP';
-    const identity = identityOf(request, claims.users);
+    const { account, phone, isRegister } = identityOf(request, claims.users);
     const source = sourceText(arrival.address);
     const key = transactionOf(source, message);
-    const credentials = ['authorization', 'proxy-authorization'].flatMap((it) =>
-      message.headers(it),
-    );
     return {
-      ...{ ...identity, source, isConnected, atMs: clock.now(), isOpen: true },
-      id: digestOf(key, ...credentials),
+      account,
+      phone,
+      isRegister,
+      source,
+      isConnected,
+      key,
+      atMs: clock.now(),
+      isOpen: true,
+      id: digestOf(key, ...credentialsIn(message)),
       nonces: claims.nonces.map((nonce) => hash64(nonce)),
       // Most servers accept a request in a dialog without reading its credentials.
-      isLogin: identity.isRegister || message.toTag === undefined,
+      isLogin: isRegister || message.toTag === undefined,
     };
   }
 
@@ -101,7 +112,8 @@ export class Attempts implements Partial<SipEvents> {
     return address !== undefined && sourceText(address);
   }
 
-  #track(key: string, attempt: Tracked): void {
+  #track(attempt: Tracked): void {
+    const { key } = attempt;
     const isRecent = ({ atMs }: Tracked): boolean =>
       attempt.atMs - atMs < transactionLimits.timeoutMs;
     const known = this.#attempts.get(key);
@@ -145,5 +157,5 @@ function isSuccess({ status, cseqMethod }: SipMessage): boolean {
 }
 
 function transactionOf(source: string, { callIdHash, cseqNumber, cseqMethod }: SipMessage): string {
-  return own(`${source} ${callIdHash} ${cseqNumber} ${cseqMethod}`);
+  return [source, callIdHash, cseqNumber, cseqMethod].join(' ');
 }

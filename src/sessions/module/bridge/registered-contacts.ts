@@ -8,7 +8,7 @@ import { hasRoom } from '../../replication/store.ts';
 import { canonicalName, type ResponseParts } from '../../../protocol/sip/index.ts';
 import type { Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
-import { addressesIn } from '../messages/parsed-address.ts';
+import { nameAddressesIn } from '../messages/parsed-address.ts';
 import { contactsValue } from '../session-values.ts';
 
 /** The list of these is an ordinary session value, so that it is stored and expires like the module's own bindings. */
@@ -23,8 +23,9 @@ export function rememberContacts(
 ): void {
   const valuesOf = (wanted: string): string[] =>
     headers.filter(([name]) => canonicalName(name) === wanted).map(([, value]) => value);
-  const listed = addressesIn(valuesOf('contact')).map(({ uri, parameters }): Contact => {
-    const seconds = /^\d{1,10}$/.exec(parameters['expires'] ?? valuesOf('expires')[0] ?? '')?.[0];
+  const listed = nameAddressesIn(valuesOf('contact')).map(({ uri, parameters }): Contact => {
+    const expires = parameters.find(([name]) => name.toLowerCase() === 'expires')?.[1];
+    const seconds = /^\d{1,10}$/.exec(expires ?? valuesOf('expires')[0] ?? '')?.[0];
     return [digestOf(uri), addressOfRecord, unixMs + Number(seconds ?? 3_600) * 1_000];
   });
   const contacts = [

@@ -5,6 +5,7 @@ import {
   dialogNameOf,
   dialogOfRequest,
   isInOrder,
+  parseNameAddress,
   parseUri,
   type ResponseParts,
   type SipMessage,
@@ -192,12 +193,13 @@ export class DialogRequests implements RequestActions {
     return new IncomingBridge(this.#calls, request, call).start();
   }
 
-  registered({ key, session, to, visit }: IncomingRequest, response: ResponseParts): void {
+  registered({ key, session, message, visit }: IncomingRequest, response: ResponseParts): void {
+    const { uri = '' } = parseNameAddress(message.header('To') ?? '') ?? {};
     // A module that stores its bindings elsewhere must not get a session for each registration.
-    if (!this.#calls.dialogs.hasSession(key) || parseUri(to.uri) === undefined) return;
+    if (!this.#calls.dialogs.hasSession(key) || parseUri(uri) === undefined) return;
     // An outage must not fail a handler that needs no value.
     if (visit.copy !== undefined && (!visit.copy.isLoaded || this.#calls.isDatabaseDown)) return;
-    rememberContacts(session, to.uri, response, this.#unixMs());
+    rememberContacts(session, uri, response, this.#unixMs());
   }
 
   // --- In-dialog requests

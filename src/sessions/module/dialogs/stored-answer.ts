@@ -1,3 +1,4 @@
+import { latin1Text } from '../../../base/latin1-text.ts';
 import { HeaderId, type ResponseParts, type SipMessage } from '../../../protocol/sip/index.ts';
 
 /** The request headers that are needed to rebuild a response to an INVITE. */
@@ -35,7 +36,7 @@ export function writeAnswer(
       head += text.slice(invite.lineStart(line), invite.lineEnd(line));
     }
   }
-  const body = Buffer.from(response.body ?? '').toString('latin1');
+  const body = response.body === undefined ? '' : latin1Text(response.body);
   return JSON.stringify([head, { ...response, body }, ...(lacksReceipt ? [true] : [])]);
 }
 

@@ -102,8 +102,7 @@ export function relayedFields(message: SipMessage): Field[] {
     const name = message.text.slice(start, message.text.indexOf(':', start)).trimEnd();
     const canonical = canonicalName(name);
     if (perLegFields.has(canonical)) continue;
-    const written = Buffer.from(message.latin1(line), 'latin1').toString('utf8');
-    const value = written.replace(/\r\n[ \t]+/g, ' ');
+    const value = message.value(line);
     const kept = extensionFields.has(canonical) ? withoutReliability(value) : value;
     if (kept !== '' || value === '') fields.push([name, kept]);
   }

@@ -8,10 +8,19 @@ import type { Address } from '../interface.ts';
 
 /** Parses the addresses in the values of a header, and skips those that are malformed. */
 export function addressesIn(values: readonly string[]): Address[] {
-  return values.flatMap(splitList).flatMap((value) => {
-    const parsed = parseNameAddress(value);
-    return parsed === undefined ? [] : [addressOf(parsed)];
-  });
+  return nameAddressesIn(values).map(addressOf);
+}
+
+/** As {@link addressesIn}, without parsing the URIs. */
+export function nameAddressesIn(values: readonly string[]): NameAddress[] {
+  const addresses: NameAddress[] = [];
+  for (const list of values) {
+    for (const value of splitList(list)) {
+      const parsed = parseNameAddress(value);
+      if (parsed !== undefined) addresses.push(parsed);
+    }
+  }
+  return addresses;
 }
 
 /** Parses a From or To value. All parts of the result are empty if the value is malformed. */

@@ -4,6 +4,7 @@
  * itself, the module, and each party that the dialog is bridged to.
  */
 import { hash } from 'node:crypto';
+import { latin1Text } from '../../../base/latin1-text.ts';
 
 /** The last SDP that the peer sent in a dialog. */
 export interface SentOrigin {
@@ -30,7 +31,7 @@ export function continueOrigin(
   last: SentOrigin | undefined,
   body: Uint8Array,
 ): { readonly body: Uint8Array; readonly origin: SentOrigin | undefined } {
-  const text = Buffer.from(body).toString('latin1');
+  const text = latin1Text(body);
   const current = originLine.exec(text);
   if (current === null) return { body, origin: last };
   const digest = hash('sha256', text.replace(originLine, ''), 'base64url').slice(0, 16);
