@@ -430,13 +430,13 @@ export class ClusterNode {
   }
 
   #subscribe(): void {
-    const { dispatcher, membership, sipLogs, catalog } = this;
-    const store = this.sessions?.store;
+    const { dispatcher, membership, sipLogs, catalog, sessions } = this;
+    const store = sessions?.store;
     dispatcher.on('server-adopted', () => membership.skipRampUp());
     dispatcher.on('web-unreachable', ({ peer }) => this.life.webServerUnreachable(peer));
     dispatcher.answer('read-clock', () => answerOf(String(this.world.clock.unixMs())));
     dispatcher.answer('find-primary', (query) => answerOf(store?.findPrimary(query), query.digest));
-    dispatcher.serve(replicationRequest, store && ((message) => store.receive(message)));
+    dispatcher.serve(replicationRequest, sessions && ((message) => sessions.receive(message)));
     dispatcher.serve(catalogRequest, catalog && ((order) => catalog.serve(order)));
     dispatcher.serve(logReportsRequest, (batch) => sipLogs?.receive(batch) ?? false);
   }

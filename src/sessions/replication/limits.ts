@@ -74,6 +74,8 @@ export const sessionLimits = {
    * it has received the replicas of the sessions that it had before a restart.
    */
   restoreMs: 10_000,
+  /** With many sessions, that time lasts until no replica of a session from before the join has arrived for this long. */
+  restoreQuietMs: 5_000,
   /**
    * The time for which a request waits for the replicas after a promotion, while a link is down, or if its session has
    * begun here during such a query.

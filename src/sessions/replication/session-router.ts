@@ -110,6 +110,7 @@ export class SessionRouter {
   #seen = '';
   /** The time until which other peers may have sessions of this peer's previous process that it does not know yet. */
   #restoredAtMs = Infinity;
+  #joinedUnixMs = 0;
   #isStopped = false;
 
   constructor(options: SessionRouterOptions) {
@@ -174,8 +175,10 @@ export class SessionRouter {
   /** Updates the placement of replicas if the view has changed in a way that affects it. */
   viewChanged(): void {
     const { cluster } = this.#options;
-    if (this.#restoredAtMs === Infinity && this.#status !== 'joining')
+    if (this.#restoredAtMs === Infinity && this.#status !== 'joining') {
       this.#restoredAtMs = this.#time.now() + sessionLimits.restoreMs;
+      this.#joinedUnixMs = this.#time.originMs + this.#time.now();
+    }
     const known = cluster.members();
     const seen = stateOf(cluster.view, known);
     if (seen === this.#seen) return;
@@ -212,6 +215,16 @@ export class SessionRouter {
     if (!places.some((name) => this.#sameHost.includes(name))) return places;
     const elsewhere = this.#placement.of(key, homes, [...without, ...this.#sameHost]);
     return [...new Set([...places, ...elsewhere])];
+  }
+
+  /** Applies the updates from another primary. While older sessions still arrive, an unknown session may be one of them. */
+  receive(message: ReplicationMessage): readonly ReplicationReply[] {
+    const nowMs = this.#time.now();
+    const isOlder = ({ since, clock }: ReplicationItem): boolean =>
+      since === 0 && clock < this.#joinedUnixMs;
+    if (nowMs < this.#restoredAtMs && message.keeps.some(isOlder))
+      this.#restoredAtMs = Math.max(this.#restoredAtMs, nowMs + sessionLimits.restoreQuietMs);
+    return this.store.receive(message);
   }
 
   stop(): void {

@@ -64,19 +64,21 @@ class Sides {
   stillMs = 0;
   /** SIP requests that went over links. */
   readonly passed: Envelope[] = [];
+  ringVersion = '';
   /** If true, replication messages get no reply. */
   isReplicationStuck = false;
   /** If set, queries wait in this list until the test delivers them or lets them time out. */
   delayedQueries: { deliver: () => void; timeOut: () => void }[] | undefined;
 
   /** The first letter of a name is its host. */
-  constructor(names: readonly string[], without: readonly string[] = []) {
+  constructor(names: readonly string[], without: readonly string[] = [], detectsStalls = true) {
     const members = [...names, ...without].map((name) => ({
       ...moduleMember(name),
       address: name[0]!,
     }));
     for (const name of names) {
       const view = viewOf(name, members, performance.now(), viewOf(name, [], 0));
+      this.ringVersion = view.ring.version;
       const cluster = { view, members: () => members };
       const side = new SessionRouter({
         isUpstream: false,
@@ -91,7 +93,7 @@ class Sides {
       this.all.set(name, side);
     }
     for (const side of this.all.values()) {
-      side.store.roles.start();
+      if (detectsStalls) side.store.roles.start();
       side.viewChanged();
     }
   }
@@ -222,6 +224,36 @@ describe('a request that comes to a copy', () => {
       await asked(() => served + sides.passed.length > 0);
       assert.deepEqual([isTaken, served, sides.passed.length], [true, 1, 0]);
     }
+  });
+});
+
+describe('an instance that has joined', () => {
+  const { restoreMs, restoreQuietMs } = sessionLimits;
+  const register = parsed(request({ method: 'REGISTER' }));
+
+  /** Lets replicas arrive for three times `restoreMs`, and returns whether a request then causes a query. */
+  function queriesAfterReplicas(ageMs: number, quietMs: number): boolean {
+    // The jumps of the clock must not count as stalls, which cause queries too.
+    const sides = new Sides(['a', 'b'], [], false);
+    const side = sides.all.get('b')!;
+    while (sides.stillMs < 3 * restoreMs) {
+      sides.stillMs += 1_000;
+      const clock = Date.now() + sides.stillMs - ageMs;
+      const update = { key: digestOf(`room ${clock}`), term: 1, since: 0, clock, forgottenTo: 0 };
+      const keeps = [{ ...update, homes: ['a'], copies: ['b'], deaths: [], entries: [] }];
+      side.receive({ from: 'a', epoch: 1, keeps });
+    }
+    sides.stillMs += quietMs;
+    sides.delayedQueries = [];
+    const envelope = { ...envelopeFor('b'), ringVersion: sides.ringVersion };
+    side.sip(register.bytes, { ...envelope, reason: 'rule' }, register, () => true);
+    return sides.delayedQueries.length > 0;
+  }
+
+  it('queries the others before it begins a session, for as long as older sessions arrive', () => {
+    assert.equal(queriesAfterReplicas(3_600_000, 0), true);
+    assert.equal(queriesAfterReplicas(3_600_000, restoreQuietMs), false);
+    assert.equal(queriesAfterReplicas(0, 0), false);
   });
 });
 
