@@ -78,7 +78,7 @@ export const sessionLimits = {
   restoreQuietMs: 5_000,
   /**
    * The time for which a request waits for the replicas after a promotion, while a link is down, or if its session has
-   * begun here during such a query.
+   * begun here during such a query. Such a query is also repeated for this time while a linked peer is slow to reply.
    */
   mergeMs: 1_000,
   /** The interval at which a primary checks whether its process has stalled. */

@@ -599,8 +599,15 @@ export class SessionRouter {
    * @param pass forwards the request to an instance, and returns whether that was reachable
    * @param unknown called if no reachable instance has the session
    * @param gone a primary that was unreachable, which the other peers may not know yet
+   * @param sinceMs the time of the first attempt
    */
-  #ask(key: KeyDigest, pass: (to: string) => boolean, unknown: () => void, gone?: string): void {
+  #ask(
+    key: KeyDigest,
+    pass: (to: string) => boolean,
+    unknown: () => void,
+    gone?: string,
+    sinceMs: number = this.#time.now(),
+  ): void {
     const { cluster, messenger, counters } = this.#options;
     const { self, ring, instances } = cluster.view;
     const near = ring.successors(key, linkLimits.queriesPerAskMax + 1);
@@ -611,8 +618,13 @@ export class SessionRouter {
     );
     const query = { kind: 'find-primary', digest: key, unreachable: gone } as const;
     counters.count('sessions', 'looked-for');
-    messenger.query(asked.slice(0, linkLimits.queriesPerAskMax), query, (known) => {
+    messenger.query(asked.slice(0, linkLimits.queriesPerAskMax), query, (known, slow = []) => {
       const to = known?.instance;
+      // The peers that are busy sending their replicas to this one are the most likely to have the session.
+      const isPatient =
+        this.#time.now() < Math.min(this.#restoredAtMs, sinceMs + sessionLimits.mergeMs);
+      if (to === undefined && slow.length > 0 && isPatient)
+        return this.#ask(key, pass, unknown, gone, sinceMs);
       if (to === undefined || to === self) return unknown();
       if (pass(to)) return;
       // A process that has just started may not have its link to the primary yet.

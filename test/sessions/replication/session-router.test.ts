@@ -68,7 +68,9 @@ class Sides {
   /** If true, replication messages get no reply. */
   isReplicationStuck = false;
   /** If set, queries wait in this list until the test delivers them or lets them time out. */
-  delayedQueries: { deliver: () => void; timeOut: () => void }[] | undefined;
+  delayedQueries:
+    | { deliver: () => void; timeOut: (slow?: readonly string[]) => void }[]
+    | undefined;
 
   /** The first letter of a name is its host. */
   constructor(names: readonly string[], without: readonly string[] = [], detectsStalls = true) {
@@ -136,7 +138,7 @@ class Sides {
       queueMicrotask(() => done(found));
     };
     if (this.delayedQueries === undefined) deliver();
-    else this.delayedQueries.push({ deliver, timeOut: () => done(undefined) });
+    else this.delayedQueries.push({ deliver, timeOut: (slow) => done(undefined, slow) });
   };
 }
 
@@ -231,12 +233,12 @@ describe('an instance that has joined', () => {
   const { restoreMs, restoreQuietMs } = sessionLimits;
   const register = parsed(request({ method: 'REGISTER' }));
 
-  /** Lets replicas arrive for three times `restoreMs`, and returns whether a request then causes a query. */
+  /** Lets replicas arrive until the ring has long converged, and returns whether a request then causes a query. */
   function queriesAfterReplicas(ageMs: number, quietMs: number): boolean {
     // The jumps of the clock must not count as stalls, which cause queries too.
     const sides = new Sides(['a', 'b'], [], false);
     const side = sides.all.get('b')!;
-    while (sides.stillMs < 3 * restoreMs) {
+    while (sides.stillMs < 6 * restoreMs) {
       sides.stillMs += 1_000;
       const clock = Date.now() + sides.stillMs - ageMs;
       const update = { key: digestOf(`room ${clock}`), term: 1, since: 0, clock, forgottenTo: 0 };
@@ -254,6 +256,19 @@ describe('an instance that has joined', () => {
     assert.equal(queriesAfterReplicas(3_600_000, 0), true);
     assert.equal(queriesAfterReplicas(3_600_000, restoreQuietMs), false);
     assert.equal(queriesAfterReplicas(0, 0), false);
+  });
+
+  it('repeats the query for a while if a peer is slow, instead of beginning the session empty', () => {
+    const sides = new Sides(['a', 'b'], [], false);
+    let served = 0;
+    sides.delayedQueries = [];
+    const envelope = { ...envelopeFor('b'), reason: 'rule' } as const;
+    sides.all.get('b')!.sip(register.bytes, envelope, register, () => ++served > 0);
+    sides.delayedQueries[0]!.timeOut(['a']);
+    assert.deepEqual([served, sides.delayedQueries.length], [0, 2]);
+    sides.stillMs += sessionLimits.mergeMs;
+    sides.delayedQueries[1]!.timeOut(['a']);
+    assert.deepEqual([served, sides.delayedQueries.length], [1, 2]);
   });
 });
 
