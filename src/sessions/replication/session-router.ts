@@ -624,7 +624,9 @@ export class SessionRouter {
       const isPatient =
         this.#time.now() < Math.min(this.#restoredAtMs, sinceMs + sessionLimits.mergeMs);
       if (to === undefined && slow.length > 0 && isPatient)
-        return this.#ask(key, pass, unknown, gone, sinceMs);
+        return void this.#time.after(sessionLimits.gatePollMs, () =>
+          this.#ask(key, pass, unknown, gone, sinceMs),
+        );
       if (to === undefined || to === self) return unknown();
       if (pass(to)) return;
       // A process that has just started may not have its link to the primary yet.

@@ -258,14 +258,15 @@ describe('an instance that has joined', () => {
     assert.equal(queriesAfterReplicas(0, 0), false);
   });
 
-  it('repeats the query for a while if a peer is slow, instead of beginning the session empty', () => {
+  it('repeats the query for a while if a peer is slow, instead of beginning the session empty', async () => {
     const sides = new Sides(['a', 'b'], [], false);
     let served = 0;
     sides.delayedQueries = [];
     const envelope = { ...envelopeFor('b'), reason: 'rule' } as const;
     sides.all.get('b')!.sip(register.bytes, envelope, register, () => ++served > 0);
     sides.delayedQueries[0]!.timeOut(['a']);
-    assert.deepEqual([served, sides.delayedQueries.length], [0, 2]);
+    await asked(() => sides.delayedQueries?.length === 2);
+    assert.equal(served, 0);
     sides.stillMs += sessionLimits.mergeMs;
     sides.delayedQueries[1]!.timeOut(['a']);
     assert.deepEqual([served, sides.delayedQueries.length], [1, 2]);
