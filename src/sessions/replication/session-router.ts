@@ -618,12 +618,9 @@ export class SessionRouter {
     );
     const query = { kind: 'find-primary', digest: key, unreachable: gone } as const;
     counters.count('sessions', 'looked-for');
-    messenger.query(asked.slice(0, linkLimits.queriesPerAskMax), query, (known, slow = []) => {
+    messenger.query(asked.slice(0, linkLimits.queriesPerAskMax), query, (known, slow) => {
       const to = known?.instance;
-      // The peers that are busy sending their replicas to this one are the most likely to have the session.
-      const isPatient =
-        this.#time.now() < Math.min(this.#restoredAtMs, sinceMs + sessionLimits.mergeMs);
-      if (to === undefined && slow.length > 0 && isPatient)
+      if (to === undefined && this.#waitsFor(slow, sinceMs))
         return void this.#time.after(sessionLimits.gatePollMs, () =>
           this.#ask(key, pass, unknown, gone, sinceMs),
         );
@@ -638,6 +635,12 @@ export class SessionRouter {
       else if (gone === undefined || gone === self) this.#ask(key, pass, unknown, to);
       else unknown();
     });
+  }
+
+  /** Just after a join, the peers that are busy sending their replicas to this one are the most likely to have a session. */
+  #waitsFor(slow: readonly string[] | undefined, sinceMs: number): boolean {
+    const untilMs = Math.min(this.#restoredAtMs, sinceMs + sessionLimits.mergeMs);
+    return slow !== undefined && slow.length > 0 && this.#time.now() < untilMs;
   }
 
   #send(

@@ -68,7 +68,7 @@ class Primary {
           }
           answered(updates.map(() => ({ result: 'kept' })));
           const taken = updates.filter(({ order }) => order === 'take');
-          const keeps = taken.map(({ order: _, ...it }) => ({
+          const keeps = taken.map(({ order: _take, ...it }) => ({
             ...it,
             term: it.term + 1,
             since: 0,
