@@ -74,9 +74,11 @@ export const sessionLimits = {
    * it has received the replicas of the sessions that it had before a restart.
    */
   restoreMs: 10_000,
+  /** With many sessions, that time lasts until no replica of a session from before the join has arrived for this long. */
+  restoreQuietMs: 5_000,
   /**
    * The time for which a request waits for the replicas after a promotion, while a link is down, or if its session has
-   * begun here during such a query.
+   * begun here during such a query. Such a query is also repeated for this time while a linked peer is slow to reply.
    */
   mergeMs: 1_000,
   /** The interval at which a primary checks whether its process has stalled. */
@@ -134,10 +136,20 @@ export const sessionLimits = {
   ringingPatienceMs: 60_000,
   /** The time for which a session's requests wait for its replica to take over. The handover is then tried again. */
   handoverMs: 1_000,
-  /** The number of sessions that are handed over at a time, four times a second. */
+  /** The number of sessions that are selected for a handover at a time, four times a second. */
   handoverBatchSessions: 2_500,
+  /**
+   * The number of those sessions that are offered and not yet taken over. A busy instance must be able to take them all
+   * well within `handoverMs`.
+   */
+  offersMax: 256,
   /** The size above which no further session update is added to a replication message. */
   messageCharactersMax: 262_144,
+  /**
+   * The maximum number of session updates in a replication message. A busy instance must be able to apply all messages in
+   * flight well within `keptMs`, or it would be skipped as unresponsive.
+   */
+  messageSessionsMax: 128,
   /**
    * The maximum number of unacknowledged replication messages to one instance. Changes in the meantime go into the next
    * message.

@@ -110,6 +110,7 @@ export class SessionRouter {
   #seen = '';
   /** The time until which other peers may have sessions of this peer's previous process that it does not know yet. */
   #restoredAtMs = Infinity;
+  #joinedUnixMs = 0;
   #isStopped = false;
 
   constructor(options: SessionRouterOptions) {
@@ -174,8 +175,10 @@ export class SessionRouter {
   /** Updates the placement of replicas if the view has changed in a way that affects it. */
   viewChanged(): void {
     const { cluster } = this.#options;
-    if (this.#restoredAtMs === Infinity && this.#status !== 'joining')
+    if (this.#restoredAtMs === Infinity && this.#status !== 'joining') {
       this.#restoredAtMs = this.#time.now() + sessionLimits.restoreMs;
+      this.#joinedUnixMs = this.#time.originMs + this.#time.now();
+    }
     const known = cluster.members();
     const seen = stateOf(cluster.view, known);
     if (seen === this.#seen) return;
@@ -212,6 +215,16 @@ export class SessionRouter {
     if (!places.some((name) => this.#sameHost.includes(name))) return places;
     const elsewhere = this.#placement.of(key, homes, [...without, ...this.#sameHost]);
     return [...new Set([...places, ...elsewhere])];
+  }
+
+  /** Applies the updates from another primary. While older sessions still arrive, an unknown session may be one of them. */
+  receive(message: ReplicationMessage): readonly ReplicationReply[] {
+    const nowMs = this.#time.now();
+    const isOlder = ({ since, clock }: ReplicationItem): boolean =>
+      since === 0 && clock < this.#joinedUnixMs;
+    if (nowMs < this.#restoredAtMs && message.keeps.some(isOlder))
+      this.#restoredAtMs = Math.max(this.#restoredAtMs, nowMs + sessionLimits.restoreQuietMs);
+    return this.store.receive(message);
   }
 
   stop(): void {
@@ -586,8 +599,15 @@ export class SessionRouter {
    * @param pass forwards the request to an instance, and returns whether that was reachable
    * @param unknown called if no reachable instance has the session
    * @param gone a primary that was unreachable, which the other peers may not know yet
+   * @param sinceMs the time of the first attempt
    */
-  #ask(key: KeyDigest, pass: (to: string) => boolean, unknown: () => void, gone?: string): void {
+  #ask(
+    key: KeyDigest,
+    pass: (to: string) => boolean,
+    unknown: () => void,
+    gone?: string,
+    sinceMs: number = this.#time.now(),
+  ): void {
     const { cluster, messenger, counters } = this.#options;
     const { self, ring, instances } = cluster.view;
     const near = ring.successors(key, linkLimits.queriesPerAskMax + 1);
@@ -598,8 +618,12 @@ export class SessionRouter {
     );
     const query = { kind: 'find-primary', digest: key, unreachable: gone } as const;
     counters.count('sessions', 'looked-for');
-    messenger.query(asked.slice(0, linkLimits.queriesPerAskMax), query, (known) => {
+    messenger.query(asked.slice(0, linkLimits.queriesPerAskMax), query, (known, slow) => {
       const to = known?.instance;
+      if (to === undefined && this.#waitsFor(slow, sinceMs))
+        return void this.#time.after(sessionLimits.gatePollMs, () =>
+          this.#ask(key, pass, unknown, gone, sinceMs),
+        );
       if (to === undefined || to === self) return unknown();
       if (pass(to)) return;
       // A process that has just started may not have its link to the primary yet.
@@ -611,6 +635,12 @@ export class SessionRouter {
       else if (gone === undefined || gone === self) this.#ask(key, pass, unknown, to);
       else unknown();
     });
+  }
+
+  /** Just after a join, the peers that are busy sending their replicas to this one are the most likely to have a session. */
+  #waitsFor(slow: readonly string[] | undefined, sinceMs: number): boolean {
+    const untilMs = Math.min(this.#restoredAtMs, sinceMs + sessionLimits.mergeMs);
+    return slow !== undefined && slow.length > 0 && this.#time.now() < untilMs;
   }
 
   #send(

@@ -64,19 +64,23 @@ class Sides {
   stillMs = 0;
   /** SIP requests that went over links. */
   readonly passed: Envelope[] = [];
+  ringVersion = '';
   /** If true, replication messages get no reply. */
   isReplicationStuck = false;
   /** If set, queries wait in this list until the test delivers them or lets them time out. */
-  delayedQueries: { deliver: () => void; timeOut: () => void }[] | undefined;
+  delayedQueries:
+    | { deliver: () => void; timeOut: (slow?: readonly string[]) => void }[]
+    | undefined;
 
   /** The first letter of a name is its host. */
-  constructor(names: readonly string[], without: readonly string[] = []) {
+  constructor(names: readonly string[], without: readonly string[] = [], detectsStalls = true) {
     const members = [...names, ...without].map((name) => ({
       ...moduleMember(name),
       address: name[0]!,
     }));
     for (const name of names) {
       const view = viewOf(name, members, performance.now(), viewOf(name, [], 0));
+      this.ringVersion = view.ring.version;
       const cluster = { view, members: () => members };
       const side = new SessionRouter({
         isUpstream: false,
@@ -91,7 +95,7 @@ class Sides {
       this.all.set(name, side);
     }
     for (const side of this.all.values()) {
-      side.store.roles.start();
+      if (detectsStalls) side.store.roles.start();
       side.viewChanged();
     }
   }
@@ -134,7 +138,7 @@ class Sides {
       queueMicrotask(() => done(found));
     };
     if (this.delayedQueries === undefined) deliver();
-    else this.delayedQueries.push({ deliver, timeOut: () => done(undefined) });
+    else this.delayedQueries.push({ deliver, timeOut: (slow) => done(undefined, slow) });
   };
 }
 
@@ -222,6 +226,50 @@ describe('a request that comes to a copy', () => {
       await asked(() => served + sides.passed.length > 0);
       assert.deepEqual([isTaken, served, sides.passed.length], [true, 1, 0]);
     }
+  });
+});
+
+describe('an instance that has joined', () => {
+  const { restoreMs, restoreQuietMs } = sessionLimits;
+  const register = parsed(request({ method: 'REGISTER' }));
+
+  /** Lets replicas arrive until the ring has long converged, and returns whether a request then causes a query. */
+  function queriesAfterReplicas(ageMs: number, quietMs: number): boolean {
+    // The jumps of the clock must not count as stalls, which cause queries too.
+    const sides = new Sides(['a', 'b'], [], false);
+    const side = sides.all.get('b')!;
+    while (sides.stillMs < 6 * restoreMs) {
+      sides.stillMs += 1_000;
+      const clock = Date.now() + sides.stillMs - ageMs;
+      const update = { key: digestOf(`room ${clock}`), term: 1, since: 0, clock, forgottenTo: 0 };
+      const keeps = [{ ...update, homes: ['a'], copies: ['b'], deaths: [], entries: [] }];
+      side.receive({ from: 'a', epoch: 1, keeps });
+    }
+    sides.stillMs += quietMs;
+    sides.delayedQueries = [];
+    const envelope = { ...envelopeFor('b'), ringVersion: sides.ringVersion };
+    side.sip(register.bytes, { ...envelope, reason: 'rule' }, register, () => true);
+    return sides.delayedQueries.length > 0;
+  }
+
+  it('queries the others before it begins a session, for as long as older sessions arrive', () => {
+    assert.equal(queriesAfterReplicas(3_600_000, 0), true);
+    assert.equal(queriesAfterReplicas(3_600_000, restoreQuietMs), false);
+    assert.equal(queriesAfterReplicas(0, 0), false);
+  });
+
+  it('repeats the query for a while if a peer is slow, instead of beginning the session empty', async () => {
+    const sides = new Sides(['a', 'b'], [], false);
+    let served = 0;
+    sides.delayedQueries = [];
+    const envelope = { ...envelopeFor('b'), reason: 'rule' } as const;
+    sides.all.get('b')!.sip(register.bytes, envelope, register, () => ++served > 0);
+    sides.delayedQueries[0]!.timeOut(['a']);
+    await asked(() => sides.delayedQueries?.length === 2);
+    assert.equal(served, 0);
+    sides.stillMs += sessionLimits.mergeMs;
+    sides.delayedQueries[1]!.timeOut(['a']);
+    assert.deepEqual([served, sides.delayedQueries.length], [1, 2]);
   });
 });
 
