@@ -175,11 +175,17 @@ async function drive(subjects: readonly Started[], port: number, load: HttpLoad)
 }
 
 /** Fills in a configuration of bench/peers and says where the result stands. */
-function configure(name: string, port: number): string {
+export function configure(
+  name: string,
+  port: number,
+  more: Readonly<Record<string, string>> = {},
+): string {
   const folder = join(build, 'http');
   mkdirSync(folder, { recursive: true });
-  const path = join(folder, name);
-  const text = readFileSync(join(here, 'peers', name), 'utf8')
+  const path = join(folder, `${port}-${name}`);
+  const template = readFileSync(join(here, 'peers', name), 'utf8');
+  const text = Object.entries(more)
+    .reduce((filled, [word, value]) => filled.replaceAll(word, value), template)
     .replaceAll('WORK_DIR', folder)
     .replaceAll('SUBJECT_PORT', String(port))
     .replaceAll('ORIGIN_PORT_1', String(ports.origins[0]))
@@ -189,7 +195,7 @@ function configure(name: string, port: number): string {
 }
 
 /** The server behind the subject: nginx where it is installed, else node:http. It runs on the load's core. */
-async function startOrigin(): Promise<Started> {
+export async function startOrigin(): Promise<Started> {
   const nginx = findProgram('nginx');
   if (nginx === undefined) {
     const parameters = [join(here, 'subjects/origin.ts'), ...ports.origins.map(String)];

@@ -1,13 +1,14 @@
 /**
- * Measures a peer beside others. Usage: npm run bench -- sip|ring|http|cluster|membership|instructions [ROUNDS] [options]
+ * Measures a peer beside others. Usage: npm run bench -- sip|ring|http|interfaces|membership|instructions [ROUNDS] [options]
  * See docs/reference/benchmarks.md.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { clusterReport, clusterSubjects } from './cluster/cluster.ts';
 import { httpShape, httpSubjects, httpVersions } from './http.ts';
+import { selectFigures } from './instructions/figures.ts';
 import { runInstructions } from './instructions/instructions.ts';
+import { runInterfaces } from './interfaces/interfaces.ts';
 import { measureMembership, membershipReport } from './membership.ts';
 import { findProgram } from './processes.ts';
 import { machineLine, report } from './report.ts';
@@ -16,19 +17,23 @@ import { ringShape, ringSubjects, sipReport, sipShape, sipSubjects, sipVersions 
 import { systemCallsReport } from './system-calls.ts';
 
 const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--seconds N] [--window N] [--rate N] [--system-calls] [--markdown]
-       npm run bench -- cluster [ROUNDS] [--only TEXT] [--seconds N] [--rate N] [--checkout DIR] [--markdown]
+       npm run bench -- interfaces [ROUNDS] [--only TEXT] [--seconds N] [--warm-up N] [--checkout DIR] [--install] [--markdown]
        npm run bench -- membership [ROUNDS] [--seconds N] [--markdown]
        npm run bench -- instructions [--only TEXT] [--checkout DIR] [--record] [--markdown]
-  ROUNDS       rounds, each with every subject in turn; 5. Crashes, and leaves; 20
-  --only TEXT  only subjects whose name contains TEXT (may be given again)
-  --seconds N  length of one run after its warm-up; 3. Of processor time of idle peers; 30
+  ROUNDS       rounds, each with every subject in turn; 5, or 3 for interfaces. Crashes, and leaves; 20
+  --only TEXT  only subjects, or rows of interfaces, whose name contains TEXT (may be given again)
+  --seconds N  length of one run after its warm-up; 3, or 0.6 for interfaces. Of processor time of idle peers; 30
+  --warm-up N  interfaces: the longest warm-up of one peer, in seconds; 8
+  --install    interfaces: first install workerd, @hono/node-server and ioredis into bench/build/tools
   --window N   SIP dialogs, or HTTP connections, open at a time; 48
-  --rate N     sip and ring: also measure at N calls per second (may be given again). cluster: the only rate; 200
+  --rate N     sip and ring: also measure at N calls per second (may be given again)
   --system-calls  sip and ring: also count system calls and wake-ups; needs perf and root
   --markdown   a line on machine and versions above the tables
-  --checkout DIR  measure DIR/src/main.ts instead of this checkout, or for cluster beside it; DIR needs its node_modules
+  --checkout DIR  measure DIR/src/main.ts instead of this checkout, or for interfaces beside it; DIR needs its node_modules
   --record     save the instruction counts; without it, a count more than 3 % above the saved one exits with 1
-The subjects of instructions are sip-local, sip-remote, sip-relayed, http-local, http-relayed, module-call and module-write.`;
+The subjects of instructions are ${selectFigures([])
+  .map(({ name }) => name)
+  .join(', ')}.`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -37,6 +42,8 @@ const { values, positionals } = parseArgs({
     seconds: { type: 'string' },
     window: { type: 'string' },
     rate: { type: 'string', multiple: true, default: [] },
+    'warm-up': { type: 'string' },
+    install: { type: 'boolean', default: false },
     checkout: { type: 'string' },
     record: { type: 'boolean', default: false },
     'system-calls': { type: 'boolean', default: false },
@@ -47,24 +54,39 @@ const { values, positionals } = parseArgs({
 const [what, roundsText] = positionals;
 const isInstructions = what === 'instructions';
 const isMembership = what === 'membership';
-const isCluster = what === 'cluster';
-const rounds = Number(roundsText ?? (isMembership ? 20 : 5));
-const seconds = Number(values.seconds ?? (isMembership ? 30 : 3));
+const isInterfaces = what === 'interfaces';
+const rounds = Number(roundsText ?? (isMembership ? 20 : isInterfaces ? 3 : 5));
+const seconds = Number(values.seconds ?? (isMembership ? 30 : isInterfaces ? 0.6 : 3));
+const warmUpSeconds = Number(values['warm-up'] ?? 8);
 const window = Number(values.window ?? 48);
-const isUsable = rounds >= 1 && seconds > 0 && window >= 1 && Number.isInteger(rounds * window);
+const isUsable =
+  rounds >= 1 &&
+  seconds > 0 &&
+  warmUpSeconds > 0 &&
+  window >= 1 &&
+  Number.isInteger(rounds * window);
 const isSip = what === 'sip' || what === 'ring';
 const rates = [...new Set(values.rate.map(Number))].sort((a, b) => a - b);
 const countsSystemCalls = values['system-calls'];
 const hasWrongSipOption =
   (countsSystemCalls && !isSip) ||
-  (isCluster && rates.length > 1) ||
-  rates.some((rate) => !(isSip || isCluster) || !Number.isInteger(rate) || rate < 1);
+  rates.some((rate) => !isSip || !Number.isInteger(rate) || rate < 1);
 // The load of the instruction count is fixed.
 const hasWrongOption = isInstructions
   ? (roundsText ?? values.seconds ?? values.window) !== undefined
-  : (values.checkout !== undefined && !isCluster) || values.record;
-const isKnown = isSip || what === 'http' || isCluster || isMembership || isInstructions;
-if (values.help || !isUsable || hasWrongOption || hasWrongSipOption || !isKnown) {
+  : (values.checkout !== undefined && !isInterfaces) || values.record;
+const hasWrongInterfacesOption = isInterfaces
+  ? values.window !== undefined
+  : values.install || values['warm-up'] !== undefined;
+const isKnown = isSip || what === 'http' || isInterfaces || isMembership || isInstructions;
+if (
+  values.help ||
+  !isUsable ||
+  hasWrongOption ||
+  hasWrongSipOption ||
+  hasWrongInterfacesOption ||
+  !isKnown
+) {
   console.error(usage);
   process.exit(values.help ? 0 : 2);
 }
@@ -77,10 +99,14 @@ if (countsSystemCalls && findProgram('perf') === undefined) {
 const progress = (line: string): void => {
   console.error(line);
 };
-if (isInstructions) {
+const measureMs = Math.round(seconds * 1_000);
+if (isInstructions || isInterfaces) {
   try {
-    const { text, exitCode } = await runInstructions(values, progress);
-    if (values.markdown) console.log(`${machineLine([])}\n`);
+    const lengths = { rounds, measureMs, warmUpMsMax: warmUpSeconds * 1_000 };
+    const { text, exitCode, versions } = isInterfaces
+      ? await runInterfaces({ ...values, ...lengths }, progress)
+      : { ...(await runInstructions(values, progress)), versions: [] };
+    if (values.markdown) console.log(`${machineLine(versions)}\n`);
     console.log(text);
     process.exit(exitCode);
   } catch (error) {
@@ -95,18 +121,8 @@ if (isMembership) {
   process.exit(0);
 }
 
-const measureMs = Math.round(seconds * 1_000);
 const isSelected = ({ name }: Subject): boolean =>
   values.only.length === 0 || values.only.some((text) => name.includes(text));
-if (isCluster) {
-  const fixed = { rate: rates[0] ?? 200, measureMs, checkout: values.checkout };
-  const selected = clusterSubjects(fixed).filter(isSelected);
-  const figures = await runRounds(selected, rounds, progress);
-  if (values.markdown) console.log(`${machineLine([])}\n`);
-  console.log(clusterReport(selected, figures));
-  process.exit(0);
-}
-
 // Subjects stay warm, and short runs let a busy host affect all of them alike. wrk runs for whole seconds.
 const warmupMs = what === 'http' ? 1_000 : Math.min(2_000, Math.ceil((2 * measureMs) / 3));
 const load = { warmupMs, measureMs, window, rates, countsSystemCalls };

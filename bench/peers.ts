@@ -171,17 +171,6 @@ export async function startAmong(
   return peer;
 }
 
-/** The same with a module that calls the second callee for each caller. */
-export function voicemailPeer(name: string, index: number, sipPorts: SipPorts): PeerFile {
-  const { settings, ...file } = sipPeer(name, index, sipPorts, 0);
-  const module = join(here, '..', 'docs', 'examples', 'voicemail.mjs');
-  return {
-    ...file,
-    settings: { ...settings, application: { kind: 'embedded', module, store: 'memory' } },
-    environment: { PHONES: `127.0.0.1:${sipPorts.callees[1]}` },
-  };
-}
-
 /** Returns the entry point of a checkout, by default of this one. */
 export function programOf(checkout: string | undefined): string {
   // npm runs scripts in the package's folder and passes the user's folder in INIT_CWD.

@@ -30,10 +30,9 @@ export function httpPorts(subject: number): SubjectPorts {
 }
 
 const firstSipPort = 25_100;
-const portsEach = 300;
 
 /** SIP subjects run beside each other: each has ports of its own. */
-export function sipPorts(subject: number): SipPorts {
+export function sipPorts(subject: number, portsEach = 300): SipPorts {
   const first = firstSipPort + subject * portsEach;
   return { subject: first, callees: [first + 1, first + 2], caller: first + 10, peers: first + 80 };
 }

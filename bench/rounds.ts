@@ -9,6 +9,8 @@ export interface Figures {
   readonly cpuUs: number;
   /** The 99th percentile of the time from an INVITE to its 200, in microseconds. */
   readonly p99Us?: number;
+  /** The median time of an operation, in microseconds. */
+  readonly medianUs?: number;
   /** The system calls and wake-ups for each packet, if they were counted. */
   readonly systemCalls?: Readonly<Record<string, number>>;
   /** Dialogs or requests that failed or got lost. */

@@ -6,14 +6,7 @@ import { findProgram, loadCore, startProgram, subjectCore } from './processes.ts
 import type { Started } from './processes.ts';
 import { isBound, sipPorts, until } from './ports.ts';
 import type { SipPorts } from './ports.ts';
-import {
-  remoteSipPeer,
-  settleMs,
-  sipPeer,
-  startAmong,
-  startPeers,
-  voicemailPeer,
-} from './peers.ts';
+import { remoteSipPeer, settleMs, sipPeer, startAmong, startPeers } from './peers.ts';
 import { dialogIdentities, ringNames } from './keys.ts';
 import { startAccounting } from './rounds.ts';
 import type { Figures, Round, Subject } from './rounds.ts';
@@ -33,8 +26,6 @@ const names = {
   remote: 'Sailring, remote servers',
   doubled: 'Sailring, two processes of one peer',
   crowded: 'Sailring, one peer in a ring of 20',
-  voicemail: 'Sailring, voicemail module',
-  copied: 'Sailring, voicemail module with copies',
 } as const;
 
 /** Ports that calls come from, so that two processes of one peer get about as many each. */
@@ -44,7 +35,7 @@ const callerPorts = 16;
 const firstWarmupMs = 20_000;
 
 /** Kamailio keeps a completed transaction for 5 s (`wt_timer`), so its table has its steady size only after that. */
-const transactionTableFillMs = 5_000;
+export const transactionTableFillMs = 5_000;
 
 /** The rate that stands for a closed loop, in which the subject sets the pace. */
 const saturation = 0;
@@ -142,16 +133,6 @@ export function sipSubjects(load: SipLoad): readonly Subject[] {
           ),
       ],
       [names.doubled, startDoubled],
-      [names.voicemail, (ports) => startPeers([voicemailPeer('owner', 0, ports)], settleMs)],
-      // All calls belong to the first peer, and their copies to the second.
-      [
-        names.copied,
-        (ports) =>
-          startPeers(
-            [voicemailPeer('owner', 0, ports), voicemailPeer('entry', 1, ports)],
-            settleMs,
-          ),
-      ],
       // This subject frees its transactions after its runs. It comes last, so that it does so while no proxy is measured.
       [names.stateful, (ports) => startKamailio('kamailio-stateful', 4_096, ports), noKamailio],
     ],
@@ -190,39 +171,14 @@ function runName(subject: string, rate: number): string {
   return `${subject} at ${rate === saturation ? 'saturation' : `${rate.toLocaleString('en-GB')} calls/s`}`;
 }
 
-/** Compiles the load program and writes the list of dialogs. */
 function subjectsOf(starts: readonly Start[], load: SipLoad): readonly Subject[] {
-  mkdirSync(build, { recursive: true });
-  const compiler = findProgram('gcc');
-  if (compiler === undefined) {
-    throw new Error('the load program needs gcc (Debian packages gcc and libc6-dev)');
-  }
-  const program = compile(compiler);
-  const identities = join(build, 'identities.txt');
-  writeFileSync(identities, dialogIdentities());
+  prepareLoad();
   return starts.flatMap(([name, start, missing], number) => {
     const ports = sipPorts(number);
-    const plan = join(build, `plan-${number}.txt`);
-    const options = {
-      target: name === names.direct ? ports.callees[0] : ports.subject,
-      caller: ports.caller,
-      callers: callerPorts,
-      sinks: ports.callees.join(','),
-      ids: identities,
-      window: load.window,
-      plan,
-    };
-    const parameters = Object.entries(options).flatMap(([key, value]) => [
-      `--${key}`,
-      String(value),
-    ]);
     const startAll = async (): Promise<Running> => {
-      const caller = startProgram(program, parameters, loadCore);
-      // Idle peers of a ring have the same core.
-      setPriority(caller.pid, constants.priority.PRIORITY_LOW);
+      const target = name === names.direct ? ports.callees[0] : ports.subject;
       // The callees come first: a subject that looks after them would else begin with servers that are gone.
-      await caller.line('ready');
-      return { caller, plan, subjects: await start(ports) };
+      return { ...(await startCaller(ports, load.window, target)), subjects: await start(ports) };
     };
     let running: Promise<Running> | undefined;
     let isWarm = name === names.direct || name === names.kamailio || name === names.stateful;
@@ -253,23 +209,60 @@ export function sipVersions(): readonly string[] {
   return [(line ?? '').replace('version: ', '')];
 }
 
-function compile(compiler: string): string {
+const loadProgram = join(build, 'sip-load');
+const identities = join(build, 'identities.txt');
+let isPrepared = false;
+
+/** Compiles the load program and writes the list of dialogs. */
+function prepareLoad(): void {
+  if (isPrepared) return;
+  mkdirSync(build, { recursive: true });
+  const compiler = findProgram('gcc');
+  if (compiler === undefined) {
+    throw new Error('the load program needs gcc (Debian packages gcc and libc6-dev)');
+  }
   const source = join(here, 'load', 'sip-load.c');
-  const program = join(build, 'sip-load');
-  const isFresh = existsSync(program) && statSync(program).mtimeMs >= statSync(source).mtimeMs;
-  if (!isFresh) execFileSync(compiler, ['-O2', '-Wall', '-Wextra', '-o', program, source]);
-  return program;
+  const isFresh =
+    existsSync(loadProgram) && statSync(loadProgram).mtimeMs >= statSync(source).mtimeMs;
+  if (!isFresh) execFileSync(compiler, ['-O2', '-Wall', '-Wextra', '-o', loadProgram, source]);
+  writeFileSync(identities, dialogIdentities());
+  isPrepared = true;
+}
+
+/** Starts the load program, which also plays the callees. */
+export async function startCaller(
+  ports: SipPorts,
+  window: number,
+  target: number,
+): Promise<Omit<Running, 'subjects'>> {
+  prepareLoad();
+  const plan = join(build, `plan-${ports.subject}.txt`);
+  const options = {
+    target,
+    caller: ports.caller,
+    callers: callerPorts,
+    sinks: ports.callees.join(','),
+    ids: identities,
+    window,
+    plan,
+  };
+  const parameters = Object.entries(options).flatMap(([key, value]) => [`--${key}`, String(value)]);
+  const caller = startProgram(loadProgram, parameters, loadCore);
+  // Idle peers of a ring have the same core.
+  setPriority(caller.pid, constants.priority.PRIORITY_LOW);
+  await caller.line('ready');
+  return { caller, plan };
 }
 
 /** Gives the programs whose processor time counts. */
 type StartSubject = (ports: SipPorts) => Promise<readonly Started[]>;
 
 /** A subject that waits for calls, with what makes and answers them. */
-interface Running {
+export interface Running {
   readonly caller: Started;
   /** The file from which the caller reads the rate and the length of its next run. */
   readonly plan: string;
-  readonly subjects: readonly Started[];
+  readonly subjects: readonly Pick<Started, 'pid'>[];
 }
 
 interface LoadResult {
@@ -280,7 +273,8 @@ interface LoadResult {
   readonly p99Us: number;
 }
 
-async function measure(
+/** Makes one run of calls. The figures are for a packet. */
+export async function measure(
   { caller, plan, subjects }: Running,
   rate: number,
   warmupMs: number,
@@ -315,12 +309,14 @@ async function measureSystemCalls(
   return { systemCalls: await countSystemCalls(pids, play) };
 }
 
-async function startKamailio(
+/** @param defines the macros of the configuration, each as `NAME` or `NAME=VALUE` */
+export async function startKamailio(
   name: string,
   sharedMiB: number,
   { subject, callees }: SipPorts,
+  defines: readonly string[] = [],
 ): Promise<readonly Started[]> {
-  const folder = join(build, name);
+  const folder = join(build, `${name}-${subject}`);
   mkdirSync(folder, { recursive: true });
   const template = readFileSync(join(here, 'peers', `${name}.cfg`), 'utf8');
   const config = join(folder, 'kamailio.cfg');
@@ -333,7 +329,12 @@ async function startKamailio(
   // With the allocator `fm` for shared memory, a stateful Kamailio becomes several times slower within a few rounds.
   const memory = ['-m', String(sharedMiB), '-M', '8', '-x', 'tlsf', '-X', 'fm'];
   const files = ['-f', config, '-P', join(folder, 'kamailio.pid'), '-Y', folder];
-  const kamailio = startProgram('kamailio', [...files, '-DD', '-E', ...memory], subjectCore);
+  const macros = defines.flatMap((define) => ['-A', define]);
+  const kamailio = startProgram(
+    'kamailio',
+    [...files, ...macros, '-DD', '-E', ...memory],
+    subjectCore,
+  );
   await until('Kamailio', kamailio, () => isBound('udp', subject));
   return [kamailio];
 }

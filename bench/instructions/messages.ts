@@ -1,16 +1,28 @@
-/** The messages of the instruction count. They are those of load/sip-load.c, load/requests.lua and the nginx origin. */
+/** The messages of the instruction count and of the interfaces. They are those of load/sip-load.c, load/requests.lua and the nginx origin. */
+import { hash } from 'node:crypto';
 
 export interface Dialog {
   readonly callId: string;
   readonly fromTag: string;
   readonly callerPort: number;
   readonly proxyPort: number;
+  readonly isTls?: boolean;
+  /** The user that is called. The default is `service`. */
+  readonly callee?: string;
+  /** The lines that the INVITE adds to its SDP. */
+  readonly moreSdp?: string;
 }
 
+const realm = 'bench.invalid';
 const sdp =
   'v=0\r\no=bench 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\n' +
   'm=audio 6000 RTP/AVP 0 8\r\na=rtpmap:0 PCMU/8000\r\na=rtpmap:8 PCMA/8000\r\n';
-const withSdp = ['Content-Type: application/sdp', `Content-Length: ${sdp.length}`, '', sdp];
+const withSdp = (body: string): string[] => [
+  'Content-Type: application/sdp',
+  `Content-Length: ${body.length}`,
+  '',
+  body,
+];
 const withoutBody = ['Content-Length: 0', '', ''];
 
 function valuesOf(message: string, header: string): string[] {
@@ -25,10 +37,10 @@ function requestHeaders(dialog: Dialog, method: string, uri: string, toTag: stri
   const sequence = method === 'BYE' ? 2 : 1;
   return [
     `${method} ${uri} SIP/2.0`,
-    `Via: SIP/2.0/UDP 127.0.0.1:${callerPort};branch=z9hG4bK-${callId.slice(0, 8)}-${method}${sequence}`,
+    `Via: SIP/2.0/${dialog.isTls === true ? 'TLS' : 'UDP'} 127.0.0.1:${callerPort};branch=z9hG4bK-${callId.slice(0, 8)}-${method}${sequence}`,
     'Max-Forwards: 70',
     `From: caller <sip:caller@127.0.0.1:${callerPort}>;tag=${fromTag}`,
-    `To: service <sip:service@127.0.0.1:${proxyPort}>${toTag}`,
+    `To: service <sip:${dialog.callee ?? 'service'}@127.0.0.1:${proxyPort}>${toTag}`,
     `Call-ID: ${callId}`,
     `CSeq: ${sequence} ${method}`,
   ];
@@ -36,10 +48,15 @@ function requestHeaders(dialog: Dialog, method: string, uri: string, toTag: stri
 
 export function invite(dialog: Dialog): string {
   return [
-    ...requestHeaders(dialog, 'INVITE', `sip:service@127.0.0.1:${dialog.proxyPort}`, ''),
-    `Contact: <sip:caller@127.0.0.1:${dialog.callerPort}>`,
+    ...requestHeaders(
+      dialog,
+      'INVITE',
+      `sip:${dialog.callee ?? 'service'}@127.0.0.1:${dialog.proxyPort}`,
+      '',
+    ),
+    `Contact: <sip:caller@127.0.0.1:${dialog.callerPort}${dialog.isTls === true ? ';transport=tls' : ''}>`,
     'Subject: Measurement',
-    ...withSdp,
+    ...withSdp(sdp + (dialog.moreSdp ?? '')),
   ].join('\r\n');
 }
 
@@ -53,6 +70,48 @@ export function inDialog(dialog: Dialog, method: 'ACK' | 'BYE', response: string
     ...routes.map((route) => `Route: ${route}`),
     ...withoutBody,
   ].join('\r\n');
+}
+
+/**
+ * Builds a REGISTER of the user that `fromTag` names. All of a user's requests have the same From, and so the same routing key.
+ * @param challenge the 401 that the request responds to
+ */
+export function register(
+  { callId, fromTag: user, callerPort }: Dialog,
+  challenge?: string,
+): string {
+  const sequence = challenge === undefined ? 1 : 2;
+  return [
+    `REGISTER sip:${realm} SIP/2.0`,
+    `Via: SIP/2.0/UDP 127.0.0.1:${callerPort};branch=z9hG4bK-${callId.slice(0, 8)}-REGISTER${sequence}`,
+    'Max-Forwards: 70',
+    `From: <sip:${user}@${realm}>;tag=${user}`,
+    `To: <sip:${user}@${realm}>`,
+    `Call-ID: ${callId}`,
+    `CSeq: ${sequence} REGISTER`,
+    `Contact: <sip:${user}@127.0.0.1:5999>`,
+    ...(challenge === undefined ? [] : [authorization(user, callId.slice(0, 8), challenge)]),
+    ...withoutBody,
+  ].join('\r\n');
+}
+
+/** Computes the digest of RFC 7616 section 3.4.1, with MD5. */
+function authorization(user: string, cnonce: string, challenge: string): string {
+  const md5 = (...parts: string[]): string => hash('md5', parts.join(':'));
+  const nonce = /\bnonce="([^"]+)"/.exec(challenge)?.[1] ?? '';
+  const [uri, count] = [`sip:${realm}`, '00000001'];
+  const response = md5(
+    md5(user, realm, 'secret'),
+    nonce,
+    count,
+    cnonce,
+    'auth',
+    md5('REGISTER', uri),
+  );
+  const quoted = Object.entries({ username: user, realm, nonce, uri, cnonce, response }).map(
+    ([name, value]) => `${name}="${value}"`,
+  );
+  return `Authorization: Digest ${quoted.join(', ')}, algorithm=MD5, qop=auth, nc=${count}`;
 }
 
 /** Builds the callee's 200. */
@@ -70,7 +129,7 @@ export function sipOk(request: string, calleePort: number): string {
     'SIP/2.0 200 OK',
     ...copied,
     `Contact: <sip:service@127.0.0.1:${calleePort}>`,
-    ...(isInvite ? withSdp : withoutBody),
+    ...(isInvite ? withSdp(sdp) : withoutBody),
   ].join('\r\n');
 }
 
@@ -83,6 +142,10 @@ export function sipLabel(message: string): string {
 
 export function httpRequest(user: string): string {
   return `GET /call?user=${user} HTTP/1.1\r\nHost: bench.invalid\r\nUser-Agent: bench\r\nAccept: */*\r\n\r\n`;
+}
+
+export function httpPost(target: string, body: string): string {
+  return `POST ${target} HTTP/1.1\r\nHost: bench.invalid\r\nUser-Agent: bench\r\nAccept: */*\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 }
 
 /** Builds the origin's response. Its body names the user, so the client can check that the response is its own. */
@@ -100,11 +163,19 @@ export function httpOk(user: string): string {
   ].join('\r\n');
 }
 
+const lastChunk = '\r\n0\r\n\r\n';
+
 /** Returns the length of the first HTTP message in the text, or undefined while that message is incomplete. */
 export function httpMessageLength(text: string): number | undefined {
   const end = text.indexOf('\r\n\r\n');
   if (end < 0) return undefined;
-  const length = end + 4 + Number(/^content-length: (\d+)/im.exec(text.slice(0, end))?.[1] ?? 0);
+  const head = text.slice(0, end);
+  if (/^transfer-encoding: chunked/im.test(head)) {
+    // No body of a benchmark contains a line break followed by a zero.
+    const last = text.indexOf(lastChunk, end);
+    return last < 0 ? undefined : last + lastChunk.length;
+  }
+  const length = end + 4 + Number(/^content-length: (\d+)/im.exec(head)?.[1] ?? 0);
   return length <= text.length ? length : undefined;
 }
 

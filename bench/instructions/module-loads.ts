@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { ingressPorts, sitePeers } from '../cluster/site.ts';
+import { ingressPorts, sitePeers } from '../three-peers.ts';
 import { sipPorts } from '../ports.ts';
 import { batchSize, Inbox, receiveHttp, type HttpArrival, type Load } from './loads.ts';
 import type { LockstepCluster } from './lockstep.ts';

@@ -1,12 +1,12 @@
 /** The configuration of three peers that all receive load, and route it by a rule. */
 import { join } from 'node:path';
-import { portsOf, remoteSipPeer, sipPeer, type PeerFile } from '../peers.ts';
-import type { SipPorts } from '../ports.ts';
+import { portsOf, remoteSipPeer, sipPeer, type PeerFile } from './peers.ts';
+import type { SipPorts } from './ports.ts';
 
 export type Layout = 'embedded' | 'remote';
 
 const names = ['first', 'second', 'third'];
-const files = join(import.meta.dirname, '..', 'peers');
+const files = join(import.meta.dirname, 'peers');
 
 /** Returns the port of each peer, for SIP over UDP and for HTTP. */
 export function ingressPorts({ subject, peers }: SipPorts): readonly number[] {
@@ -25,4 +25,13 @@ export function sitePeers(layout: Layout, ports: SipPorts): readonly PeerFile[] 
     const http = { listeners: [{ port: ingressPorts(ports)[index] }] };
     return { ...file, settings: { ...file.settings, rules, application, http } };
   });
+}
+
+/** Returns the first of those peers, or all three, with the module that uses every interface. */
+export function interfacesPeers(count: 1 | 3, ports: SipPorts, store: string): readonly PeerFile[] {
+  const application = { kind: 'embedded', module: join(files, 'interfaces.mjs'), store };
+  const environment = { PHONE: `127.0.0.1:${ports.callees[1]}` };
+  return sitePeers('embedded', ports)
+    .slice(0, count)
+    .map((file) => ({ ...file, environment, settings: { ...file.settings, application } }));
 }
