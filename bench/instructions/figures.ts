@@ -1,13 +1,23 @@
 /** The figures of the instruction count: which exist, how they are read from callgrind, and how they are printed. */
 import { table } from '../report.ts';
-
-/** A second peer relays every message to the owner of its routing key, or shares the calls of the remote servers. */
-export type ProxyLayout = 'local' | 'relayed' | 'remote';
+import { grpcLoad } from './grpc-load.ts';
+import { httpLoad, sipLoad, type Load } from './loads.ts';
+import type { LockstepCluster } from './lockstep.ts';
+import {
+  bridgeLoad,
+  fetchLoad,
+  honoWriteLoad,
+  moduleCallLoad,
+  moduleWriteLoad,
+  registerLoad,
+  uploadLoad,
+} from './module-loads.ts';
 
 export interface Figure {
   readonly name: string;
-  readonly protocol: 'sip' | 'http';
-  readonly layout: ProxyLayout | 'embedded';
+  /** What the instructions are divided by. */
+  readonly unit: string;
+  readonly load: (cluster: LockstepCluster) => Load | Promise<Load>;
 }
 
 export interface Count {
@@ -18,13 +28,19 @@ export interface Count {
 }
 
 const figures: readonly Figure[] = [
-  { name: 'sip-local', protocol: 'sip', layout: 'local' },
-  { name: 'sip-remote', protocol: 'sip', layout: 'remote' },
-  { name: 'sip-relayed', protocol: 'sip', layout: 'relayed' },
-  { name: 'http-local', protocol: 'http', layout: 'local' },
-  { name: 'http-relayed', protocol: 'http', layout: 'relayed' },
-  { name: 'module-call', protocol: 'sip', layout: 'embedded' },
-  { name: 'module-write', protocol: 'http', layout: 'embedded' },
+  { name: 'sip-local', unit: 'packet', load: (cluster) => sipLoad(cluster, 'local') },
+  { name: 'sip-remote', unit: 'packet', load: (cluster) => sipLoad(cluster, 'remote') },
+  { name: 'sip-relayed', unit: 'packet', load: (cluster) => sipLoad(cluster, 'relayed') },
+  { name: 'http-local', unit: 'request', load: (cluster) => httpLoad(cluster, 'local') },
+  { name: 'http-relayed', unit: 'request', load: (cluster) => httpLoad(cluster, 'relayed') },
+  { name: 'grpc-call', unit: 'call', load: grpcLoad },
+  { name: 'module-call', unit: 'call', load: moduleCallLoad },
+  { name: 'module-write', unit: 'request', load: moduleWriteLoad },
+  { name: 'hono-write', unit: 'request', load: honoWriteLoad },
+  { name: 'context-fetch', unit: 'fetch', load: fetchLoad },
+  { name: 'module-upload', unit: 'upload', load: uploadLoad },
+  { name: 'module-register', unit: 'registration', load: registerLoad },
+  { name: 'module-bridge', unit: 'call', load: bridgeLoad },
 ];
 
 /** Returns the figures whose names contain one of the texts, or all figures if there is no text. */
@@ -47,11 +63,6 @@ export function instructionsIn(profile: string): number {
   return total;
 }
 
-function unitOf({ protocol, layout }: Figure): string {
-  if (protocol === 'http') return 'request';
-  return layout === 'embedded' ? 'call' : 'packet';
-}
-
 export function instructionsTable(counts: readonly Count[]): string {
   const rows = counts.map(({ figure, messages, instructions }) => {
     const perMessage = (total: number): string =>
@@ -59,7 +70,7 @@ export function instructionsTable(counts: readonly Count[]): string {
     return [
       figure.name,
       perMessage(instructions.reduce((sum, total) => sum + total, 0)),
-      unitOf(figure),
+      figure.unit,
       instructions.length > 1 ? instructions.map(perMessage).join(' + ') : '',
       messages.toLocaleString('en-GB'),
     ];

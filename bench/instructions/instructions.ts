@@ -13,10 +13,8 @@ import { isBound } from '../ports.ts';
 import { findProgram } from '../processes.ts';
 import { instructionsTable, selectFigures } from './figures.ts';
 import type { Count, Figure } from './figures.ts';
-import { httpLoad, sipLoad, type Load } from './loads.ts';
 import { fillCompileCache, LockstepCluster } from './lockstep.ts';
 import type { Setup } from './lockstep.ts';
-import { moduleCallLoad, moduleWriteLoad } from './module-loads.ts';
 import { compareCounts, recordCounts, type Verdict } from './recorded.ts';
 
 const here = import.meta.dirname;
@@ -70,15 +68,9 @@ export async function runInstructions(
   return { text: `${program}\n\n${instructionsTable(counts)}\n\n${text}`, exitCode };
 }
 
-function loadOf({ protocol, layout }: Figure, cluster: LockstepCluster): Load | Promise<Load> {
-  if (layout === 'embedded')
-    return (protocol === 'sip' ? moduleCallLoad : moduleWriteLoad)(cluster);
-  return (protocol === 'sip' ? sipLoad : httpLoad)(cluster, layout);
-}
-
 async function measure(figure: Figure, setup: Setup, progress: Progress): Promise<Count> {
   const cluster = new LockstepCluster();
-  const load = await loadOf(figure, cluster);
+  const load = await figure.load(cluster);
   const play = async (batches: number): Promise<void> => {
     for (let batch = 0; batch < batches; batch++) await load.playBatch();
   };

@@ -11,7 +11,6 @@ import { dialogIdentities, users } from '../keys.ts';
 import { httpPeer, portsOf, remoteSipPeer, sipPeer } from '../peers.ts';
 import type { PeerFile } from '../peers.ts';
 import { ports, sipPorts } from '../ports.ts';
-import type { ProxyLayout } from './figures.ts';
 import type { LockstepCluster } from './lockstep.ts';
 import {
   httpLabel,
@@ -25,6 +24,9 @@ import {
   sipOk,
 } from './messages.ts';
 import type { Dialog } from './messages.ts';
+
+/** A second peer relays every message to the owner of its routing key, or shares the calls of the remote servers. */
+type ProxyLayout = 'local' | 'relayed' | 'remote';
 
 export interface Load {
   /** The peers to start, the ingress peer first. Without a module, all routing keys belong to the instance `owner`. */

@@ -122,6 +122,7 @@ class Peer {
       [...callgrindFlags, `--callgrind-out-file=${profile}`, ...node],
       undefined,
       {
+        ...file.environment,
         ...cacheEnvironment(setup),
         LD_PRELOAD: setup.library,
         LOCKSTEP_SOCKET: path,

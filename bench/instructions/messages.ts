@@ -179,11 +179,25 @@ export function httpMessageLength(text: string): number | undefined {
   return length <= text.length ? length : undefined;
 }
 
-/** Identifies an HTTP message within a batch, for example "GET user7" or "200 user7". */
+/** Identifies an HTTP message within a batch, for example "GET user7" or "200 user7", or "200 3" for a result. */
 export function httpLabel(message: string): string {
   const [first = '', second = ''] = message.split(' ', 2);
-  const user = /(?:\?user=|\r\n\r\nhello, )(\w+)/.exec(message)?.[1] ?? '';
+  const user = /(?:\?user=|\r\n\r\nhello, |\{"result":)(\w+)/.exec(message)?.[1] ?? '';
   return `${first.startsWith('HTTP/') ? second : first} ${user}`;
+}
+
+/** Returns the number in a 200 response of peers/interfaces.mjs, or NaN. */
+export function resultOf(response: string): number {
+  return response.startsWith('HTTP/1.1 200 ')
+    ? Number(/\{"result":(\d+)\}/.exec(response)?.[1])
+    : NaN;
+}
+
+/** Frames a gRPC message of this size. */
+export function grpcMessage(bytes: number): Buffer {
+  const frame = Buffer.alloc(5 + bytes);
+  frame.writeUInt32BE(bytes, 1);
+  return frame;
 }
 
 /** Returns the arrivals in the order of `expected`. Throws if one is missing, duplicated or unexpected. */

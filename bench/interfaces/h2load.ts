@@ -1,6 +1,7 @@
 /** The loads of the HTTP proxies. h2load sends a fixed number of requests, so none is cut off and the bytes can be checked. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { grpcMessage } from '../instructions/messages.ts';
 import { users } from '../keys.ts';
 import { loadCore, startProgram } from '../processes.ts';
 import { startAccounting } from '../rounds.ts';
@@ -8,6 +9,8 @@ import { responseTimeoutMs, type Load } from './load.ts';
 import { temporaryFolder, type Site } from './site.ts';
 
 const requestsMin = 128;
+/** The rate of each run determines the number of requests in the next. The first run assumes this rate. */
+const firstRate = 1_000;
 /** The body of the origin behind the HTTP/1.1 proxies. */
 const originBytes = 'hello from origin 1\n'.length;
 const http2Flags = ['-c', '4', '-m', '16'];
@@ -19,13 +22,6 @@ export function failuresIn(output: string, requests: number, responseBytes: numb
   if (Number.isNaN(succeeded + bytes)) throw new Error(`h2load printed no result:\n${output}`);
   if (succeeded < requests) return requests - succeeded;
   return Math.min(requests, Math.ceil(Math.abs(bytes / responseBytes - requests)));
-}
-
-/** Frames a gRPC message of this size. */
-export function grpcMessage(bytes: number): Buffer {
-  const frame = Buffer.alloc(5 + bytes);
-  frame.writeUInt32BE(bytes, 1);
-  return frame;
 }
 
 interface Requests {
@@ -50,7 +46,7 @@ function h2load({ path, url, flags, body, responseBytes }: Requests): Load {
     path,
     needs: ['h2load'],
     play: async (site, { durationMs }) => {
-      const state = states.get(site) ?? { inputs: writeInputs(site), rate: 0 };
+      const state = states.get(site) ?? { inputs: writeInputs(site), rate: firstRate };
       states.set(site, state);
       const requests = Math.max(requestsMin, Math.round((state.rate * durationMs) / 1_000));
       const limits = ['-n', String(requests), '-N', `${responseTimeoutMs}ms`];

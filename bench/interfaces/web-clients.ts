@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { WebSocket } from 'ws';
-import { httpMessageLength, httpPost } from '../instructions/messages.ts';
+import { httpMessageLength, httpPost, resultOf } from '../instructions/messages.ts';
 import { PendingResponse, playClients, responseTimeoutMs, type Client, type Load } from './load.ts';
 import type { Site } from './site.ts';
 
@@ -10,13 +10,6 @@ const usersEach = 20;
 const clientCount = 48;
 
 const portOf = ({ ingress }: Site, client: number): number => ingress[client % ingress.length]!;
-
-/** Returns the number in a 200 response of the benchmark's routes, or NaN. */
-export function resultOf(response: string): number {
-  return response.startsWith('HTTP/1.1 200 ')
-    ? Number(/\{"result":(\d+)\}/.exec(response)?.[1])
-    : NaN;
-}
 
 type Check = (result: number, user: string, site: Site) => boolean;
 

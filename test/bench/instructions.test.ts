@@ -13,6 +13,7 @@ import {
   inDialog,
   invite,
   matchArrivals,
+  resultOf,
   sipLabel,
   sipOk,
 } from '../../bench/instructions/messages.ts';
@@ -27,8 +28,14 @@ describe('the figures of the instruction count', () => {
       'sip-relayed',
       'http-local',
       'http-relayed',
+      'grpc-call',
       'module-call',
       'module-write',
+      'hono-write',
+      'context-fetch',
+      'module-upload',
+      'module-register',
+      'module-bridge',
     ]);
     assert.deepEqual(names('sip', 'local'), [
       'sip-local',
@@ -74,6 +81,15 @@ describe('the load of the instruction count', () => {
     assert.equal(httpMessageLength(response.slice(0, -1)), undefined);
     assert.equal(httpMessageLength(response + response), response.length);
     assert.deepEqual([httpRequest('user7'), response].map(httpLabel), ['GET user7', '200 user7']);
+  });
+
+  it('waits for the last chunk of a chunked response, and reads its result', () => {
+    const response =
+      'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nd\r\n{"result":10}\r\n0\r\n\r\n';
+    assert.equal(httpMessageLength(response.slice(0, -1)), undefined);
+    assert.equal(httpMessageLength(response + response), response.length);
+    assert.equal(resultOf(response), 10);
+    assert.equal(resultOf(response.replace('200 OK', '503 Busy')), NaN);
   });
 
   it('accepts a batch in any order, but no missing, duplicate or unexpected message', () => {
