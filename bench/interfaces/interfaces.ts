@@ -41,7 +41,7 @@ interface Step {
 }
 
 /** A run at a fixed rate has few operations, so it is longer. */
-const fixedRateFactor = 1.5;
+const fixedRateFactor = 2;
 
 export async function runInterfaces(
   options: Options,

@@ -63,7 +63,9 @@ export function versionsOf(tools: ReadonlySet<Tool>): readonly string[] {
     'redis-server': ['Redis', () => execFileSync('redis-server', ['-v'], { encoding: 'utf8' })],
   };
   return [...tools].flatMap((tool) => {
-    if (isPackage(tool)) return `${tool} ${packages[tool]}`;
+    // workerd names its releases by their date.
+    if (isPackage(tool))
+      return `${tool} ${packages[tool].replace(/^1\.(\d{4})(\d\d)(\d\d).*/, '$1-$2-$3')}`;
     const [name, print] = printed[tool] ?? [];
     return name === undefined ? [] : `${name} ${/\d+(\.\d+)+/.exec(print?.() ?? '')?.[0] ?? ''}`;
   });
