@@ -33,18 +33,21 @@ function beside(reference: Subject, ...subjects: readonly Subject[]): readonly R
   return subjects.map((subject) => ({ subject, reference }));
 }
 
+/** Each subject gets all rates right after its warm-up, before it frees the SIP transactions of that warm-up. */
 function atRates(
   name: string,
   load: Load,
   rates: readonly number[],
   subjects: readonly Subject[],
 ): readonly Operation[] {
-  return rates.map((rate) => ({
-    name: `${rate.toLocaleString('en-GB')} ${name} a second`,
-    load,
-    rate,
-    rows: subjects.map((subject) => ({ subject })),
-  }));
+  return subjects.flatMap((subject) =>
+    rates.map((rate) => ({
+      name: `${rate.toLocaleString('en-GB')} ${name} a second`,
+      load,
+      rate,
+      rows: [{ subject }],
+    })),
+  );
 }
 
 function overHttp2(name: string, load: Load, target?: number): Operation {
@@ -103,7 +106,6 @@ const operations: readonly Operation[] = [
     load: sizedPosts('alarm', 16_000),
     rows: beside(the.objectInMemory, the.oneInMemory),
   },
-  ...atRates('calls', answeredCalls, [100, 300], [...inMemory, the.threeWithRemoteServers]),
   {
     name: 'REGISTER with a challenge',
     load: registrations,
@@ -143,6 +145,8 @@ const operations: readonly Operation[] = [
   overHttp2('HTTP/2 request for 64 kB', http2Requests(64_000)),
   overHttp2('gRPC call', grpcCalls(20), 1.25),
   overHttp2('gRPC call with 64 kB', grpcCalls(64_000)),
+  // Before the bridged calls, these would warm only this checkout. Right after them, they would pay for their clean-up.
+  ...atRates('calls', answeredCalls, [100, 300], [...inMemory, the.threeWithRemoteServers]),
 ];
 
 /** Returns the text that `--only` searches, such as "Hono write; one peer, memory; Hono, Redis and a replica". */
