@@ -35,7 +35,6 @@ function once<Value>(create: () => Value): () => Value {
   return () => (value ??= create());
 }
 
-const shared = once(temporaryFolder);
 const origin = once(startOrigin);
 const http2Origin = once(() =>
   startProgram(
@@ -45,7 +44,7 @@ const http2Origin = once(() =>
   ).line('ready'),
 );
 const certificate = once((): Promise<CertificateFiles> =>
-  makeCertificate(shared(), 'bench.invalid'),
+  makeCertificate(temporaryFolder(), 'bench.invalid'),
 );
 
 async function addListening(
@@ -60,7 +59,7 @@ async function addListening(
 
 async function addPeers(site: Site, program: string, files: readonly PeerFile[]): Promise<void> {
   // The cache only shortens the start.
-  const cache = { NODE_COMPILE_CACHE: join(shared(), 'compile-cache') };
+  const cache = { NODE_COMPILE_CACHE: join(import.meta.dirname, '..', 'build', 'compile-cache') };
   const own = files.map((file) => ({
     ...file,
     program,
