@@ -28,6 +28,7 @@ export type Tool = Package | Program;
 const isPackage = (tool: Tool): tool is Package => tool in packages;
 
 export function installPackages(): void {
+  if ((Object.keys(packages) as Package[]).every(hasPackage)) return;
   mkdirSync(toolsFolder, { recursive: true });
   const pinned = Object.entries(packages).map(([name, version]) => `${name}@${version}`);
   const flags = ['--save-exact', '--ignore-scripts', '--no-audit', '--no-fund'];
