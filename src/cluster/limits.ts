@@ -2,20 +2,19 @@
 export const linkLimits = {
   /**
    * A link normally sends its batch of frames at the end of the event loop turn. It sends the batch earlier once the
-   * batch has this many frames or `batchBytes` bytes.
+   * batch has this many frames, or when the next frame might not fit in `messageBytesMax`.
    */
   framesPerBatch: 64,
-  batchBytes: 65_536,
   /** The maximum number of frames in a received batch. It leaves room for later releases to send larger batches. */
   framesPerBatchAccepted: 256,
-  /** Largest gRPC message accepted. */
+  /** The largest gRPC message that is sent or accepted. */
   messageBytesMax: 262_144,
-  /** The largest SIP message sent over a link. It still fits in a gRPC message after `batchBytes` of other frames. */
+  /** The largest SIP message sent over a link. It fits in a gRPC message together with its envelope. */
   sipMessageBytesMax: 192_512,
   /** The maximum size of an HTTP start line and headers sent over a link. */
   headBytesMax: 131_072,
   /** The maximum number of body bytes in one frame. */
-  dataBytesPerFrame: 32_768,
+  dataBytesPerFrame: 65_536,
   /** The maximum number of unsent bytes in one lane. Above it, SIP messages are dropped and HTTP bodies pause. */
   laneQueueBytesMax: 1_048_576,
   /** The number of unsent bytes in a lane above which initial SIP requests are dropped. */
@@ -53,7 +52,7 @@ export const linkLimits = {
   transportCharactersMax: 8,
   addressCharactersMax: 64,
   hostCharactersMax: 255,
-  /** The HTTP/2 flow-control window of a link connection that this peer opened. */
+  /** The HTTP/2 flow-control window of the lanes that this peer opens, and of the HTTP lanes that it accepts. */
   connectionWindowBytes: 1_048_576,
   /** The body bytes per HTTP request and direction that may be in flight or waiting for a paused consumer. */
   exchangeWindowBytes: 262_144,

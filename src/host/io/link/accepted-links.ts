@@ -5,6 +5,7 @@ import type { HelloFrame, LaneKind } from './frame.ts';
 import { checkHello } from './hello.ts';
 import { Lane, type Greeting, type LaneContext } from './lane.ts';
 import type { LinkPeer } from './link.ts';
+import { widenWindow } from './service.ts';
 import type { Trust } from './trust.ts';
 
 type Call = ServerDuplexStream<Buffer, Buffer>;
@@ -137,6 +138,7 @@ export class AcceptedLinks {
     lane.sendHello(kind);
     if (kind === 'sip') return { kind: 'sip' };
     const { limits, counters, log, handler, onBodyBytes } = this.#context;
+    widenWindow(call, limits.connectionWindowBytes);
     const exchanges = new InboundExchanges(
       {
         outbox: lane.outbox,

@@ -10,8 +10,8 @@ import { WireWriter, bytesSize, uintSize, varintSize } from './wire-writer.ts';
 export interface BatchLimits {
   /** The number of frames at which a batch is emitted. */
   readonly framesPerBatch: number;
-  /** The number of bytes at which a batch is emitted. */
-  readonly batchBytes: number;
+  /** The size that a batch exceeds only if it consists of one frame. */
+  readonly messageBytesMax: number;
 }
 
 const noBytes = new Uint8Array(0);
@@ -42,7 +42,7 @@ const tag = {
  * flushed. The encoder is hand-written because a generic protobuf library costs several times as much per SIP message.
  * link.proto is authoritative, and the tests compare the two.
  *
- * An emitted batch is never modified.
+ * An emitted batch is not modified before `release`.
  */
 export class BatchEncoder {
   readonly #limits: BatchLimits;
@@ -57,7 +57,8 @@ export class BatchEncoder {
   constructor(limits: BatchLimits, emit: (batch: Buffer, frames: number) => void) {
     this.#limits = limits;
     this.#emit = emit;
-    this.#out = new WireWriter(limits.batchBytes * 4);
+    // A batch never spans two slabs, so the size of a slab limits it.
+    this.#out = new WireWriter(limits.messageBytesMax);
   }
 
   /** The number of encoded bytes that are waiting for `flush`. */
@@ -71,6 +72,11 @@ export class BatchEncoder {
     const frames = this.#frames;
     this.#frames = 0;
     this.#emit(this.#out.take(), frames);
+  }
+
+  /** Declares that all emitted batches have been sent, so that the next ones can use their memory. */
+  release(): void {
+    this.#out.rewind();
   }
 
   sipRequest(message: Uint8Array, envelope: Envelope): void {
@@ -290,8 +296,7 @@ export class BatchEncoder {
 
   #end(): void {
     this.#frames += 1;
-    const { framesPerBatch, batchBytes } = this.#limits;
-    if (this.#frames >= framesPerBatch || this.#out.pendingBytes >= batchBytes) this.flush();
+    if (this.#frames >= this.#limits.framesPerBatch) this.flush();
   }
 
   #envelopeSize(envelope: Envelope): number {

@@ -10,7 +10,7 @@ import type { LinkLimits } from './options.ts';
 
 /** The writable side of a gRPC call, at the client or the server. */
 export interface BatchStream {
-  /** Writes a batch, and calls `done` when the underlying connection has accepted it. */
+  /** Writes a batch, and calls `done` when the underlying connection has accepted it. The batch may then be overwritten. */
   write(batch: Buffer, done: () => void): unknown;
 }
 
@@ -173,8 +173,7 @@ export class Outbox {
   /** Accounts for body bytes that were added to a queued frame. */
   grow(bodyBytes: number): void {
     this.#frameBytes += bodyBytes;
-    const { framesPerBatch, batchBytes } = this.#limits;
-    if (this.#frames.length >= framesPerBatch || this.#frameBytes >= batchBytes) this.flush();
+    if (this.#frames.length >= this.#limits.framesPerBatch) this.flush();
     else this.#schedule();
   }
 
@@ -270,6 +269,7 @@ export class Outbox {
     this.#unsentBytes += batch.length;
     this.#stream.write(batch, () => {
       this.#unsentBytes -= batch.length;
+      if (this.#unsentBytes === 0) this.#encoder.release();
       if (this.#wasCongested && this.queuedBytes < this.#limits.laneQueueBytesMax / 2) {
         this.#wasCongested = false;
         this.flush();

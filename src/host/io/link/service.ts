@@ -1,6 +1,7 @@
 import type { Buffer } from 'node:buffer';
+import type { Http2Stream } from 'node:http2';
 import { logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
-import type { ChannelOptions, MethodDefinition } from '@grpc/grpc-js';
+import type { ChannelOptions, MethodDefinition, ServerDuplexStream } from '@grpc/grpc-js';
 import type { LinkLimits } from './options.ts';
 
 // Silence gRPC's own log. Its failures also surface as errors and statuses, which links log and count.
@@ -55,4 +56,16 @@ export function clientOptions(limits: LinkLimits, peer: string): ChannelOptions 
     'grpc.service_config_disable_resolution': 1,
     'grpc-node.flow_control_window': limits.connectionWindowBytes,
   };
+}
+
+/**
+ * Sets the HTTP/2 flow-control window of an accepted call and its connection. The server of grpc-js ignores
+ * `grpc-node.flow_control_window`, so this reaches into the call. With the default of 64 KiB, an upload would wait for a
+ * round trip after each 64 KiB.
+ */
+export function widenWindow(call: ServerDuplexStream<Buffer, Buffer>, windowBytes: number): void {
+  const { session } = (call as unknown as { call: { stream: Http2Stream } }).call.stream;
+  if (session === undefined || session.destroyed) return;
+  session.settings({ initialWindowSize: windowBytes });
+  session.setLocalWindowSize(windowBytes);
 }

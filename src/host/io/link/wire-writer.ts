@@ -27,8 +27,8 @@ export function uintSize(value: number): number {
 }
 
 /**
- * Appends protobuf fields to a slab of memory from which batches are sliced. A slice is never overwritten, so the gRPC
- * stream can keep it for as long as it needs.
+ * Appends protobuf fields to a slab of memory from which batches are sliced. A slice is not overwritten before
+ * `rewind`, so the gRPC stream can keep it for as long as it needs.
  */
 export class WireWriter {
   readonly #slabBytes: number;
@@ -52,6 +52,13 @@ export class WireWriter {
   /** Allocates a new output buffer of at least `size` bytes. All bytes written so far must have been taken. */
   newSlab(size: number): void {
     this.#slab = Buffer.allocUnsafeSlow(Math.max(this.#slabBytes, size));
+    this.#start = 0;
+    this.#position = 0;
+  }
+
+  /** Reuses the slab from its start, unless some bytes have not been taken yet. */
+  rewind(): void {
+    if (this.pendingBytes > 0) return;
     this.#start = 0;
     this.#position = 0;
   }

@@ -203,9 +203,9 @@ const frame: fc.Arbitrary<AnyFrame> = fc.oneof(
 const frames = fc.array(frame, { minLength: 1, maxLength: 80, size: 'medium' });
 
 /** Encodes with ours; gives the batches that left. */
-function encode(all: readonly AnyFrame[], batchBytes = 65_536): Buffer[] {
+function encode(all: readonly AnyFrame[], messageBytesMax = 262_144): Buffer[] {
   const batches: Buffer[] = [];
-  const encoder = new BatchEncoder({ framesPerBatch: 64, batchBytes }, (batch) => {
+  const encoder = new BatchEncoder({ framesPerBatch: 64, messageBytesMax }, (batch) => {
     batches.push(batch);
   });
   for (const item of all) {
@@ -459,10 +459,11 @@ describe('the codec of a link', () => {
 
   it('reads its own batches in order, wherever they were cut', () => {
     fc.assert(
-      fc.property(frames, fc.constantFrom(1, 100, 5_000, 65_536), (all, batchBytes) => {
+      fc.property(frames, fc.constantFrom(1, 100, 5_000, 65_536), (all, messageBytesMax) => {
         const sink = new Collector();
         const decoder = new BatchDecoder(sink, 64);
-        for (const batch of encode(all, batchBytes)) assert.ok(Number(decoder.decode(batch)) > 0);
+        for (const batch of encode(all, messageBytesMax))
+          assert.ok(Number(decoder.decode(batch)) > 0);
         assert.deepEqual(plain(sink.frames), plain(all));
       }),
       { numRuns: 50 },

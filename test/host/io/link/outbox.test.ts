@@ -19,6 +19,9 @@ class StuckStream {
     this.batches.push(batch);
     this.#waiting.push(done);
   }
+  takeOne(): void {
+    this.#waiting.shift()?.();
+  }
   takeAll(): void {
     for (const done of this.#waiting.splice(0)) done();
   }
@@ -56,6 +59,35 @@ describe('the outbox of a lane', () => {
     assert.equal(stream.batches.length, 1);
     await turn();
     assert.equal(stream.batches.length, 1);
+  });
+
+  it('sends a large body in few batches that each fit in a gRPC message', async () => {
+    const { stream, exchanges } = setUp();
+    exchanges.openExchange(getRequest, envelope, new Recorder())?.data(Buffer.alloc(500_000));
+    await turn();
+    const sizes = stream.batches.map(({ length }) => length);
+    assert.equal(sizes.length, 3);
+    assert.ok(Math.max(...sizes) <= linkLimits.messageBytesMax);
+  });
+
+  it('reuses the memory of its batches only when all of them have been sent', () => {
+    const { stream, outbox } = setUp();
+    const send = (text: string): void => {
+      outbox.sipResponse(Buffer.from(text));
+      outbox.flush();
+    };
+    send('one');
+    send('two');
+    stream.takeOne();
+    send('a third, which would cover the second');
+    assert.ok(stream.batches[1]!.includes('two'));
+    outbox.sipResponse(Buffer.from('not yet flushed'));
+    stream.takeAll();
+    outbox.flush();
+    assert.ok(stream.batches[3]!.includes('not yet flushed'));
+    stream.takeAll();
+    send('new');
+    assert.ok(stream.batches[0]!.includes('new'));
   });
 
   it('copies a message at once', async () => {

@@ -71,8 +71,8 @@ describe('SIP over links', () => {
     assert.equal(a.links.sendSipRequest('z', Buffer.from('x'), envelope), false);
     assert.equal(a.links.sendSipResponse('z', Buffer.from('x')), false);
     assert.equal(a.counters.get('link_sip_drops', 'not_up'), 2);
-    // In one batch with as much as may wait ahead of it.
-    const ahead = Buffer.alloc(linkLimits.batchBytes - 256);
+    // Together, the two messages exceed the size of a gRPC message.
+    const ahead = Buffer.alloc(linkLimits.messageBytesMax - linkLimits.sipMessageBytesMax);
     const largest = Buffer.alloc(linkLimits.sipMessageBytesMax);
     for (const each of [ahead, largest]) a.links.sendSipRequest('b', each, envelope);
     await b.until(() => b.requests.length === 2);
