@@ -1,19 +1,19 @@
 # The image of one peer. Build: docker build -t sailring .
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /opt/sailring
 COPY package.json package-lock.json ./
-# The image brings Node 24 itself; install scripts would only fetch a second one.
+# The image brings Node 26 itself; install scripts would only fetch a second one.
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY src src
-RUN node node_modules/typescript/bin/tsc -p tsconfig.build.json
+RUN npx tsc -p tsconfig.build.json
 
-FROM node:24-slim AS dependencies
+FROM node:26-slim AS dependencies
 WORKDIR /opt/sailring
 COPY package.json package-lock.json ./
 RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund && npm cache clean --force
 
-FROM node:24-slim
+FROM node:26-slim
 LABEL org.opencontainers.image.title="Sailring" \
       org.opencontainers.image.description="A clustered load balancer for SIP and HTTP with session affinity and failover" \
       org.opencontainers.image.licenses="Apache-2.0"

@@ -3,7 +3,7 @@
  * The program's entry point. It checks the Node version before it imports any module, and uses only syntax that Node 12
  * can parse. Otherwise an old Node would fail with a syntax error that names neither the cause nor the remedy.
  */
-const nodeMajorLeast = 24;
+const nodeMajorLeast = 26;
 
 if (Number.parseInt(process.versions.node, 10) < nodeMajorLeast) {
   process.stderr.write(

@@ -146,7 +146,7 @@ async function tryTesting(): Promise<void> {
     'export const cluster: Promise<Cluster> = simulate(() => ({}), { peers: 3 });',
   ];
   writeFileSync(join(fromTarball, 'cluster.ts'), lines.join('\n'));
-  const options = '--noEmit --strict --target es2024 --module nodenext --types node'.split(' ');
+  const options = '--noEmit --strict --target es2025 --module nodenext --types node'.split(' ');
   await runIn(fromTarball, 'npx', 'tsc', ...options, 'cluster.ts');
 }
 
@@ -226,9 +226,10 @@ describe('the package', { timeout: 1_200_000 }, () => {
 
   it('runs where its tarball was installed', async (t) => {
     if (!(await requireRegistry(t))) return;
-    const compiler = ['typescript', '@types/node'].map(
-      (name) => `${name}@${manifest.devDependencies[name]}`,
-    );
+    const compiler = [
+      manifest.devDependencies['@typescript/native']!.replace('npm:', ''),
+      `@types/node@${manifest.devDependencies['@types/node']}`,
+    ];
     await install(fromTarball, tarball, ...compiler);
     await tryCommands(t, fromTarball);
     await t.test('has the types of the modules that its pages show', tryExamples);

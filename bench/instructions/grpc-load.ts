@@ -22,7 +22,7 @@ export async function grpcLoad(cluster: LockstepCluster): Promise<Load> {
   const names = users().trimEnd().split('\n');
   const inbox = new Inbox<{ label: string; stream?: ServerHttp2Stream }>(cluster, 1);
   const origin = createServer().listen(ports.origins[0], host);
-  origin.on('stream', (stream, headers) => {
+  origin.on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.on('error', () => undefined).resume();
     // A health check is not part of a batch.
     if (headers[':method'] !== 'POST') stream.respond({}, { endStream: true });

@@ -2,11 +2,11 @@
  * Serves HTTP/2 without TLS. A POST is a unary gRPC call that returns its message, and `GET /N` returns N bytes.
  * Usage: http2-origin.ts PORT
  */
-import { createServer } from 'node:http2';
+import { createServer, type ServerHttp2Stream } from 'node:http2';
 
 const filler = Buffer.alloc(1_048_576, 'x');
 const server = createServer({ maxSessionMemory: 100 });
-server.on('stream', (stream, headers) => {
+server.on('stream', (stream: ServerHttp2Stream, headers) => {
   stream.on('error', () => undefined);
   if (headers[':method'] === 'POST') {
     stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });

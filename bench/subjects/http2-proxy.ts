@@ -3,12 +3,17 @@
  * Usage: http2-proxy.ts PORT ORIGIN_PORT CERTIFICATE KEY
  */
 import { readFileSync } from 'node:fs';
-import { connect, createSecureServer, type IncomingHttpHeaders } from 'node:http2';
+import {
+  connect,
+  createSecureServer,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2';
 
 const [port, originPort, certificate = '', key = ''] = process.argv.slice(2);
 const origin = connect(`http://127.0.0.1:${Number(originPort)}`, { maxSessionMemory: 100 });
 const server = createSecureServer({ cert: readFileSync(certificate), key: readFileSync(key) });
-server.on('stream', (client, headers) => {
+server.on('stream', (client: ServerHttp2Stream, headers) => {
   const { endAfterHeaders: endStream } = client;
   const upstream = origin.request({ ...headers, ':scheme': 'http' }, { endStream });
   client.on('error', () => upstream.destroy());

@@ -34,7 +34,7 @@ function dial(): DirectWriter {
 const server = createServer({ noDelay: true }, (client) => {
   const asker = new DirectWriter(client);
   lendBytes(client, (bytes) => {
-    if (bytes.indexOf('\r\n\r\n') < 0) return;
+    if (!bytes.includes('\r\n\r\n')) return;
     const origin = idle.pop() ?? dial();
     askers.set(origin, asker);
     pass(bytes, origin);

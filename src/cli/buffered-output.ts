@@ -123,12 +123,13 @@ export class BufferedOutput {
     else write(this.#stream.fd, this.#buffer, 0, bytes, null, done);
   }
 
-  #failed({ code, message }: NodeJS.ErrnoException): void {
+  #failed(error: NodeJS.ErrnoException): void {
+    const { code, message } = error;
     if (code === 'EAGAIN') {
       this.#retry = setTimeout(() => this.#flush(), outputLimits.retryMs).unref();
       return;
     }
-    this.failure.set({ code, message });
+    this.failure.set(error);
     this.#dropBuffered(message);
   }
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { BlockList, isIPv4 } from 'node:net';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { networkKey, NetworkSet, parseAddress } from '../../src/base/network.ts';
 
 const v4 = fc.ipV4();
@@ -40,13 +40,13 @@ describe('an address as groups', () => {
 });
 
 describe('networks', () => {
-  it('hold the addresses that Node says they hold', () => {
+  it('hold the addresses that Node says they hold', async () => {
     // Of one family at a time: Node finds IPv4 addresses in ::/0 too, as mapped ones.
     const sets = fc.oneof(
       fc.tuple(fc.array(fc.tuple(v4, fc.integer({ min: 0, max: 32 })), { maxLength: 8 }), v4),
       fc.tuple(fc.array(fc.tuple(v6, fc.integer({ min: 0, max: 128 })), { maxLength: 8 }), v6),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(sets, ([networks, address]) => {
         const addresses = [address, ...networks.map(([base]) => base)];
         const own = new NetworkSet(networks.map(([base, bits]) => `${base}/${bits}`));

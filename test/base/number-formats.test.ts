@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { getExampleNumber, getCountries } from 'libphonenumber-js/max';
 import examples from 'libphonenumber-js/mobile/examples';
 import { fromE164, numberFormats, toE164 } from '../../src/base/number-formats.ts';
@@ -51,9 +51,9 @@ describe('toE164', () => {
         assert.equal(toE164(text, country, 'national'), undefined, `${text} in ${country}`);
   });
 
-  it('never throws, and returns only E.164', () => {
+  it('never throws, and returns only E.164', async () => {
     const countries = fc.constantFrom(...getCountries());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.stringMatching(/^[+\d(). -]{0,24}$/u), countries, (text, country) => {
         assert.match(toE164(text, country, 'digits') ?? '+1', /^\+\d+$/u);
       }),

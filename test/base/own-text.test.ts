@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { own } from '../../src/base/own-text.ts';
 import { minorCollection } from '../../src/host/io/node-internals/buffer-collector.ts';
 
 describe('a text in memory of its own', () => {
-  it('reads the same', () => {
-    fc.assert(
+  it('reads the same', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 30 }), (text) => own(text) === text),
     );
   });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SharedRateLimiter } from '../../src/base/rate-limiter.ts';
 
 describe('SharedRateLimiter', () => {
@@ -18,9 +18,9 @@ describe('SharedRateLimiter', () => {
     assert.equal(drain(limiter, 1_000, '192.0.2.1'), 100);
   });
 
-  it('rejects nothing while all sources together stay within the rate', () => {
+  it('rejects nothing while all sources together stay within the rate', async () => {
     const takes = fc.array(fc.tuple(fc.nat(2), fc.integer({ min: 1, max: 40 })), { minLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(takes, (all) => {
         const limiter = new SharedRateLimiter(100);
         let total = 0;

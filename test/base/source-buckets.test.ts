@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sourceLimits } from '../../src/base/limits.ts';
 import { SourceBuckets } from '../../src/base/source-buckets.ts';
 
@@ -29,9 +29,9 @@ describe('the bucket of a source', () => {
     assert.equal(taken(all, '192.0.2.1', 0), 0);
   });
 
-  it('never gives more than burst and rate together, whatever the times', () => {
+  it('never gives more than burst and rate together, whatever the times', async () => {
     const steps = fc.array(fc.integer({ min: 0, max: 500 }), { minLength: 1, maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         steps,
         fc.integer({ min: 1, max: 50 }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { editDistance, suggest } from '../../src/base/suggest.ts';
 
 describe('the nearest word', () => {
@@ -27,9 +27,9 @@ describe('the edit distance', () => {
     assert.equal(editDistance('kitten', 'sitting'), 3);
   });
 
-  it('is the same in both directions and never above the longer length', () => {
+  it('is the same in both directions and never above the longer length', async () => {
     const word = fc.string({ maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(word, word, (a, b) => {
         const distance = editDistance(a, b);
         assert.equal(distance, editDistance(b, a));

@@ -6,16 +6,12 @@ import { describe, it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import manifest from '../../package.json' with { type: 'json' };
 import { testedMajors } from '../../src/host/io/node-internals/tested-versions.ts';
-import { nodePackageFor, otherNode } from '../support/other-node.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 import { suite } from '../support/suite.ts';
 import { asked } from '../support/waiting.ts';
 
 const pinned = manifest.devDependencies.node;
-
-/** The release that represents each tested major version. */
-const releases: Readonly<Record<number, string>> = { 24: pinned, 26: '26.15.1' };
 
 const root = join(import.meta.dirname, '../..');
 const canBatch = process.platform === 'linux' && existsSync(join(root, 'node_modules/koffi'));
@@ -25,10 +21,9 @@ const config = { application: { kind: 'embedded', module: 'demo' }, log: { level
 async function callThroughPeer(
   t: TestContext,
   main?: string,
-  node?: string,
 ): Promise<{ udp: string; warnings: string[] }> {
   let log = '';
-  const peer = await startPeerProcess(t, 'peer-1', config, main, (text) => (log += text), node);
+  const peer = await startPeerProcess(t, 'peer-1', config, main, (text) => (log += text));
   const caller = await openUdpCaller(t);
   const call = await caller.call('friend', peer.sip.udp);
   assert.equal((await caller.within(call, 'BYE', peer.sip.udp)).status, 200);
@@ -38,39 +33,9 @@ async function callThroughPeer(
   return { udp, warnings: log.split('\n').filter((line) => /\bNode\b/u.test(line)) };
 }
 
-// These tests download Node, so a fault of the registry would reject a good commit.
-for (const major of suite === 'release' ? testedMajors : []) {
-  if (major === Number.parseInt(process.versions.node, 10)) continue;
-  it(`Node ${major} is supported`, async (t) => {
-    const release = releases[major];
-    assert.ok(release !== undefined, `add a release of Node ${major} to this test`);
-    const node = await otherNode(release, t);
-    if (node === undefined) return;
-    const { stdout: version } = await promisify(execFile)(node, ['--version']);
-    t.diagnostic(`tested with Node ${version.trim()}`);
-
-    await t.test('the tests of the private APIs and of UDP pass', async () => {
-      const files = ['test/host/io/node-internals/*.test.ts', 'test/host/io/udp/*.test.ts'];
-      // With NODE_TEST_CONTEXT, the runner would take itself for a test file and run nothing.
-      const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
-      const args = ['--test', '--test-reporter=./test/support/reporter.ts', ...files];
-      const { stdout } = await promisify(execFile)(node, args, { cwd: root, env }).catch(
-        (error: unknown) => {
-          const { stdout: report } = error as { stdout: string };
-          const failuresStart = Math.max(0, report.indexOf('failing tests:'));
-          assert.fail(`${report.slice(failuresStart)}\n${String(error)}`);
-        },
-      );
-      assert.match(stdout, /ℹ pass [1-9]/u);
-    });
-
-    await t.test('a peer batches UDP, completes a call and does not warn', async (step) => {
-      assert.deepEqual(await callThroughPeer(step, undefined, node), {
-        udp: canBatch ? 'batched' : 'single',
-        warnings: [],
-      });
-    });
-  });
+/** Returns the package that the install script of the package `node` fetches on a platform. */
+function nodePackageFor(platform: string, arch: string): string {
+  return `${platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node'}-${platform}-${arch}`;
 }
 
 // The lock file does not list these packages, and `npm ci` fails on a platform whose package lacks the pinned version.
@@ -83,13 +48,20 @@ for (const platform of suite === 'release' ? ['linux', 'darwin'] : [])
     });
 
 describe('The tested versions of Node', () => {
+  it('batch UDP without a warning', async (t) => {
+    assert.deepEqual(await callThroughPeer(t), {
+      udp: canBatch ? 'batched' : 'single',
+      warnings: [],
+    });
+  });
+
   it('are named in a warning by a peer that starts on another version', async (t) => {
     const main = join(root, 'test/support/untested-node-main.ts');
     const { udp, warnings } = await callThroughPeer(t, main);
     assert.deepEqual([udp, warnings.length], ['single', 1]);
     assert.match(
       warnings[0]!,
-      /"level":(?:40|"warn").*Node 99\.1\.0 is not tested.*batched UDP.*use Node 24 or 26/u,
+      /"level":(?:40|"warn").*Node 99\.1\.0 is not tested.*batched UDP.*use Node 26/u,
     );
   });
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ownLevel } from '../../src/cluster/features.ts';
 import { ringChangeLimits } from '../../src/protocol/ring/limits.ts';
 import type { Member } from '../../src/protocol/gossip/index.ts';
@@ -181,10 +181,10 @@ function checkCall({ simulation }: Requests, call: OutgoingCall, methods: readon
 }
 
 describe('peers with any views that differ', () => {
-  it('serve or refuse each request once, and send it over two links at most', () => {
+  it('serve or refuse each request once, and send it over two links at most', async () => {
     let served = 0;
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(runs, (run) => {
         const requests = new Requests(run);
         for (const callId of requests.singles) {

@@ -8,7 +8,7 @@ import { missing } from './tools.ts';
 const root = join(import.meta.dirname, '../..');
 const run = promisify(execFile);
 
-/** The Node of the tests comes first, as at a user who has installed Node 24. */
+/** The Node of the tests comes first, as at a user who has installed Node 26. */
 export const userEnvironment: NodeJS.ProcessEnv = {
   ...process.env,
   PATH: `${dirname(process.execPath)}${delimiter}${process.env['PATH'] ?? ''}`,

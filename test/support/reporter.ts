@@ -25,10 +25,11 @@ async function* withCauses(events: AsyncIterable<TestEvent>): AsyncIterable<Test
       if ('exitCode' in error && 'signal' in error) {
         const end = typeof error.signal === 'string' ? error.signal : String(error.exitCode);
         const lines = stderr.get(resolve(event.data.file ?? '')) ?? [];
-        error.cause = new Error(
+        const cause = new Error(
           [`the process of this file ended with ${end}`, ...lines].join('\n'),
         );
-        error.cause.stack = error.cause.message;
+        cause.stack = cause.message;
+        Object.assign(error, { cause });
       }
     }
     yield event;

@@ -120,7 +120,7 @@ export function certificateForProcesses(
   const names = possibleProcessNames(name).slice(0, processes === 'auto' ? undefined : processes);
   if (names.every((each) => namesPeer(present.subjectAltName, each))) return [];
   if (!present.verify(new X509Certificate(authority.certificate).publicKey)) return [];
-  const key = present.publicKey.export({ type: 'spki', format: 'pem' }).toString();
+  const key = present.publicKey.export({ type: 'spki', format: 'pem' });
   return [{ path, content: authority.issue(name, key, hosts), isSecret: false }];
 }
 

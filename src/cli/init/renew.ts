@@ -42,7 +42,7 @@ export function renew(texts: readonly string[], output: string, now: number): st
 function publicKeyIn(path: string): string {
   try {
     const { publicKey } = new X509Certificate(readText(path) ?? '');
-    return publicKey.export({ type: 'spki', format: 'pem' }).toString();
+    return publicKey.export({ type: 'spki', format: 'pem' });
   } catch (error) {
     throw new Error(
       `${path} is missing or damaged; copy it back from the host, or remove a decommissioned host with --remove`,

@@ -9,8 +9,8 @@ export interface TopLevelOutcome {
  * Runs the top-level code of a module in a child process of `sailring check`, and writes the outcome to descriptor 3
  * as JSON. The child gets this function as text, so the function must not refer to anything outside itself.
  *
- * Node's permission model denies writes, child processes and native add-ons. In Node 24 it does not cover the network,
- * signals and SQLite, so their first use ends the process here. This prevents accidents, and is no defence against
+ * Node's permission model denies writes, child processes and native add-ons. It does not cover signals and SQLite, and a
+ * module could catch its denial of the network, so their first use ends the process here. This prevents accidents, and is no defence against
  * hostile code.
  *
  * @param load imports the module; the compiler would rewrite an `import()` here into a call of its own helper

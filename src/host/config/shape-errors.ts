@@ -98,6 +98,8 @@ function wrongType(path: KeyPath, issue: ShapeIssue & { code: 'invalid_type' }):
       message,
       'write whole milliseconds without quotes, or a duration such as 30s, 10m or 1h30m',
     ];
+  if (schemasAt(path).some((schema) => schema.const !== undefined) && schemasAt(path).length > 1)
+    return noAlternative(schemasAt(path), issue.input);
   if (/bytes/iu.test(String(path.at(-1))) && /^\d+ ?[kmg]/iu.test(String(issue.input)))
     return [message, 'write the number of bytes, such as 1048576 for 1 MiB'];
   return [message, kind?.remedy ?? `write ${issue.expected}`];

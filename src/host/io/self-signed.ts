@@ -21,7 +21,7 @@ export function selfSignedPair(): { readonly cert: string; readonly key: string 
   const signature = bitString(sign('sha256', body, privateKey));
   return {
     cert: new X509Certificate(sequence(body, ecdsaWithSha256, signature)).toString(),
-    key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
+    key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
   };
 }
 

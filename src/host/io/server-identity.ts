@@ -3,8 +3,8 @@ import { isIPv6 } from 'node:net';
 import { checkServerIdentity as checkByNode, type PeerCertificate } from 'node:tls';
 
 /**
- * Checks that a certificate is valid for a host name or an IP address. Some versions of Node, such as 24.17 and 24.18,
- * match no IPv6 address, so OpenSSL compares those with the certificate's IP addresses.
+ * Checks that a certificate is valid for a host name or an IP address. Some releases of Node match no IPv6 address,
+ * so OpenSSL compares those with the certificate's IP addresses.
  *
  * @returns an error if the certificate does not match, or else undefined
  */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Counters } from '../../../src/base/counters.ts';
 import {
   type Admission,
@@ -140,13 +140,13 @@ describe('a server that fails', () => {
     assert.equal(ejection.admit(1_000, false), 'trial');
   });
 
-  it('is never shut out for ever, and never gets two trials within a pause', () => {
+  it('is never shut out for ever, and never gets two trials within a pause', async () => {
     const step = fc.record({
       passedMs: fc.integer({ min: 0, max: 3_000 }),
       verdict: fc.constantFrom('answered', 'failed', 'unjudged', 'pending'),
       isLast: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const { ejection } = watched();
         let nowMs = 0;

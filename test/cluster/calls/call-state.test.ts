@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { noDigest } from '../../../src/base/key-digest.ts';
 import { at, mergeCalls, withLegs, type Call } from '../../../src/cluster/calls/call-state.ts';
 import { legOf, stages } from '../../../src/cluster/calls/legs.ts';
@@ -25,8 +25,8 @@ const fact = fc.tuple(
 ) as fc.Arbitrary<Call>;
 
 describe('the state of a call', () => {
-  it('does not depend on the order, grouping or repetition of its messages', () => {
-    fc.assert(
+  it('does not depend on the order, grouping or repetition of its messages', async () => {
+    await fc.assert(
       fc.property(fc.array(fact, { minLength: 2, maxLength: 10 }), fc.nat(), (facts, cut) => {
         const expected = facts.reduce(mergeCalls);
         const split = 1 + (cut % (facts.length - 1));
@@ -64,12 +64,12 @@ describe('the trunks of a call', () => {
     return ['', noDigest, '', 0, 0, 0, 0, trunkLegs];
   };
 
-  it('leave out a trunk that has rejected the call before a proxy tried another', () => {
+  it('leave out a trunk that has rejected the call before a proxy tried another', async () => {
     const facts = [
       ...[on('pbx', 'i', first), on('cheap', 'o', first), on('dear', 'o', second)],
       withLegs(legOf('o', first, stages.rejected)),
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.shuffledSubarray(facts, { minLength: facts.length }), (shuffled) => {
         const call = [...shuffled, withLegs(legOf('d', first, confirmed))].reduce(mergeCalls);
         const expected = [channelOf('pbx', 'incoming'), channelOf('dear', 'outgoing')];

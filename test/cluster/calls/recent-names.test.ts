@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RecentNames } from '../../../src/cluster/calls/recent-names.ts';
 
 const lifetimeMs = 32_000;
@@ -17,9 +17,9 @@ describe('names heard of lately', () => {
     );
   });
 
-  it('are those of a list, while there is room for all', () => {
+  it('are those of a list, while there is room for all', async () => {
     const step = fc.record({ name: fc.string({ maxLength: 3 }), afterMs: fc.nat(20_000) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const names = new RecentNames(4_096, lifetimeMs);
         const list = new Map<string, number>();

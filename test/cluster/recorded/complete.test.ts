@@ -42,7 +42,7 @@ const checkFiles = sources.map(({ file }) => file).filter((it) => it.includes('/
 
 const program = ts.createProgram(
   [...recordings.map(([file]) => join(import.meta.dirname, file)), ...tableFiles, ...checkFiles],
-  { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.es2024.d.ts'], types: [] },
+  { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.es2025.d.ts'], types: [] },
 );
 const checker = program.getTypeChecker();
 

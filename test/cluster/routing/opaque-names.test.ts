@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Stamper } from '../../../src/cluster/routing/stamp.ts';
 
 const namesWith = (...ids: string[]) =>
@@ -12,7 +12,7 @@ const name = '10.0.0.21_5080';
 const anyName = fc.stringMatching(/^[\w.-]{1,64}$/);
 
 describe('An opaque name', () => {
-  it('is the same at all peers, has only the characters of a name, and can be reversed', () => {
+  it('is the same at all peers, has only the characters of a name, and can be reversed', async () => {
     const [one, other, third] = [namesWith('a'), namesWith('a'), namesWith('a')];
     const holds = (each: string): void => {
       const text = one.conceal(each);
@@ -20,7 +20,9 @@ describe('An opaque name', () => {
       assert.equal(other.conceal(each), text);
       assert.equal(third.reveal(text), each);
     };
-    fc.assert(fc.property(anyName, holds), { examples: [['_-.__--..'], ['2001-db8--21_5060']] });
+    await fc.assert(fc.property(anyName, holds), {
+      examples: [['_-.__--..'], ['2001-db8--21_5060']],
+    });
   });
 
   it('keeps the form that running sessions have', () => {
@@ -35,9 +37,9 @@ describe('An opaque name', () => {
     assert.equal(namesWith('new').reveal(text), text);
   });
 
-  it('is not confused with a readable name, even one that begins like it', () => {
+  it('is not confused with a readable name, even one that begins like it', async () => {
     const names = namesWith('a');
-    fc.assert(fc.property(anyName, (each) => names.reveal(`_${each}`) === `_${each}`));
+    await fc.assert(fc.property(anyName, (each) => names.reveal(`_${each}`) === `_${each}`));
     assert.equal(names.reveal(name), name);
   });
 });

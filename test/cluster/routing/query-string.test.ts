@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { queryParameter } from '../../../src/cluster/routing/query-string.ts';
 
 describe('parameters of a query', () => {
-  it('are those that a form decoder finds', () => {
+  it('are those that a form decoder finds', async () => {
     const piece = fc.constantFrom(
       'a',
       'b',
@@ -21,7 +21,7 @@ describe('parameters of a query', () => {
     );
     const text = fc.array(piece, { maxLength: 12 }).map((pieces) => pieces.join(''));
     const name = fc.oneof(fc.constantFrom('a', 'b', 'ab', 'A', '', 'a=b', '=', '&', 'é'), text);
-    fc.assert(
+    await fc.assert(
       fc.property(text, name, (query, wanted) => {
         const expected = new URLSearchParams(query.replace(/^\?/, '??')).get(wanted);
         assert.equal(queryParameter(`/x?${query}`, wanted), expected ?? undefined);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { judgeRules, RulesAgreement, type RulesRunner } from '../../../src/cluster/state/index.ts';
 
 /** `name:epoch:rules`, without rules where a member tells none. */
@@ -33,7 +33,7 @@ describe('whose rules are the cluster’s', () => {
     it(why, () => assert.deepEqual(judgeRules(runners(...ready), given), { clusters, odd }));
   }
 
-  it('never finds all odd, and finds the same in any order', () => {
+  it('never finds all odd, and finds the same in any order', async () => {
     const runner = fc.record({
       name: fc.constantFrom('a', 'b', 'c', 'd', 'e'),
       epoch: fc.integer({ min: 1, max: 3 }),
@@ -41,7 +41,7 @@ describe('whose rules are the cluster’s', () => {
     });
     const ready = fc.uniqueArray(runner, { selector: ({ name }) => name, minLength: 1 });
     const given = fc.option(fc.constantFrom('x', 'y', 'w'), { nil: undefined });
-    fc.assert(
+    await fc.assert(
       fc.property(ready, given, (members, rules) => {
         const verdict = judgeRules(members, rules);
         assert.ok(verdict.odd.length < members.length);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeState, encodeState } from '../../../src/cluster/state/codec.ts';
 import type { Stored } from '../../../src/cluster/state/entry.ts';
 import { canonicalJson } from '../../../src/cluster/state/json.ts';
@@ -33,8 +33,8 @@ function row(...cells: readonly unknown[]): Buffer {
 }
 
 describe('the state map', () => {
-  it('merges commutatively, associatively and idempotently', () => {
-    fc.assert(
+  it('merges commutatively, associatively and idempotently', async () => {
+    await fc.assert(
       fc.property(state, state, state, (a, b, c) => {
         const all = merged(a, b, c);
         assert.equal(merged(c, b, a).digest, all.digest);
@@ -45,8 +45,8 @@ describe('the state map', () => {
     );
   });
 
-  it('reads what it wrote, with equal bytes for equal entries', () => {
-    fc.assert(
+  it('reads what it wrote, with equal bytes for equal entries', async () => {
+    await fc.assert(
       fc.property(state, (bytes) => {
         const decoded = decodeState(bytes);
         assert.ok(decoded.ok);
@@ -126,8 +126,8 @@ describe('the state map', () => {
     assert.deepEqual(new StateMap().merge(bytes), { ok: false, fault: 'malformed' });
   });
 
-  it('never throws for random bytes', () => {
-    fc.assert(
+  it('never throws for random bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         assert.equal(new StateMap().merge(bytes).ok, false);
       }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { networksOverlap } from '../../../src/base/network.ts';
 import { serverLimits } from '../../../src/cluster/state/limits.ts';
 import { parseConfig, type Config, type ConfigResult } from '../../../src/host/config/index.ts';
@@ -61,7 +61,7 @@ describe('the largest number of trunk networks', () => {
   });
 });
 
-it('reports the same overlaps as a comparison of all pairs of networks', () => {
+it('reports the same overlaps as a comparison of all pairs of networks', async () => {
   const source = fc
     .tuple(fc.boolean(), fc.nat(15), fc.nat(4))
     .map(([isV6, last, free]) =>
@@ -71,7 +71,7 @@ it('reports the same overlaps as a comparison of all pairs of networks', () => {
     sources: fc.array(source, { minLength: 1, maxLength: 4 }),
     listener: fc.constantFrom(undefined, 'one', 'two'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(trunk, { maxLength: 5 }), (all) => {
       const trunks = all.map((one, at) => ({ ...one, name: `t${at}` }));
       const expected = trunks.flatMap(({ sources, listener }, at) =>

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { CountryCode } from 'libphonenumber-js/max';
 import {
   formatRuleError,
@@ -81,10 +81,10 @@ describe('a cell of a prefix table', () => {
       assert.match(messages(`"${cell}",a`), error);
     });
 
-  it('covers exactly the numbers of a range', () => {
+  it('covers exactly the numbers of a range', async () => {
     const end = fc.integer({ min: 0, max: 999 });
     const number = (value: number): string => String(value).padStart(3, '0');
-    fc.assert(
+    await fc.assert(
       fc.property(end, end, (one, other) => {
         const [first, last] = [Math.min(one, other), Math.max(one, other)];
         const read = prefixesOf(`+${number(first)} to +${number(last)},a`);

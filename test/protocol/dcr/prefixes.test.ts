@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { recordsOf } from '../../../src/base/delimited.ts';
 import { lenientText } from '../../../src/base/file-text.ts';
 import { formatRuleError, type PoolResult, type Rules } from '../../../src/protocol/dcr/index.ts';
@@ -59,10 +59,10 @@ describe('a prefix file', () => {
     assert.match(shown('1,a\n2,a\n3,a\n4,a'), /^n\.csv:3:1: .*more than 2 prefixes[^\n]*$/);
   });
 
-  it('is split into the cells that were written, and no text makes the reader throw', () => {
+  it('is split into the cells that were written, and no text makes the reader throw', async () => {
     const text = fc.string({ unit: fc.constantFrom(...Array.from('a4+,;"\' \t\r\n\\#=')) });
     const table = fc.array(fc.array(text, { minLength: 1 }), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(table, text, (rows, noise) => {
         const lines = rows.map((cells) => cells.map((it) => `"${it.replaceAll('"', '""')}"`));
         const read = [...recordsOf(lines.join('\r\n'), ',')].slice(0, rows.length);
@@ -96,10 +96,10 @@ describe('a prefix table', () => {
   ] as const)
     it(`gives ${uri} the pool ${pool}`, () => assert.equal(poolOf(rules, uri), pool));
 
-  it('finds the same prefix as a search through all of them', () => {
+  it('finds the same prefix as a search through all of them', async () => {
     const digits = (maxLength: number) =>
       fc.string({ unit: fc.constantFrom('0', '1', '9'), minLength: 1, maxLength, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uniqueArray(digits(15), { maxLength: 60, size: 'max' }),
         digits(9),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compileRules, parseRules } from '../../../src/protocol/dcr/index.ts';
 import type { HttpSubject, SipSubject, TraceStep } from '../../../src/protocol/dcr/index.ts';
 import { HeaderBlock } from '../../../src/protocol/http/index.ts';
@@ -65,12 +65,12 @@ const text = fc.oneof(
 );
 
 const sipRequest: fc.Arbitrary<SipSubject> = fc
-  .tuple(text, text, fc.dictionary(name, text))
+  .tuple(text, text, fc.dictionary<string, string>(name, text))
   .map(([method, requestUri, headers]) => ({
     method,
     requestUri,
-    header: (wanted) => (Object.hasOwn(headers, wanted) ? headers[wanted] : undefined),
-    headers: (wanted) => (Object.hasOwn(headers, wanted) ? [headers[wanted]!] : []),
+    header: (wanted: string) => (Object.hasOwn(headers, wanted) ? headers[wanted] : undefined),
+    headers: (wanted: string) => (Object.hasOwn(headers, wanted) ? [headers[wanted]!] : []),
   }));
 
 const httpRequest: fc.Arbitrary<HttpSubject> = fc
@@ -86,8 +86,8 @@ function blockOf(list: readonly (readonly [string, string])[]): HeaderBlock {
 }
 
 describe('evaluation of any rules on any request', () => {
-  it('is total, deterministic, never gives an empty key, and traces the same key', () => {
-    fc.assert(
+  it('is total, deterministic, never gives an empty key, and traces the same key', async () => {
+    await fc.assert(
       fc.property(fc.array(rule, { maxLength: 4 }), sipRequest, httpRequest, (rules, sip, http) => {
         const body = rules.join('');
         const file = `<user-centric-rules><sip-rules>${body}</sip-rules><http-rules>${body}</http-rules></user-centric-rules>`;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { dcrLimits } from '../../../src/protocol/dcr/limits.ts';
 import type { KeyResult, KeyScheme } from '../../../src/protocol/dcr/index.ts';
 import { KeyDeriver } from '../../../src/cluster/routing/routing-key.ts';
@@ -109,7 +109,9 @@ async function engineOf(t: TestContext, commit: string): Promise<Engine | undefi
 }
 
 /** Calls `check` with many rule files, each with calls and pages that carry the same texts. */
-function forAllFiles(check: (xml: string, requests: readonly string[]) => void): void {
+async function forAllFiles(
+  check: (xml: string, requests: readonly string[]) => void,
+): Promise<void> {
   const property = fc.property(
     fc.constantFrom(...sipReaders),
     fc.constantFrom(...httpReaders),
@@ -117,7 +119,7 @@ function forAllFiles(check: (xml: string, requests: readonly string[]) => void):
     ([sipRule, call], [httpRule, page], values) =>
       check(file(sipRule, httpRule), [...values.map(call), ...values.map(page)]),
   );
-  fc.assert(property, { numRuns: 2_000 });
+  await fc.assert(property, { numRuns: 2_000 });
 }
 
 describe('the routing keys of the previous release', () => {
@@ -126,7 +128,7 @@ describe('the routing keys of the previous release', () => {
       it(`are unchanged since ${commit} in the scheme ${scheme}`, async (t) => {
         const release = await engineOf(t, commit);
         if (release === undefined) return;
-        forAllFiles((xml, requests) =>
+        await forAllFiles((xml, requests) =>
           assert.deepEqual(
             requests.map(keysOf(today, xml, scheme)),
             requests.map(keysOf(release, xml, scheme)),

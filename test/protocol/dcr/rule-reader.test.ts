@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { dcrLimits } from '../../../src/protocol/dcr/limits.ts';
 import { formatRuleError, formatRuleWarning, parseRules } from '../../../src/protocol/dcr/index.ts';
 import { section } from './request.ts';
@@ -677,8 +677,8 @@ describe('the encoding of a rule file', () => {
 });
 
 describe('parsing of rules', () => {
-  it('never throws on any bytes', () => {
-    fc.assert(
+  it('never throws on any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         const parsed = parseRules(bytes, 'f.xml');
         assert.ok(parsed.ok || parsed.errors.length > 0);
@@ -686,7 +686,7 @@ describe('parsing of rules', () => {
     );
   });
 
-  it('never throws on any sequence of markup, and gives every error a place inside the file', () => {
+  it('never throws on any sequence of markup, and gives every error a place inside the file', async () => {
     const piece = fc.constantFrom(
       '<user-centric-rules>', '</user-centric-rules>', '<sip-rules>', '</sip-rules>', '<or>', '</or>',
       '<if>', '</if>', '<else return="request.To"/>', header, '<exist/>', '<!--', '-->', '<![CDATA[',
@@ -694,7 +694,7 @@ describe('parsing of rules', () => {
       '<', '<session-case>', '<equal>', '</equal>', '</session-case>', 'EXTERNAL', '\u0000', 'é',
       '<a b="', '<request-uri parameter="x" return="parameter.x">', '</request-uri>', '<match prefix=\'p\'>(x)</match>',
     ); // prettier-ignore
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 25 }), (pieces) => {
         const text = pieces.join('');
         const parsed = parseRules(Buffer.from(text), 'f.xml');

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { parseRules } from '../../../src/protocol/dcr/index.ts';
 import { Automaton } from '../../../src/protocol/dcr/warnings/automaton.ts';
@@ -191,7 +191,7 @@ describe('the search for mistakes', () => {
     );
   });
 
-  it('finds an example exactly if the engine has one', () => {
+  it('finds an example exactly if the engine has one', async () => {
     const piece = fc.constantFrom(
       'a',
       'b',
@@ -209,7 +209,7 @@ describe('the search for mistakes', () => {
     const texts = Array.from({ length: 31 }, (_, at) =>
       (at + 1).toString(2).slice(1).replaceAll('0', 'a').replaceAll('1', 'b'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(expression, expression, (one, other) => {
         const [wanted, ...excluded] = [one, other].map((it) => new Automaton(new Program(it)));
         const found = new Examples().find({ form: formOf('[ab]{0,4}'), wanted, excluded });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits } from '../../../src/protocol/gossip/limits.ts';
 import { decodePacket, labelHeader } from '../../../src/protocol/gossip/wire/packet.ts';
 import type { Seed } from '../../../src/protocol/gossip/index.ts';
@@ -105,10 +105,10 @@ describe('a peer that joins while another is not there', () => {
 });
 
 describe('peers that join at the same time', () => {
-  it('end with equal views, by whatever seeds and in whatever order', () => {
+  it('end with equal views, by whatever seeds and in whatever order', async () => {
     const peer = fc.record({ delayMs: fc.nat(300), seeds: fc.array(fc.nat(20), { maxLength: 2 }) });
     let slow = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(1e6), fc.array(peer, { minLength: 2, maxLength: 9 }), (seed, wanted) => {
         const network = new GossipNetwork({ seed });
         const peers = wanted.map(({ delayMs, seeds }, i) => {

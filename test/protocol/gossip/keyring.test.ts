@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits } from '../../../src/protocol/gossip/limits.ts';
 import { Keyring, sealBytes } from '../../../src/protocol/gossip/keyring.ts';
 
@@ -107,9 +107,9 @@ describe('sealed bytes', () => {
     );
   });
 
-  it('open with each key of the ring, and only as they were bound', () => {
+  it('open with each key of the ring, and only as they were bound', async () => {
     const key = fc.constantFrom(one, two, three);
-    fc.assert(
+    await fc.assert(
       fc.property(
         key,
         fc.uint8Array({ minLength: 12, maxLength: 12 }),
@@ -148,9 +148,9 @@ describe('sealed bytes', () => {
     }
   });
 
-  it('give text or a fault for any bytes', () => {
+  it('give text or a fault for any bytes', async () => {
     const keyring = new Keyring([one, two, three]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (bytes, isVersioned) => {
         const sealed = isVersioned ? Uint8Array.of(1, ...bytes) : bytes;
         assert.equal(keyring.open(sealed, bound).ok, false);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits, gossipProfiles } from '../../../src/protocol/gossip/limits.ts';
 import { encodeMessage, ourVersions } from '../../../src/protocol/gossip/wire/codec.ts';
 import {
@@ -158,7 +158,7 @@ describe('what is heard of a member', () => {
     });
   }
 
-  it('gives the same view in any order and however often', () => {
+  it('gives the same view in any order and however often', async () => {
     const incarnation = fc.integer({ min: 1, max: 4 });
     const heard = fc.oneof(
       incarnation.map((number) => alive(x, number)),
@@ -168,7 +168,7 @@ describe('what is heard of a member', () => {
       incarnation.map((number) => accuse('dead', x, number, x)),
     );
     const known = alive(x, 0);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(heard, { minLength: 1, maxLength: 8 }).chain((all) =>
           fc.tuple(
@@ -284,8 +284,8 @@ describe('what is heard of ourselves', () => {
       .map(([kind, number, own]) => accuse(kind, 'self', number, own ? 'self' : 'x')),
   );
 
-  it('never makes us anything but alive, and we outbid what accuses us', () => {
-    fc.assert(
+  it('never makes us anything but alive, and we outbid what accuses us', async () => {
+    await fc.assert(
       fc.property(fc.array(heardOfSelf, { minLength: 1, maxLength: 10 }), (heard) => {
         const swim = createSwim();
         tell(swim, alive('x', 1));
@@ -528,10 +528,10 @@ describe('strangers', () => {
     assert.deepEqual(drops(tell(swim, relay)), []);
   });
 
-  it('never make the machine throw, whatever they send', () => {
+  it('never make the machine throw, whatever they send', async () => {
     const swim = createSwim();
     tell(swim, alive('x', 1));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
         const effects = swim.handle({ kind: 'packet', bytes, from }, 0);
         assert.deepEqual(events(effects), []);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits, gossipProfiles } from '../../../src/protocol/gossip/limits.ts';
 import { encodeMessage } from '../../../src/protocol/gossip/wire/codec.ts';
 import { firstIncarnation, Swim, type SwimEffect } from '../../../src/protocol/gossip/index.ts';
@@ -127,8 +127,8 @@ describe('suspicion', () => {
 });
 
 describe('timers', () => {
-  it('run in order of time, then of making, and not when cancelled', () => {
-    fc.assert(
+  it('run in order of time, then of making, and not when cancelled', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(30), fc.boolean()), { maxLength: 200 }), (wanted) => {
         const timers = new Timers();
         const ran: number[] = [];

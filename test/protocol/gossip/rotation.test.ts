@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { MemberRecord } from '../../../src/protocol/gossip/member.ts';
 import { Rotation } from '../../../src/protocol/gossip/rotation.ts';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
@@ -20,8 +20,8 @@ describe('members in turn', () => {
     }
   });
 
-  it('give one that fits whenever there is one, however many do not', () => {
-    fc.assert(
+  it('give one that fits whenever there is one, however many do not', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 50 }), fc.nat(), (members, seed) => {
         const turns = rotation(members, seed);
         for (let i = 0; i < 20; i++) {

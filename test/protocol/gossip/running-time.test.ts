@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits } from '../../../src/protocol/gossip/limits.ts';
 import { RunningTime } from '../../../src/protocol/gossip/running-time.ts';
 
@@ -58,8 +58,8 @@ describe('running time', () => {
     assert.equal(time.now, 5_600 - late);
   });
 
-  it('has come to a due timer at the very time asked for, whatever is rounded', () => {
-    fc.assert(
+  it('has come to a due timer at the very time asked for, whatever is rounded', async () => {
+    await fc.assert(
       fc.property(
         fc.double({ min: 0, max: 1e9, noNaN: true }),
         fc.double({ min: 0, max: 1e3, noNaN: true }),
@@ -74,8 +74,8 @@ describe('running time', () => {
     );
   });
 
-  it('never goes back, hardly passes a due timer, and lets it run in the end', () => {
-    fc.assert(
+  it('never goes back, hardly passes a due timer, and lets it run in the end', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: -500, max: 5_000 }), { maxLength: 50 }), (steps) => {
         const time = new RunningTime(0);
         let outer = 0;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   parseCookieDate,
   parseSetCookie,
@@ -47,8 +47,8 @@ describe('a cookie that a response sets', () => {
 });
 
 describe('the date of a cookie', () => {
-  it('is that of the calendar', () => {
-    fc.assert(
+  it('is that of the calendar', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: -1_000_000_000, max: 8_000_000_000 }), (seconds) => {
         const text = new Date(seconds * 1_000).toUTCString();
         assert.equal(parseCookieDate(text), seconds, text);

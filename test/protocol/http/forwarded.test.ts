@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Counters } from '../../../src/base/counters.ts';
 import { httpLimits } from '../../../src/protocol/http/limits.ts';
 import {
@@ -183,7 +183,7 @@ describe('all forwarding headers tell the same of a client whose trusted proxy',
     assert.equal(counters.get('http_overlooked', 'forwarded-address'), 1);
   });
 
-  it('writes lines that can be read, whatever was said', () => {
+  it('writes lines that can be read, whatever was said', async () => {
     const text = fc.array(
       fc.constantFrom(
         ...['"', ';', ',', '=', ':', '[', ']', '\\', ' ', '\t'],
@@ -198,7 +198,7 @@ describe('all forwarding headers tell the same of a client whose trusted proxy',
     );
     const names = ['X-Forwarded-For', 'X-Forwarded-Proto', 'X-Forwarded-Host', 'Forwarded'];
     const fields = fc.array(fc.tuple(fc.constantFrom(...names), text));
-    fc.assert(
+    await fc.assert(
       fc.property(fields, (list) => {
         told(list.map(([name, parts]) => `${name}: ${parts.join('')}\n`).join(''));
       }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   HeaderBlock,
   type BodyReader,
@@ -88,8 +88,8 @@ const responses = [
 ];
 
 describe('reading requests from a stream', () => {
-  it('gives the same events for every split of good and broken streams', () => {
-    fc.assert(
+  it('gives the same events for every split of good and broken streams', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(stream, ...broken),
         fc.array(fc.nat({ max: 80_000 }), { maxLength: 12 }),
@@ -109,7 +109,7 @@ describe('reading requests from a stream', () => {
     assert.equal(eventsOf([bytes]).filter((event) => event.startsWith('{')).length, 4);
   });
 
-  it('gives the same response, or the same fault, for every split', () => {
+  it('gives the same response, or the same fault, for every split', async () => {
     const read = (pieces: readonly Buffer[]): string => {
       const parser = createResponseHeadParser();
       let found = '';
@@ -135,7 +135,7 @@ describe('reading requests from a stream', () => {
     for (const [at, raw] of responses.entries()) {
       assert.equal(read([...Buffer.from(raw)].map((byte) => Buffer.from([byte]))), whole[at]);
     }
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...responses.keys()),
         fc.array(fc.nat({ max: 10_000 }), { maxLength: 6 }),
@@ -147,9 +147,9 @@ describe('reading requests from a stream', () => {
     );
   });
 
-  it('never throws on random bytes, alone or behind a good head', () => {
+  it('never throws on random bytes, alone or behind a good head', async () => {
     const prefixes = ['', 'GET / HTTP/1.1\r\n', stream.slice(0, 180), stream.slice(0, 200)];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...prefixes),
         fc.uint8Array({ maxLength: 300 }),
@@ -168,14 +168,14 @@ describe('reading requests from a stream', () => {
     assert.deepEqual(eventsOf([Buffer.from('TRACE / HTTP/1.1\r\n')]), ['HTTP_METHOD_UNSUPPORTED']);
   });
 
-  it('reads again what was written', () => {
+  it('reads again what was written', async () => {
     const token = fc.stringMatching(/^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,20}$/);
     const value = fc.stringMatching(/^([!-~\xa1-\xff]([\t -~\xa1-\xff]{0,20}[!-~\xa1-\xff])?)?$/);
     const header = fc.tuple(
       token.map((name) => `X-${name}`),
       value,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.stringMatching(/^[A-Z]{3,10}$/).map((method) => `M${method}`),
         fc.stringMatching(/^\/[!"$-~]{0,40}$/),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fieldLines, HeaderBlock } from '../../../src/protocol/http/index.ts';
 
 /** Every character of a name, and some that lie one bit apart. */
@@ -10,9 +10,9 @@ const token = fc.oneof(
 );
 
 describe('a block of field lines', () => {
-  it('finds every header by its name in lower case, and no other', () => {
+  it('finds every header by its name in lower case, and no other', async () => {
     const list = fc.array(fc.tuple(token, fc.stringMatching(/^[a-z0-9]{0,3}$/)), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(list, token, (headers, other) => {
         const block = HeaderBlock.of(headers);
         for (const name of [other, ...headers.map(([own]) => own)]) {
@@ -28,11 +28,11 @@ describe('a block of field lines', () => {
     );
   });
 
-  it('finds the headers of every part after blocks were joined and extended', () => {
+  it('finds the headers of every part after blocks were joined and extended', async () => {
     const name = fc.oneof(token, fc.stringMatching(/^x{30,36}$/));
     const header = fc.tuple(name, fc.constant('v'));
     const list = fc.array(header, { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(list, header, list, (first, middle, last) => {
         const headers = [...first, middle, ...last];
         for (const [own] of headers) {
@@ -61,12 +61,12 @@ describe('a block of field lines', () => {
       assert.equal(read(lines), undefined, lines);
   });
 
-  it('knows where its lines stand after some were taken out and others added', () => {
+  it('knows where its lines stand after some were taken out and others added', async () => {
     const list = fc.array(fc.tuple(token, fc.stringMatching(/^[a-z:\xe9]{0,3}$/)), {
       maxLength: 6,
     });
     const keeps = (lower: string): boolean => lower.length !== 2;
-    fc.assert(
+    await fc.assert(
       fc.property(list, list, (first, more) => {
         const kept = HeaderBlock.read(fieldLines(first))!.filtered(keeps);
         const left = first.filter(([name]) => keeps(name));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   createResponseHeadParser,
   endToEndRequestHeaders,
@@ -45,8 +45,8 @@ function parsed(names: readonly string[]): ReceivedResponse {
 }
 
 describe('The masks that the parser derives from header names', () => {
-  it('remove exactly the hop-by-hop lines of a response, and hide no other line', () => {
-    fc.assert(
+  it('remove exactly the hop-by-hop lines of a response, and hide no other line', async () => {
+    await fc.assert(
       fc.property(nameLists, (names) => {
         const { headers, connectionOptions, hopByHopLines } = parsed(names);
         const kept = endToEndResponseHeaders(headers, connectionOptions, false, hopByHopLines);
@@ -58,8 +58,8 @@ describe('The masks that the parser derives from header names', () => {
     );
   });
 
-  it('let no hop-by-hop or internal header of a request pass', () => {
-    fc.assert(
+  it('let no hop-by-hop or internal header of a request pass', async () => {
+    await fc.assert(
       fc.property(nameLists, (names) => {
         const kept = endToEndRequestHeaders(parsed(names).headers, []);
         assert.equal(kept.text, linesOf(names.filter((each) => endToEnd.includes(each))));

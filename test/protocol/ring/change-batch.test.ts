@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ringChangeLimits } from '../../../src/protocol/ring/limits.ts';
 import { ChangeBatch, type ChangeKind } from '../../../src/protocol/ring/index.ts';
 
@@ -55,12 +55,12 @@ describe('ChangeBatch', () => {
     assert.equal(batch.dueMs, Infinity);
   });
 
-  it('makes no more rings than the quiet time allows, and leaves no change waiting too long', () => {
+  it('makes no more rings than the quiet time allows, and leaves no change waiting too long', async () => {
     const change = fc.record({
       afterMs: fc.integer({ min: 0, max: 200 }),
       kind: fc.constantFrom<ChangeKind>('departure', 'other'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 60 }), (changes) => {
         const batch = new ChangeBatch();
         const takenAt: number[] = [];

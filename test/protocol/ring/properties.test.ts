@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   createRing,
   RampUp,
@@ -37,11 +37,11 @@ function moved(before: Ring, after: Ring): { from: string | undefined; to: strin
 }
 
 describe('Rings of any members', () => {
-  it('are equal where the members are, in any order', () => {
+  it('are equal where the members are, in any order', async () => {
     const shuffled = members(1).chain((all) =>
       fc.tuple(fc.constant(all), fc.shuffledSubarray(all, { minLength: all.length })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(shuffled, ([straight, other]) => {
         const [a, b] = [createRing(straight), createRing(other)];
         assert.equal(a.version, b.version);
@@ -54,8 +54,8 @@ describe('Rings of any members', () => {
     );
   });
 
-  it('are those that are made without a member when it is left out', () => {
-    fc.assert(
+  it('are those that are made without a member when it is left out', async () => {
+    await fc.assert(
       fc.property(members(1), ([one, ...others]) => {
         const [made, left] = [
           createRing(others),
@@ -73,8 +73,8 @@ describe('Rings of any members', () => {
     );
   });
 
-  it('differ by the keys of the one member that one has and the other has not', () => {
-    fc.assert(
+  it('differ by the keys of the one member that one has and the other has not', async () => {
+    await fc.assert(
       fc.property(members(2), ([one, ...others]) => {
         for (const { from, to } of moved(createRing([one!, ...others]), createRing(others))) {
           assert.equal(from, one!.name);
@@ -85,8 +85,8 @@ describe('Rings of any members', () => {
     );
   });
 
-  it('go on to the next of the owner’s successors without it', () => {
-    fc.assert(
+  it('go on to the next of the owner’s successors without it', async () => {
+    await fc.assert(
       fc.property(members(2), fc.constantFrom(...keys), (all, key) => {
         const [first, ...others] = createRing(all).successors(key, all.length);
         const without = createRing(all.filter((each) => each.name !== first));
@@ -96,8 +96,8 @@ describe('Rings of any members', () => {
     );
   });
 
-  it('move keys only to a member whose weight grows, and only away from one whose weight shrinks', () => {
-    fc.assert(
+  it('move keys only to a member whose weight grows, and only away from one whose weight shrinks', async () => {
+    await fc.assert(
       fc.property(members(2), weight, ([one, ...others], changed) => {
         const before = createRing([one!, ...others]);
         const after = createRing([{ ...one!, weight: changed }, ...others]);
@@ -109,12 +109,12 @@ describe('Rings of any members', () => {
     );
   });
 
-  it('give a member that ramps up more keys with each step, and take none from it', () => {
+  it('give a member that ramps up more keys with each step, and take none from it', async () => {
     const settings = fc.record({
       loadIncreaseFactor: fc.constantFrom(0.1, 0.25, 0.4),
       periodMs: fc.constantFrom(1_000, 60_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(members(2), settings, ([one, ...others], given) => {
         const rampUp = new RampUp(given);
         rampUp.begin(0);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { quorumLimits } from '../../../src/protocol/ring/limits.ts';
 import { Quorum, type CountedMember } from '../../../src/protocol/ring/index.ts';
 
@@ -100,7 +100,7 @@ describe('Quorum', () => {
     }
   });
 
-  it('is never lost on both sides of a partition, whichever way news of it comes', () => {
+  it('is never lost on both sides of a partition, whichever way news of it comes', async () => {
     const sides = fc
       .integer({ min: 1, max: 10 })
       .chain((count) =>
@@ -110,7 +110,7 @@ describe('Quorum', () => {
           fc.integer(),
         ),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(sides, ([count, side, seed]) => {
         const all = Array.from(letters.slice(0, count));
         const minorities = [side, all.filter((name) => !side.includes(name))].filter((seen) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { rampUpLimits } from '../../../src/protocol/ring/limits.ts';
 import { joinsRunningCluster, RampUp } from '../../../src/protocol/ring/index.ts';
 
@@ -49,12 +49,12 @@ describe('RampUp', () => {
     assert.equal(rampUp.share(300_000), 0.1);
   });
 
-  it('is told in growing steps, none sooner than the limit allows, and ends whole', () => {
+  it('is told in growing steps, none sooner than the limit allows, and ends whole', async () => {
     const settings = fc.record({
       loadIncreaseFactor: fc.integer({ min: 1, max: 100 }).map((percent) => percent / 100),
       periodMs: fc.integer({ min: 1, max: 100_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(settings, fc.integer({ min: 0, max: 1e9 }), (given, beginMs) => {
         const shares = told(given, beginMs);
         assert.equal(shares[0]![1], given.loadIncreaseFactor);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import HashRing from 'hashring';
 import { createRing, type Ring } from '../../../src/protocol/ring/index.ts';
 
@@ -20,8 +20,8 @@ describe('createRing', () => {
     assert.deepEqual(ring.successors('x', 3), []);
   });
 
-  it('is the same for any order of the members', () => {
-    fc.assert(
+  it('is the same for any order of the members', async () => {
+    await fc.assert(
       fc.property(fc.shuffledSubarray(named(7), { minLength: 7 }), (shuffled) => {
         const ring = createRing(shuffled);
         const straight = createRing(named(7));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { clientTransactionLimits } from '../../../src/protocol/sip/limits.ts';
 import {
   ClientTransactions,
@@ -382,7 +382,7 @@ describe('the table of client transactions', () => {
     assert.throws(() => bench.table.handle({ kind: 'cancel', transaction: foreign }, 0), TypeError);
   });
 
-  it('brings every request to one end, whatever comes back in whatever order', () => {
+  it('brings every request to one end, whatever comes back in whatever order', async () => {
     const branch = fc.constantFrom('z9hG4bK0', 'z9hG4bK1', 'z9hG4bK2');
     const method = fc.constantFrom('INVITE', 'INFO', 'CANCEL');
     const step = fc.oneof(
@@ -390,7 +390,7 @@ describe('the table of client transactions', () => {
       fc.record({ cancelled: fc.nat(1) }),
       fc.record({ waitedMs: fc.nat(40_000) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const bench = new Bench();
         const invites = ['z9hG4bK0', 'z9hG4bK1'].map((name) => bench.begin('INVITE', name));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   afterRequest,
   afterResponse,
@@ -188,9 +188,9 @@ describe('a request in a dialog', () => {
     assert.deepEqual(parts.routes, ['<sip:p2;lr>', '<sip:alice@192.0.2.9>']);
   });
 
-  it('finds the dialog of the other side, in order, at whichever machine that is', () => {
+  it('finds the dialog of the other side, in order, at whichever machine that is', async () => {
     const step = fc.tuple(fc.nat(1), fc.constantFrom('INFO', 'INVITE', 'UPDATE', 'BYE'));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const sides = [caller, called];
         const last: (SipMessage | undefined)[] = [];
@@ -265,9 +265,9 @@ describe('whatever a client sends', () => {
     assert.equal(dialogOfRequest(parsed(request({ extra })), 'x'), undefined);
   });
 
-  it('makes a dialog whose requests can be written, or none', () => {
+  it('makes a dialog whose requests can be written, or none', async () => {
     let made = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(mutated(Object.values(requests), 3), (bytes) => {
         let message;
         try {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   answerChallenges,
   type Credentials,
@@ -156,11 +156,11 @@ describe('the answer to a challenge', () => {
     assert.equal(answerTo(`Digest ${biloxi}, algorithm=MD5-sess`)['cnonce'], '0a4f113b');
   });
 
-  it('is right for whatever realm, user and password', () => {
+  it('is right for whatever realm, user and password', async () => {
     const text = fc.string({ maxLength: 12 });
     const quote = (value: string): string => `"${value.replace(/["\\]/g, '\\$&')}"`;
     const md5 = (value: string): string => createHash('md5').update(value).digest('hex');
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, text, fc.string({ minLength: 1 }), (realm, user, password, nonce) => {
         const line = `WWW-Authenticate: Digest realm=${quote(realm)},nonce=${quote(nonce)},qop="auth"`;
         const asked: string[] = [];

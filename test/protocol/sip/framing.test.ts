@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sipLimits } from '../../../src/protocol/sip/limits.ts';
 import {
   parseSipMessage,
@@ -25,7 +25,7 @@ const messages = [
 ];
 
 describe('StreamFramer', () => {
-  it('gives the same frames for any split of the stream', () => {
+  it('gives the same frames for any split of the stream', async () => {
     const stream = Buffer.concat([
       messages[0]!,
       Buffer.from('\r\n\r\n'),
@@ -43,7 +43,7 @@ describe('StreamFramer', () => {
       'ping',
       'ping',
     ]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(stream.length), { maxLength: 12 }), (cuts) => {
         const framer = new StreamFramer();
         const frames: StreamFrame[] = [];

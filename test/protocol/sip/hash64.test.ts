@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hash64 } from '../../../src/protocol/sip/index.ts';
 
 /** The same with big numbers instead of shifts. */
@@ -15,8 +15,8 @@ function reference(text: string): string {
 }
 
 describe('hash64', () => {
-  it('writes all 64 bits as 13 digits', () => {
-    fc.assert(
+  it('writes all 64 bits as 13 digits', async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         assert.equal(hash64(text), reference(text));
       }),

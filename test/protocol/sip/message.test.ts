@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   Edits,
   parseNameAddress,
@@ -103,7 +103,7 @@ describe('parseSipMessage', () => {
     assert.ok(!long.ok && long.fault === 'header-too-large');
   });
 
-  it('never throws, whatever the bytes', () => {
+  it('never throws, whatever the bytes', async () => {
     const words = fc.constantFrom(
       'INVITE',
       'sip:a@b',
@@ -127,7 +127,7 @@ describe('parseSipMessage', () => {
       'x',
     );
     const soup = fc.array(words, { maxLength: 60 }).map((parts) => Buffer.from(parts.join('')));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           soup,
@@ -147,12 +147,12 @@ describe('parseSipMessage', () => {
     );
   });
 
-  it('survives any single byte of a real message being another', () => {
+  it('survives any single byte of a real message being another', async () => {
     const original = request({
       extra: ['Route: <sip:a;lr>, <sip:b>', 'Contact: "x" <sip:c@d>'],
       body: 'abc',
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(original.length - 1), fc.nat(255), (at, value) => {
         const bytes = Buffer.from(original);
         bytes[at] = value;
@@ -171,16 +171,16 @@ describe('Edits', () => {
     assert.deepEqual(new Edits(parsed(bytes)).toBuffer(), bytes);
   });
 
-  it('equals edits made by hand, in whatever order they are recorded', () => {
+  it('equals edits made by hand, in whatever order they are recorded', async () => {
     const splice = fc.record({
       start: fc.nat(5),
       length: fc.nat(3),
       text: fc.string({ maxLength: 4, unit: 'binary-ascii' }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(splice, { maxLength: 6 }),
-        fc.infiniteStream(fc.nat(1000)),
+        fc.iterator(fc.nat(1000), { minLength: Infinity }),
         (splices, order) => {
           const bytes = Buffer.from(
             'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789',
@@ -192,7 +192,7 @@ describe('Edits', () => {
             bodyStart: 60,
           });
           const shuffled = placed
-            .map((each) => ({ each, rank: order.next().value as number }))
+            .map((each) => ({ each, rank: order.next().value! }))
             .toSorted((a, b) => a.rank - b.rank);
           for (const { each } of shuffled)
             edits.replace(each.start, each.start + each.length, each.text);

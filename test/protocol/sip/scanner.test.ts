@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { namedIds } from '../../../src/protocol/sip/header-names.ts';
 import {
   HeaderId,
@@ -107,7 +107,7 @@ describe('The SIP scanner', () => {
     }
   });
 
-  it('agrees with the general parser on combinations of parameters', () => {
+  it('agrees with the general parser on combinations of parameters', async () => {
     const piece = fc.constantFrom(
       ...';tag ;tag=1 ;Branch ;branch=b ;rport ;rport=1 ;received=r = ; , " "a" \\ < > <a> :0 :65536 a ;lr ;lr> ;besig=s @h> ?'.split(
         ' ',
@@ -128,15 +128,15 @@ describe('The SIP scanner', () => {
     const property = fc.property(fc.array(line, { maxLength: 4 }), (lines) =>
       compare(bytesOf(['SIP/2.0 200 OK', ...lines])),
     );
-    fc.assert(property, { numRuns: 10_000 });
+    await fc.assert(property, { numRuns: 10_000 });
   });
 
-  it('agrees with the general parser on real, torture and mutated messages', () => {
+  it('agrees with the general parser on real, torture and mutated messages', async () => {
     const messages = [
       ...Object.values(requests),
       ...tortureCases.map(({ file }) => tortureBytes(file)),
     ];
-    const samples = fc.sample(mutated(messages, 3), { numRuns: 5_000 });
+    const samples = await fc.sample(mutated(messages, 3), { numRuns: 5_000 });
     assert.ok([...messages, ...samples].filter(compare).length > 500);
   });
 

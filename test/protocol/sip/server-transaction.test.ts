@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   parseSipMessage,
   ServerTransactions,
@@ -565,7 +565,7 @@ describe('the table', () => {
     }, /does not belong to this table/);
   });
 
-  it('stays bounded, never throws for what clients send, and forgets everything in time', () => {
+  it('stays bounded, never throws for what clients send, and forgets everything in time', async () => {
     const step = fc.oneof(
       fc.record({
         kind: fc.constant('receive' as const),
@@ -582,7 +582,7 @@ describe('the table', () => {
       }),
       fc.record({ kind: fc.constant('advance' as const), ms: fc.nat(20_000) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const bench = new Bench({ bytesMax: 6_000 });
         for (const one of steps) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { answerStun } from '../../../src/protocol/sip/stun.ts';
 
 function hex(text: string): Buffer {
@@ -144,7 +144,7 @@ describe('answerStun', () => {
     }
   });
 
-  it('answers with a bounded size and never throws', () => {
+  it('answers with a bounded size and never throws', async () => {
     const attribute = fc
       .tuple(fc.integer({ min: 0, max: 0xffff }), fc.uint8Array({ maxLength: 12 }))
       .map(([type, value]) => {
@@ -155,7 +155,7 @@ describe('answerStun', () => {
         return bytes;
       });
     const requests = fc.array(attribute).map((all) => binding(Buffer.concat(all).toString('hex')));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 80 }).map((bytes) => Buffer.from(bytes)),

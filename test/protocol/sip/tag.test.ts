@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseSipMessage } from '../../../src/protocol/sip/index.ts';
 import { readTag } from '../../../src/protocol/sip/tag.ts';
 import { sip } from '../../support/sip-text.ts';
@@ -44,13 +44,13 @@ describe('readTag', () => {
     });
   }
 
-  it('reads the tag that was written, whatever stands in quotes and brackets around it', () => {
+  it('reads the tag that was written, whatever stands in quotes and brackets around it', async () => {
     const text = fc.string({
       unit: fc.constantFrom('a', ';', ',', '<', '>', '=', ' ', 'tag', '@'),
     });
     const quoted = text.map((inner) => `"${inner}"`);
     const word = fc.stringMatching(/^[\w.!%*+`'~-]+$/);
-    fc.assert(
+    await fc.assert(
       fc.property(quoted, quoted, word, (name, parameter, tag) => {
         assert.equal(readTag(`${name} <sip:a@b;tag=no>;x=${parameter};tag=${tag};y`), tag);
         assert.equal(readTag(`${name} <sip:a@b;tag=no>;x=${parameter}`), undefined);

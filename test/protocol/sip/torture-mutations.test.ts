@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sipLimits } from '../../../src/protocol/sip/limits.ts';
 import { Pipeline } from '../../../src/proxy/sip-proxy/pipeline.ts';
 import {
@@ -72,8 +72,8 @@ describe('Real messages', () => {
 });
 
 describe('Mutated messages', () => {
-  it('are read without a throw, within their bytes, and written back as they were', () => {
-    fc.assert(
+  it('are read without a throw, within their bytes, and written back as they were', async () => {
+    await fc.assert(
       fc.property(mutated(messages, 6), (bytes) => {
         const result = parseSipMessage(bytes);
         if (!result.ok) return;
@@ -89,9 +89,9 @@ describe('Mutated messages', () => {
     );
   });
 
-  it('are cut from a stream alike however it is split', () => {
+  it('are cut from a stream alike however it is split', async () => {
     const split = fc.array(fc.nat(0xffff), { maxLength: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(mutated(messages, 2), { maxLength: 4 }), split, (sent, cuts) => {
         const stream = Buffer.concat(sent);
         const whole = described(new StreamFramer().push(stream));
@@ -107,8 +107,8 @@ describe('Mutated messages', () => {
     );
   });
 
-  it('end on a stream where the parser says they end', () => {
-    fc.assert(
+  it('end on a stream where the parser says they end', async () => {
+    await fc.assert(
       fc.property(mutated(messages, 4), (bytes) => {
         for (const frame of new StreamFramer().push(bytes)) {
           if (frame.kind !== 'message') continue;
@@ -128,8 +128,8 @@ describe('Mutated messages', () => {
 });
 
 describe('Mutated messages through a whole peer', () => {
-  it('never make it fail, and what it delivers says the same of the dialog', () => {
-    fc.assert(
+  it('never make it fail, and what it delivers says the same of the dialog', async () => {
+    await fc.assert(
       fc.property(mutated(messages, 4), (bytes) => {
         const { ports, counters, pipeline } = peer();
         pipeline.receive(bytes, arrivalOf());
@@ -145,9 +145,9 @@ describe('Mutated messages through a whole peer', () => {
     );
   });
 
-  it('gain the headers that we add, each one line, and no others', () => {
+  it('gain the headers that we add, each one line, and no others', async () => {
     let delivered = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(mutated(messages, 3), (bytes) => {
         const { ports, pipeline } = peer();
         pipeline.receive(bytes, arrivalOf());
@@ -176,14 +176,14 @@ describe('Mutated messages through a whole peer', () => {
     assert.ok(delivered > run.numRuns / 4, `${delivered} delivered`);
   });
 
-  it('as responses never make it fail, nor reach anybody without our Via', () => {
+  it('as responses never make it fail, nor reach anybody without our Via', async () => {
     const { ports, pipeline } = peer();
     for (const bytes of messages) pipeline.receive(bytes, arrivalOf());
     ports.letAnswersArrive();
     const responses = ports.delivered
       .filter(({ message }) => message.method !== 'ACK')
       .map(({ message }) => buildResponse(message, { status: 200, toTag: 'app' }));
-    fc.assert(
+    await fc.assert(
       fc.property(mutated(responses, 3), (bytes) => {
         const fresh = peer();
         fresh.pipeline.receiveResponse(bytes);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TransactionTimers, type Timed } from '../../../src/protocol/sip/transaction-timers.ts';
 
 function item(): Timed {
@@ -34,9 +34,9 @@ describe('the timer queue', () => {
     assert.equal(timers.nextDueAt, Infinity);
   });
 
-  it('agrees with a sorted list for any order of changes', () => {
+  it('agrees with a sorted list for any order of changes', async () => {
     const change = fc.tuple(fc.nat(15), fc.option(fc.nat(100), { nil: undefined }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 200 }), (changes) => {
         const timers = new TransactionTimers();
         const items = Array.from({ length: 16 }, item);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AccessControl } from '../../../src/proxy/http-proxy/access-control.ts';
 import { AccessRule, type AccessSettings } from '../../../src/proxy/http-proxy/access-rule.ts';
 import { defaultHttpRouting } from '../../../src/proxy/http-proxy/routing.ts';
@@ -55,14 +55,14 @@ describe('address lists', () => {
     assert.equal(admit('/admin', proxy, `X-Forwarded-For: ${outside}, ${office}\r\n`), 'ok');
   });
 
-  it("read the proxy's element of Forwarded, whatever the client has written before it", () => {
+  it("read the proxy's element of Forwarded, whatever the client has written before it", async () => {
     const piece = fc.constantFrom(`for=${office}`, 'x', 'x="', '"', '\\', ';', ',', ' ');
     const own = fc.constantFrom(
       `for=${outside}`,
       'for="[2001:db8::1]"',
       `for=${outside};host="\\",for=${office}"`,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(piece),
         fc.constantFrom(', ', '\r\nForwarded: '),

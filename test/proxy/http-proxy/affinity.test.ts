@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HeaderBlock } from '../../../src/protocol/http/index.ts';
 import { affinityKeyOf } from '../../../src/proxy/http-proxy/request-keys.ts';
 import { httpSubject } from '../../../src/cluster/routing/rule-subjects.ts';
@@ -40,13 +40,13 @@ describe('the key in a URL', () => {
     });
   }
 
-  it('is what the rules would read, whatever the query holds', () => {
+  it('is what the rules would read, whatever the query holds', async () => {
     const names = ['room', 'a', 'oo'];
     const piece = fc.oneof(
       fc.stringMatching(/^[!-"$-~]{0,6}$/),
       fc.constantFrom('room', 'room=', 'a', 'oo=', '&', '=', '?', '+', '%', '%61', 'roomroom', '#'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 12 }), fc.constantFrom(...names), (parts, name) => {
         const target = `/path?${parts.join('')}`;
         const subject = httpSubject({ method: 'GET', target, headers: HeaderBlock.empty });

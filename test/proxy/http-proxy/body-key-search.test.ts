@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Counters } from '../../../src/base/counters.ts';
 import { SourceQuota } from '../../../src/base/source-quota.ts';
 import { BodyKeySearch } from '../../../src/proxy/http-proxy/exchange/body-key-search.ts';
@@ -25,8 +25,8 @@ function search(
   return result.limit ?? result.request.bodyKey;
 }
 
-it('finds the key behind any JSON, however the body is divided', () => {
-  fc.assert(
+it('finds the key behind any JSON, however the body is divided', async () => {
+  await fc.assert(
     fc.property(
       fc.jsonValue(),
       fc.string({ unit: 'grapheme' }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bodyKeyLimits } from '../../../src/proxy/http-proxy/limits.ts';
 import { HttpWindows } from '../../../src/proxy/overload/http-windows.ts';
 import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
@@ -48,9 +48,9 @@ function start(hashBalanceFactor: number) {
   return { pipeline, windows, open, used };
 }
 
-it('keeps every instance within its bound', () => {
+it('keeps every instance within its bound', async () => {
   const keys = fc.array(fc.constantFrom('hot', 'hot', 'a', 'b'), { maxLength: 200, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(1, 1.25, 2), keys, (factor, all) => {
       const { open, windows } = start(factor);
       for (const [at, key] of all.entries())

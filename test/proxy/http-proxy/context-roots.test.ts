@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { posix } from 'node:path';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseConfig } from '../../../src/host/config/index.ts';
 import { HeaderBlock } from '../../../src/protocol/http/index.ts';
 import { type ContextRoot, ContextRoots } from '../../../src/proxy/http-proxy/context-root.ts';
@@ -303,11 +303,11 @@ describe('no spelling of a path', () => {
   const isIn = (prefix: string, path: string): boolean =>
     new RegExp(`^${prefix}(?:[/;]|$)`, 'u').test(path);
 
-  function check(
+  async function check(
     name: string,
     root: object | undefined,
     holds: (path: string, pool: string, user?: string) => boolean,
-  ): void {
+  ): Promise<void> {
     const visit = siteOf([{ path: `/${name}`, ...root }]);
     const encoded = `%${name.charCodeAt(0).toString(16)}${name.slice(1)}`;
     const segment = fc.tuple(
@@ -316,7 +316,7 @@ describe('no spelling of a path', () => {
       fc.constantFrom('/', '/', '/', '%2f', '%5C', '\\'),
     );
     const fates = new Set<boolean>();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(segment, { maxLength: 4 }), (segments) => {
         const { route } = visit(`/${segments.flat().join('')}a`);
         fates.add(route === undefined);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type CookieReach,
   parseReach,
@@ -18,8 +18,8 @@ const reaches: fc.Arbitrary<CookieReach> = fc.record({
 });
 
 describe('how far a cookie reaches', () => {
-  it('is read as it was written', () => {
-    fc.assert(
+  it('is read as it was written', async () => {
+    await fc.assert(
       fc.property(reaches, (reach) => {
         const text = reachText(reach);
         assert.deepEqual(parseReach(text), { ...reach });
@@ -34,9 +34,9 @@ describe('how far a cookie reaches', () => {
     }
   });
 
-  it('never gets less by another cookie, and no more by the same one', () => {
+  it('never gets less by another cookie, and no more by the same one', async () => {
     const widths = ['Strict', 'Lax', undefined, 'None'];
-    fc.assert(
+    await fc.assert(
       fc.property(reaches, reaches, (one, other) => {
         const wider = widerReach(one, other, now);
         for (const { sameSite, domain, until } of [one, other]) {

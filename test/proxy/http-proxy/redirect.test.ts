@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { httpLimits } from '../../../src/protocol/http/limits.ts';
 import {
   HeaderBlock,
@@ -141,12 +141,12 @@ describe('the way to another host', () => {
 });
 
 describe('a Location', () => {
-  it('stays one header of visible ASCII, whatever target and host a listener lets through', () => {
+  it('stays one header of visible ASCII, whatever target and host a listener lets through', async () => {
     const text = fc.oneof(
       fc.string({ unit: 'binary' }),
       fc.constantFrom('\r\n', '\0', ' ', '\ud800'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(text), fc.array(text), (targets, hosts) => {
         const hostile: ReceivedRequest = {
           ...request('/'),

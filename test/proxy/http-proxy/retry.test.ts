@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { httpLimits } from '../../../src/protocol/http/limits.ts';
 import type { ResetCode } from '../../../src/protocol/http/index.ts';
 import { mayRetry, RetryBudget, type Retry } from '../../../src/proxy/http-proxy/retry.ts';
@@ -67,13 +67,13 @@ describe('the retry budget', () => {
     assert.equal(takeAll(all, 0, 1_000), 100);
   });
 
-  it('never gives more than its bound, whenever it is asked', () => {
+  it('never gives more than its bound, whenever it is asked', async () => {
     const step = fc.record({
       passedMs: fc.oneof(fc.nat(50), fc.nat(20_000)),
       requests: fc.nat(20),
       retries: fc.nat(40),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), fc.integer({ min: 0, max: 100 }), (steps, percent) => {
         const budget = new RetryBudget(percent, 3);
         const requests: number[] = [];

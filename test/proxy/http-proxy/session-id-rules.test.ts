@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sessionIdErrors } from '../../../src/host/config/sections/http-session-ids.ts';
 import { HeaderBlock, type HeaderList } from '../../../src/protocol/http/index.ts';
 import { httpLimits } from '../../../src/protocol/http/limits.ts';
@@ -122,11 +122,11 @@ describe('http.sessionIds', () => {
     assert.equal(after([['Mcp-Session-Id', id]]).counters.get('http_overlooked', 'session-id'), 1);
   });
 
-  it('finds exactly the named members, wherever the chunks end', () => {
+  it('finds exactly the named members, wherever the chunks end', async () => {
     const ids = fc.array(
       fc.oneof(fc.string({ minLength: 1, unit: 'grapheme' }), fc.constant('\\"\\'), fc.nat()),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(ids, fc.jsonValue(), fc.integer({ min: 1, max: 9 }), (values, noise, size) => {
         const data = values.map((id) => ({ i: 'no', other: { id: 'no', noise }, id, idle: 1 }));
         const bytes = Buffer.from(JSON.stringify({ id: 'no', noise, data }, null, size % 2));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Counters } from '../../../src/base/counters.ts';
 import { httpLimits } from '../../../src/protocol/http/limits.ts';
 import {
@@ -112,12 +112,12 @@ describe('where session ids are found', () => {
     assert.equal(sessionIdSetBy('JSESSIONID', `${longest}y`), undefined);
   });
 
-  it('survives whatever a client writes', () => {
+  it('survives whatever a client writes', async () => {
     const text = fc
       .string({ unit: 'binary-ascii' })
       .map((raw) => raw.replace(/[^\x21-\x7e]/g, ';'));
     const piece = fc.oneof(text, fc.constantFrom('jsessionid=', ';', '?', '&', '%', '.', 'a.r1'));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece), fc.array(piece), (target, cookie) => {
         for (const { id, route } of found(`/${target.join('')}`, cookie.join('')).ids) {
           assert.ok(id !== '' && !route.includes('.'));
@@ -126,9 +126,9 @@ describe('where session ids are found', () => {
     );
   });
 
-  it('finds every id in each of the three places alike', () => {
+  it('finds every id in each of the three places alike', async () => {
     const id = fc.stringMatching(/^[A-Za-z0-9!_-]{1,40}(\.[A-Za-z0-9_-]{1,20})?$/);
-    fc.assert(
+    await fc.assert(
       fc.property(id, (value) => {
         const [expected] = found('/', `JSESSIONID=${value}`).ids;
         assert.deepEqual(found(`/a;jsessionid=${value}?x`).ids, [expected]);

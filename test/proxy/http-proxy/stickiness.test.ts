@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { httpLimits } from '../../../src/protocol/http/limits.ts';
 import { digestOf, KeyDeriver } from '../../../src/cluster/routing/routing-key.ts';
 import {
@@ -357,8 +357,8 @@ describe('peers with the same view', () => {
   });
   const ascii = (text: string): string => text.replaceAll('\xe9', '%C3%A9');
 
-  it('choose alike, whatever the request holds, and never whom nobody may ask', () => {
-    fc.assert(
+  it('choose alike, whatever the request holds, and never whom nobody may ask', async () => {
+    await fc.assert(
       fc.property(views, requests, fc.integer({ min: 1, max: 8 }), (view, asked, attemptsMax) => {
         const path = asked.pathId === undefined ? '' : `;jsessionid=${asked.pathId.join('.')}`;
         const query = asked.query.map(([name, value]) => `${name}=${value}`).join('&');
@@ -404,7 +404,7 @@ describe('peers with the same view', () => {
 });
 
 describe('session ids and keys of hostile clients', () => {
-  it('never reach a cookie that we write', () => {
+  it('never reach a cookie that we write', async () => {
     const hostile = fc.oneof(
       fc.constantFrom(
         '%0d%0aSet-Cookie:x=1',
@@ -419,7 +419,7 @@ describe('session ids and keys of hostile clients', () => {
       ),
       fc.stringMatching(/^[!-"$-~]{0,20}$/),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(hostile, hostile, (id, key) => {
         const { pipeline } = journeyOf({ view: four, routing: { affinityKeys: ['call'] } });
         const target = `/a;jsessionid=${id}?call=${key}`;

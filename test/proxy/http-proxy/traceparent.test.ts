@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HeaderBlock } from '../../../src/protocol/http/index.ts';
 import {
   isTraceparent,
@@ -97,10 +97,10 @@ describe('a traceparent', () => {
     assert.deepEqual(traced(...lines), [...lines, ['traceparent', fresh]]);
   });
 
-  it('that is made is valid, whatever the random bytes', () => {
+  it('that is made is valid, whatever the random bytes', async () => {
     const length = 2 * traceLineLength;
     const unit = fc.constantFrom(...Array.from('0123456789abcdef'));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit, minLength: length, maxLength: length }), (digits) => {
         const made = HeaderBlock.read(traceLines(digits))?.all('traceparent') ?? [];
         assert.equal(made.length, 2);

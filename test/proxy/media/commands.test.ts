@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   commandOf,
   type CommandContext,
@@ -39,12 +39,12 @@ describe('the transport of an SDP', () => {
   ];
   for (const [sdp, code] of cases) it(`is ${code}`, () => assert.equal(transportIn(sdp), code));
 
-  it('fits into a URI parameter, whatever the SDP has', () => {
+  it('fits into a URI parameter, whatever the SDP has', async () => {
     const line = fc.oneof(
       fc.string(),
       fc.constantFrom(...cases.flatMap(([it]) => it.split('\r\n'))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(line), (lines) => {
         assert.match(transportIn(sdpOf(...lines)) ?? '0', /^\d[sd]?i?m?v?$/u);
       }),

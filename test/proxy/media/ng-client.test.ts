@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Counters } from '../../../src/base/counters.ts';
 import { readStatistics } from '../../../src/proxy/media/engine.ts';
 import { mediaLimits } from '../../../src/proxy/media/limits.ts';
@@ -61,7 +61,7 @@ describe('the client of an engine', () => {
     );
   });
 
-  it('reads any damaged reply without an exception', () => {
+  it('reads any damaged reply without an exception', async () => {
     const party = { label: 'a/final/', medias: [{ flags: ['ICE'] }] };
     const reply = encodeDatagram('a', {
       tags: { '0123456789abcdorr0-outside': party },
@@ -72,7 +72,7 @@ describe('the client of an engine', () => {
       fc.nat(reply.length - 1),
       fc.constantFrom('d', 'l', 'i', 'e', '-', ':', '0', '9', '.'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 3 }), (changes) => {
         const damaged = Buffer.from(reply);
         for (const [at, text] of changes) damaged.write(text, at);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sdpOf, withSdp } from '../../../src/proxy/media/sdp-body.ts';
 import { profileOf } from '../../../src/proxy/media/transport.ts';
 import { messageOf, type SipMessage } from '../../../src/protocol/sip/index.ts';
@@ -66,7 +66,7 @@ describe('the SDP of a message', () => {
       assert.equal(sdpOf(message(type, body)), undefined);
   });
 
-  it('can be replaced in any multipart body', () => {
+  it('can be replaced in any multipart body', async () => {
     const piece = fc.oneof(
       fc.constantFrom(
         '\r\n',
@@ -79,7 +79,7 @@ describe('the SDP of a message', () => {
       ),
       fc.string(),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece), (pieces) => {
         const before = message(multipart, pieces.join(''));
         const after = messageOf(withSdp(before, other));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Trunks } from '../../../src/proxy/sip-proxy/trunks/trunks.ts';
 import type { SipMessage } from '../../../src/protocol/sip/index.ts';
 import { arrivalOf, clusterView } from '../../support/pipeline-parts.ts';
@@ -55,10 +55,10 @@ function respond(peer: PipelinePeer, request: SipMessage, vias: readonly string[
   return peer.answered.at(-1)!.message;
 }
 
-it('forwards a BYE and its response without new headers or tags, whatever tr and tc contain', () => {
+it('forwards a BYE and its response without new headers or tags, whatever tr and tc contain', async () => {
   const trunk = trunkWith({ sources: [arrivalOf().address], advertise: 'tenant.example.net' });
   const view = clusterView('p1', { p1: 'ready' });
-  fc.assert(
+  await fc.assert(
     fc.property(change, change, change, (inRoute, inTarget, inVia) => {
       const peer = new PipelinePeer('p1', view, { trunks: new Trunks([trunk]) });
       peer.route({});

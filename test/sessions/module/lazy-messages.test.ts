@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { buffer } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HeaderBlock, type RequestHead } from '../../../src/protocol/http/index.ts';
 import type { EmbeddedHttpRequest } from '../../../src/sessions/module/interface.ts';
 import {
@@ -98,7 +98,7 @@ describe('a lazy message', () => {
     );
     const body = fc.oneof(texts, fc.constantFrom(undefined, null, 1, Uint8Array.of(49)));
     await fc.assert(
-      fc.asyncProperty(body, init, fc.boolean(), names, async (given, options, isJson, played) => {
+      fc.property(body, init, fc.boolean(), names, async (given, options, isJson, played) => {
         const create = (Class: typeof Response) => () =>
           isJson
             ? Class.json(given, options as ResponseInit)
@@ -116,7 +116,7 @@ describe('a lazy message', () => {
     replaced(t);
     const url = 'http://a.test/b?c';
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.constantFrom('GET', 'post', 'PATCH'),
         texts,
         names,
@@ -173,6 +173,12 @@ describe('a lazy message', () => {
       ['x-b', 'c'],
     ]);
     assert.equal(LazyResponse.partsOf(untouched), undefined);
+  });
+
+  it('runs a method that a library has wrapped', async (t) => {
+    replaced(t);
+    t.mock.method(Response.prototype, 'json', () => Promise.resolve('wrapped'));
+    assert.equal(await new Response('1').json(), 'wrapped');
   });
 
   it('leaves subclasses standard, and the globals can be restored', async (t) => {

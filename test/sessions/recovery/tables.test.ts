@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { noDigest } from '../../../src/base/key-digest.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
 import { withTag } from '../../../src/sessions/recovery/messages.ts';
@@ -26,8 +26,8 @@ const ignore = () => undefined;
 describe('The numbering of a repaired call', () => {
   const first = fc.integer({ min: 0, max: 2 ** 31 - 2 ** 22 }).map((it) => it - (it % 64));
 
-  it("rises across the sender's and the peer's requests, and keeps the number of an open transaction", () => {
-    fc.assert(
+  it("rises across the sender's and the peer's requests, and keeps the number of an open transaction", async () => {
+    await fc.assert(
       fc.property(first, fc.array(fc.boolean(), { maxLength: 20 }), (start, senders) => {
         let numbering: Numbering | undefined;
         let [latest, received] = [-1, -1];
@@ -52,8 +52,8 @@ describe('A saved call', () => {
   const isOver = fc.constant([0, 0, true]);
   const saved = fc.record({ partySdp: fact, flow: fact, isOver }, { requiredKeys: [] });
 
-  it('does not depend on the order or the repetition of its facts', () => {
-    fc.assert(
+  it('does not depend on the order or the repetition of its facts', async () => {
+    await fc.assert(
       fc.property(fc.array(saved, { minLength: 1, maxLength: 5 }), (parts) => {
         const mergeAll = (all: unknown[]) => (all as SavedCall[]).reduce(mergeSaved);
         const [one, other] = [mergeAll(parts), mergeAll(parts.toReversed())];

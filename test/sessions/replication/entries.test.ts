@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
 import { Entries } from '../../../src/sessions/replication/entries.ts';
 
@@ -18,7 +18,7 @@ describe('the entries of a session', () => {
     assert.deepEqual([entries.names(), entries.size, entries.characters], [['b'], 1, 2]);
   });
 
-  it('give the same results with their index as with a scan', () => {
+  it('give the same results with their index as with a scan', async () => {
     const step = fc.tuple(
       fc.constantFrom('v:', 't:'),
       fc.nat(40),
@@ -42,7 +42,7 @@ describe('the entries of a session', () => {
         );
       }
     });
-    fc.assert(property, { numRuns: 20 });
+    await fc.assert(property, { numRuns: 20 });
   });
 
   it('become one with those of another holder by the time of each change', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits, gossipProfiles } from '../../../src/protocol/gossip/limits.ts';
 import {
   decodeMessage,
@@ -24,8 +24,8 @@ import { Soak, type Trouble } from './soak.ts';
 const noLabel = new Uint8Array(0);
 const from = { address: '10.0.0.9', port: 7_946 };
 
-function holds<T>(property: fc.IProperty<T>, numRuns: number): void {
-  fc.assert(property, { numRuns });
+async function holds<T>(property: fc.Property<T>, numRuns: number): Promise<void> {
+  await fc.assert(property, { numRuns });
 }
 
 const trouble: fc.Arbitrary<Trouble> = fc
@@ -98,8 +98,8 @@ describe('whatever happens to a cluster', () => {
     gossipLimits.joinBackoffMaxMs + 2 * gossipProfiles.fast.reconnectIntervalMs + 10_000;
   const crashBoundMs = 6_000;
 
-  it('in peace all who live are alive everywhere, and who crashes then is found dead in time', () => {
-    holds(
+  it('in peace all who live are alive everywhere, and who crashes then is found dead in time', async () => {
+    await holds(
       fc.property(soakRun, ({ seed, size, troubles }) => {
         const names = Array.from({ length: size }, (_, i) => `p${i + 1}`);
         const soak = new Soak({ seed, names, label: 'test' });
@@ -116,7 +116,7 @@ describe('whatever happens to a cluster', () => {
     );
   });
 
-  it('only a member itself raises its incarnation, and no packet exceeds 1400 bytes', () => {
+  it('only a member itself raises its incarnation, and no packet exceeds 1400 bytes', async () => {
     const run = fc.record({
       seed: fc.nat(),
       // Names and label as long as they may be, so that every packet is as full as it can get.
@@ -129,7 +129,7 @@ describe('whatever happens to a cluster', () => {
       keys: fc.constantFrom([], [new Uint8Array(32)]),
       troubles: fc.array(trouble, { maxLength: 8 }),
     });
-    holds(
+    await holds(
       fc.property(run, ({ troubles, ...options }) => {
         const soak = new Soak(options);
         const { network } = soak;
@@ -157,8 +157,8 @@ describe('whatever happens to a cluster', () => {
     );
   });
 
-  it('each piece of news is told to the living no more often than the limit says, and once to who accuses by old news', () => {
-    holds(
+  it('each piece of news is told to the living no more often than the limit says, and once to who accuses by old news', async () => {
+    await holds(
       fc.property(soakRun, ({ seed, size, troubles }) => {
         const names = Array.from({ length: size }, (_, i) => `p${i + 1}`);
         const soak = new Soak({ seed, names, label: 'test' });
@@ -321,7 +321,7 @@ describe('what a machine believes', () => {
     }
   };
 
-  it('is the same in whatever order, packets and syncs it came, and however often', () => {
+  it('is the same in whatever order, packets and syncs it came, and however often', async () => {
     const orders = fc
       .array(heard, { minLength: 1, maxLength: 6 })
       .chain((all) =>
@@ -330,7 +330,7 @@ describe('what a machine believes', () => {
           fc.shuffledSubarray([...all, ...all], { minLength: 2 * all.length }),
         ),
       );
-    holds(
+    await holds(
       fc.property(orders, ([one, other]) => {
         const views = [one, other].map((order) => {
           const swim = createSwim();
@@ -352,7 +352,7 @@ describe('what a machine believes', () => {
     );
   });
 
-  it('holds no member that did not say so itself, or is one to others', () => {
+  it('holds no member that did not say so itself, or is one to others', async () => {
     const anyName = fc.oneof(name, fc.constant('self'), fc.string({ maxLength: 12 }));
     const source = { sourceAddress: '10.3.0.1', sourcePort: 9 };
     const notAlive: fc.Arbitrary<Message> = fc.oneof(
@@ -377,7 +377,7 @@ describe('what a machine believes', () => {
       fc.nat().map((seqNo): Message => ({ kind: 'ack', seqNo, payload: noLabel })),
       fc.nat().map((seqNo): Message => ({ kind: 'nack', seqNo })),
     );
-    holds(
+    await holds(
       fc.property(fc.array(notAlive, { minLength: 1, maxLength: 8 }), (messages) => {
         const swim = createSwim();
         tell(swim, [alive('x', 1)]);
@@ -404,9 +404,9 @@ describe('bytes that promise more than they hold', () => {
     });
   const key = Buffer.from([0xa4, ...Buffer.from('Node')]);
 
-  it('are faults and take no memory', () => {
+  it('are faults and take no memory', async () => {
     const before = process.memoryUsage().arrayBuffers;
-    holds(
+    await holds(
       fc.property(
         fc.constantFrom(0, 1, 2, 3, 4, 5, 6, 11, 13),
         promise,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { discardBody, HeaderBlock } from '../../../src/protocol/http/index.ts';
 import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
 import { buildResponse, parseSipMessage } from '../../../src/protocol/sip/index.ts';
@@ -75,7 +75,7 @@ describe('the values that a server stores with proxyKeep', () => {
       '/me;jsessionid=ann',
     );
     const visitors = fc.array(firstPage, { minLength: 2, maxLength: 4 });
-    const property = fc.asyncProperty(
+    const property = fc.property(
       visitors,
       fc.constantFrom('web', 'converged'),
       async (targets, kind) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type {
   ApplicationContext,
   CreateApplication,
@@ -196,7 +196,7 @@ async function play(steps: readonly Step[], http: object, seed: number): Promise
 describe('the session of a request to a module', () => {
   it('is that of its room, its visitor or its call, whatever cookies, stamps and spellings it has', async () => {
     const steps = fc.array(step, { minLength: 10, maxLength: 40 });
-    await fc.assert(fc.asyncProperty(steps, fc.constantFrom(...settings), fc.nat(99), play), {
+    await fc.assert(fc.property(steps, fc.constantFrom(...settings), fc.nat(99), play), {
       numRuns: Number(process.env['SAILRING_SEEDS'] ?? 30),
     });
   });

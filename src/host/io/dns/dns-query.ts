@@ -164,7 +164,7 @@ const overTcp: Wire = (query, server, read, signal) =>
     let received = Buffer.alloc(0);
     socket.on('error', reject);
     socket.on('close', () => reject(new Error('closed')));
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk]);
       if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) return;
       const reply = read(received.subarray(2, 2 + received.readUInt16BE(0)));

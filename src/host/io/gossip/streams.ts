@@ -154,7 +154,7 @@ export class GossipStreams {
     };
     this.#streams.set(id, stream);
     stream.side.count++;
-    socket.on('data', (chunk) => this.#read(stream, chunk));
+    socket.on('data', (chunk: Buffer) => this.#read(stream, chunk));
     socket.on('end', () => {
       // After a complete message, a half-close is normal: the stream stays open until the response is written.
       if (stream.isDelivered) return;

@@ -7,10 +7,10 @@
  * On any other version the peer uses Node's public API. It then needs more CPU time and memory, and handles UDP as it
  * does without `koffi`: one datagram at a time, and without knowing the destination address on a wildcard socket.
  *
- * To enable a new major version, add it to this list and to `test/e2e/node-versions.test.ts`, which tests each one.
+ * To enable a new major version, run the tests with it, and add it to this list.
  */
 
-export const testedMajors: readonly number[] = [24, 26];
+export const testedMajors: readonly number[] = [26];
 
 /** Whether the running version of Node is one whose internals may be used. */
 export const isTestedNode: boolean = testedMajors.includes(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { acceptLimits } from '../../../../src/host/io/accept/limits.ts';
 import { readProxyHeader } from '../../../../src/host/io/accept/proxy-header.ts';
 
@@ -95,10 +95,10 @@ describe('readProxyHeader', () => {
     assert.equal(readProxyHeader(larger).kind, 'invalid');
   });
 
-  it('never throws, and claims no more than it was given', () => {
+  it('never throws, and claims no more than it was given', async () => {
     const prefix = fc.constantFrom(Buffer.alloc(0), Buffer.from('PROXY TCP4 '), signature);
     const tail = fc.uint8Array({ maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(prefix, tail, (front, rest) => {
         const bytes = Buffer.concat([front, rest]);
         const read = readProxyHeader(bytes);

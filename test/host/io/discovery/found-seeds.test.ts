@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { discoveryLimits } from '../../../../src/host/io/discovery/limits.ts';
 import { FoundSeeds } from '../../../../src/host/io/discovery/found-seeds.ts';
 import { seededRandom } from '../../../support/gossip-network.ts';
@@ -58,9 +58,9 @@ describe('found seeds', () => {
     assert.equal(new Set(orders.map((order) => order.toSorted().join())).size, 1);
   });
 
-  it('never are more than the limit, and always hold the newest list', () => {
+  it('never are more than the limit, and always hold the newest list', async () => {
     const list = fc.array(fc.integer({ min: 0, max: 999 }), { maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(list, { maxLength: 8 }), fc.integer(), (lists, seed) => {
         const found = new FoundSeeds(seededRandom(seed));
         for (const [at, numbers] of lists.entries()) {

@@ -7,7 +7,7 @@ import type { Server } from 'node:net';
 import { after, describe, it } from 'node:test';
 import dnsPacket from 'dns-packet';
 import type { Packet } from 'dns-packet';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Counters } from '../../../../src/base/counters.ts';
 import { decodeDnsReply, encodeDnsQuery } from '../../../../src/host/io/dns/dns-message.ts';
 import {
@@ -270,9 +270,9 @@ describe('DNS messages', () => {
     }
   });
 
-  it('never make the reader throw', () => {
+  it('never make the reader throw', async () => {
     const whole = reply({});
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { maxLength: 6 }),
         (changes) => {

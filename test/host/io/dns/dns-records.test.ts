@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import dnsPacket from 'dns-packet';
 import type { Answer, Packet } from 'dns-packet';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeDnsReply } from '../../../../src/host/io/dns/dns-message.ts';
 import type { DnsAnswer, DnsType } from '../../../../src/host/io/dns/dns-message.ts';
 import { parseDnsName, readName } from '../../../../src/host/io/dns/dns-name.ts';
@@ -112,7 +112,7 @@ describe('records of a DNS reply', () => {
   });
 
   for (const type of ['A', 'AAAA', 'SRV', 'NAPTR'] as const) {
-    it(`never make the reader of ${type} throw`, () => {
+    it(`never make the reader of ${type} throw`, async () => {
       const answers: Answer[] = [
         { type: 'CNAME', name: 'a.example', ttl: 9, data: 'b.example' },
         { type: 'A', name: 'b.example', ttl: 9, data: '192.0.2.1' },
@@ -134,7 +134,7 @@ describe('records of a DNS reply', () => {
       ];
       const whole = reply(type, answers, { authorities: [soa] });
       assert.equal(answerTo(whole, type).records.length, 1);
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { maxLength: 6 }),
           fc.nat(whole.length),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { chooseSipUri } from '../../../../src/host/io/dns/index.ts';
 import type { NaptrRecord } from '../../../../src/host/io/dns/index.ts';
 
@@ -53,8 +53,8 @@ describe('choice among NAPTR records', () => {
     });
   }
 
-  it('never throws, and gives only SIP URIs without white space', () => {
-    fc.assert(
+  it('never throws, and gives only SIP URIs without white space', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.oneof(fc.string(), fc.constantFrom('!^', '.*', '!', 'sip:', '\\1', '(', ')', '$')),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sipDnsLimits } from '../../../../src/host/io/dns/limits.ts';
 import type { DnsRecords, DnsType } from '../../../../src/host/io/dns/dns-message.ts';
 import { findTargets } from '../../../../src/host/io/dns/sip-targets.ts';
@@ -256,8 +256,8 @@ describe('where a destination leads (RFC 3263 section 4)', () => {
     { maxLength: 6 },
   );
 
-  it('never takes a sips request to anything but TLS', () => {
-    fc.assert(
+  it('never takes a sips request to anything but TLS', async () => {
+    await fc.assert(
       fc.property(
         anyZone,
         fc.constantFrom(undefined, ...all),
@@ -298,8 +298,8 @@ describe('the order of servers (RFC 2782, RFC 3263 section 4.4)', () => {
     target: fc.constantFrom('a.example', 'b.example', 'c.example'),
   });
 
-  it('is that of the priorities, holds every server once and is the same for one seed', () => {
-    fc.assert(
+  it('is that of the priorities, holds every server once and is the same for one seed', async () => {
+    await fc.assert(
       fc.property(fc.array(server), fc.string(), (servers, seed) => {
         const ordered = orderServers(servers, seed);
         assert.deepEqual(new Set(ordered), new Set(servers));
@@ -315,9 +315,9 @@ describe('the order of servers (RFC 2782, RFC 3263 section 4.4)', () => {
     );
   });
 
-  it('gives the first place by weight over many seeds', () => {
+  it('gives the first place by weight over many seeds', async () => {
     const seeds = 20_000;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 2, maxLength: 5 }),
         (weights) => {

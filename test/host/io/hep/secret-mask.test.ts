@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SecretMask } from '../../../../src/host/io/hep/secret-mask.ts';
 
 function headers(set: Record<string, string>) {
@@ -74,10 +74,10 @@ describe('The mask of HEP copies', () => {
     assert.equal(bodyOf('gzip', 'application/pidf+xml'), '\r\nabc');
   });
 
-  it('changes nothing but secrets into filler, in any text', () => {
+  it('changes nothing but secrets into filler, in any text', async () => {
     const parts = ['\r\n', ' ', ':', '=', '"', '@', '\xa0', '\xff', 'a', 'sip:', 'k=', 'X-Pin'];
     const words = ['a=crypto', 'inline:', 'Authorization:', 'Digest ', 'response', 'Proxy-Keep:'];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...parts, ...words), { size: 'medium' }), (pieces) => {
         const text = pieces.join('');
         const result = masked(text);

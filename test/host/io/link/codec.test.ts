@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadSync } from '@grpc/proto-loader';
 import protobuf from 'protobufjs';
 import {
@@ -425,8 +425,8 @@ function fill(item: Message): Message {
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 describe('the codec of a link', () => {
-  it('writes what the reference reads as link.proto says', () => {
-    fc.assert(
+  it('writes what the reference reads as link.proto says', async () => {
+    await fc.assert(
       fc.property(frames, (all) => {
         const read = encode(all).flatMap((batch) => {
           const message = Batch.toObject(Batch.decode(batch), {
@@ -443,8 +443,8 @@ describe('the codec of a link', () => {
     );
   });
 
-  it('reads what the reference writes', () => {
-    fc.assert(
+  it('reads what the reference writes', async () => {
+    await fc.assert(
       fc.property(frames, (all) => {
         const batch = Buffer.from(
           Batch.encode(Batch.fromObject({ frames: all.map(toMessage) })).finish(),
@@ -457,8 +457,8 @@ describe('the codec of a link', () => {
     );
   });
 
-  it('reads its own batches in order, wherever they were cut', () => {
-    fc.assert(
+  it('reads its own batches in order, wherever they were cut', async () => {
+    await fc.assert(
       fc.property(frames, fc.constantFrom(1, 100, 5_000, 65_536), (all, messageBytesMax) => {
         const sink = new Collector();
         const decoder = new BatchDecoder(sink, 64);
@@ -470,7 +470,7 @@ describe('the codec of a link', () => {
     );
   });
 
-  it('gives a number or a fault for any bytes and never throws', () => {
+  it('gives a number or a fault for any bytes and never throws', async () => {
     const random = fc.oneof(
       bytes(300),
       // Valid batches with a few bytes changed reach deeper than noise.
@@ -487,7 +487,7 @@ describe('the codec of a link', () => {
           return batch;
         }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(random, (batch) => {
         const outcome = new BatchDecoder(new Collector(), 64).decode(batch);
         assert.ok(typeof outcome === 'number' || outcome === 'malformed');

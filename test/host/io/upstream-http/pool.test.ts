@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { Server, Socket } from 'node:net';
 import { createServer } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Counters } from '../../../../src/base/counters.ts';
 import { healthDefaults } from '../../config/defaults.ts';
 import {
@@ -295,13 +295,13 @@ describe('requests that wait for a connection', () => {
     running.reset('cancelled');
   });
 
-  it('go first come, first served, whoever leaves', () => {
+  it('go first come, first served, whoever leaves', async () => {
     const step = fc.oneof(
       fc.constant('push' as const),
       fc.constant('shift' as const),
       fc.nat({ max: 20 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), fc.nat({ max: 8 }), (steps, lengthMax) => {
         const queue = new UpstreamQueue<Numbered>(lengthMax);
         let model: Numbered[] = [];

@@ -1,7 +1,7 @@
 import { encode } from '@msgpack/msgpack';
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits } from '../../../../src/protocol/gossip/limits.ts';
 import {
   decodeKeyAnswer,
@@ -117,8 +117,8 @@ describe('messages of serf', () => {
     }
   });
 
-  it('never make the decoder throw', () => {
-    fc.assert(
+  it('never make the decoder throw', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(9), (body, type) => {
         const decoded = decodeSerfMessage(Uint8Array.of(type, ...body));
         assert.equal(typeof decoded.ok, 'boolean');

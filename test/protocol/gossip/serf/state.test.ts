@@ -1,7 +1,7 @@
 import { decode, encode } from '@msgpack/msgpack';
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits } from '../../../../src/protocol/gossip/limits.ts';
 import {
   unwrapUserState,
@@ -111,9 +111,9 @@ describe('user state', () => {
     }
   });
 
-  it('never makes the decoder throw', () => {
+  it('never makes the decoder throw', async () => {
     const whole = wrapUserState(Uint8Array.of(1, 2, 3), state);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(whole.length - 2), fc.nat(255), fc.boolean(), (at, byte, isCut) => {
         const bytes = Uint8Array.from(isCut ? whole.subarray(0, at + 1) : whole);
         bytes[at + (isCut ? 0 : 1)] = byte;

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteWindow } from '../../../../src/protocol/gossip/wire/byte-window.ts';
 
 describe('bytes that are not read yet', () => {
-  it('are those appended less those skipped, whatever the order', () => {
+  it('are those appended less those skipped, whatever the order', async () => {
     const pieces = fc.array(fc.tuple(fc.uint8Array({ maxLength: 40 }), fc.nat(50)), {
       maxLength: 30,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(pieces, (steps) => {
         const window = new ByteWindow();
         let wanted: number[] = [];

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { crc32 } from 'node:zlib';
 import { encode } from '@msgpack/msgpack';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits } from '../../../../src/protocol/gossip/limits.ts';
 import {
   addressBytes,
@@ -257,16 +257,16 @@ describe('messages on the wire', () => {
     });
   }
 
-  it('come back as they were', () => {
-    fc.assert(
+  it('come back as they were', async () => {
+    await fc.assert(
       fc.property(message, (value) => {
         assert.deepEqual(decodeMessage(encodeMessage(value)), { ok: true, value });
       }),
     );
   });
 
-  it('give a message or a fault for any bytes', () => {
-    fc.assert(
+  it('give a message or a fault for any bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...Object.values(wireType)),
         fc.uint8Array({ maxLength: 200 }),
@@ -279,8 +279,8 @@ describe('messages on the wire', () => {
     );
   });
 
-  it('give a message or a fault when a byte is changed', () => {
-    fc.assert(
+  it('give a message or a fault when a byte is changed', async () => {
+    await fc.assert(
       fc.property(message, fc.nat(), fc.nat(255), (value, at, byte) => {
         const bytes = Uint8Array.from(encodeMessage(value));
         bytes[at % bytes.length] = byte;
@@ -310,8 +310,8 @@ describe('packets', () => {
     assert.equal(crc32(Buffer.from('123456789')), 0xcbf4_3926);
   });
 
-  it('come back as they were, in any number and with any framing', () => {
-    fc.assert(
+  it('come back as they were, in any number and with any framing', async () => {
+    await fc.assert(
       fc.property(
         fc.array(message, { minLength: 1, maxLength: 10 }),
         fc.boolean(),
@@ -358,8 +358,8 @@ describe('packets', () => {
     });
   });
 
-  it('give content or a fault for any bytes', () => {
-    fc.assert(
+  it('give content or a fault for any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (bytes, isLabelled) => {
         const packet = isLabelled ? Uint8Array.from([...header, ...bytes]) : bytes;
         const decoded = decodePacket(packet, isLabelled ? header : noHeader);
@@ -375,8 +375,8 @@ describe('packets', () => {
 });
 
 describe('streams', () => {
-  it('come back as they were, however they are cut', () => {
-    fc.assert(
+  it('come back as they were, however they are cut', async () => {
+    await fc.assert(
       fc.property(
         streamMessage,
         fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1, maxLength: 5 }),
@@ -455,8 +455,8 @@ describe('streams', () => {
     });
   }
 
-  it('give a message, a fault or wait for more on any bytes', () => {
-    fc.assert(
+  it('give a message, a fault or wait for more on any bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(0, 2, 6, 13),
         fc.array(fc.uint8Array({ maxLength: 80 }), { maxLength: 5 }),
@@ -471,7 +471,7 @@ describe('streams', () => {
     );
   });
 
-  it('know the length of every msgpack value before it is decoded', () => {
+  it('know the length of every msgpack value before it is decoded', async () => {
     const leaf = fc.oneof(
       fc.integer(),
       fc.double(),
@@ -485,7 +485,7 @@ describe('streams', () => {
       fc.array(leaf, { maxLength: 40 }),
       fc.dictionary(fc.string(), leaf),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(value, (it) => {
         const bytes = encode(it);
         assert.equal(measureValue(Uint8Array.from([...bytes, 1, 2]), 0), bytes.length);
@@ -496,13 +496,13 @@ describe('streams', () => {
 });
 
 describe('tags', () => {
-  it('come back as they were', () => {
+  it('come back as they were', async () => {
     const tags = fc.dictionary(
       fc.string({ maxLength: 10 }).filter((key) => key !== '__proto__'),
       fc.string({ maxLength: 20 }),
       { maxKeys: 10, noNullPrototype: true },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(tags, (value) => {
         assert.deepEqual(decodeTags(encodeTags(value)), value);
       }),
@@ -547,8 +547,8 @@ describe('addresses', () => {
     });
   }
 
-  it('come back as they were from bytes', () => {
-    fc.assert(
+  it('come back as they were from bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
         const again = addressBytes(addressText(bytes)!)!;
         assert.deepEqual([...again], [...bytes].slice(again.length === 4 ? 12 : 0));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expandLzw } from '../../../../src/protocol/gossip/wire/lzw.ts';
 import { compressLzw } from '../../../support/lzw.ts';
 
@@ -26,8 +26,8 @@ describe('LZW', () => {
       ),
   );
 
-  it('gives back what was compressed', () => {
-    fc.assert(
+  it('gives back what was compressed', async () => {
+    await fc.assert(
       fc.property(text, (value) => {
         const expanded = expandLzw(compressLzw(value), value.length);
         assert.ok(expanded.ok);
@@ -82,8 +82,8 @@ describe('LZW', () => {
     assert.ok(process.memoryUsage().arrayBuffers - before < 1_000_000);
   });
 
-  it('gives text or a fault for any bytes, never more than allowed', () => {
-    fc.assert(
+  it('gives text or a fault for any bytes, never more than allowed', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.nat(5_000), (packed, bytesMax) => {
         const expanded = expandLzw(packed, bytesMax);
         assert.ok(expanded.ok ? expanded.value.buffer.byteLength <= bytesMax : expanded.errorCode);
@@ -92,8 +92,8 @@ describe('LZW', () => {
     );
   });
 
-  it('gives text or a fault when a byte is changed', () => {
-    fc.assert(
+  it('gives text or a fault when a byte is changed', async () => {
+    await fc.assert(
       fc.property(text, fc.nat(), fc.nat(255), (value, at, byte) => {
         const packed = compressLzw(value);
         packed[at % packed.length] = byte;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encode } from '@msgpack/msgpack';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { gossipLimits } from '../../../../src/protocol/gossip/limits.ts';
 import { encodeMessage } from '../../../../src/protocol/gossip/wire/codec.ts';
 import { Keyring, sealBytes } from '../../../../src/protocol/gossip/keyring.ts';
@@ -73,8 +73,8 @@ describe('packets over the border', () => {
     assert.deepEqual(seal.openPacket(packet), { ok: true, value: packet });
   });
 
-  it('come back as they were from any peer with the key, behind the label in clear', () => {
-    fc.assert(
+  it('come back as they were from any peer with the key, behind the label in clear', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 1_300 }),
         fc.constantFrom('', 'blue'),
@@ -182,8 +182,8 @@ describe('compressed packets', () => {
     assert.deepEqual(twice, { ok: true, value: { messages: [], errorCodes: ['unsupported'] } });
   });
 
-  it('give content or a fault for any bytes', () => {
-    fc.assert(
+  it('give content or a fault for any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), fc.nat(255), (bytes, at, byte) => {
         const packet = compressed(bytes);
         packet[1 + (at % (packet.length - 1))] = byte;
@@ -207,8 +207,8 @@ describe('streams over the border', () => {
     [[], 'plain'],
     [[key], 'encrypted'],
   ] as const) {
-    it(`come back as they were, ${title}, either way and however they are cut`, () => {
-      fc.assert(
+    it(`come back as they were, ${title}, either way and however they are cut`, async () => {
+      await fc.assert(
         fc.property(
           fc.constantFrom<StreamMessage>(ping, states),
           fc.constantFrom('opened' as const, 'accepted' as const),
@@ -347,8 +347,8 @@ describe('streams over the border', () => {
     assert.deepEqual(result, { ok: false, errorCode: 'too-large' });
   });
 
-  it('give a message, a fault or wait for more on any bytes', () => {
-    fc.assert(
+  it('give a message, a fault or wait for more on any bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(9, 10),
         fc.array(fc.uint8Array({ maxLength: 80 }), { maxLength: 5 }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Stamper } from '../../../../src/cluster/routing/stamp.ts';
 import { matchesHeader } from '../../../../src/protocol/sip/index.ts';
 import { pack, unpack } from '../../../../src/proxy/sip-proxy/trunks/border/packing.ts';
@@ -15,7 +15,7 @@ const routes = [
 ];
 
 describe('a seal', () => {
-  it('holds any text', () => {
+  it('holds any text', async () => {
     const piece = fc.oneof(
       fc.constantFrom(
         '_9',
@@ -31,7 +31,7 @@ describe('a seal', () => {
       fc.nat(30).map((n) => `;long-word-${n};long-word-${n};`),
       fc.nat(255).map((code) => String.fromCharCode(code)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 80, size: 'max' }), (pieces) => {
         const packed = pack(pieces.join(''), ['', 'a.example']);
         assert.match(packed, /^[\w-]*$/u);

@@ -33,6 +33,8 @@ export function lazyBaseOf<
   Standard extends Request | Response,
   Source extends MessageSource<Standard>,
 >(prototype: Standard): new (source: Source) => LazyMessage<Standard, Source> {
+  const { text, json, arrayBuffer } = prototype;
+  const readers = { text, json, arrayBuffer };
   class Lazy implements LazyMessage<Standard, Source> {
     readonly #source: Source;
     #headers: Headers | undefined;
@@ -52,15 +54,15 @@ export function lazyBaseOf<
     }
 
     text(): Promise<string> {
-      return this.#chunks()?.then(textOf) ?? this[toStandard]().text();
+      return this.#chunks('text')?.then(textOf) ?? this[toStandard]().text();
     }
 
     json(): Promise<unknown> {
-      return this.#chunks()?.then(jsonOf) ?? this[toStandard]().json();
+      return this.#chunks('json')?.then(jsonOf) ?? this[toStandard]().json();
     }
 
     arrayBuffer(): Promise<ArrayBuffer> {
-      return this.#chunks()?.then(arrayBufferOf) ?? this[toStandard]().arrayBuffer();
+      return this.#chunks('arrayBuffer')?.then(arrayBufferOf) ?? this[toStandard]().arrayBuffer();
     }
 
     [claim](): Source | undefined {
@@ -78,8 +80,9 @@ export function lazyBaseOf<
       return this.#standard;
     }
 
-    #chunks(): Promise<Chunks> | undefined {
-      return this[claim]()?.chunks();
+    /** A library may have wrapped the standard method, which must then run. */
+    #chunks(reader: keyof typeof readers): Promise<Chunks> | undefined {
+      return prototype[reader] === readers[reader] ? this[claim]()?.chunks() : undefined;
     }
   }
   delegate(Lazy.prototype, prototype);
