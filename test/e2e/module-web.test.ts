@@ -43,6 +43,23 @@ export const createApplication = (context) => ({
   }
 });
 
+it("a module can install another library's classes", async (t) => {
+  const peer = await start(
+    t,
+    `import { install } from '${import.meta.resolve('undici')}';
+install();
+export const createApplication = (context) => ({
+  async fetch(request, { isInternal }) {
+    if (isInternal) return new Response(request.method + (await request.text()));
+    const response = await context.fetch('other', '/', request);
+    return new Response((await response.text()) + (response instanceof Response));
+  },
+});`,
+  );
+  const response = await fetch(`http://${peer.http}/`, { method: 'POST', body: ' é ' });
+  assert.equal(await response.text(), 'POST é true');
+});
+
 it('sessions that call each other in a loop leave room for SIP, and keep the standard globals', async (t) => {
   const peer = await start(
     t,
@@ -51,6 +68,7 @@ let hops = 0;
 export const createApplication = (context) => ({
   sip: (request) => void (request.method === 'INVITE' && request.accept()),
   http(request) {
+    request.signal = AbortSignal.any([request.signal]);
     const { target, signal, session } = { ...request };
     if (target === '/hop') void context.fetch('key' + (hops++ % 2), '/hop');
     return { status: 200, body: JSON.stringify([hops, types.isProxy(Response), signal.aborted, typeof session.get]) };

@@ -142,7 +142,7 @@ export const sessionLimits = {
    * The number of those sessions that are offered and not yet taken over. A busy instance must be able to take them all
    * well within `handoverMs`.
    */
-  offersMax: 256,
+  offersMax: 512,
   /** The size above which no further session update is added to a replication message. */
   messageCharactersMax: 262_144,
   /**

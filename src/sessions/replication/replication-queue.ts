@@ -65,7 +65,9 @@ export class ReplicationQueue {
 
   add(record: SessionRecord): void {
     const isAwaited = (record.primary?.waits.length ?? 0) > 0;
-    if (!this.#isSkipped || isAwaited) this.#waiting.add(record);
+    // The scan cannot supply a tombstone later, because only a limited number of them are kept.
+    if (!this.#isSkipped || isAwaited || record.role.kind === 'tombstone')
+      this.#waiting.add(record);
   }
 
   /** Sends queued updates up to the limit of messages in flight. */

@@ -5,6 +5,7 @@ import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
 import { ReplicatedStore } from '../../../src/sessions/replication/replicated-store.ts';
 import type { SessionActivity } from '../../../src/sessions/replication/store.ts';
 import { Clock } from '../../../src/testing/clock.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 import { silentLog } from '../../support/silent-log.ts';
 
 const { batchSessions, keptMs } = sessionLimits;
@@ -63,7 +64,7 @@ class Primary {
         clock.at(receiver.busyUntilMs, () => {
           receiver.updates += updates.length;
           for (const { key, order } of updates) {
-            if (order === 'drop') receiver.keys.delete(key);
+            if (order === 'drop' || order === 'over') receiver.keys.delete(key);
             else receiver.keys.add(key);
           }
           answered(updates.map(() => ({ result: 'kept' })));
@@ -130,6 +131,23 @@ describe('a primary with many sessions', () => {
     assert.ok(counters.get('sessions', 'late') <= 4, `${counters.get('sessions', 'late')} late`);
     assert.equal(store.status.uncopied, 0);
     assert.deepEqual([joining.keys.size, old.keys.size], [sessionCount + 100, 0]);
+  });
+
+  it('ends all sessions at a paused receiver, although it keeps fewer tombstones', (t) => {
+    lowerLimits(t, sessionLimits, { tombstonesMax: 100 });
+    const only = new Receiver();
+    const primary = new Primary({ only });
+    const { clock, store } = primary;
+    only.busyUntilMs = clock.nowMs + 10 * keptMs;
+    primary.write('key-0');
+    clock.run(2 * keptMs);
+    for (let at = 0; at < sessionCount; at++) {
+      const session = store.find(`key-${at}`)!;
+      session.set('name', undefined);
+      store.release(session);
+    }
+    clock.run(20_000);
+    assert.equal(only.keys.size, 0);
   });
 
   it('offers no more sessions at a time than a slow instance can take over', () => {

@@ -20,7 +20,7 @@ const source: unique symbol = Symbol('source');
 
 /**
  * Returns a function that gives an object a member whose value is computed when it is read. The member is the object's
- * own, so that a module can spread it, but all objects share the getter, which keeps them fast.
+ * own, so that a module can spread or assign it, but all objects share the getter, which keeps them fast.
  */
 export function computedMember<Owner>(
   name: string,
@@ -29,6 +29,14 @@ export function computedMember<Owner>(
   const descriptor = {
     get(this: Owner): unknown {
       return read(this);
+    },
+    set(this: Owner, value: unknown): void {
+      Object.defineProperty(this, name, {
+        value,
+        writable: true,
+        enumerable: true,
+        configurable: true,
+      });
     },
     enumerable: true,
     configurable: true,

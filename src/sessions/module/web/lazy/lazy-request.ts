@@ -2,8 +2,6 @@ import type { RequestHead } from '../../../../protocol/http/index.ts';
 import type { EmbeddedHttpRequest } from '../../interface.ts';
 import { lazyBaseOf, type LazyMessage, type MessageSource } from './lazy-message.ts';
 
-const { Request: StandardRequest } = globalThis;
-
 /** Keeps each `Request` for as long as its exchange, because its signal stops working once it has been garbage collected. */
 const liveRequests = new WeakMap<AbortSignal, Request>();
 
@@ -39,7 +37,8 @@ class RequestSource implements MessageSource<Request> {
 
   standard(headers: Headers, isRead: boolean): Request {
     const { signal, body } = this.#embedded;
-    const request = new StandardRequest(this.#url, {
+    // A library may have installed a class of its own, which accepts no other.
+    const request = new Request(this.#url, {
       method: this.#head.method,
       headers,
       signal,
@@ -54,7 +53,7 @@ class RequestSource implements MessageSource<Request> {
 const Base: new (source: RequestSource) => LazyMessage<Request, unknown> = lazyBaseOf<
   Request,
   RequestSource
->(StandardRequest.prototype);
+>(Request.prototype);
 
 /** The request that a `fetch` handler gets. */
 export class LazyRequest extends Base {

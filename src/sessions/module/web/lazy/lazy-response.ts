@@ -40,10 +40,10 @@ class ResponseSource implements MessageSource<Response> {
     return Promise.resolve([this.#bytes()]);
   }
 
-  standard(headers: Headers): Response {
+  standard(headers: Headers, _isRead: boolean, Class = StandardResponse): Response {
     // Text would bring back a Content-Type that the module has deleted.
     const body = this.hasBody ? this.#bytes() : null;
-    return new StandardResponse(body, { status: this.status, headers });
+    return new Class(body, { status: this.status, headers });
   }
 
   #bytes(): Uint8Array {
@@ -62,7 +62,11 @@ export class LazyResponse extends Base {
 
   /** The arguments must be valid for a standard `Response`, and must not change afterwards. */
   static of(status: number, headers: HeaderList | Headers, body: WholeBody): Response {
-    return new LazyResponse(new ResponseSource(status, headers, body)) as unknown as Response;
+    const source = new ResponseSource(status, headers, body);
+    // A library may have installed a class of its own, from which a lazy response does not inherit.
+    return Response.prototype === StandardResponse.prototype
+      ? (new LazyResponse(source) as unknown as Response)
+      : source.standard(source.headers(), false, Response);
   }
 
   /** Consumes a response and returns its parts, unless its body must be read as a stream. */
