@@ -7,32 +7,39 @@ const deletionsMin = 32;
  * When V8 rehashes a `Map`, the former table keeps its entries and points to its successor. Once one table has reached
  * the old generation, that chain keeps deleted values alive until a full collection. A copy of the map breaks the chain.
  */
-export class TransientMap<Value> {
-  #entries = new Map<string, Value>();
+export class TransientMap<Value, Key = string> {
+  #entries = new Map<Key, Value>();
   #deletions = 0;
 
   get size(): number {
     return this.#entries.size;
   }
 
-  has(key: string): boolean {
+  has(key: Key): boolean {
     return this.#entries.has(key);
   }
 
-  get(key: string): Value | undefined {
+  get(key: Key): Value | undefined {
     return this.#entries.get(key);
   }
 
-  set(key: string, value: Value): void {
+  set(key: Key, value: Value): void {
     this.#entries.set(key, value);
   }
 
-  delete(key: string): void {
-    this.#entries.delete(key);
+  /** Returns whether the key was present. */
+  delete(key: Key): boolean {
+    if (!this.#entries.delete(key)) return false;
     // Each deletion pays for the copy of less than one entry.
-    if (++this.#deletions < deletionsMin + 4 * this.#entries.size) return;
-    this.#entries = new Map(this.#entries);
-    this.#deletions = 0;
+    if (++this.#deletions >= deletionsMin + 4 * this.#entries.size) {
+      this.#entries = new Map(this.#entries);
+      this.#deletions = 0;
+    }
+    return true;
+  }
+
+  keys(): Key[] {
+    return [...this.#entries.keys()];
   }
 
   values(): Value[] {

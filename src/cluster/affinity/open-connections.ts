@@ -3,6 +3,7 @@ import type { Counters } from '../../base/counters.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { Timer } from '../../base/timer.ts';
+import { TransientMap } from '../../base/transient-map.ts';
 import { acceptsNewSessions, viewOfPool, type ClusterView } from '../view/index.ts';
 import { fractionOfDigest } from '../../protocol/ring/index.ts';
 import type { KeyOverrides } from './key-overrides.ts';
@@ -83,7 +84,7 @@ export class OpenConnections {
   readonly #parts: OpenConnectionsParts;
   readonly #instances = new Map<string, InstanceRooms>();
   /** The requests that count as connections if they last until the given time. */
-  readonly #pending = new Map<Connection, number>();
+  readonly #pending = new TransientMap<number, Connection>();
   /** The connections that were asked to close, with the time at which they are cut. */
   readonly #closing = new Map<Connection, number>();
   /** The rooms that have failed over, with the time at which they may try their first choice again. */
@@ -214,8 +215,10 @@ export class OpenConnections {
       room.failedOverFrom = undefined;
       this.review(room.digest);
     }
-    for (const [connection, atMs] of this.#pending) {
-      if (nowMs >= atMs && this.#pending.delete(connection)) this.#enter(connection, nowMs);
+    for (const connection of this.#pending.keys()) {
+      if (nowMs < (this.#pending.get(connection) ?? Infinity)) continue;
+      this.#pending.delete(connection);
+      this.#enter(connection, nowMs);
     }
     for (const [connection, atMs] of this.#closing) {
       if (nowMs < atMs) continue;

@@ -1,5 +1,6 @@
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import type { Reservation } from '../../../base/source-quota.ts';
+import { forgetListeners } from '../forget-listeners.ts';
 import { http2Limits } from './limits.ts';
 import { httpLimits } from '../../../protocol/http/limits.ts';
 import {
@@ -348,6 +349,7 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
     this.#guarded(() => this.#exchange?.abort());
     this.#exchange = undefined;
     this.#releaseMemory();
+    forgetListeners(this.#stream);
     this.#owner.left(this, this.#isFault());
   }
 

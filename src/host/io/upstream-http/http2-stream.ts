@@ -1,5 +1,7 @@
 import { type ClientHttp2Stream, constants } from 'node:http2';
+import { Readable } from 'node:stream';
 import type { HeaderList, ResetCode } from '../../../protocol/http/index.ts';
+import { forgetListeners } from '../forget-listeners.ts';
 import type { RequestCarrier, UpstreamExchange } from './exchange.ts';
 import { responseHead, responseTrailers, trailerFields } from './http2-head.ts';
 import type { UpstreamHttpTimeoutsConfig } from '../../config/config.ts';
@@ -57,7 +59,6 @@ export class UpstreamHttp2Stream implements RequestCarrier {
     this.#receivedBefore = session.receivedCount;
     this.#wait('response');
     this.#listen(stream);
-    this.#watchEnd(stream);
   }
 
   /** The number of bytes that are written but not yet sent to the server. */
@@ -126,24 +127,17 @@ export class UpstreamHttp2Stream implements RequestCarrier {
     stream.on('trailers', (_headers: unknown, _flags: unknown, fields: string[]) =>
       this.#takeTrailers(fields),
     );
+    stream.push = pushAndReportEnd;
+    stream.on('endStream', () => (this.#hasEnd = true));
     stream.on('end', () => this.#ended());
     stream.on('drain', () => this.#resumeRequester());
     stream.on('wantTrailers', () => this.#sendTrailers());
     // Ignore the stream's 'error' event, because its 'close' event reports the same failure.
     stream.on('error', () => undefined);
-    stream.on('close', () => this.#closed());
-  }
-
-  /**
-   * Detects a real END_STREAM by intercepting `push`. To a reader, the end of the body and a reset with NO_ERROR look
-   * the same, and a truncated body must never pass as complete.
-   */
-  #watchEnd(stream: ClientHttp2Stream): void {
-    const push = stream.push.bind(stream);
-    stream.push = (chunk: unknown, encoding?: BufferEncoding): boolean => {
-      if (chunk === null && !stream.closed) this.#hasEnd = true;
-      return push(chunk, encoding);
-    };
+    stream.on('close', () => {
+      forgetListeners(stream);
+      this.#closed();
+    });
   }
 
   #interim(fields: readonly string[]): void {
@@ -310,4 +304,18 @@ export class UpstreamHttp2Stream implements RequestCarrier {
     if (this.#activity === 'body') return this.#isPaused;
     return !this.#exchange.isRequestComplete && !this.#isRequesterPaused;
   }
+}
+
+/**
+ * Replaces a stream's `push`, and emits 'endStream' for a real END_STREAM. To a reader, the end of the body and a reset
+ * with NO_ERROR look the same, and a truncated body must never pass as complete. All streams share this function,
+ * because V8 allocates a closure that is assigned to a property in the old generation, where it would retain its stream.
+ */
+function pushAndReportEnd(
+  this: ClientHttp2Stream,
+  chunk: unknown,
+  encoding?: BufferEncoding,
+): boolean {
+  if (chunk === null && !this.closed) this.emit('endStream');
+  return Readable.prototype.push.call(this, chunk, encoding);
 }
