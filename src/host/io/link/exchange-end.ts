@@ -5,6 +5,7 @@ import type {
   ResponseHead,
   ResponseReceiver,
 } from '../../../protocol/http/index.ts';
+import { httpLimits } from '../../../protocol/http/limits.ts';
 import type { LinkLimits } from './options.ts';
 import type { Outbox } from './outbox.ts';
 import type { HttpBodyFrame, HttpDataFrame } from './frame.ts';
@@ -236,7 +237,8 @@ export class ExchangeEnd implements RequestReceiver {
     if (this.#isEndSent) return;
     this.#isEndSent = true;
     const open = this.#open();
-    if (open !== undefined) {
+    // An HTTP/2 server may send trailers that would not fit in a gRPC message beside a head and data.
+    if (open !== undefined && bytesOf(this.#trailers) <= httpLimits.trailerBytesMax) {
       open.end = true;
       open.trailers = this.#trailers;
     } else {
@@ -330,6 +332,12 @@ export class ServerEnd extends ExchangeEnd implements ResponseReceiver {
     const exchange = this.id;
     this.begin({ kind: 'head', exchange, response, data: noBytes, end: false, trailers: [] });
   }
+}
+
+function bytesOf(trailers: HeaderList): number {
+  let bytes = 0;
+  for (const [name, value] of trailers) bytes += name.length + value.length + 4;
+  return bytes;
 }
 
 /** A character above U+00FF would be truncated to a different byte on the wire, possibly a line break. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { Counters } from '../../../../src/base/counters.ts';
-import { HeaderBlock } from '../../../../src/protocol/http/index.ts';
+import { HeaderBlock, type HeaderList } from '../../../../src/protocol/http/index.ts';
 import { OutboundExchanges } from '../../../../src/host/io/link/exchanges.ts';
 import { defaultLimits as linkLimits } from '../../../../src/host/io/link/options.ts';
 import { Outbox } from '../../../../src/host/io/link/outbox.ts';
@@ -68,6 +68,19 @@ describe('the outbox of a lane', () => {
     const sizes = stream.batches.map(({ length }) => length);
     assert.equal(sizes.length, 3);
     assert.ok(Math.max(...sizes) <= linkLimits.messageBytesMax);
+  });
+
+  it('sends large trailers apart from the largest head and data, so that they fit', async () => {
+    const { stream, exchanges } = setUp();
+    const large: HeaderList = [['x-large', 'x'.repeat(linkLimits.headBytesMax - 1_024)]];
+    const request = { ...getRequest, headers: HeaderBlock.of(large) };
+    const body = exchanges.openExchange(request, envelope, new Recorder())!;
+    body.data(Buffer.alloc(linkLimits.dataBytesPerFrame));
+    body.end(large);
+    await turn();
+    const sizes = stream.batches.map(({ length }) => length);
+    assert.ok(Math.max(...sizes) <= linkLimits.messageBytesMax, String(sizes));
+    assert.equal(sizes.length, 2);
   });
 
   it('reuses the memory of its batches only when all of them have been sent', () => {
