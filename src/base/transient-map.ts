@@ -8,8 +8,14 @@ const deletionsMin = 32;
  * the old generation, that chain keeps deleted values alive until a full collection. A copy of the map breaks the chain.
  */
 export class TransientMap<Value, Key = string> {
+  readonly #onCopy: (() => void) | undefined;
   #entries = new Map<Key, Value>();
   #deletions = 0;
+
+  /** @param onCopy called after each copy, so that other collections of the same entries can be copied too */
+  constructor(onCopy?: () => void) {
+    this.#onCopy = onCopy;
+  }
 
   get size(): number {
     return this.#entries.size;
@@ -34,6 +40,7 @@ export class TransientMap<Value, Key = string> {
     if (++this.#deletions >= deletionsMin + 4 * this.#entries.size) {
       this.#entries = new Map(this.#entries);
       this.#deletions = 0;
+      this.#onCopy?.();
     }
     return true;
   }

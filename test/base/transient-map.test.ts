@@ -15,3 +15,14 @@ it('a transient map keeps the entries and the order of a Map through its copies'
     );
   }
 });
+
+it('a transient map reports each copy, and makes none for absent keys', () => {
+  let copies = 0;
+  const map = new TransientMap(() => copies++);
+  for (let step = 0; step < 100; step++) {
+    map.set('key', step);
+    map.delete('key');
+    map.delete('absent');
+  }
+  assert.equal(copies, 3);
+});

@@ -6,6 +6,8 @@ import {
 } from 'node:http2';
 import type { Socket } from 'node:net';
 import { TokenBucket } from '../../../base/token-bucket.ts';
+import { TransientMap } from '../../../base/transient-map.ts';
+import { copyStreamTables } from '../node-internals/http2-streams.ts';
 import { http2Limits } from './limits.ts';
 import type { HttpRemote } from '../../../proxy/http-proxy/forward.ts';
 import type { HttpClient, OpenClient } from './client.ts';
@@ -37,7 +39,7 @@ export class Http2Connection implements HttpClient {
   readonly #socket: Socket;
   readonly #session: ServerHttp2Session;
   readonly #clock: ConnectionClock;
-  readonly #streams = new Set<Http2Stream>();
+  readonly #streams = new TransientMap<true, Http2Stream>(() => copyStreamTables(this.#session));
   readonly #budgets: Readonly<Record<Excess, TokenBucket>>;
   /** The time at which a draining connection sends GOAWAY even if streams are still active. */
   #drainedMs: number | undefined;
@@ -62,12 +64,12 @@ export class Http2Connection implements HttpClient {
 
   get bufferedBytes(): number {
     let bytes = 0;
-    for (const stream of this.#streams) bytes += stream.bufferedBytes;
+    for (const stream of this.#streams.keys()) bytes += stream.bufferedBytes;
     return bytes;
   }
 
   sweep(): void {
-    for (const stream of this.#streams) stream.sweep();
+    for (const stream of this.#streams.keys()) stream.sweep();
     const isBusy = this.#streams.size > 0;
     if (isBusy && this.context.nowMs >= (this.#drainedMs ?? Infinity)) this.#close();
     const expired = this.#clock.expired(0);
@@ -101,7 +103,7 @@ export class Http2Connection implements HttpClient {
   }
 
   defect(): void {
-    for (const stream of this.#streams) stream.defect();
+    for (const stream of this.#streams.keys()) stream.defect();
     this.#close();
   }
 
@@ -147,7 +149,7 @@ export class Http2Connection implements HttpClient {
       return;
     }
     const stream = new Http2Stream(inner, this);
-    this.#streams.add(stream);
+    this.#streams.set(stream, true);
     this.#clock.set(undefined);
     stream.begin(raw, endsHere);
   }

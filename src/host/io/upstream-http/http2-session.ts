@@ -7,6 +7,8 @@ import {
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { formatHostPort } from '../../../base/network.ts';
+import { TransientMap } from '../../../base/transient-map.ts';
+import { copyStreamTables } from '../node-internals/http2-streams.ts';
 import type { UpstreamHttpConfig, UpstreamHttpTimeoutsConfig } from '../../config/config.ts';
 import { upstreamHttp2Limits } from './limits.ts';
 import { rejectSelfConnection } from '../self-connection.ts';
@@ -44,7 +46,9 @@ export class UpstreamHttp2Session implements PooledConnection {
   readonly #pool: UpstreamHttpPool<UpstreamHttp2Session>;
   readonly #socket: Socket;
   readonly #session: ClientHttp2Session;
-  readonly #streams = new Set<UpstreamHttp2Stream>();
+  readonly #streams = new TransientMap<true, UpstreamHttp2Stream>(() =>
+    copyStreamTables(this.#session),
+  );
   /** The requests that wait for this HTTP/2 connection to open. */
   readonly #waiting: UpstreamQueue<UpstreamExchange>;
   #state: State = 'opening';
@@ -104,7 +108,8 @@ export class UpstreamHttp2Session implements PooledConnection {
   }
 
   get exchanges(): number {
-    return [...this.#streams, ...this.#waiting.items()].filter(({ isProbe }) => !isProbe).length;
+    return [...this.#streams.keys(), ...this.#waiting.items()].filter(({ isProbe }) => !isProbe)
+      .length;
   }
 
   /** The number of open streams and waiting requests, including probes. */
@@ -125,7 +130,7 @@ export class UpstreamHttp2Session implements PooledConnection {
 
   get bufferedBytes(): number {
     let bytes = 0;
-    for (const stream of this.#streams) bytes += stream.bufferedBytes;
+    for (const stream of this.#streams.keys()) bytes += stream.bufferedBytes;
     return bytes;
   }
 
@@ -146,7 +151,7 @@ export class UpstreamHttp2Session implements PooledConnection {
     // `node:http2` may have closed the session on its own.
     if (!this.#isUsable) this.leave();
     if (this.#streams.size > 0) {
-      for (const stream of this.#streams) stream.sweep();
+      for (const stream of this.#streams.keys()) stream.sweep();
       this.#probe(nowMs);
     } else if (nowMs >= this.#deadlineMs) {
       this.#rest(nowMs);
@@ -248,7 +253,7 @@ export class UpstreamHttp2Session implements PooledConnection {
     if (raw === undefined) return;
     if (this.#streams.size === 0) this.#receivedAtMs = this.nowMs();
     const stream = new UpstreamHttp2Stream(raw, this, exchange, isHeadAlone);
-    this.#streams.add(stream);
+    this.#streams.set(stream, true);
     if (++this.#requests >= this.#limits.sessionRequestsMax) this.leave();
     exchange.carriedBy(stream);
   }
@@ -300,7 +305,7 @@ export class UpstreamHttp2Session implements PooledConnection {
   }
 
   #isServerAwaited(): boolean {
-    for (const stream of this.#streams) if (stream.isAwaitingServer) return true;
+    for (const stream of this.#streams.keys()) if (stream.isAwaitingServer) return true;
     return false;
   }
 
@@ -327,7 +332,7 @@ export class UpstreamHttp2Session implements PooledConnection {
       if (mayBeName) exchange.failHandshake(this.nowMs() >= this.#deadlineMs, this.#socket.errored);
       else exchange.fail('refused');
     }
-    for (const stream of this.#streams) stream.lost();
+    for (const stream of this.#streams.keys()) stream.lost();
   }
 
   /** Removes and returns all waiting requests. */
