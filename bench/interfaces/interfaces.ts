@@ -40,9 +40,6 @@ interface Step {
   readonly entrants: readonly Entrant[];
 }
 
-/** A run at a fixed rate has few operations, so it is longer. */
-const fixedRateFactor = 2;
-
 export async function runInterfaces(
   options: Options,
   progress: Progress,
@@ -175,7 +172,7 @@ async function measure(
   const settledAtMs = Math.max(0, ...[...warmed.values()].map(({ site }) => site.settledAtMs));
   if (load.isSip === true) await delay(Math.max(0, settledAtMs - performance.now()));
 
-  const pace = { rate, durationMs: options.measureMs * (rate === undefined ? 1 : fixedRateFactor) };
+  const pace = { rate, durationMs: options.measureMs };
   const subjects = [...warmed].map(([{ name }, { site }]) => ({
     name,
     missing: undefined,
