@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ClientTransport } from './site/peer-sockets.ts';
 import { Site } from './site/site.ts';
+import type { StrictAgent } from './site/strict-agent.ts';
 
 const hosts = ['203.0.113.1', '203.0.113.2'];
 
@@ -29,6 +30,18 @@ function scene(target: 'server' | 'gateway', transport: ClientTransport) {
     run: (durationMs: number): void => site.cluster.clock.run(durationMs),
     legs: () => callees.flatMap(({ received }) => received),
   };
+}
+
+/** Holds back the INVITEs to a callee, and returns a function that delivers them. */
+function delayInvites(callee: StrictAgent): () => void {
+  const held: (() => void)[] = [];
+  const receive = callee.receive.bind(callee);
+  callee.admits = () => true;
+  callee.receive = (bytes, channel) => {
+    if (bytes.toString().startsWith('INVITE')) held.push(() => receive(bytes, channel));
+    else receive(bytes, channel);
+  };
+  return () => held.forEach((deliver) => deliver());
 }
 
 for (const transport of ['UDP', 'TCP'] as const) {
@@ -62,6 +75,39 @@ for (const transport of ['UDP', 'TCP'] as const) {
         assert.equal(call.status, 487);
         run(40_000);
         assert.equal(legs().length, 1);
+      });
+
+      for (const omitsTrying of [false, true])
+        it(`stops ringing if its CANCEL overtakes the INVITE, ${omitsTrying ? 'without' : 'with'} 100 Trying`, () => {
+          const { dial, run, callees, legs } = scene(target, transport);
+          for (const callee of callees) callee.behaviour = () => ({ omitsTrying, delayMs: 300 });
+          const deliveries = callees.map(delayInvites);
+          const call = dial();
+          call.cancel();
+          run(2_000);
+          for (const deliver of deliveries) deliver();
+          run(1_000);
+          assert.deepEqual(
+            [call.status, legs().map(({ endedBy }) => endedBy)],
+            [487, ['remote-bye']],
+          );
+        });
+
+      it('is hung up again if its callee ignores the early dialog and answers', () => {
+        const { dial, run, callees, legs } = scene(target, transport);
+        const deliveries = callees.map(delayInvites);
+        for (const callee of callees) {
+          callee.behaviour = () => ({ ringMs: 500 });
+          callee.admits = ({ method, cseq }) => method !== 'BYE' || cseq > 2;
+        }
+        dial().cancel();
+        run(2_000);
+        for (const deliver of deliveries) deliver();
+        run(1_000);
+        assert.deepEqual(
+          legs().map(({ wasAnswered, endedBy }) => [wasAnswered, endedBy]),
+          [[true, 'remote-bye']],
+        );
       });
 
       it('ends there although the peers die before the first response', () => {

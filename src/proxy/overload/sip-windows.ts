@@ -270,8 +270,17 @@ export class InstanceWindows {
     });
   }
 
+  /**
+   * Whether a window may limit an instance. A module has no queue in which one request waits for another, so a late
+   * response only shows a slow handler. Its load is that of its peer, which has an overload control of its own.
+   */
+  #isLimited(instance: string): boolean {
+    const { isEnabled, view } = this.#options;
+    return isEnabled() && view().instances.get(instance)?.sessions !== 'module';
+  }
+
   #gateOf(instance: string): Gate {
-    if (!this.#options.isEnabled()) return openGate;
+    if (!this.#isLimited(instance)) return openGate;
     return this.#windows.get(instance)?.gate(this.#options.clock.now()) ?? openGate;
   }
 
@@ -354,7 +363,7 @@ export class InstanceWindows {
     const view = this.#options.view();
     const coordinator = coordinatorOf(instance, view);
     const report = { kind: 'window-report', instance, event } as const;
-    if (coordinator === undefined || !this.#options.isEnabled()) return;
+    if (coordinator === undefined || !this.#isLimited(instance)) return;
     if (coordinator !== view.self) this.#options.notify(coordinator, report);
     else if (event.type === 'late') this.receive(report);
   }

@@ -444,7 +444,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       return transactions.respond(transaction, known.dialog.state === 'ended' ? 481 : 500, '');
     if (request.tag('to') !== undefined && known === undefined)
       return transactions.respond(transaction, 481, this.#newTag());
-    if (method !== 'INVITE') return this.#replyTo(transaction, known?.dialog);
+    if (method !== 'INVITE') return this.#replyTo(transaction, known);
     if (known === undefined) return this.#invited(transaction);
     // An offer that the BYE has overtaken must not revive the media (RFC 3261 section 12.2.2).
     if (known.dialog.state === 'ended' && request.body !== '')
@@ -455,15 +455,19 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     transactions.respond(transaction, 200, '', [contact], known.dialog.localSdp);
   }
 
-  #replyTo(transaction: ServerTransaction, dialog: Dialog | undefined): void {
+  #replyTo(transaction: ServerTransaction, known: KnownDialog | undefined): void {
     const { request } = transaction;
     const { status = 200, delayMs, headers } = this.reply(request);
     const respond = (): void =>
       this.transactions.respond(transaction, status, this.#newTag(), headers);
     if (delayMs === undefined) respond();
     else this.transactions.after(delayMs, respond);
-    if (request.method !== 'BYE' || dialog === undefined) return;
+    if (request.method !== 'BYE' || known === undefined) return;
+    const { dialog } = known;
     if (dialog.state !== 'ended') dialog.bye = request;
+    // A BYE in an early dialog ends its INVITE too (RFC 3261 section 15.1.2).
+    if (dialog.state === 'ringing')
+      this.transactions.respond(known.firstInvite!, 487, dialog.invite!.tag);
     this.#end(dialog, 'remote-bye');
   }
 

@@ -8,6 +8,7 @@ import {
   requestIn,
   type ClientEffect,
   type ClientTransaction,
+  type DialogState,
   type RequestParts,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
@@ -28,7 +29,7 @@ type Challenged = (challenge: SipMessage) => void;
 
 /**
  * Sends the requests that a proxy originates itself: the ACK of a failure response, the CANCEL of an attempt that is no
- * longer wanted, and the ACK and BYE of an unwanted 2xx (RFC 3261 sections 16.7 and 16.10).
+ * longer wanted, and the BYE of an unwanted dialog (RFC 3261 sections 16.7 and 16.10).
  *
  * Each request is built as the sender of the INVITE would have built it, and is then rewritten like the INVITE. It
  * therefore gets the same Via and Route.
@@ -40,7 +41,10 @@ export class OwnRequests {
   readonly #cancelled = new WeakSet<Attempt>();
   /** The attempts whose INVITE has had a final response. */
   readonly #completed = new WeakSet<Attempt>();
-  /** The To tags of the unwanted dialogs that have been ended with a BYE. */
+  /** The attempts that were cancelled before their first response, and those of them that have been sent a BYE too. */
+  readonly #cancelledEarly = new WeakSet<Attempt>();
+  readonly #hungUpEarly = new WeakSet<Attempt>();
+  /** The To tags of the unwanted 2xx responses whose dialogs have been ended with a BYE. */
   readonly #endedTags = new WeakMap<Attempt, readonly string[]>();
   readonly #senders = new WeakMap<ClientTransaction, (bytes: Buffer) => void>();
   readonly #challenged = new WeakMap<ClientTransaction, Challenged>();
@@ -83,6 +87,7 @@ export class OwnRequests {
   cancelSilent(stored: StoredRequest, attempt: Attempt): void {
     const parts = partsOfInvite(stored.request().message, '');
     this.#cancelled.add(attempt);
+    this.#cancelledEarly.add(attempt);
     this.#senderFor(stored, attempt)(buildRequest({ ...parts, method: 'CANCEL' }));
   }
 
@@ -92,9 +97,24 @@ export class OwnRequests {
     if (branch === undefined) return;
     if (message.cseqMethod === 'INVITE' && message.status >= 200) this.#completed.add(attempt);
     this.#apply(this.#clients.handle({ kind: 'response', message, branch }, this.#options.now()));
+    if (message.status > 100 && message.status < 200)
+      this.#endEarlyDialog(stored, attempt, message);
   }
 
-  /** Handles a response to a BYE of {@link hangUp}. Returns false for any other response. */
+  /**
+   * Sends a BYE (RFC 3261 section 15) for an attempt that rings after {@link cancelSilent}. If that CANCEL has overtaken
+   * the INVITE, the server takes all further ones for retransmissions, and repeats its 481 (section 17.2.2).
+   */
+  #endEarlyDialog(stored: StoredRequest, attempt: Attempt, response: SipMessage): void {
+    const isEnded = this.#completed.has(attempt) || this.#hungUpEarly.has(attempt);
+    if (!this.#cancelledEarly.has(attempt) || isEnded || response.toTag === undefined) return;
+    const dialog = dialogOfResponse(response, response.cseqNumber);
+    if (dialog === undefined) return;
+    this.#hungUpEarly.add(attempt);
+    this.#endDialog(stored, attempt, dialog);
+  }
+
+  /** Handles a response to one of the peer's own BYEs. Returns false for any other response. */
   byeResponse(message: SipMessage, branch: string): boolean {
     if (this.isEmpty || message.cseqMethod !== 'BYE') return false;
     const effects = this.#clients.handle(
@@ -109,24 +129,19 @@ export class OwnRequests {
   hangUp(stored: StoredRequest, attempt: Attempt, response: SipMessage): void {
     const dialog = dialogOfResponse(response, response.cseqNumber);
     if (dialog === undefined) return;
-    const invite = stored.request().message;
-    const { sentBy } = usableVia(invite);
-    // The proxies before this one have not seen the dialog, so their Record-Routes are left out.
-    const routes = dialog.routes.slice(invite.headers('record-route').length);
-    const partsOf = (method: string): RequestParts => ({
-      ...requestIn({ ...dialog, routes }, method).parts,
-      sentBy,
-      branch:
-        unwantedBranch + hash64(stored.name, attempt.destination.id, dialog.remoteTag, method),
-    });
-    const send = this.#senderFor(stored, attempt);
-    send(buildRequest(partsOf('ACK')));
+    this.#senderFor(stored, attempt)(buildRequest(partsInDialog(stored, attempt, dialog, 'ACK')));
     const ended = this.#endedTags.get(attempt) ?? [];
     if (ended.includes(dialog.remoteTag) || ended.length >= forwardingLimits.forksMax) return;
     this.#endedTags.set(attempt, [...ended, dialog.remoteTag]);
     this.#options.counters.count('sip_transactions', 'late-answer');
-    const bye = partsOf('BYE');
-    this.#sendBye(bye, send, (challenge) => {
+    // A BYE in the early dialog may have used two CSeq numbers, because it is repeated after a challenge.
+    const used = this.#hungUpEarly.has(attempt) ? 2 : 0;
+    this.#endDialog(stored, attempt, { ...dialog, sequence: dialog.sequence + used });
+  }
+
+  #endDialog(stored: StoredRequest, attempt: Attempt, dialog: DialogState): void {
+    const bye = partsInDialog(stored, attempt, dialog, 'BYE');
+    this.#sendBye(bye, this.#senderFor(stored, attempt), (challenge) => {
       const destination = attempt.destination.answering?.(stored.request(), challenge);
       if (destination === undefined)
         return this.#options.counters.count('lost_calls', 'bye-rejected');
@@ -183,6 +198,24 @@ export class OwnRequests {
         this.#challenged.get(effect.transaction)?.(effect.message);
     }
   }
+}
+
+function partsInDialog(
+  stored: StoredRequest,
+  attempt: Attempt,
+  dialog: DialogState,
+  method: string,
+): RequestParts {
+  const invite = stored.request().message;
+  // The proxies before this one have not seen the dialog, so their Record-Routes are left out.
+  const routes = dialog.routes.slice(invite.headers('record-route').length);
+  const { parts } = requestIn({ ...dialog, routes }, method);
+  const request = `${parts.sequence} ${method}`;
+  return {
+    ...parts,
+    sentBy: usableVia(invite).sentBy,
+    branch: unwantedBranch + hash64(stored.name, attempt.destination.id, dialog.remoteTag, request),
+  };
 }
 
 /** @param branch the name of the client transaction; the Via of the requests is that of the INVITE */

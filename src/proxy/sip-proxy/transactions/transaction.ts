@@ -438,6 +438,8 @@ export class Transaction extends StoredRequest implements Stored {
 
   /** Ends a mere copy after a response to another peer. If that peer has moved the call, the first instance may still respond here. */
   endIfCopy(response: SipMessage): void {
+    // A destination that rejects a CANCEL has had no copy of the INVITE yet, so the one of this peer may still be the first.
+    if (response.cseqMethod === 'CANCEL' && response.status === 481) return;
     if (!this.#hasFailedOver && (!this.#hasYielded || this.hasAttemptOf(response))) this.delete();
   }
 
