@@ -290,6 +290,22 @@ describe('a peer whose copy of an INVITE was lost', () => {
 });
 
 describe('a call to a paused server', () => {
+  for (const pauseMs of [2_600, 3_300, 6_000])
+    it(`is hung up there if that server answers after ${pauseMs} ms, when the call has gone elsewhere`, () => {
+      const site = siteWith({ publicSpread: 'random', serverSpread: 'random' });
+      const servers = [...site.servers.values()];
+      for (const server of servers) server.behaviour = () => ({ ringMs: 0 });
+      const paused = servers[0]!;
+      paused.standStill();
+      site.cluster.clock.after(pauseMs, () => paused.goOn());
+      const calls = ring(site);
+      run(site, 10_000);
+      const legs = servers.flatMap(({ received }) => received);
+      const running = legs.filter(({ state }) => state !== 'ended').map(({ callId }) => callId);
+      assert.deepEqual(running.toSorted(), calls.map(({ callId }) => callId).toSorted());
+      assert.ok(paused.received.some(({ wasAnswered, endedBy }) => wasAnswered && endedBy));
+    });
+
   it('fails over as soon as a tolerant health check has noticed the pause', () => {
     const site = siteWith({ config: { health: { silentMs: 10_000 } } });
     site.servers.get('s1')!.standStill();

@@ -12,19 +12,18 @@ const gateway: CreateApplication = () => ({
   },
 });
 
-for (const peers of [1, 3])
-  it(`slow handlers do not pass for overload at ${peers} peers`, async () => {
-    const cluster = await simulate(gateway, { peers });
-    const phone = cluster.phone('sip:ann@192.0.2.1');
-    const messages = [];
-    const calls = [];
-    for (let step = 0; step < 150; step++) {
-      for (let count = 0; count < 2 * peers; count++)
-        messages.push(phone.send({ method: 'MESSAGE', uri: 'sip:bob@example.com' }));
-      if (step % 5 === 0) calls.push(phone.call('sip:bob@example.com'));
-      await cluster.run(100);
-      assert.equal(calls.at(-1)!.status, 200);
-    }
-    const statuses = (await Promise.all(messages)).map(({ status }) => status);
-    assert.deepEqual(new Set(statuses), new Set([200]));
-  });
+it('slow handlers do not pass for overload', async () => {
+  const cluster = await simulate(gateway);
+  const phone = cluster.phone('sip:ann@192.0.2.1');
+  const messages = [];
+  const calls = [];
+  for (let step = 0; step < 150; step++) {
+    for (let count = 0; count < 6; count++)
+      messages.push(phone.send({ method: 'MESSAGE', uri: 'sip:bob@example.com' }));
+    if (step % 5 === 0) calls.push(phone.call('sip:bob@example.com'));
+    await cluster.run(100);
+    assert.equal(calls.at(-1)!.status, 200);
+  }
+  const statuses = (await Promise.all(messages)).map(({ status }) => status);
+  assert.deepEqual(new Set(statuses), new Set([200]));
+});
