@@ -36,7 +36,7 @@ export class SharedPages {
   view: PinView = { instances: new Map([[member.name, {}]]) };
   stored: 'disk' | 'memory' | 'failed' = 'memory';
 
-  /** Rules that read `good` can be loaded. */
+  /** Rules that begin with `good` can be loaded. */
   /** Calls of instances that peers have told. */
   readonly calls: Map<string, number> = new Map<string, number>();
 
@@ -48,6 +48,9 @@ export class SharedPages {
       },
       get rules() {
         return state.rules;
+      },
+      get previousRules() {
+        return state.previousRules;
       },
       get policy() {
         return state.policy;
@@ -73,11 +76,11 @@ export class SharedPages {
     const rules = {
       status: () => this.running,
       text: 'of a file',
-      check: (text: string, name: string) => (text === 'good' ? [] : [`${name}:3:5: error: bad`]),
+      check: (text: string, name: string) => (text.startsWith('good') ? [] : [`${name}:3:5: error: bad`]),
     };
     const audit = (line: string): void => void this.audit.push(line);
     this.routes = [
-      ...rulesPages(source, rules, audit),
+      ...rulesPages(source, rules, audit, { peers: () => [], poolWarnings: () => [] }),
       ...instancesPages(
         source,
         () => [member],

@@ -23,7 +23,7 @@ export function addRules(program: Command, out: CliOutput, done: Done): void {
     .showHelpAfterError('To check or test a rule file offline, use "sailring dcr".')
     .addHelpText(
       'after',
-      '\nExamples:\n  sailring rules show\n  sailring rules set conference.xml\n  sailring rules clear',
+      '\nExamples:\n  sailring rules show\n  sailring rules set conference.xml\n  sailring rules rollback\n  sailring rules clear',
     );
 
   const showCommand = rules
@@ -31,10 +31,12 @@ export function addRules(program: Command, out: CliOutput, done: Done): void {
     .summary('show the active rules of a peer')
     .description(
       'Shows the active rules of a peer, their source, and the members whose rules differ.',
-    );
-  withAdminOptions(showCommand).action(async (options: AdminOptions) => {
+    )
+    .option('--previous', 'show the rules to which "sailring rules rollback" returns');
+  withAdminOptions(showCommand).action(async (options: AdminOptions & { previous?: boolean }) => {
     const client = new AdminClient(options, out);
-    done(await client.show('/rules', (body) => shown(body as RulesAnswer)));
+    const text = options.previous === true ? shownPrevious : shown;
+    done(await client.show('/rules', (body) => text(body as RulesAnswer)));
   });
 
   const setCommand = rules
@@ -54,12 +56,20 @@ export function addRules(program: Command, out: CliOutput, done: Done): void {
     const client = new AdminClient(options, out);
     const path = `/rules?file=${encodeURIComponent(file)}`;
     const set = { method: 'PUT', path, body: text } as const;
-    const setText = (body: unknown): string => {
-      for (const warning of (body as ApiBody<'RulesChanged'>).warnings ?? [])
-        out.err(`${warning}\n`);
-      return changedText('all peers now use rules')(body);
-    };
-    done(await client.send(set, setText));
+    done(await client.send(set, changedText('all peers now use rules', out)));
+  });
+
+  const rollbackCommand = rules
+    .command('rollback')
+    .summary('return to the previous rules')
+    .description(
+      'Returns all peers to the rules that were in force before the latest change, which may be their rule files. A second rollback undoes the first. To read those rules first, use "sailring rules show --previous".',
+    );
+  withAdminOptions(rollbackCommand).action(async (options: AdminOptions) => {
+    const client = new AdminClient(options, out);
+    const rollback = { method: 'POST', path: '/rules/rollback' } as const;
+    const what = 'the previous rules are in force again; this peer uses rules';
+    done(await client.send(rollback, changedText(what, out)));
   });
 
   const clearCommand = rules
@@ -72,13 +82,14 @@ export function addRules(program: Command, out: CliOutput, done: Done): void {
     const client = new AdminClient(options, out);
     const clear = { method: 'DELETE', path: '/rules' } as const;
     const what = 'each peer uses its own rules.file again; this peer uses rules';
-    done(await client.send(clear, changedText(what)));
+    done(await client.send(clear, changedText(what, out)));
   });
 }
 
-function changedText(what: string): (body: unknown) => string {
+function changedText(what: string, out: CliOutput): (body: unknown) => string {
   return (body) => {
-    const { rules, digest } = body as ApiBody<'RulesChanged'>;
+    const { rules, digest, warnings = [] } = body as ApiBody<'RulesChanged'>;
+    for (const warning of warnings) out.err(`${warning}\n`);
     return `${what} ${rules}; cluster state ${digest}`;
   };
 }
@@ -116,4 +127,9 @@ function shown({ source, digest, clusters, odd, isOverdue, text, running }: Rule
   const rules = running ?? text;
   if (rules !== null) lines.push('', rules.trimEnd());
   return lines.join('\n');
+}
+
+function shownPrevious({ previous }: RulesAnswer): string {
+  if (previous === undefined) return 'the cluster has stored no previous rules';
+  return previous.text?.trimEnd() ?? 'before the latest change, each peer used its own rules.file';
 }

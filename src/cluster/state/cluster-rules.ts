@@ -12,3 +12,16 @@ export function readClusterRules(value: unknown): ClusterRules | undefined {
   const { format, text } = value;
   return format === 'xml' && typeof text === 'string' ? { format, text } : undefined;
 }
+
+/** What was in force before the latest change: cluster-wide rules, or the rule files of the peers. */
+export type PreviousRules = ClusterRules | 'files';
+
+/**
+ * Reads the member `previous` of the stored rules. It is part of their entry, so that the two cannot be merged from
+ * different changes. A change at a peer of 0.7.0 therefore leaves no previous rules, and never wrong ones.
+ */
+export function readPreviousRules(value: unknown): PreviousRules | undefined {
+  if (!isRecord(value)) return undefined;
+  const { previous } = value;
+  return previous === 'files' ? previous : readClusterRules(previous);
+}

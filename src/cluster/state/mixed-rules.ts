@@ -31,6 +31,11 @@ export function digestWithPrefixes(rules: string, prefixes: string | undefined):
     : rules.slice(0, rulesPartLength) + prefixes.slice(0, rulesPartLength);
 }
 
+/** Whether a member's announced digest stands for the rules with this digest, whatever the member's prefix table is. */
+export function runsRules(announced: string | undefined, digest: string): boolean {
+  return announced?.startsWith(digest.slice(0, rulesPartLength)) === true;
+}
+
 /**
  * Determines which routing rules count as the cluster's rules. These are the {@link mostCommon} rules among the ready
  * members. If some of them run the rules that were set at run time, only those members count, and they can differ only in
@@ -43,9 +48,8 @@ export function judgeRules(
   ready: readonly RulesRunner[],
   clusterDigest: string | undefined,
 ): RulesVerdict {
-  const part = clusterDigest?.slice(0, rulesPartLength);
   const following = ready.filter(
-    ({ rules }) => part !== undefined && rules?.startsWith(part) === true,
+    ({ rules }) => clusterDigest !== undefined && runsRules(rules, clusterDigest),
   );
   const clusters = mostCommon(following.length > 0 ? following : ready, ({ rules }) => rules);
   const odd = ready.filter(({ rules }) => rules !== undefined && rules !== clusters);

@@ -1,6 +1,6 @@
-import type { ClusterRules } from '../../cluster/state/index.ts';
+import type { ClusterRules, PreviousRules } from '../../cluster/state/index.ts';
 import type { ApiBody } from './openapi/shapes.ts';
-import { json, type AdminRequest, type Answer, type AuditLog, type Route } from './route.ts';
+import { json, type Answer, type AuditLog, type Route } from './route.ts';
 import { changeAnswer, type ChangeOutcome, type StateVersion } from './state-change.ts';
 import type { RulesStatus } from './status.ts';
 
@@ -9,6 +9,7 @@ export interface SharedRulesSource {
   readonly status: StateVersion;
   /** The cluster-wide rules, or undefined if each peer uses its own rule file. */
   readonly rules: ClusterRules | undefined;
+  readonly previousRules: PreviousRules | undefined;
   /** Sets the cluster-wide rules, or removes them if `rules` is undefined. */
   setRules(rules: ClusterRules | undefined): Promise<ChangeOutcome>;
 }
@@ -18,6 +19,8 @@ export interface RunningRulesSource {
   status(): RulesStatus;
   /** The source text of the rules, or undefined if the peer has none. */
   readonly text: string | undefined;
+  /** The source text of the peer's rule file, even if it is not in force. */
+  readonly configuredText?: string | undefined;
   readonly file?: ApiBody<'Rules'>['file'];
   /**
    * Validates a rule file and returns one line per error.
@@ -27,68 +30,79 @@ export interface RunningRulesSource {
   check(text: string, name: string): readonly string[];
 }
 
-/** Returns a warning for each pool that the active rules name and that has no instance. */
-type PoolWarnings = (fileName: string) => readonly string[];
+/** What the other members of the cluster mean for the rules. */
+interface RulesInCluster {
+  peers(): ApiBody<'Rules'>['peers'];
+  /** Returns a warning for each pool that the active rules name and that has no instance. */
+  poolWarnings(fileName: string): readonly string[];
+}
 
 /**
  * Returns the routes of `/rules`. `PUT` distributes an XML rule file to all peers, but only if it loads on this peer.
- * After `DELETE`, each peer uses its own rule file again.
+ * After `DELETE`, each peer uses its own rule file again. A rollback is one of these two, so a second one undoes it.
  */
 export function rulesPages(
   shared: SharedRulesSource,
   running: RunningRulesSource,
   audit: AuditLog,
-  poolWarnings: PoolWarnings = () => [],
+  cluster: RulesInCluster,
 ): readonly Route[] {
+  const show = (): Answer => {
+    const { rules, previousRules: previous } = shared;
+    return json(200, {
+      ...running.status(),
+      text: rules?.text ?? null,
+      running: running.text ?? null,
+      file: running.file,
+      configured: running.configuredText,
+      previous: previous && { text: previous === 'files' ? null : previous.text },
+      peers: cluster.peers(),
+    });
+  };
+
+  const set = async (text: string, name: string, by: string): Promise<Answer> => {
+    const faults = running.check(text, name);
+    if (faults.length > 0) {
+      audit(`admin: rules from ${by} rejected with ${faults.length} errors`);
+      const error = 'the rules are invalid and were not applied to any peer';
+      return json(422, { error, faults });
+    }
+    audit(`admin: cluster rules set by ${by}`);
+    const outcome = await shared.setRules({ format: 'xml', text });
+    const warnings = cluster.poolWarnings(name);
+    return changeAnswer(outcome, shared.status, {
+      rules: running.status().digest,
+      ...(warnings.length === 0 ? {} : { warnings }),
+    });
+  };
+
+  const clear = async (by: string): Promise<Answer> => {
+    audit(`admin: cluster rules cleared by ${by}`);
+    const outcome = await shared.setRules(undefined);
+    return changeAnswer(outcome, shared.status, { rules: running.status().digest });
+  };
+
+  const rollBack = async (by: string): Promise<Answer> => {
+    const previous = shared.previousRules;
+    if (previous === undefined) return json(409, { error: noPreviousRules });
+    return previous === 'files' ? clear(by) : set(previous.text, 'previous rules', by);
+  };
+
   const path = '/rules';
   return [
+    { method: 'GET', path, serve: show },
     {
-      method: 'GET',
+      method: 'PUT',
       path,
-      serve: () =>
-        json(200, {
-          ...running.status(),
-          text: shared.rules?.text ?? null,
-          running: running.text ?? null,
-          file: running.file,
-        }),
+      serve: async ({ body, query, by }) => set(await body(), fileName(query.get('file')), by),
     },
-    { method: 'PUT', path, serve: (request) => put(shared, running, audit, poolWarnings, request) },
-    {
-      method: 'DELETE',
-      path,
-      serve: async ({ by }) => {
-        audit(`admin: cluster rules cleared by ${by}`);
-        const outcome = await shared.setRules(undefined);
-        return changeAnswer(outcome, shared.status, { rules: running.status().digest });
-      },
-    },
+    { method: 'DELETE', path, serve: ({ by }) => clear(by) },
+    { method: 'POST', path: '/rules/rollback', serve: ({ by }) => rollBack(by) },
   ];
 }
 
-async function put(
-  shared: SharedRulesSource,
-  running: RunningRulesSource,
-  audit: AuditLog,
-  poolWarnings: PoolWarnings,
-  request: AdminRequest,
-): Promise<Answer> {
-  const text = await request.body();
-  const name = fileName(request.query.get('file'));
-  const faults = running.check(text, name);
-  if (faults.length > 0) {
-    audit(`admin: rules from ${request.by} rejected with ${faults.length} errors`);
-    const error = 'the rules are invalid and were not applied to any peer';
-    return json(422, { error, faults });
-  }
-  audit(`admin: cluster rules set by ${request.by}`);
-  const outcome = await shared.setRules({ format: 'xml', text });
-  const warnings = poolWarnings(name);
-  return changeAnswer(outcome, shared.status, {
-    rules: running.status().digest,
-    ...(warnings.length === 0 ? {} : { warnings }),
-  });
-}
+const noPreviousRules =
+  'the cluster has stored no previous rules; apply a file with "sailring rules set", or return to the rule files with "sailring rules clear"';
 
 /** Returns the rule file's name as the client gave it, or `rules` if that name is missing or unsafe to print. */
 function fileName(requested: string | undefined): string {

@@ -1,3 +1,4 @@
+import { readClusterRules } from '../../cluster/state/cluster-rules.ts';
 import type { Entry } from '../../cluster/state/index.ts';
 import { json, type Route } from './route.ts';
 import type { StateVersion } from './state-change.ts';
@@ -20,5 +21,7 @@ export function statePages(source: StateSource): readonly Route[] {
 }
 
 function described({ key, version, value }: Entry): Readonly<Record<string, unknown>> {
-  return { key, ...version, isRemoved: value === undefined };
+  // The entry of cleared rules still holds the previous ones.
+  const inForce = key === 'rules' ? readClusterRules(value) : value;
+  return { key, ...version, isRemoved: inForce === undefined };
 }

@@ -19,6 +19,7 @@ import {
   type InstanceFlags,
   type Pin,
   type Policy,
+  type PreviousRules,
   type RegisteredServer,
   type StateFault,
 } from '../../cluster/state/index.ts';
@@ -142,6 +143,10 @@ export class SharedState {
 
   get rules(): ClusterRules | undefined {
     return this.#state.rules;
+  }
+
+  get previousRules(): PreviousRules | undefined {
+    return this.#state.previousRules;
   }
 
   get policy(): Policy {

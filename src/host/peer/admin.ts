@@ -12,6 +12,7 @@ import {
   policyPages,
   poolsStatus,
   rulesPages,
+  type ApiBody,
   statePages,
   tracePages,
   withLinks,
@@ -28,7 +29,7 @@ import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
 import { overviewSource, ownWarnings } from '../../observability/status/cluster-overview.ts';
 import { packageVersion } from '../package.ts';
 import { lacksVrrpSocket } from '../io/vrrp-socket.ts';
-import { isOptionalHttpServer, livingPeers, memberStatus } from '../../cluster/view/index.ts';
+import { isOptionalHttpServer, instanceNameOf, livingPeers, memberStatus } from '../../cluster/view/index.ts';
 import type { Core } from '../core/core.ts';
 import { explain, locateText } from '../../observability/diagnostics/explain/index.ts';
 import { missingPoolWarnings, servedPools } from '../../observability/diagnostics/missing-pools.ts';
@@ -113,9 +114,11 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     routes: [
       ...overviewPages(overview),
       ...keyPages(peer.gossipIo.keys, audit),
-      ...rulesPages(state, rules, audit, (file) =>
-        missingPoolWarnings(rules.document && { ...rules.document, file }, servedPools(view())),
-      ),
+      ...rulesPages(state, rules, audit, {
+        peers: () => rulesAtPeers(peer),
+        poolWarnings: (file) =>
+          missingPoolWarnings(rules.document && { ...rules.document, file }, servedPools(view())),
+      }),
       ...trialPages((order) => tryDraft(core, rules, order), counters),
       ...instancesPages(state, instances, audit, core.servers, calls, (name) =>
         core.monitor.forgetStoppedPeer(name),
@@ -133,6 +136,17 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
     ],
   };
   return new AdminServer(config.admin, source, audit);
+}
+
+/** A peer has the rules when all its worker processes have them. */
+function rulesAtPeers({ core, rules }: AdministeredPeer): ApiBody<'Rules'>['peers'] {
+  const byPeer = Map.groupBy(livingPeers(core.membership.members()), instanceNameOf);
+  return Array.from(byPeer, ([name, processes]) => ({
+    name,
+    hasRules: processes.every(({ announced: { rulesDigest, stateDigest } }) =>
+      rules.isFollowedBy(rulesDigest, stateDigest === core.state.announced),
+    ),
+  })).sort((one, other) => one.name.localeCompare(other.name));
 }
 
 export function callsSourceOf(core: Core): CallsSource {

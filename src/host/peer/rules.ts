@@ -6,6 +6,7 @@ import {
   announcedDigest,
   digestWithPrefixes,
   RulesAgreement,
+  runsRules,
   type RulesRunner,
 } from '../../cluster/state/index.ts';
 import { clusterLimits } from '../../cluster/state/limits.ts';
@@ -110,6 +111,20 @@ export class PeerRules {
   /** The source text of the active rules; undefined if there are none. */
   get text(): string | undefined {
     return this.#running.text;
+  }
+
+  /** The source text of the configured file, also while cluster-wide rules take precedence. */
+  get configuredText(): string | undefined {
+    return this.#own.text;
+  }
+
+  /**
+   * Whether a member has followed the latest change of the rules that this peer knows. Rule files may differ, so without
+   * cluster-wide rules it is enough that the member has the same cluster state.
+   */
+  isFollowedBy(announced: string | undefined, hasSameState: boolean): boolean {
+    if (this.#clusterDigest !== undefined) return runsRules(announced, this.#clusterDigest);
+    return hasSameState || runsRules(announced, this.#running.digest);
   }
 
   /** The parsed active rules; undefined if there are none or they are a plug-in. */

@@ -22,6 +22,7 @@ export const changes: readonly (readonly [Change, state: string, writtenToday?: 
   [
     { rules: { format: 'xml', text: '<user-centric-rules/>' } },
     '{"format":1,"entries":[["rules",1,"a",{"format":"xml","text":"<user-centric-rules/>"}]]}',
+    '{"format":1,"entries":[["rules",1,"a",{"format":"xml","previous":"files","text":"<user-centric-rules/>"}]]}',
   ],
   [
     { policy: { algorithm: 'least-calls', httpAlgorithm: 'least-connections' } },

@@ -11,6 +11,7 @@ describe('the rules of the cluster, for operators', () => {
       ...given.running,
       text: null,
       running: 'of a file',
+      peers: [],
     });
     const set = await given.ask('PUT', '/rules', 'good');
     assert.equal(set.status, 200);
@@ -23,6 +24,25 @@ describe('the rules of the cluster, for operators', () => {
       'admin: cluster rules set by 127.0.0.1',
       'admin: cluster rules cleared by 127.0.0.1',
     ]);
+  });
+
+  it('go back to what the latest change has replaced, which may be the files', async () => {
+    const given = new Given();
+    const rolledBack = async (): Promise<string | undefined> => {
+      assert.equal((await given.ask('POST', '/rules/rollback')).status, 200);
+      return given.state.rules?.text;
+    };
+    assert.equal((await given.ask('POST', '/rules/rollback')).status, 409);
+    await given.ask('PUT', '/rules', 'good A');
+    assert.deepEqual((await given.ask('GET', '/rules')).json['previous'], { text: null });
+    assert.equal(await rolledBack(), undefined);
+    assert.partialDeepStrictEqual((await given.ask('GET', '/state')).json['entries'], [
+      { key: 'rules', isRemoved: true },
+    ]);
+    assert.equal(await rolledBack(), 'good A');
+    for (const text of ['good B', 'good B', 'bad']) await given.ask('PUT', '/rules', text);
+    assert.deepEqual((await given.ask('GET', '/rules')).json['previous'], { text: 'good A' });
+    assert.deepEqual([await rolledBack(), await rolledBack()], ['good A', 'good B']);
   });
 
   it('are refused with the places of their faults, and nobody gets them', async () => {

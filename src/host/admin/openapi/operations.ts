@@ -108,6 +108,11 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     summary: 'Remove the cluster-wide rules, so that each peer uses its own rule file',
     answers: { 200: 'RulesChanged', ...rejections },
   },
+  'POST /rules/rollback': {
+    id: 'rollBackRules',
+    summary: 'Return all peers to the rules that were in force before the latest change',
+    answers: { 200: 'RulesChanged', 409: 'Fault', 422: 'Fault', ...rejections },
+  },
   'POST /rules/try': {
     id: 'tryRules',
     summary:

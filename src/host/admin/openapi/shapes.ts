@@ -338,6 +338,14 @@ export const shapes = {
       .object({ path: text, isPlugin: z.boolean() })
       .exactOptional()
       .describe('present if `source` is `file`'),
+    configured: text.exactOptional().describe('the rule file of this peer, even if it is not in force'),
+    previous: z
+      .object({ text: text.nullable().describe('null stands for the rule files of the peers') })
+      .exactOptional()
+      .describe('the rules to which a rollback returns; omitted if none are stored'),
+    peers: z
+      .array(z.object({ name: text, hasRules: z.boolean() }))
+      .describe('the running peers, and whether each has followed the latest change of the rules'),
   }),
   RulesDraft: trialInput,
   RulesTrial: trial,
