@@ -74,9 +74,16 @@ async function orderOf(body: string): Promise<TrialOrder | string> {
     return 'expected {"draft":XML,"requests":[TEXT],"from":ADDRESS}, of which only draft is required';
   }
   const { draft, requests = [], from = '' } = input;
-  const { host: address, port } = parseHostPort(from) ?? { host: from, port: 5060 };
-  if (from !== '' && parseAddress(address) === undefined)
-    return 'the client address is invalid; write it like 192.0.2.7 or 192.0.2.7:5060';
-  const client = from === '' ? undefined : { address, port };
+  const client = clientOf(from);
+  if (typeof client === 'string') return client;
   return { draft, requests, client, budget: new CpuBudget(cpuMsMax) };
+}
+
+/** Parses the client of the sample requests, which may be empty, or returns an error message. */
+export function clientOf(from: string): Source | string | undefined {
+  if (from === '') return undefined;
+  const { host: address, port } = parseHostPort(from) ?? { host: from, port: 5060 };
+  return parseAddress(address) === undefined
+    ? 'the client address is invalid; write it like 192.0.2.7 or 192.0.2.7:5060'
+    : { address, port };
 }

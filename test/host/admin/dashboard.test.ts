@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { banner } from '../../../src/host/admin/dashboard/banner.ts';
 import { markup } from '../../../src/host/admin/dashboard/html.ts';
 import { livePart } from '../../../src/host/admin/dashboard/overview-tab.ts';
+import { difference } from '../../../src/host/admin/dashboard/rules-difference.ts';
 import { sequenceDiagrams } from '../../../src/host/admin/dashboard/sequence.ts';
 import {
   AdminServer,
@@ -100,7 +101,7 @@ async function start(
       {
         method: 'GET',
         path: '/rules',
-        serve: () => json(200, { ...status.rules, running: nasty }),
+        serve: () => json(200, { ...status.rules, text: nasty, running: nasty, previous: { text: `${nasty}2` }, peers: [{ name: nasty, hasRules: false }] }),
       },
       route('GET', '/locate', located),
       { ...route('POST', '/explain', explained), isReading: true },
@@ -153,6 +154,19 @@ describe('the dashboard', () => {
       assert.match(text, /&#60;script&#62;alert\(&#34;x/);
       assert.doesNotMatch(text, /<script>alert|alert\("x/);
     }
+  });
+
+  it('escapes the rules, their differences and the names of peers', async (t) => {
+    const { ask } = await start(t);
+    const text = await (await ask(form({ draft: `${nasty}3`, base: nasty, apply: '' }), `/?applied=`)).text();
+    assert.match(text, /Waiting for &#60;script.*<del>&#60;script.*have changed since.*<ins>&#60;script/s);
+    assert.doesNotMatch(text, /<script>alert|alert\("x/);
+  });
+
+  it('goes back only from the rules that the page has shown', async (t) => {
+    const { ask } = await start(t);
+    const text = await (await ask(form({ back: 'files', base: 'earlier' }))).text();
+    assert.match(text, /Nothing was changed, because other rules/);
   });
 
   it("shows a trunk's registration, and its rate limit on a second line", async (t) => {
@@ -278,7 +292,7 @@ describe('the dashboard for whoever may change nothing', () => {
     ] as const) {
       const answer = await ask({ ...init, headers }, path);
       assert.equal(answer.status, 200);
-      assert.doesNotMatch(await answer.text(), /\?instance=|name="apply"|card alert/);
+      assert.doesNotMatch(await answer.text(), /\?instance=|name="(?:apply|back)"|card alert/);
     }
   });
 
@@ -305,6 +319,16 @@ describe('what the dashboard is made of', () => {
       markup`<p>${items}${undefined}${1}</p>`.text,
       '<p><i title="a">a</i><i title="&#34;b&#34; &#38; &#39;c&#39;">&#34;b&#34; &#38; &#39;c&#39;</i>1</p>',
     );
+  });
+
+  it('shows the changed lines of two texts, with two lines around them', () => {
+    const shown = (before: string, after: string): string =>
+      difference(before, after).text.replaceAll(/<pre.*?>|<\/\w+>|<span>/g, '');
+    const lines = (letters: string): string => letters.split('').join('\n');
+    assert.equal(shown(lines('abcdefghijkl'), lines('abcXefghijl')), '…bc<del>d<ins>Xef…ij<del>kl');
+    assert.equal(shown('', 'a\n'), '<ins>a');
+    assert.match(shown('a\r\nb', 'a\nb'), /the same/);
+    assert.match(shown(lines('ab'.repeat(400)), lines('ba'.repeat(400))), /^(?:<del>.){800}(?:<ins>.){800}$/);
   });
 
   it('lists a failed instance first, with its cause and duration', () => {

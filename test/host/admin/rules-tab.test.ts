@@ -5,7 +5,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import type { Route } from 'playwright-core';
+import type { Page, Route } from 'playwright-core';
+import { revisionOf } from '../../../src/host/admin/dashboard/rules-in-force.ts';
+import type { ApiBody } from '../../../src/host/admin/index.ts';
 import { trialLimits } from '../../../src/host/admin/limits.ts';
 import { trialPages } from '../../../src/host/admin/trial-pages.ts';
 import { Counters } from '../../../src/base/counters.ts';
@@ -173,7 +175,12 @@ describe('trying a draft of the rules', () => {
     await apply.click();
     await page.getByRole('alert').getByText('were not applied').waitFor();
     assert.equal(await editor.inputValue(), invalid);
+    await page.getByLabel('Client').fill('192.0.');
+    await page.getByLabel('Result for the Call').getByText('client address is invalid').waitFor();
+    assert.equal(await page.getByText('Error at').count(), 1);
+    await page.getByLabel('Client').fill('');
     await editor.fill(valid);
+    assert.equal(await page.getByRole('alert').count(), 0);
     await page.getByLabel('URL', { exact: true }).fill('/?room=%3Cimg%3E');
     await page.reload();
     assert.equal(await editor.inputValue(), valid);
@@ -188,6 +195,79 @@ describe('trying a draft of the rules', () => {
     await page.getByLabel('Result for the URL').getByText('give the same result').waitFor();
     assert.equal(await page.getByText('edited, not applied').isVisible(), false);
     assert.equal(await page.getByText('have changed since').count(), 0);
+    assert.deepEqual(errors, []);
+  });
+
+  it("applies rules to three peers, meets a colleague's change and goes back", async (t) => {
+    if (!requireTool('chromium', t)) return;
+    const fileText = sipRules(matching('^sip:(file)@')).replaceAll('\n', '\r\n');
+    const rules = { file: written(t, 'rules.xml', fileText) };
+    const one = await start(t, 'one', { rules });
+    const joining = { rules, gossip: { seeds: [one.gossip] } };
+    const [two, three] = [await start(t, 'two', joining), await start(t, 'three', joining)];
+    const inForceAt = (peer: PeerHere): Promise<ApiBody<'Rules'>> => send(peer, 'GET', '/rules');
+    const { digest: fileDigest } = await inForceAt(one);
+    const context = await (await openBrowser(t)).newContext();
+    const errors: string[] = [];
+    context.on('weberror', (error) => errors.push(error.error().message));
+    const open = async ({ admin }: PeerHere): Promise<Page> => {
+      const opened = await context.newPage();
+      await opened.goto(`${admin.replace('//', `//any:${token}@`)}/?tab=rules`);
+      return opened;
+    };
+    let page = await open(one);
+    const press = (name: string): Promise<void> => page.getByRole('button', { name }).click();
+    const changeTo = async (text: string, button: string): Promise<void> => {
+      await Promise.all([page.waitForResponse(/tab=rules&applied/), press(button)]);
+      await page.locator(`#facts[data-applied="${revisionOf(text)}"]`).waitFor();
+      await page.getByText('Applied. All 3 running peers use these rules.').waitFor();
+      for (const peer of [one, two, three]) assert.equal((await inForceAt(peer)).running, text);
+      assert.equal(await page.locator('.critical:visible, .alert, .conflict').count(), 0);
+    };
+    const [first, mine, theirs] = [
+      sipRules(matching('^sip:(first)@')),
+      sipRules(matching('^sip:(mine)@')),
+      sipRules(`${matching('^sip:(theirs)@')}<!-- <img> -->`),
+    ];
+
+    await page.getByLabel('Draft').fill(first);
+    await changeTo(first, 'Apply to all peers');
+
+    // The draft and the revision on which it builds outlive the tab.
+    await page.getByLabel('Draft').fill(mine);
+    await page.close();
+    await send(two, 'PUT', '/rules', theirs);
+    await asked(async () => (await inForceAt(one)).running === theirs);
+    page = await open(one);
+    assert.equal(await page.getByLabel('Draft').inputValue(), mine);
+    await press('Apply to all peers');
+    await page.getByRole('alert').getByText('The draft was not applied').waitFor();
+    assert.match(await page.locator('.conflict del').innerText(), /theirs.*<img>/);
+    assert.equal((await inForceAt(one)).running, theirs);
+    await changeTo(mine, 'Replace the changed rules');
+
+    page = await open(three);
+    await page.getByText('Go back to the previous rules').click();
+    await changeTo(theirs, 'Return to the previous rules');
+    assert.equal(await page.getByLabel('Draft').inputValue(), theirs);
+    await page.getByLabel('Draft').fill(fileText.replaceAll('\r', ''));
+    await changeTo(fileText, 'Apply to all peers');
+    assert.equal((await inForceAt(two)).digest, fileDigest);
+    await page.getByText("Go back to the peers' files").click();
+    await press("Return to the peers' files");
+    await page.getByText('rules.xml of this peer').waitFor();
+    await asked(async () => (await inForceAt(two)).source === 'file');
+
+    await page.getByLabel('Draft').fill(mine);
+    await page.getByText('No errors or warnings').waitFor();
+    await context.setOffline(true);
+    await page.getByText('lost contact with its peer').waitFor();
+    assert.equal(await page.getByText('No errors or warnings').count(), 0);
+    await press('Apply to all peers');
+    await page.getByText('has not confirmed the change').waitFor();
+    assert.equal(await page.getByLabel('Draft').inputValue(), mine);
+    await context.setOffline(false);
+    await page.getByText('No errors or warnings').waitFor();
     assert.deepEqual(errors, []);
   });
 });

@@ -5,12 +5,14 @@ import { readOnlyError } from '../access.ts';
 import type { Overview } from '../../../observability/status/shape.ts';
 import type { AdminRequest, Answer } from '../route.ts';
 import type { AdminSource } from '../status.ts';
+import { clientOf } from '../trial-pages.ts';
 import { instanceForms } from './change-forms.ts';
 import { markup, type Html } from './html.ts';
 import { livePart, lostBanner } from './overview-tab.ts';
 import { htmlAnswer, page, rulesScriptElement, scriptElement, type Frame } from './page.ts';
 import { RouteClient } from './route-client.ts';
-import { initialFields, rulesTab, type DraftFields, type RulesInForce } from './rules-tab.ts';
+import { cardTag, inForceCard, revisionOf, textInForce, textToApply, type RulesInForce } from './rules-in-force.ts';
+import { conflict, initialFields, isOutdated, rulesTab, type DraftFields } from './rules-tab.ts';
 import { trialParts } from './rules-trial.ts';
 import { traceTab, type Queries } from './trace-tab.ts';
 
@@ -37,6 +39,7 @@ export class Dashboard {
     const { query, mayChange } = this.#request;
     const [tab, instance] = [query.get('tab'), query.get('instance')];
     if (instance !== undefined) return this.#instance(instance);
+    if (query.get('part') === 'in-force') return this.#changedCard();
     if (tab === 'rules') return this.#rulesPage({});
     if (tab === 'trace' || query.has('went') || query.has('key')) return this.#search();
     const live = livePart(await this.#overview({ history: '1' }), mayChange);
@@ -50,11 +53,14 @@ export class Dashboard {
     const [message, rules, draft] = [form.get('message'), form.get('rules'), form.get('draft')];
     if (message !== undefined) return this.#explain(message);
     // The tab calls its text `draft`, because a field named `rules` is applied at once.
-    if (rules !== undefined) return this.#apply({ draft: rules }, '/');
+    if (rules !== undefined) return this.#apply({ draft: rules });
     if (draft !== undefined) {
       const fields = { ...Object.fromEntries(form), draft };
-      return form.has('apply') ? this.#apply(fields, '?tab=rules') : this.#rulesPage(fields);
+      const confirmed = form.get('apply');
+      if (confirmed === undefined) return this.#rulesPage(fields);
+      return this.#apply(confirmed === '' ? fields : { ...fields, base: confirmed });
     }
+    if (form.has('back')) return this.#goBack(form.get('back') === 'files', form.get('base'));
     const [rest = '', status] = [form.get('instance'), form.get('status')];
     const weight = Number(form.get('weight'));
     const body = JSON.stringify(status === undefined ? { weight } : { status });
@@ -62,30 +68,74 @@ export class Dashboard {
     return isOk ? redirectTo('/') : this.#instance(rest, errors);
   }
 
-  async #apply(fields: Pick<DraftFields, 'draft'>, next: string): Promise<Answer> {
-    const { isOk, errors } = await this.#api.call('PUT', '/rules', { body: fields.draft });
-    return isOk ? redirectTo(next) : this.#rulesPage(fields, errors);
+  async #apply(posted: Partial<DraftFields>): Promise<Answer> {
+    const inForce = await this.#inForce();
+    const fields = { ...initialFields(inForce), ...posted };
+    if (isOutdated(fields, inForce))
+      return this.#rulesPage(posted, [
+        'The draft was not applied, because it would undo a later change of the rules.',
+      ]);
+    const body = textToApply(fields.draft, inForce);
+    const { isOk, errors } = await this.#api.call('PUT', '/rules', { body });
+    return isOk ? redirectToApplied(body) : this.#rulesPage(posted, errors);
+  }
+
+  async #goBack(isToFiles: boolean, base: string | undefined): Promise<Answer> {
+    const inForce = await this.#inForce();
+    if (base !== revisionOf(textInForce(inForce)))
+      return this.#rulesPage({}, [
+        'Nothing was changed, because other rules have come into force meanwhile. Look at them first.',
+      ]);
+    const { isOk, errors } = await (isToFiles
+      ? this.#api.call('DELETE', '/rules')
+      : this.#api.call('POST', '/rules/rollback'));
+    const text = (isToFiles ? undefined : inForce.previous?.text) ?? inForce.configured ?? '';
+    return isOk ? redirectToApplied(text) : this.#rulesPage({}, errors);
+  }
+
+  async #inForce(): Promise<RulesInForce> {
+    return (await this.#api.call('GET', '/rules')).body as RulesInForce;
+  }
+
+  #card(inForce: RulesInForce): Html {
+    const { query, mayChange } = this.#request;
+    const applied = query.get('applied') ?? '';
+    return inForceCard({ inForce, initial: initialFields(inForce).draft, applied, mayChange });
+  }
+
+  /** Serves the card of the rules in force, or nothing if the browser already shows it. */
+  async #changedCard(): Promise<Answer> {
+    const inForce = await this.#inForce();
+    const isShown = this.#request.query.get('shown') === cardTag(inForce);
+    return htmlAnswer(200, isShown ? markup`` : this.#card(inForce));
   }
 
   async #rulesPage(posted: Partial<DraftFields>, errors: readonly string[] = []): Promise<Answer> {
     const { query, mayChange } = this.#request;
-    const inForce = (await this.#api.call('GET', '/rules')).body as RulesInForce;
+    const inForce = await this.#inForce();
     const fields = { ...initialFields(inForce), ...posted };
-    const isPosted = posted.draft !== undefined;
     const parts = trialParts(
-      isPosted ? await this.#try(fields) : [],
-      fields.base !== inForce.digest,
+      posted.draft === undefined ? [] : await this.#try(fields),
+      isOutdated(fields, inForce) ? conflict(fields.draft, inForce, mayChange) : undefined,
     );
     if (query.get('part') === 'trial')
       return htmlAnswer(200, markup`${parts.findings}${parts.routes}`);
-    const tab = rulesTab({ inForce, fields, parts, isPosted, mayChange });
-    return this.#page('rules', markup`${tab}${rulesScriptElement}`, errors);
+    const card = this.#card(inForce);
+    const tab = rulesTab({ card, fields, parts, rejection: alertOf(errors), mayChange });
+    return this.#page('rules', markup`${tab}${rulesScriptElement}`);
   }
 
+  /** An invalid client address concerns only the sample requests, so the draft is still checked. */
   async #try({ draft, call, url, from }: DraftFields): Promise<Trial | readonly string[]> {
-    const input = JSON.stringify({ draft, requests: [call, url], from: from.trim() });
+    const client = clientOf(from.trim());
+    const isInvalid = typeof client === 'string';
+    const samples = isInvalid ? {} : { requests: [call, url], from: from.trim() };
+    const input = JSON.stringify({ draft, ...samples });
     const { isOk, body, errors } = await this.#api.call('POST', '/rules/try', { body: input });
-    return isOk ? (body as Trial) : errors;
+    if (!isOk) return errors;
+    if (!isInvalid) return body as Trial;
+    const requests = [call, url].map((text) => (text.trim() === '' ? {} : { error: client }));
+    return { ...(body as Trial), requests };
   }
 
   async #overview(query: Readonly<Record<string, string>>): Promise<Overview> {
@@ -138,13 +188,18 @@ export class Dashboard {
 
   #page(tab: Frame['tab'], content: Html, errors: readonly string[] = []): Answer {
     const frame = { tab, peer: this.#source.status().name, mayChange: this.#request.mayChange };
-    const items = errors.map((error) => markup`<li>${error}</li>`);
-    const alert = markup`<section class="card alert" role="alert"><ul>${items}</ul></section>`;
-    return htmlAnswer(
-      200,
-      page(frame, markup`${items.length === 0 ? undefined : alert}${content}`),
-    );
+    return htmlAnswer(200, page(frame, markup`${alertOf(errors)}${content}`));
   }
+}
+
+function alertOf(errors: readonly string[]): Html | undefined {
+  if (errors.length === 0) return undefined;
+  const items = errors.map((error) => markup`<li>${error}</li>`);
+  return markup`<section class="card alert" role="alert"><ul>${items}</ul></section>`;
+}
+
+function redirectToApplied(text: string): Answer {
+  return redirectTo(`?tab=rules&applied=${revisionOf(text)}`);
 }
 
 function redirectTo(location: string): Answer {

@@ -1,8 +1,12 @@
 /** The styles of the Rules tab. The editor is a transparent text area above its line numbers and marked lines. */
 export const rulesStyle = `
 code { font: .8125rem ui-monospace, monospace; }
-.in-force summary, .results summary { width: fit-content; margin-top: .25rem; font-size: .8125rem; }
-.in-force pre { max-height: 20rem; margin: .5rem 0 0; padding: .5rem .75rem; overflow: auto; border-radius: .4rem; background: var(--ground); }
+#in-force summary, .results summary { width: fit-content; margin-top: .25rem; font-size: .8125rem; }
+#in-force pre, .difference { max-height: 20rem; margin: .5rem 0 0; padding: .5rem .75rem; overflow: auto; border-radius: .4rem; background: var(--ground); }
+.difference > * { display: block; min-height: 1.5em; padding-left: 1.25rem; text-decoration: none; } .difference span { color: var(--soft); }
+.difference del { background: var(--critical-tint); } .difference ins { background: var(--ok-tint); }
+.difference :is(del, ins)::before { content: "+"; float: left; margin-left: -1rem; font-weight: 700; } .difference del::before { content: "−"; }
+.conflict button { margin: .5rem 0 .25rem; } #rejection .card { margin: .5rem 0 0; padding: .45rem .75rem; }
 #workbench { margin: 0; }
 .editor { --row: 20px; position: relative; margin-top: .6rem; padding-left: 2.75rem; border: 1px solid var(--line); border-radius: .4rem; background: var(--ground); }
 .editor:focus-within { outline: 2px solid var(--accent); }

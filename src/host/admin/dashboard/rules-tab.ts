@@ -1,8 +1,7 @@
-import type { ApiBody } from '../openapi/shapes.ts';
 import { markup, type Html } from './html.ts';
+import { difference } from './rules-difference.ts';
+import { revisionOf, textInForce, type RulesInForce } from './rules-in-force.ts';
 import type { TrialParts } from './rules-trial.ts';
-
-export type RulesInForce = ApiBody<'Rules'>;
 
 /** The fields of the tab's form. */
 export interface DraftFields {
@@ -10,16 +9,16 @@ export interface DraftFields {
   readonly call: string;
   readonly url: string;
   readonly from: string;
-  /** The digest of the rules that were in force when the draft was begun. */
+  /** The revision of the rules that were in force when the draft was begun. */
   readonly base: string;
 }
 
 interface RulesTab {
-  readonly inForce: RulesInForce;
+  readonly card: Html;
   readonly fields: DraftFields;
   readonly parts: TrialParts;
-  /** Whether the fields come from a submitted form, so that the browser's saved copy must not replace them. */
-  readonly isPosted: boolean;
+  /** Why the submitted change was not made. */
+  readonly rejection: Html | undefined;
   readonly mayChange: boolean;
 }
 
@@ -40,21 +39,21 @@ const starter = {
 };
 
 /** A draft begins as a copy of the rules in force, or as an example if there is no XML to copy. */
-export function initialFields({ running, file, digest }: RulesInForce): DraftFields {
-  const empty = { call: '', url: '', from: '', base: digest };
-  return running === null || file?.isPlugin === true
+export function initialFields(inForce: RulesInForce): DraftFields {
+  const text = textInForce(inForce);
+  const empty = { call: '', url: '', from: '', base: revisionOf(text) };
+  return text === '' || inForce.file?.isPlugin === true
     ? { ...empty, ...starter }
-    : { ...empty, draft: running };
+    : { ...empty, draft: text };
 }
 
 /** Renders the rules in force, the editor and the sample requests. Check is the first button, so Enter never applies. */
-export function rulesTab({ inForce, fields, parts, isPosted, mayChange }: RulesTab): Html {
+export function rulesTab({ card, fields, parts, rejection, mayChange }: RulesTab): Html {
   const apply = mayChange
     ? markup`<button name="apply">Apply to all peers</button>`
     : markup`<span class="soft">This token is read-only. To apply a draft, log in with admin.token.</span>`;
-  return markup`${inForceCard(inForce)}
-    <form id="workbench" class="pair" method="post" action="?tab=rules" autocomplete="off" spellcheck="false" autocapitalize="off"
-      data-initial="${initialFields(inForce).draft}" data-digest="${inForce.digest}" data-posted="${String(isPosted)}">
+  return markup`${card}
+    <form id="workbench" class="pair" method="post" action="?tab=rules" autocomplete="off" spellcheck="false" autocapitalize="off">
       <input type="hidden" name="base" value="${fields.base}" />
       <section class="card">
         <h2><label for="draft">Draft</label> <span class="soft" id="edited" hidden>edited, not applied</span></h2>
@@ -63,6 +62,8 @@ export function rulesTab({ inForce, fields, parts, isPosted, mayChange }: RulesT
           <textarea id="draft" name="draft" rows="17" wrap="off" required aria-describedby="findings">
 ${fields.draft}</textarea>
         </div>
+        <p id="no-contact" class="callout critical" role="alert" hidden></p>
+        <div id="rejection">${rejection}</div>
         ${parts.findings}
         <div class="buttons">
           <button class="plain">Check</button>
@@ -88,26 +89,19 @@ function sampleField(name: 'call' | 'url', label: string, value: string): Html {
 ${value}</textarea>`;
 }
 
-function inForceCard(inForce: RulesInForce): Html {
-  const { running, digest, odd } = inForce;
-  const text =
-    running === null
-      ? undefined
-      : markup`<details><summary>Show the text <span class="soft">(digest ${digest})</span></summary><pre tabindex="0">${running}</pre></details>`;
-  return markup`<section class="card in-force">
-    <h2>Rules in force</h2>
-    <p>${originOf(inForce)}</p>
-    ${odd.length === 0 ? undefined : markup`<p class="bad">These peers have not loaded the rules of the cluster: ${odd.join(', ')}.</p>`}
-    ${text}
-  </section>`;
+/** Whether applying the draft would undo a change that was made after the draft was begun. */
+export function isOutdated({ draft, base }: DraftFields, inForce: RulesInForce): boolean {
+  return ![base, revisionOf(draft)].includes(revisionOf(textInForce(inForce)));
 }
 
-function originOf({ source, file }: RulesInForce): Html {
-  if (source === 'cluster')
-    return markup`Cluster-wide rules, applied at run time. To return to the peers' own files, run <code>sailring rules clear</code>.`;
-  if (file === undefined)
-    return markup`None, so a call and its web requests may reach different instances. The draft begins as an example.`;
-  return file.isPlugin
-    ? markup`The plug-in <code>${file.path}</code>. You cannot edit it here, and applying an XML draft replaces it.`
-    : markup`The file <code>${file.path}</code> of this peer.`;
+/** Renders what an outdated draft would change. Its button overrides only the revision that is shown here. */
+export function conflict(draft: string, inForce: RulesInForce, mayChange: boolean): Html {
+  const text = textInForce(inForce);
+  const button = markup`<button name="apply" value="${revisionOf(text)}">Replace the changed rules</button>`;
+  return markup`<div class="callout warning conflict">
+    <p><b>The rules in force have changed since you began this draft.</b> Your draft would remove the lines marked − from
+      them, and add those marked +. Copy what you want to keep into the draft.</p>
+    ${difference(text, draft)}
+    ${mayChange ? button : undefined}
+  </div>`;
 }

@@ -20,21 +20,15 @@ type Tone = 'ok' | 'warning' | 'critical' | 'neutral';
  * Renders the result of trying a draft.
  *
  * @param result the trial, or the reasons why there is none
- * @param isOutdated whether other rules have come into force since the draft was begun
+ * @param conflict is shown below the findings if the draft is outdated
  */
-export function trialParts(result: Trial | readonly string[], isOutdated: boolean): TrialParts {
+export function trialParts(result: Trial | readonly string[], conflict: Html | undefined): TrialParts {
   const isTried = 'errors' in result;
   const findings = isTried
     ? findingList(result)
     : result.map((reason) => callout('warning', `Not checked: ${reason}.`));
-  const outdated = isOutdated
-    ? callout(
-        'warning',
-        'The rules in force have changed since you began this draft. Reload the page to see them; your edits are kept.',
-      )
-    : undefined;
   return {
-    findings: markup`<div id="findings" aria-live="polite">${findings}${outdated}</div>`,
+    findings: markup`<div id="findings" aria-live="polite">${findings}${conflict}</div>`,
     routes: markup`<div id="routes">${isTried ? routeList(result) : undefined}</div>`,
   };
 }
