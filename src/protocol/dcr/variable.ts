@@ -1,3 +1,4 @@
+import { suggest } from '../../base/suggest.ts';
 import { didYouMean } from './rule-error.ts';
 
 export type Protocol = 'sip' | 'http';
@@ -220,8 +221,17 @@ function unknown(text: string, protocol: Protocol): ParsedVariable {
   return {
     ok: false,
     problem: `unknown variable "${text}"; expected one of ${kinds}, with an optional suffix such as .uri.user`,
-    near: () => withUri(text, protocol) ?? didYouMean(text, candidates(text, protocol)),
+    near: () => withKnownKind(text, protocol) ?? withUri(text, protocol) ?? didYouMean(text, candidates(text, protocol)),
   };
+}
+
+/** Suggests a fix for a mistyped first word, as in `constnt.lobby`. */
+function withKnownKind(text: string, protocol: Protocol): string | undefined {
+  const [word = ''] = text.split('.');
+  const kind = suggest(word, ['request', 'parameter', 'cookie', 'constant', 'client', 'match']);
+  if (kind === undefined || !text.includes('.')) return undefined;
+  const corrected = kind + text.slice(word.length);
+  return parseVariable(corrected, protocol).ok ? `; did you mean "${corrected}"?` : undefined;
 }
 
 /** Suggests a fix for the most common mistake: a URI part without `.uri`, as in `request.from.user`. */
