@@ -30,3 +30,7 @@ it('a missing file is not taken for the path of a URL', async () => {
   await assert.rejects(readRequestArgument('/missing/invite.sip', {} as never), /ENOENT/u);
   assert.equal(String(await readRequestArgument('/join?room=1', {} as never)), '/join?room=1');
 });
+
+it('names a space in the query of a URL as the reason', () => {
+  assert.match(savedRequest('https://example.com/?room=a b') as string, /space; write it as %20/);
+});

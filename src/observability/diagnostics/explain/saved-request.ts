@@ -109,7 +109,10 @@ export function savedRequest(text: string): SavedRequest | string | undefined {
     summaries.push(at);
   }
   const at = summaries[0] ?? lines.findIndex((line) => joinedLines.test(line));
-  return at < 0 ? undefined : savedRequestAt(lines, at);
+  if (at >= 0) return savedRequestAt(lines, at);
+  return /^(?:https?:\/\/|wss?:\/\/|\/)[^\s?]*\?\S* +\S.*$/iu.test(text.trim())
+    ? 'the URL contains a space; write it as %20'
+    : undefined;
 }
 
 /** Returns whether a line starts or mentions a request, so that a capture of many messages can be divided there. */
