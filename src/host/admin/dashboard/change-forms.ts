@@ -16,8 +16,8 @@ export function instanceForms({ name, pool, state, calls, weight }: InstanceOver
   const weightInput = markup`<input name="weight" aria-label="Weight" type="number" min="0.1" max="100" step="0.1" value="${weight}" required /><button>Set weight</button>`;
   return markup`<section class="card narrow">
     <h2>Change ${name} <span class="soft">pool ${pool}, ${state}, active calls: ${amount(calls)}</span></h2>
-    ${form(button('draining', 'Drain'), 'Routes new sessions elsewhere. Active calls and routing keys in use stay.')}
-    ${form(button('disabled', 'Disable'), 'Drains the instance, and moves its remaining sessions after 32 seconds.')}
+    ${form(button('draining', 'Drain'), 'Routes new sessions elsewhere. A server keeps its active calls and its routing keys in use. A module that can resume its sessions moves them to other instances within seconds, and their calls stay up.')}
+    ${form(button('disabled', 'Disable'), 'Drains the instance in the same way, and after 32 seconds sends the sessions that it still has to other instances too.')}
     ${form(button('enabled', 'Enable'), 'Lets the instance receive new sessions again.')}
     ${form(weightInput, 'Sets its share of new sessions, relative to the other instances of its pool.')}
     <p class="soft">A change applies to all peers. <a href="./">Back to the overview</a></p>
