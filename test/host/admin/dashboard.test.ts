@@ -241,10 +241,12 @@ describe('the dashboard', () => {
     await page.getByRole('heading', { name: 'lost contact with peer-1: no response' }).waitFor();
     assert.equal(await healthy.isVisible(), false);
 
+    await page.getByLabel('Change peer-1').focus();
     serve(() => serverDown);
     await refresh();
     await page.getByRole('heading', { name: 'peer-2 DOWN for 16 s' }).waitFor();
     assert.equal(await page.getByRole('alert').isVisible(), false);
+    assert.equal(await page.evaluate('document.activeElement.ariaLabel'), 'Change peer-1');
     assert.equal(await page.title(), 'Critical: site – Sailring');
     assert.equal(await page.locator('.chart canvas').count(), 4);
 

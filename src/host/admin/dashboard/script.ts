@@ -65,6 +65,15 @@ function patch(old, fresh) {
   for (const extra of olds.slice(children.length)) extra.remove();
 }
 
+// Elements are patched by position, so a link may belong to another instance after the rows have been sorted again.
+function keepingFocus(change) {
+  const link = document.activeElement.closest('#live a'), href = link?.href;
+  change();
+  if (!link || (link.isConnected && link.href === href)) return;
+  link.blur();
+  [...live.querySelectorAll('a')].find((each) => each.href === href)?.focus();
+}
+
 async function fetchLive() {
   // A relative URL would inherit a password from the address bar, which fetch rejects.
   const url = location.origin + location.pathname + '?part=live';
@@ -90,7 +99,8 @@ async function refresh() {
   isRefreshing = true;
   clearTimeout(timer);
   try {
-    patch(live, await fetchLive());
+    const fresh = await fetchLive();
+    keepingFocus(() => patch(live, fresh));
     updatedAtMs = Date.now();
     lost.hidden = true;
     draw();
