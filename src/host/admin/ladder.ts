@@ -126,7 +126,7 @@ function flowStep({ atMs, peer, hop, step }: LadderLine, note: string): FlowStep
   return {
     time: timeOf(atMs),
     // An HTTP client uses a new port for each connection.
-    source: visible(hop.protocol === 'http' ? groupOf(hop) : hop.source),
+    source: visible(hop.protocol === 'http' ? groupOf(hop) : (hop.sender ?? hop.source)),
     peer: visible(peer),
     target: visible(hop.taker),
     label: step === 'failure' ? 'no response' : visible(whatOf(hop, step).trim()),

@@ -405,7 +405,8 @@ describe('what the dashboard is made of', () => {
       atMs: 20,
       kind: 'sent',
       method: 'BYE',
-      source: 'peer-1',
+      source: '127.0.0.1:5070',
+      sender: 'peer-1',
       taker: invite.source,
     };
     const { text } = sequenceDiagrams([

@@ -113,6 +113,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
   const failure = failures[table.failure[slot]! - 1];
   const [engine, repair] = [table.mark(slot, 'engine'), table.mark(slot, 'repair')];
   const border = table.mark(slot, 'border');
+  const [sender, instead] = kind === 'sent' ? [text('instead'), ''] : ['', text('instead')];
   return {
     id: `${protocol}-${slot}-${table.at[slot]!}`,
     atMs: table.at[slot]!,
@@ -131,7 +132,8 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
     ...(engine === undefined ? {} : { engine }),
     ...(repair === undefined ? {} : { repair }),
     ...(border === undefined ? {} : { border }),
-    instead: text('instead'),
+    ...(sender === '' ? {} : { sender }),
+    instead,
     repeats: table.repeats[slot]!,
     ...(ringing === 0 ? {} : { ringing: { status: ringing, afterMs: table.ringingMs[slot]! } }),
     ...(status === 0 ? {} : { answer: { status, afterMs: table.statusMs[slot]! } }),

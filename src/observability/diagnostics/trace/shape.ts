@@ -22,6 +22,7 @@ export const hop = z.object({
   from: text,
   to: text,
   source: text.describe('host:port of the sender'),
+  sender: text.exactOptional().describe('the instance that has sent a request out of the cluster'),
   transport: z.enum(transports),
   taker: text.describe(
     'instance, peer or host:port that received the request; empty if it was not forwarded',

@@ -90,7 +90,8 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     const slot = this.#begin(message, arrival, 'sent', to, true);
     if (slot < 0) return;
     if (media !== undefined) this.table.setMark(slot, 'engine', media.engine);
-    this.#describe(slot, request, noDigest, '');
+    // Such a request has no use for the field `instead`, which therefore holds its sender.
+    this.#describe(slot, request, noDigest, request.isStandIn ? '' : (request.sender ?? ''));
     if (trunk !== undefined) this.#markBorder(slot, message, trunk);
   }
 
