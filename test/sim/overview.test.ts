@@ -111,6 +111,24 @@ describe('the cluster overview', () => {
     assert.equal(history!.points.at(-1)!.calls, 120);
   });
 
+  it('shows the runtime overrides of an instance whose peer is dead', async () => {
+    const simulation = start();
+    simulation.kill('p2', 'host', 5_000);
+    simulation.clock.run(20_000);
+    const { state } = simulation.peer('p1').core;
+    for (const flags of [{ status: 'disabled' }, { status: 'enabled', weight: 2 }] as const) {
+      await state.setInstance('p2', flags);
+      simulation.clock.run(5_000);
+      const { instances } = await look(simulation, 'p3');
+      assert.partialDeepStrictEqual(instances[1], { state: 'down', override: flags.status });
+    }
+    const { events = [] } = await look(simulation, 'p3');
+    assert.deepEqual(
+      events.map(({ text }) => text).filter((text) => text.includes('set to')),
+      ['instance p2 was set to enabled, weight 2', 'instance p2 was set to disabled'],
+    );
+  });
+
   it('names a server that is down', async () => {
     const simulation = start();
     traffic(simulation, 10);

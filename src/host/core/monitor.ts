@@ -4,6 +4,7 @@ import { defaultPool } from '../../base/pool.ts';
 import type { ServerAddress } from '../../base/server.ts';
 import { Timer } from '../../base/timer.ts';
 import type { Dialogs, ListedCall } from '../../cluster/calls/dialogs.ts';
+import type { InstanceFlags } from '../../cluster/state/index.ts';
 import {
   instanceNameOf,
   isLiving,
@@ -85,6 +86,7 @@ export class Monitor {
   /** The start of the current sample as Unix time, in units of `sampleMs`. All peers sample at the same moments. */
   #sample: number;
   #seenView: ClusterView | undefined;
+  #seenStateDigest: string | undefined;
 
   constructor(node: ClusterNode, recorders: readonly Recorder[], bans: () => readonly Ban[]) {
     const { clock } = node.world;
@@ -124,7 +126,7 @@ export class Monitor {
       splits: () => this.splits(),
       bans: this.#bans,
       isRetired: (member) => this.#site.seeds.isRetired(member),
-      hasOverride: (instance) => state.instance(instance) !== undefined,
+      overrideOf: (instance) => state.instance(instance)?.status,
       forMs: (kind, name) => this.#states.forMs(kind, name, world.clock.now()),
     };
   }
@@ -232,7 +234,7 @@ export class Monitor {
   }
 
   #watchStates(): void {
-    const { world, view, life } = this.#node;
+    const { world, view, life, state } = this.#node;
     // A joining peer learns of all members at once, although they have not changed.
     if (!life.hasJoined) return;
     for (const recorder of this.#recorders) recorder.watch?.(world.clock.now());
@@ -240,6 +242,9 @@ export class Monitor {
       this.#states.update(subject, new Map(states), world.clock.now(), world.clock.unixMs());
     for (const { states } of this.#recorders) if (states) update(states.subject, states.byName);
     update('rules', [[world.rules.digest, 'up']]);
+    if (state.announced !== this.#seenStateDigest)
+      update('override', state.instances().map(({ name, flags }) => [name, overrideText(flags)]));
+    this.#seenStateDigest = state.announced;
     const { linksUp, linksDown } = this.#links();
     update('link', [
       ...linksUp.map((peer) => [peer, 'up'] as const),
@@ -343,6 +348,10 @@ export class Monitor {
     }
     return { linksUp, linksDown, missingInbound };
   }
+}
+
+function overrideText({ status, weight }: InstanceFlags): string {
+  return weight === undefined ? status : `${status}, weight ${weight}`;
 }
 
 function oldestOf(dialogs: Dialogs): ListedCall[] {

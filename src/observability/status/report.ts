@@ -1,3 +1,4 @@
+import type { InstanceOverview } from './shape.ts';
 import type { Unavailability } from '../../base/health.ts';
 import type { Server } from '../../base/server.ts';
 import type { ListedCall } from '../../cluster/calls/dialogs.ts';
@@ -147,7 +148,8 @@ export interface LocalKnowledge {
   readonly members: readonly AnnouncedMember[];
   readonly servers: readonly Server[];
   bans(): readonly Ban[];
-  hasOverride(instance: string): boolean;
+  /** Returns the status that an operator has set for an instance. */
+  overrideOf(instance: string): InstanceOverview['override'];
   /** Whether a reload has removed the address of a member from `gossip.seeds`. */
   isRetired(member: AnnouncedMember): boolean;
   /** Returns the time since the last state change, or undefined if this peer has seen none. */

@@ -1,7 +1,7 @@
 import { overviewLimits } from './limits.ts';
 import type { RecordedEvent } from './report.ts';
 
-export type Subject = 'peer' | 'instance' | 'gateway' | 'media engine' | 'link' | 'rules';
+export type Subject = 'peer' | 'instance' | 'gateway' | 'media engine' | 'link' | 'rules' | 'override';
 
 type Meaning = readonly [RecordedEvent['kind'], RecordedEvent['severity'], text: string];
 
@@ -36,8 +36,16 @@ const meanings: Readonly<Record<Subject, Readonly<Record<string, Meaning>>>> = {
     up: ['recovery', 'ok', 'is up again'],
     down: ['failure', 'critical', 'is down'],
   },
+  override: {},
   rules: { new: ['rules', 'ok', 'are now in use'] },
 };
+
+/** The state of a runtime override is its description, such as "disabled, weight 2". */
+function overrideMeaning(state: string): Meaning {
+  return ['drain', 'ok', state === 'removed' ? 'has no runtime override any more' : `was set to ${state}`];
+}
+
+const labels: Partial<Record<Subject, string>> = { gateway: 'trunk', link: 'link to', override: 'instance' };
 
 /** The states that need no event when they are the first that is seen. */
 const unremarkable: ReadonlySet<string> = new Set(['alive', 'ready', 'joining', 'up']);
@@ -89,11 +97,11 @@ export class StateLog {
   }
 
   #record(subject: Subject, name: string, state: string, atUnixMs: number): void {
-    const meaning = meanings[subject][state];
+    const meaning = subject === 'override' ? overrideMeaning(state) : meanings[subject][state];
     if (meaning === undefined) return;
     const [kind, severity, text] = meaning;
     const named = subject === 'rules' ? '' : name.split(' ', 1)[0]!;
-    const label = { gateway: 'trunk', link: 'link to' }[subject as string] ?? subject;
+    const label = labels[subject] ?? subject;
     const event = { atUnixMs: Math.round(atUnixMs), kind, severity, subject: named };
     this.#events.push({ ...event, text: `${label} ${name} ${text}` });
     if (this.#events.length > overviewLimits.eventsMax) this.#events.shift();

@@ -63,6 +63,7 @@ const serverDown = overviewWith({
       state: 'down',
       severity: 'critical',
       cause: 'connection refused',
+      override: 'disabled',
       forMs: 16_000,
     }),
   ],
@@ -340,7 +341,7 @@ describe('what the dashboard is made of', () => {
       /class="banner critical".*<h1>peer-2 DOWN for 16\u00a0s<\/h1>\s*<p>Start it\./s,
     );
     const [first = ''] = /<tbody>.*?<\/tr>/s.exec(text) ?? [];
-    assert.match(first, /<tr class="critical".*peer-2.*DOWN.*for 16 s.*connection refused/s);
+    assert.match(first, /<tr class="critical".*peer-2.*DOWN.*for 16 s.*connection refused.*set to disabled/s);
   });
 
   it('keeps each number of the banner on one line with its unit', () => {

@@ -94,11 +94,16 @@ function instanceRow(instance: InstanceOverview, mayChange: boolean): Html {
     ...(phones === 0 ? [] : [`${amount(phones)} ${phones === 1 ? 'phone' : 'phones'}`]),
   ];
   const probes = probesText(instance.probes);
+  const { override = 'enabled', state } = instance;
+  const notes = [
+    ...(override === 'enabled' || override === state ? [] : [`set to ${override} by an operator`]),
+    ...(probes === undefined ? [] : [`last probe: ${probes}`]),
+  ];
   const bar = markup`<span class="bar"><i style="width:${Math.round((share ?? 0) * 100)}%"></i></span>`;
   const link = markup`<a href="?instance=${encodeURIComponent(name.toWellFormed())}" aria-label="Change ${name}">Change</a>`;
   return markup`<tr class="${severity}" style="--own:${colourOf(name)}">
     <th scope="row"><i class="key"></i>${name}<small>${details.join(', ')}</small></th>
-    ${stateCell(instance, probes === undefined ? [] : [`last probe: ${probes}`])}${trafficCells(instance)}${cell('Share', markup`${percent(share)}${bar}`)}
+    ${stateCell(instance, notes)}${trafficCells(instance)}${cell('Share', markup`${percent(share)}${bar}`)}
     <td class="action">${mayChange ? link : undefined}</td>
   </tr>`;
 }

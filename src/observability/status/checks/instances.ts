@@ -91,7 +91,7 @@ function instanceOfPeer(peer: JudgedPeer, known: LocalKnowledge): Instance[] {
   if (state === 'left' && !known.view.instances.has(name)) return [];
   const [report] = peer.reports;
   // A peer without an application announces itself as disabled, although it has no runtime override.
-  const isNamed = pool !== undefined || applications.length > 0 || known.hasOverride(name);
+  const isNamed = pool !== undefined || applications.length > 0 || known.overrideOf(name) !== undefined;
   const hasApplication = report ? report.application : status !== 'disabled' || isNamed;
   if (hasApplication === undefined || hasApplication === false) return [];
   const http = report?.application?.http;
@@ -128,11 +128,13 @@ function judge(
     upFinding(instance, known);
   const { oldestCalls = [], ...calls } = sharedCalls(instance, finding, known, reports);
   const strandedSessions = strandedSessionsOf(name, reports);
+  const override = known.overrideOf(name);
   const row: InstanceOverview = {
     name,
     pool: instance.pool,
     ...conditionOf(finding),
     servers: [sip, http].filter((address) => address !== undefined),
+    ...(override && { override }),
     weight,
     ...load.traffic,
     ...calls,
