@@ -129,6 +129,22 @@ describe('the cluster overview', () => {
     );
   });
 
+  it('keeps the history of active calls when a peer dies and returns', async () => {
+    const simulation = start();
+    traffic(simulation, 30, 600_000);
+    simulation.clock.run(15_000);
+    const past = async (): Promise<number[]> =>
+      (await look(simulation)).history!.points.slice(0, 4).map(({ calls }) => calls);
+    const before = await past();
+    assert.equal(before.at(-1), 120);
+    simulation.kill('p2', 'host', 5_000);
+    simulation.clock.run(20_000);
+    assert.deepEqual(await past(), before);
+    simulation.join('p2').core.monitor.start({ version: '1.2.3', notices: () => [] });
+    simulation.clock.run(20_000);
+    assert.deepEqual(await past(), before);
+  });
+
   it('names a server that is down', async () => {
     const simulation = start();
     traffic(simulation, 10);

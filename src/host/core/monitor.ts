@@ -28,7 +28,9 @@ import type {
   PeerReport,
   ReportQuery,
   ShardReport,
+  StandbyRow,
 } from '../../observability/status/report.ts';
+import { StandbyCalls, type CountedCalls } from '../../observability/status/standby-calls.ts';
 import { StateLog, type Subject } from '../../observability/status/state-log.ts';
 import { TrafficLog } from '../../observability/status/traffic-log.ts';
 import { TrafficStates } from '../../observability/status/traffic-states.ts';
@@ -77,6 +79,7 @@ export class Monitor {
   readonly #site: SiteMonitor;
   readonly #traffic: TrafficLog;
   readonly #trunkTraffic: TrafficLog;
+  readonly #standbyCalls = new StandbyCalls();
   readonly #states = new StateLog();
   readonly #trafficStates = new TrafficStates();
   readonly #splitKeys = new SplitKeys();
@@ -166,7 +169,7 @@ export class Monitor {
       findings: this.#facts.notices(),
       notices: [],
       ...(hasHistory
-        ? { history: this.#traffic.history, trafficChanges: this.#trafficStates.changes }
+        ? { history: this.#traffic.history, standbyCalls: this.#lostCalls(), trafficChanges: this.#trafficStates.changes }
         : {}),
       ...(hasEvents ? { events: this.#states.events } : {}),
     };
@@ -208,11 +211,34 @@ export class Monitor {
     this.#sample = sample;
     this.#traffic.read(counters.requests.all(nowMs));
     this.#traffic.endSample(step, calls, nowMs);
+    this.#standbyCalls.record(step, this.#callsOfOthers());
     this.#trunkTraffic.read(counters.requests.ofTrunks.all(nowMs));
     this.#trunkTraffic.endSample(step, 0, nowMs);
     this.#judgeTraffic(nowMs, unixMs);
     this.#splitKeys.scan(affinity.keyOverrides.holds, view(), nowMs);
     for (const recorder of this.#recorders) recorder.sample?.(nowMs);
+  }
+
+  #callsOfOthers(): CountedCalls[] {
+    const { config, tables, tracker } = this.#node;
+    const epochs = this.#epochs();
+    return this.#keptInstances().flatMap((instance) => {
+      const [name = '', second] = tables.keepersOf(instance);
+      if (second !== config.name) return [];
+      return { name, epoch: epochs.get(name) ?? 0, calls: tracker.of(instance).size };
+    });
+  }
+
+  /** A broken link shows a crash before gossip does. */
+  #lostCalls(): StandbyRow[] {
+    const { links } = this.#node.world;
+    const epochs = this.#epochs();
+    return this.#standbyCalls.report(({ name, epoch }) => epochs.get(name) !== epoch || !links.isUp(name));
+  }
+
+  #epochs(): ReadonlyMap<string, number> {
+    const living = livingPeers(this.#node.membership.members());
+    return new Map(living.map(({ name, announced }) => [name, announced.epoch]));
   }
 
   #judgeTraffic(nowMs: number, unixMs: number): void {

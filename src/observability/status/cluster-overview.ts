@@ -93,7 +93,7 @@ async function gather(
   if (!hasHistory) return overview;
   const all = [...reports.byProcess.values()];
   const events = eventsOf(reports.byProcess.get(self)!, all, overview);
-  return { ...overview, history: historyOf(all, known.unixMs), events };
+  return { ...overview, history: historyOf(reports.byProcess, known.unixMs), events };
 }
 
 async function ask(

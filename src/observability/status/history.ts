@@ -1,5 +1,5 @@
 import { overviewLimits } from './limits.ts';
-import type { PeerReport } from './report.ts';
+import type { HistoryRow, PeerReport } from './report.ts';
 import type { ClusterEvent, Overview } from './shape.ts';
 import { trafficEventsOf } from './traffic-events.ts';
 
@@ -7,12 +7,19 @@ const { historyStepMs: stepMs, historyMs, tickMs, eventsMax } = overviewLimits;
 
 /** Adds up the histories of all processes. The interval that some of them may still be recording is left out. */
 export function historyOf(
-  reports: readonly PeerReport[],
+  byProcess: ReadonlyMap<string, PeerReport>,
   unixMs: number,
 ): NonNullable<Overview['history']> {
   const openStep = Math.floor((unixMs - tickMs) / stepMs);
-  const rows = reports
-    .flatMap(({ history = [] }) => history)
+  const isReported = (step: number, process: string): boolean =>
+    byProcess.get(process)?.history?.some(([at]) => at === step) === true;
+  const rows = [...byProcess.values()]
+    .flatMap(({ history = [], standbyCalls = [] }) => [
+      ...history,
+      ...standbyCalls
+        .filter(([step, process]) => !isReported(step, process))
+        .map(([step, , calls]): HistoryRow => [step, calls, 0, 0, 0, 0]),
+    ])
     .filter(([step]) => step < openStep && step >= openStep - historyMs / stepMs);
   const points = [...Map.groupBy(rows, ([step]) => step)]
     .sort(([one], [other]) => one - other)

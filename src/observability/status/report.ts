@@ -35,6 +35,9 @@ export type HistoryRow = readonly [
   totalMs: number,
 ];
 
+/** The calls that another process counted in one interval; see `standby-calls.ts`. */
+export type StandbyRow = readonly [step: number, process: string, calls: number];
+
 export interface RecordedEvent {
   readonly atUnixMs: number;
   readonly kind: 'join' | 'leave' | 'failure' | 'recovery' | 'drain' | 'rules';
@@ -122,6 +125,7 @@ export interface PeerReport {
   readonly notices: readonly string[];
   readonly oldestCalls: readonly ListedCall[];
   readonly history?: readonly HistoryRow[];
+  readonly standbyCalls?: readonly StandbyRow[];
   readonly events?: readonly RecordedEvent[];
   /** The latest changes, the oldest first. They are sent with the history. */
   readonly trafficChanges?: readonly TrafficChange[];
