@@ -76,9 +76,15 @@ describe('sailring rules', () => {
       ...pages.running,
       text: 'good',
       running: 'of a file',
+      previous: { text: null },
+      peers: [],
     });
+    assert.match((await run('rules', 'show', '--previous')).out, /used its own rules.file/);
     assert.equal((await run('rules', 'clear')).exitCode, 0);
     assert.equal(pages.state.rules, undefined);
+    assert.equal((await run('rules', 'show', '--previous')).out, 'good\n');
+    assert.match((await run('rules', 'rollback')).out, /^the previous rules are in force again/);
+    assert.equal((await pages.ask('GET', '/rules')).json['text'], 'good');
   });
 
   it('prints the faults of a file under its name, and of one that is not there', async (t) => {
