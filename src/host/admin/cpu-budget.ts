@@ -10,6 +10,13 @@ export function threadCpuMs(): number {
 const caller = new Script('work()');
 let context: Context | undefined;
 
+/** The factors by which a second attempt is longer. Both attempts together stay below five times the budget. */
+const [stretchMin, stretchMax] = [1.2, 3.5];
+
+type Attempt<Result> =
+  | { readonly isDone: true; readonly result: Result }
+  | { readonly isDone: false; readonly timeoutMs: number; readonly cpuMs: number };
+
 /**
  * Limits the CPU time of synchronous work whose cost cannot be predicted. A regular expression of a few hundred
  * characters, for example, can take a second to compile.
@@ -31,21 +38,31 @@ export class CpuBudget {
    * running its `finally` blocks, so it must not change shared state.
    */
   run<Result>(work: () => Result): Result {
+    const first = this.#attempt(work, this.#leftMs);
+    if (first.isDone) return first.result;
+    // The timeout measures elapsed time. If other processes had the CPU, the work starts again with as much more time.
+    const stretch = first.timeoutMs / first.cpuMs;
+    if (stretch < stretchMin) return this.abort();
+    const second = this.#attempt(work, this.#leftMs * Math.min(stretch, stretchMax));
+    return second.isDone ? second.result : this.abort();
+  }
+
+  /** Only work that ends is charged, because interrupted work is repeated or aborted. */
+  #attempt<Result>(work: () => Result, timeoutMs: number): Attempt<Result> {
+    if (timeoutMs <= 0) return this.abort();
     context ??= createContext();
-    // The timeout measures elapsed time. If other processes had the CPU, the work starts again with the remaining budget.
-    while (this.#leftMs > 0) {
-      const startMs = threadCpuMs();
-      context['work'] = work;
-      try {
-        return caller.runInContext(context, { timeout: Math.ceil(this.#leftMs) }) as Result;
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
-      } finally {
-        context['work'] = undefined;
-        this.#leftMs -= threadCpuMs() - startMs;
-      }
+    context['work'] = work;
+    const startMs = threadCpuMs();
+    try {
+      const result = caller.runInContext(context, { timeout: Math.ceil(timeoutMs) }) as Result;
+      this.#leftMs -= threadCpuMs() - startMs;
+      return { isDone: true, result };
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
+      return { isDone: false, timeoutMs, cpuMs: threadCpuMs() - startMs };
+    } finally {
+      context['work'] = undefined;
     }
-    return this.abort();
   }
 
   /** Ends the work as if it had used up the budget. */
