@@ -76,7 +76,8 @@ export class SharedPages {
     const rules = {
       status: () => this.running,
       text: 'of a file',
-      check: (text: string, name: string) => (text.startsWith('good') ? [] : [`${name}:3:5: error: bad`]),
+      check: (text: string, name: string) =>
+        text.startsWith('good') ? [] : [`${name}:3:5: error: bad`],
     };
     const audit = (line: string): void => void this.audit.push(line);
     this.routes = [

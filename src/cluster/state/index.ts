@@ -5,7 +5,13 @@ export type { StateFault } from './codec.ts';
 export { differenceKinds, Differences } from './differences.ts';
 export type { Entry } from './entry.ts';
 export { readInstanceFlags, type InstanceFlags } from './instance-flags.ts';
-export { digestWithPrefixes, runsRules, judgeRules, RulesAgreement, type RulesRunner } from './mixed-rules.ts';
+export {
+  digestWithPrefixes,
+  runsRules,
+  judgeRules,
+  RulesAgreement,
+  type RulesRunner,
+} from './mixed-rules.ts';
 export { pinIn, readPin, type Pin } from './pin.ts';
 export { readPolicy, type Policy } from './policy.ts';
 export { Renewals } from './renewals.ts';

@@ -169,7 +169,11 @@ export class Monitor {
       findings: this.#facts.notices(),
       notices: [],
       ...(hasHistory
-        ? { history: this.#traffic.history, standbyCalls: this.#lostCalls(), trafficChanges: this.#trafficStates.changes }
+        ? {
+            history: this.#traffic.history,
+            standbyCalls: this.#lostCalls(),
+            trafficChanges: this.#trafficStates.changes,
+          }
         : {}),
       ...(hasEvents ? { events: this.#states.events } : {}),
     };
@@ -233,7 +237,9 @@ export class Monitor {
   #lostCalls(): StandbyRow[] {
     const { links } = this.#node.world;
     const epochs = this.#epochs();
-    return this.#standbyCalls.report(({ name, epoch }) => epochs.get(name) !== epoch || !links.isUp(name));
+    return this.#standbyCalls.report(
+      ({ name, epoch }) => epochs.get(name) !== epoch || !links.isUp(name),
+    );
   }
 
   #epochs(): ReadonlyMap<string, number> {
@@ -269,7 +275,10 @@ export class Monitor {
     for (const { states } of this.#recorders) if (states) update(states.subject, states.byName);
     update('rules', [[world.rules.digest, 'up']]);
     if (state.announced !== this.#seenStateDigest)
-      update('override', state.instances().map(({ name, flags }) => [name, overrideText(flags)]));
+      update(
+        'override',
+        state.instances().map(({ name, flags }) => [name, overrideText(flags)]),
+      );
     this.#seenStateDigest = state.announced;
     const { linksUp, linksDown } = this.#links();
     update('link', [

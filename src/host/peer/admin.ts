@@ -29,7 +29,12 @@ import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
 import { overviewSource, ownWarnings } from '../../observability/status/cluster-overview.ts';
 import { packageVersion } from '../package.ts';
 import { lacksVrrpSocket } from '../io/vrrp-socket.ts';
-import { isOptionalHttpServer, instanceNameOf, livingPeers, memberStatus } from '../../cluster/view/index.ts';
+import {
+  isOptionalHttpServer,
+  instanceNameOf,
+  livingPeers,
+  memberStatus,
+} from '../../cluster/view/index.ts';
 import type { Core } from '../core/core.ts';
 import { explain, locateText } from '../../observability/diagnostics/explain/index.ts';
 import { missingPoolWarnings, servedPools } from '../../observability/diagnostics/missing-pools.ts';

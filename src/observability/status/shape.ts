@@ -87,7 +87,10 @@ const instance = z.object({
       'failing: it responds with errors; full: it has reached callsMax; unreachable: other peers have no link to its peer',
     ),
   ...condition,
-  override: z.enum(['enabled', 'draining', 'disabled']).exactOptional().describe('the status that an operator has set, which a failure hides in `state`'),
+  override: z
+    .enum(['enabled', 'draining', 'disabled'])
+    .exactOptional()
+    .describe('the status that an operator has set, which a failure hides in `state`'),
   servers: z.array(text).describe('host:port of its SIP and HTTP servers; empty for a module'),
   weight: z.number().min(0),
   ...traffic.shape,

@@ -19,7 +19,10 @@ export class StandbyCalls {
 
   /** Replaces the record of one interval of the history. A process may be listed once for each shard. */
   record(step: number, shards: readonly CountedCalls[]): void {
-    const byProcess = Map.groupBy(shards.filter(({ calls }) => calls > 0), ({ name }) => name);
+    const byProcess = Map.groupBy(
+      shards.filter(({ calls }) => calls > 0),
+      ({ name }) => name,
+    );
     const sums = [...byProcess.values()].map((alike) =>
       alike.reduce((sum, { calls }) => ({ ...sum, calls: sum.calls + calls })),
     );

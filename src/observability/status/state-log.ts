@@ -1,7 +1,14 @@
 import { overviewLimits } from './limits.ts';
 import type { RecordedEvent } from './report.ts';
 
-export type Subject = 'peer' | 'instance' | 'gateway' | 'media engine' | 'link' | 'rules' | 'override';
+export type Subject =
+  | 'peer'
+  | 'instance'
+  | 'gateway'
+  | 'media engine'
+  | 'link'
+  | 'rules'
+  | 'override';
 
 type Meaning = readonly [RecordedEvent['kind'], RecordedEvent['severity'], text: string];
 
@@ -42,10 +49,18 @@ const meanings: Readonly<Record<Subject, Readonly<Record<string, Meaning>>>> = {
 
 /** The state of a runtime override is its description, such as "disabled, weight 2". */
 function overrideMeaning(state: string): Meaning {
-  return ['drain', 'ok', state === 'removed' ? 'has no runtime override any more' : `was set to ${state}`];
+  return [
+    'drain',
+    'ok',
+    state === 'removed' ? 'has no runtime override any more' : `was set to ${state}`,
+  ];
 }
 
-const labels: Partial<Record<Subject, string>> = { gateway: 'trunk', link: 'link to', override: 'instance' };
+const labels: Partial<Record<Subject, string>> = {
+  gateway: 'trunk',
+  link: 'link to',
+  override: 'instance',
+};
 
 /** The states that need no event when they are the first that is seen. */
 const unremarkable: ReadonlySet<string> = new Set(['alive', 'ready', 'joining', 'up']);

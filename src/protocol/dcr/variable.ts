@@ -221,7 +221,10 @@ function unknown(text: string, protocol: Protocol): ParsedVariable {
   return {
     ok: false,
     problem: `unknown variable "${text}"; expected one of ${kinds}, with an optional suffix such as .uri.user`,
-    near: () => withKnownKind(text, protocol) ?? withUri(text, protocol) ?? didYouMean(text, candidates(text, protocol)),
+    near: () =>
+      withKnownKind(text, protocol) ??
+      withUri(text, protocol) ??
+      didYouMean(text, candidates(text, protocol)),
   };
 }
 

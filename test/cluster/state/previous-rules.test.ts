@@ -18,7 +18,9 @@ describe('the previous rules', () => {
   it('are unknown after a change at a peer of 0.7.0', () => {
     const state = new ClusterState('a');
     state.setRules(xml('A'));
-    state.receive(Buffer.from('{"format":1,"entries":[["rules",2,"b",{"format":"xml","text":"B"}]]}'));
+    state.receive(
+      Buffer.from('{"format":1,"entries":[["rules",2,"b",{"format":"xml","text":"B"}]]}'),
+    );
     assert.deepEqual([state.rules, state.previousRules], [xml('B'), undefined]);
     state.setRules(xml('C'));
     assert.deepEqual(state.previousRules, xml('B'));
@@ -26,7 +28,8 @@ describe('the previous rules', () => {
 
   it('give way to new rules if the cluster state has no room for both', () => {
     const state = new ClusterState('a');
-    const large = (letter: string): ClusterRules => xml(letter.repeat(clusterLimits.stateBytesMax / 2));
+    const large = (letter: string): ClusterRules =>
+      xml(letter.repeat(clusterLimits.stateBytesMax / 2));
     state.setRules(large('a'));
     assert.equal(state.setRules(large('b')), undefined);
     assert.deepEqual([state.rules?.text[0], state.previousRules], ['b', undefined]);

@@ -102,7 +102,14 @@ async function start(
       {
         method: 'GET',
         path: '/rules',
-        serve: () => json(200, { ...status.rules, text: nasty, running: nasty, previous: { text: `${nasty}2` }, peers: [{ name: nasty, hasRules: false }] }),
+        serve: () =>
+          json(200, {
+            ...status.rules,
+            text: nasty,
+            running: nasty,
+            previous: { text: `${nasty}2` },
+            peers: [{ name: nasty, hasRules: false }],
+          }),
       },
       route('GET', '/locate', located),
       { ...route('POST', '/explain', explained), isReading: true },
@@ -159,8 +166,13 @@ describe('the dashboard', () => {
 
   it('escapes the rules, their differences and the names of peers', async (t) => {
     const { ask } = await start(t);
-    const text = await (await ask(form({ draft: `${nasty}3`, base: nasty, apply: '' }), `/?applied=`)).text();
-    assert.match(text, /Waiting for &#60;script.*<del>&#60;script.*have changed since.*<ins>&#60;script/s);
+    const text = await (
+      await ask(form({ draft: `${nasty}3`, base: nasty, apply: '' }), `/?applied=`)
+    ).text();
+    assert.match(
+      text,
+      /Waiting for &#60;script.*<del>&#60;script.*have changed since.*<ins>&#60;script/s,
+    );
     assert.doesNotMatch(text, /<script>alert|alert\("x/);
   });
 
@@ -331,7 +343,10 @@ describe('what the dashboard is made of', () => {
     assert.equal(shown(lines('abcdefghijkl'), lines('abcXefghijl')), '…bc<del>d<ins>Xef…ij<del>kl');
     assert.equal(shown('', 'a\n'), '<ins>a');
     assert.match(shown('a\r\nb', 'a\nb'), /the same/);
-    assert.match(shown(lines('ab'.repeat(400)), lines('ba'.repeat(400))), /^(?:<del>.){800}(?:<ins>.){800}$/);
+    assert.match(
+      shown(lines('ab'.repeat(400)), lines('ba'.repeat(400))),
+      /^(?:<del>.){800}(?:<ins>.){800}$/,
+    );
   });
 
   it('lists a failed instance first, with its cause and duration', () => {
@@ -341,7 +356,10 @@ describe('what the dashboard is made of', () => {
       /class="banner critical".*<h1>peer-2 DOWN for 16\u00a0s<\/h1>\s*<p>Start it\./s,
     );
     const [first = ''] = /<tbody>.*?<\/tr>/s.exec(text) ?? [];
-    assert.match(first, /<tr class="critical".*peer-2.*DOWN.*for 16 s.*connection refused.*set to disabled/s);
+    assert.match(
+      first,
+      /<tr class="critical".*peer-2.*DOWN.*for 16 s.*connection refused.*set to disabled/s,
+    );
   });
 
   it('keeps each number of the banner on one line with its unit', () => {

@@ -11,7 +11,14 @@ import { markup, type Html } from './html.ts';
 import { livePart, lostBanner } from './overview-tab.ts';
 import { htmlAnswer, page, rulesScriptElement, scriptElement, type Frame } from './page.ts';
 import { RouteClient } from './route-client.ts';
-import { cardTag, inForceCard, revisionOf, textInForce, textToApply, type RulesInForce } from './rules-in-force.ts';
+import {
+  cardTag,
+  inForceCard,
+  revisionOf,
+  textInForce,
+  textToApply,
+  type RulesInForce,
+} from './rules-in-force.ts';
 import { conflict, initialFields, isOutdated, rulesTab, type DraftFields } from './rules-tab.ts';
 import { trialParts } from './rules-trial.ts';
 import { traceTab, type Queries } from './trace-tab.ts';

@@ -74,7 +74,8 @@ function progress({ peers, odd, text }: RulesInForce, isApplied: boolean): Html 
   if (odd.length > 0)
     return markup`<p class="callout critical">These peers have other ${text === null ? 'rule files or prefix tables' : 'prefix tables'} than the rest of the cluster: ${odd.join(', ')}.</p>`;
   if (!isApplied) return undefined;
-  const who = peers.length === 1 ? 'The only running peer uses' : `All ${peers.length} running peers use`;
+  const who =
+    peers.length === 1 ? 'The only running peer uses' : `All ${peers.length} running peers use`;
   return markup`<p class="callout ok">Applied. ${who} these rules.</p>`;
 }
 

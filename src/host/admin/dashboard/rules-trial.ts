@@ -22,7 +22,10 @@ type Tone = 'ok' | 'warning' | 'critical' | 'neutral';
  * @param result the trial, or the reasons why there is none
  * @param conflict is shown below the findings if the draft is outdated
  */
-export function trialParts(result: Trial | readonly string[], conflict: Html | undefined): TrialParts {
+export function trialParts(
+  result: Trial | readonly string[],
+  conflict: Html | undefined,
+): TrialParts {
   const isTried = 'errors' in result;
   const findings = isTried
     ? findingList(result)

@@ -338,7 +338,9 @@ export const shapes = {
       .object({ path: text, isPlugin: z.boolean() })
       .exactOptional()
       .describe('present if `source` is `file`'),
-    configured: text.exactOptional().describe('the rule file of this peer, even if it is not in force'),
+    configured: text
+      .exactOptional()
+      .describe('the rule file of this peer, even if it is not in force'),
     previous: z
       .object({ text: text.nullable().describe('null stands for the rule files of the peers') })
       .exactOptional()

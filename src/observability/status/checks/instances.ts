@@ -91,7 +91,8 @@ function instanceOfPeer(peer: JudgedPeer, known: LocalKnowledge): Instance[] {
   if (state === 'left' && !known.view.instances.has(name)) return [];
   const [report] = peer.reports;
   // A peer without an application announces itself as disabled, although it has no runtime override.
-  const isNamed = pool !== undefined || applications.length > 0 || known.overrideOf(name) !== undefined;
+  const isNamed =
+    pool !== undefined || applications.length > 0 || known.overrideOf(name) !== undefined;
   const hasApplication = report ? report.application : status !== 'disabled' || isNamed;
   if (hasApplication === undefined || hasApplication === false) return [];
   const http = report?.application?.http;
