@@ -132,9 +132,9 @@ describe('the cluster overview', () => {
   it('keeps the history of active calls when a peer dies and returns', async () => {
     const simulation = start();
     traffic(simulation, 30, 600_000);
-    simulation.clock.run(15_000);
+    simulation.clock.run(25_000);
     const past = async (): Promise<number[]> =>
-      (await look(simulation)).history!.points.slice(0, 4).map(({ calls }) => calls);
+      (await look(simulation)).history!.points.slice(0, 5).map(({ calls }) => calls);
     const before = await past();
     assert.equal(before.at(-1), 120);
     simulation.kill('p2', 'host', 5_000);

@@ -10,8 +10,8 @@ export function threadCpuMs(): number {
 const caller = new Script('work()');
 let context: Context | undefined;
 
-/** The factors by which a second attempt is longer. Both attempts together stay below five times the budget. */
-const [stretchMin, stretchMax] = [1.2, 3.5];
+/** The factors by which a second attempt is longer. The upper one limits how long a busy peer stalls. */
+const [stretchMin, stretchMax] = [1.2, 2.5];
 
 type Attempt<Result> =
   | { readonly isDone: true; readonly result: Result }

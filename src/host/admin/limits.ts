@@ -15,7 +15,7 @@ export const trialLimits = {
   samplesMax: 2,
   sampleBytesMax: 16_384,
   /** The CPU time for compiling and evaluating a draft. It is well below the 500 ms after which SIP retransmits. */
-  cpuMsMax: 100,
+  cpuMsMax: 200,
   /** The longest routing key or pool name that a draft may produce. Nested `replace` elements multiply a text. */
   keyCharactersMax: 16_384,
   /** The share of the thread's time that all trials together may use. */

@@ -240,6 +240,8 @@ describe('trying a draft of the rules', () => {
     await asked(async () => (await inForceAt(one)).running === theirs);
     page = await open(one);
     assert.equal(await page.getByLabel('Draft').inputValue(), mine);
+    await page.locator('.conflict').waitFor();
+    await page.getByLabel('Client').press('Enter');
     await press('Apply to all peers');
     await page.getByRole('alert').getByText('The draft was not applied').waitFor();
     assert.match(await page.locator('.conflict del').innerText(), /theirs.*<img>/);

@@ -41,8 +41,9 @@ function comparedLines(before: string[], after: string[]): Line[] {
   const removed = before.slice(head, before.length - tail);
   const added = after.slice(head, after.length - tail);
   const signed = (sign: Line[0], texts: string[]): Line[] => texts.map((text) => [sign, text]);
+  // `diff` throws for two empty lists.
   const changed =
-    removed.length + added.length > comparedLinesMax
+    removed.length === 0 || removed.length + added.length > comparedLinesMax
       ? [...signed('-', removed), ...signed('+', added)]
       : diff(removed, added).map(([side, text]): Line => [signs[side], text]);
   return [

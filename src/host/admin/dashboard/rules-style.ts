@@ -7,6 +7,7 @@ code { font: .8125rem ui-monospace, monospace; }
 .difference del { background: var(--critical-tint); } .difference ins { background: var(--ok-tint); }
 .difference :is(del, ins)::before { content: "+"; float: left; margin-left: -1rem; font-weight: 700; } .difference del::before { content: "−"; }
 .conflict button { margin: .5rem 0 .25rem; } #rejection .card { margin: .5rem 0 0; padding: .45rem .75rem; }
+main:has(#no-contact:not([hidden])) #facts > .callout { display: none; }
 #workbench { margin: 0; }
 .editor { --row: 20px; position: relative; margin-top: .6rem; padding-left: 2.75rem; border: 1px solid var(--line); border-radius: .4rem; background: var(--ground); }
 .editor:focus-within { outline: 2px solid var(--accent); }

@@ -47,13 +47,14 @@ export function initialFields(inForce: RulesInForce): DraftFields {
     : { ...empty, draft: text };
 }
 
-/** Renders the rules in force, the editor and the sample requests. Check is the first button, so Enter never applies. */
+/** Renders the rules in force, the editor and the sample requests. The first button only checks, so Enter never applies. */
 export function rulesTab({ card, fields, parts, rejection, mayChange }: RulesTab): Html {
   const apply = mayChange
     ? markup`<button name="apply">Apply to all peers</button>`
     : markup`<span class="soft">This token is read-only. To apply a draft, log in with admin.token.</span>`;
   return markup`${card}
     <form id="workbench" class="pair" method="post" action="?tab=rules" autocomplete="off" spellcheck="false" autocapitalize="off">
+      <button hidden></button>
       <input type="hidden" name="base" value="${fields.base}" />
       <section class="card">
         <h2><label for="draft">Draft</label> <span class="soft" id="edited" hidden>edited, not applied</span></h2>

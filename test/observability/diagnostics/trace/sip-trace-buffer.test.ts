@@ -198,7 +198,7 @@ describe('SipTrail', () => {
       [second?.kind, second?.taker, second?.answer?.status],
       ['sent', '203.0.113.9:5062', 486],
     );
-    assert.deepEqual([first?.sender, second?.sender, second?.instead], [undefined, 'peer-1', '']);
+    assert.deepEqual([first?.sender, second?.sender, second?.instead], [undefined, 'a', '']);
   });
 
   const users: readonly (readonly [value: string, user: string])[] = [
