@@ -2,7 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { splitMetrics } from '../../src/host/admin/metrics/status-metrics.ts';
 import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
-import { overview as shape, type Overview } from '../../src/observability/status/shape.ts';
+import {
+  overview as shape,
+  type HistoryPoint,
+  type Overview,
+} from '../../src/observability/status/shape.ts';
 import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
 import { servedPools } from '../../src/observability/diagnostics/missing-pools.ts';
 import { overviewLimits } from '../../src/observability/status/limits.ts';
@@ -129,14 +133,14 @@ describe('the cluster overview', () => {
     );
   });
 
-  it('keeps the history of active calls when a peer dies and returns', async () => {
+  it('keeps the history of calls and requests when a peer dies and returns', async () => {
     const simulation = start();
     traffic(simulation, 30, 600_000);
     simulation.clock.run(25_000);
-    const past = async (): Promise<number[]> =>
-      (await look(simulation)).history!.points.slice(0, 5).map(({ calls }) => calls);
+    const past = async (): Promise<readonly HistoryPoint[]> =>
+      (await look(simulation)).history!.points.slice(0, 5);
     const before = await past();
-    assert.equal(before.at(-1), 120);
+    assert.equal(before.at(-1)!.calls, 120);
     simulation.kill('p2', 'host', 5_000);
     simulation.clock.run(20_000);
     assert.deepEqual(await past(), before);

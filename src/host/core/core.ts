@@ -62,6 +62,9 @@ export class Core extends ClusterNode {
     );
     dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
     dispatcher.serve(reportRequest, this.monitor.report);
+    dispatcher.on('history-row', ({ process, row }) =>
+      this.monitor.historyCopies.add(process, row),
+    );
     // A call to a trunk may not be retransmitted, so it passes for as long as its ingress peer can cancel it.
     const isOldInvite = (message: Buffer, trunk: string | undefined): boolean =>
       (trunk === undefined || world.sip.stalls.isResuming(transactionLimits.timeoutMs)) &&

@@ -28,9 +28,9 @@ import type {
   PeerReport,
   ReportQuery,
   ShardReport,
-  StandbyRow,
 } from '../../observability/status/report.ts';
-import { StandbyCalls, type CountedCalls } from '../../observability/status/standby-calls.ts';
+import { HistoryCopies } from '../../observability/status/history-copies.ts';
+import { hostOf } from '../../cluster/tables/placement.ts';
 import { StateLog, type Subject } from '../../observability/status/state-log.ts';
 import { TrafficLog } from '../../observability/status/traffic-log.ts';
 import { TrafficStates } from '../../observability/status/traffic-states.ts';
@@ -73,13 +73,13 @@ export function checkRecorders({ config, world, membership }: ClusterNode): Reco
 /** Records the traffic and the state changes that this process sees, and writes its report for the cluster overview. */
 export class Monitor {
   readonly settings: SettingsLog;
+  readonly historyCopies: HistoryCopies = new HistoryCopies();
   readonly #node: ClusterNode;
   readonly #recorders: readonly Recorder[];
   readonly #bans: () => readonly Ban[];
   readonly #site: SiteMonitor;
   readonly #traffic: TrafficLog;
   readonly #trunkTraffic: TrafficLog;
-  readonly #standbyCalls = new StandbyCalls();
   readonly #states = new StateLog();
   readonly #trafficStates = new TrafficStates();
   readonly #splitKeys = new SplitKeys();
@@ -171,7 +171,7 @@ export class Monitor {
       ...(hasHistory
         ? {
             history: this.#traffic.history,
-            standbyCalls: this.#lostCalls(),
+            copiedHistory: this.historyCopies.rows,
             trafficChanges: this.#trafficStates.changes,
           }
         : {}),
@@ -215,7 +215,7 @@ export class Monitor {
     this.#sample = sample;
     this.#traffic.read(counters.requests.all(nowMs));
     this.#traffic.endSample(step, calls, nowMs);
-    this.#standbyCalls.record(step, this.#callsOfOthers());
+    this.#copyHistory();
     this.#trunkTraffic.read(counters.requests.ofTrunks.all(nowMs));
     this.#trunkTraffic.endSample(step, 0, nowMs);
     this.#judgeTraffic(nowMs, unixMs);
@@ -223,28 +223,18 @@ export class Monitor {
     for (const recorder of this.#recorders) recorder.sample?.(nowMs);
   }
 
-  #callsOfOthers(): CountedCalls[] {
-    const { config, tables, tracker } = this.#node;
-    const epochs = this.#epochs();
-    return this.#keptInstances().flatMap((instance) => {
-      const [name = '', second] = tables.keepersOf(instance);
-      if (second !== config.name) return [];
-      return { name, epoch: epochs.get(name) ?? 0, calls: tracker.of(instance).size };
-    });
-  }
-
-  /** A broken link shows a crash before gossip does. */
-  #lostCalls(): StandbyRow[] {
-    const { links } = this.#node.world;
-    const epochs = this.#epochs();
-    return this.#standbyCalls.report(
-      ({ name, epoch }) => epochs.get(name) !== epoch || !links.isUp(name),
-    );
-  }
-
-  #epochs(): ReadonlyMap<string, number> {
-    const living = livingPeers(this.#node.membership.members());
-    return new Map(living.map(({ name, announced }) => [name, announced.epoch]));
+  /** Sends the latest row to the next peer by name. An idle process sends nothing. */
+  #copyHistory(): void {
+    const { config, membership, messenger, world } = this.#node;
+    const row = this.#traffic.history.at(-1)!;
+    if (row.slice(1).every((count) => count === 0)) return;
+    const others = livingPeers(membership.members())
+      .map(({ name }) => name)
+      .filter((name) => hostOf(name) !== hostOf(config.name) && world.links.isUp(name))
+      .sort();
+    const next = others.find((name) => name > config.name) ?? others[0];
+    if (next !== undefined)
+      messenger.notify(next, { kind: 'history-row', process: config.name, row }, true);
   }
 
   #judgeTraffic(nowMs: number, unixMs: number): void {

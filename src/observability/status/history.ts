@@ -1,5 +1,5 @@
 import { overviewLimits } from './limits.ts';
-import type { HistoryRow, PeerReport } from './report.ts';
+import type { CopiedRow, PeerReport } from './report.ts';
 import type { ClusterEvent, Overview } from './shape.ts';
 import { trafficEventsOf } from './traffic-events.ts';
 
@@ -11,16 +11,17 @@ export function historyOf(
   unixMs: number,
 ): NonNullable<Overview['history']> {
   const openStep = Math.floor((unixMs - tickMs) / stepMs);
-  const isReported = (step: number, process: string): boolean =>
-    byProcess.get(process)?.history?.some(([at]) => at === step) === true;
-  const rows = [...byProcess.values()]
-    .flatMap(({ history = [], standbyCalls = [] }) => [
-      ...history,
-      ...standbyCalls
-        .filter(([step, process]) => !isReported(step, process))
-        .map(([step, , calls]): HistoryRow => [step, calls, 0, 0, 0, 0]),
-    ])
-    .filter(([step]) => step < openStep && step >= openStep - historyMs / stepMs);
+  const copies = [...byProcess.values()].flatMap(({ copiedHistory = [] }) => copiedHistory);
+  const own = [...byProcess].flatMap(([process, { history = [] }]) =>
+    history.map((row): CopiedRow => [process, row]),
+  );
+  // A process's own row comes last, and so replaces any copy of it.
+  const unique = new Map(
+    [...copies, ...own].map(([process, row]) => [`${row[0]} ${process}`, row]),
+  );
+  const rows = [...unique.values()].filter(
+    ([step]) => step < openStep && step >= openStep - historyMs / stepMs,
+  );
   const points = [...Map.groupBy(rows, ([step]) => step)]
     .sort(([one], [other]) => one - other)
     .map(([step, alike]) => {

@@ -35,8 +35,8 @@ export type HistoryRow = readonly [
   totalMs: number,
 ];
 
-/** The calls that another process counted in one interval; see `standby-calls.ts`. */
-export type StandbyRow = readonly [step: number, process: string, calls: number];
+/** One interval of another process's history; see `history-copies.ts`. */
+export type CopiedRow = readonly [process: string, row: HistoryRow];
 
 export interface RecordedEvent {
   readonly atUnixMs: number;
@@ -125,7 +125,7 @@ export interface PeerReport {
   readonly notices: readonly string[];
   readonly oldestCalls: readonly ListedCall[];
   readonly history?: readonly HistoryRow[];
-  readonly standbyCalls?: readonly StandbyRow[];
+  readonly copiedHistory?: readonly CopiedRow[];
   readonly events?: readonly RecordedEvent[];
   /** The latest changes, the oldest first. They are sent with the history. */
   readonly trafficChanges?: readonly TrafficChange[];

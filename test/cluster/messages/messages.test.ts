@@ -67,6 +67,19 @@ describe('The codec of peer messages', () => {
     });
   }
 
+  it('keeps the largest history row within the fields of a frame', () => {
+    const most = Number.MAX_SAFE_INTEGER;
+    const message = {
+      kind: 'history-row',
+      process: 'b',
+      row: [most, most, most, most, most, most],
+    } as const;
+    const fields = notificationTable.encode(message, ownLevel)!;
+    assert.ok(fields.transaction.length <= linkLimits.transactionCharactersMax);
+    assert.ok([fields.assignment.keyDigest].join().length <= linkLimits.keyDigestCharactersMax);
+    assert.equal(notificationTable.encode(message, oldestLevel), undefined);
+  });
+
   it('withholds a message below the level of its row', () => {
     const table = new MessageTable<{ kind: 'later' }, Assignment>({
       later: {

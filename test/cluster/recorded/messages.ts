@@ -32,6 +32,10 @@ export const notifications: readonly (readonly [Notification, hex: string])[] = 
     '0a3852360a206f6d4d3370596f7066314f5f385541656f765f67656930416d786a336569363312120a0162120d716d33346c38373431676b696f',
   ],
   [{ kind: 'web-unreachable', peer: 'b' }, '0a0a52080a017512030a0162'],
+  [
+    { kind: 'history-row', process: 'b', row: [180000000, 23, 10, 1, 9, 100] },
+    '0a1c521a0a0b68327a363077302c6e2c61120b0a01621206312c392c3273',
+  ],
   [{ kind: 'server-adopted', instance }, '0a0b52090a026f6112030a0162'],
   [
     { kind: 'gateway-health', trunk: hash64('carrier'), address: '203.0.113.5:5060', isUp: true },

@@ -31,6 +31,7 @@ const laterReport: Partial<PeerReport> = {
       users: [[5_000, 'k2m4']],
     },
   ],
+  copiedHistory: [['p3', [180_000_000, 23, 10, 1, 9, 100]]],
   absentSeeds: [{ seed: '10.0.0.3:7946', name: 'p3', forMs: 12_000 }],
   floating: {
     addresses: [
@@ -139,7 +140,11 @@ const [traced] = recorded['GET /trace'].slice(1) as { reply: { hops: object[] } 
 const [logged] = recorded['POST /log-reports'][0]!.content.reports as { request?: object }[];
 const repair = { atMs: 1_800_000_000_000, instance: 'p2', newInstance: 'p3', status: 403 };
 const repairedHop = { ...traced!.reply.hops[0], repair: 'hang-up in the name of p2' };
-const hiddenHop = { ...traced!.reply.hops[0], border: 'trunk acme (topology hidden)' };
+const hiddenHop = {
+  ...traced!.reply.hops[0],
+  sender: 'p2',
+  border: 'trunk acme (topology hidden)',
+};
 const repairedReport = {
   ...logged,
   request: { ...logged!.request, isStandIn: true },

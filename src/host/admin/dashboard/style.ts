@@ -77,7 +77,7 @@ tr:not(.ok) .state small { color: var(--tone); font-size: .8125rem; font-weight:
 .pair { display: grid; grid-template-columns: 3fr 2fr; gap: 0 1rem; align-items: start; } .narrow { max-width: 56rem; margin-inline: auto; }
 .alert { border-color: var(--critical); background: var(--critical-tint); } .alert ul { padding-left: 1.1rem; }
 form, .choice div { display: flex; flex-wrap: wrap; align-items: center; gap: .5rem; } form { margin: .6rem 0; }
-.choice { padding-bottom: .6rem; border-bottom: 1px solid var(--line); } .choice div { min-width: 14rem; }
+.choice { padding-bottom: .6rem; border-bottom: 1px solid var(--line); } .choice div { min-width: 14rem; } .choice p { flex: 1 1 18rem; }
 input, textarea, button { padding: .45rem .75rem; border: 1px solid var(--line); border-radius: .4rem; background: var(--ground); color: inherit; font: inherit; }
 #went, #key { flex: 1 1 14rem; min-width: 0; max-width: 36rem; } [type=number] { width: 5.5rem; }
 button { border-color: transparent; background: var(--accent); color: var(--card); font-weight: 600; cursor: pointer; }
