@@ -154,7 +154,8 @@ describe('The messenger', () => {
 
   it('sends each released kind to the previous release', () => {
     const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
-    assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds)]);
+    const released = kinds.filter((kind) => kind !== 'history-row');
+    assert.deepEqual(sentAt(oldestLevel), [...new Set(released)]);
   });
 
   it('sends nothing that the tables withhold, and still completes each query', (t) => {
