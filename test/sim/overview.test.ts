@@ -2,7 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { splitMetrics } from '../../src/host/admin/metrics/status-metrics.ts';
 import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
-import { overview as shape, type Overview } from '../../src/observability/status/shape.ts';
+import {
+  overview as shape,
+  type HistoryPoint,
+  type Overview,
+} from '../../src/observability/status/shape.ts';
 import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
 import { servedPools } from '../../src/observability/diagnostics/missing-pools.ts';
 import { overviewLimits } from '../../src/observability/status/limits.ts';
@@ -109,6 +113,40 @@ describe('the cluster overview', () => {
     const requests = history!.points.reduce((sum, it) => sum + it.requestsPerSecond * 10, 0);
     assert.equal(Math.round(requests), 120);
     assert.equal(history!.points.at(-1)!.calls, 120);
+  });
+
+  it('shows the runtime overrides of an instance whose peer is dead', async () => {
+    const simulation = start();
+    simulation.kill('p2', 'host', 5_000);
+    simulation.clock.run(20_000);
+    const { state } = simulation.peer('p1').core;
+    for (const flags of [{ status: 'disabled' }, { status: 'enabled', weight: 2 }] as const) {
+      await state.setInstance('p2', flags);
+      simulation.clock.run(5_000);
+      const { instances } = await look(simulation, 'p3');
+      assert.partialDeepStrictEqual(instances[1], { state: 'down', override: flags.status });
+    }
+    const { events = [] } = await look(simulation, 'p3');
+    assert.deepEqual(
+      events.map(({ text }) => text).filter((text) => text.includes('set to')),
+      ['instance p2 was set to enabled, weight 2', 'instance p2 was set to disabled'],
+    );
+  });
+
+  it('keeps the history of calls and requests when a peer dies and returns', async () => {
+    const simulation = start();
+    traffic(simulation, 30, 600_000);
+    simulation.clock.run(25_000);
+    const past = async (): Promise<readonly HistoryPoint[]> =>
+      (await look(simulation)).history!.points.slice(0, 5);
+    const before = await past();
+    assert.equal(before.at(-1)!.calls, 120);
+    simulation.kill('p2', 'host', 5_000);
+    simulation.clock.run(20_000);
+    assert.deepEqual(await past(), before);
+    simulation.join('p2').core.monitor.start({ version: '1.2.3', notices: () => [] });
+    simulation.clock.run(20_000);
+    assert.deepEqual(await past(), before);
   });
 
   it('names a server that is down', async () => {

@@ -4,6 +4,7 @@ import { defaultPool } from '../../base/pool.ts';
 import type { ServerAddress } from '../../base/server.ts';
 import { Timer } from '../../base/timer.ts';
 import type { Dialogs, ListedCall } from '../../cluster/calls/dialogs.ts';
+import type { InstanceFlags } from '../../cluster/state/index.ts';
 import {
   instanceNameOf,
   isLiving,
@@ -28,6 +29,8 @@ import type {
   ReportQuery,
   ShardReport,
 } from '../../observability/status/report.ts';
+import { HistoryCopies } from '../../observability/status/history-copies.ts';
+import { hostOf } from '../../cluster/tables/placement.ts';
 import { StateLog, type Subject } from '../../observability/status/state-log.ts';
 import { TrafficLog } from '../../observability/status/traffic-log.ts';
 import { TrafficStates } from '../../observability/status/traffic-states.ts';
@@ -70,6 +73,7 @@ export function checkRecorders({ config, world, membership }: ClusterNode): Reco
 /** Records the traffic and the state changes that this process sees, and writes its report for the cluster overview. */
 export class Monitor {
   readonly settings: SettingsLog;
+  readonly historyCopies: HistoryCopies = new HistoryCopies();
   readonly #node: ClusterNode;
   readonly #recorders: readonly Recorder[];
   readonly #bans: () => readonly Ban[];
@@ -85,6 +89,7 @@ export class Monitor {
   /** The start of the current sample as Unix time, in units of `sampleMs`. All peers sample at the same moments. */
   #sample: number;
   #seenView: ClusterView | undefined;
+  #seenStateDigest: string | undefined;
 
   constructor(node: ClusterNode, recorders: readonly Recorder[], bans: () => readonly Ban[]) {
     const { clock } = node.world;
@@ -124,7 +129,7 @@ export class Monitor {
       splits: () => this.splits(),
       bans: this.#bans,
       isRetired: (member) => this.#site.seeds.isRetired(member),
-      hasOverride: (instance) => state.instance(instance) !== undefined,
+      overrideOf: (instance) => state.instance(instance)?.status,
       forMs: (kind, name) => this.#states.forMs(kind, name, world.clock.now()),
     };
   }
@@ -164,7 +169,11 @@ export class Monitor {
       findings: this.#facts.notices(),
       notices: [],
       ...(hasHistory
-        ? { history: this.#traffic.history, trafficChanges: this.#trafficStates.changes }
+        ? {
+            history: this.#traffic.history,
+            copiedHistory: this.historyCopies.rows,
+            trafficChanges: this.#trafficStates.changes,
+          }
         : {}),
       ...(hasEvents ? { events: this.#states.events } : {}),
     };
@@ -206,11 +215,26 @@ export class Monitor {
     this.#sample = sample;
     this.#traffic.read(counters.requests.all(nowMs));
     this.#traffic.endSample(step, calls, nowMs);
+    this.#copyHistory();
     this.#trunkTraffic.read(counters.requests.ofTrunks.all(nowMs));
     this.#trunkTraffic.endSample(step, 0, nowMs);
     this.#judgeTraffic(nowMs, unixMs);
     this.#splitKeys.scan(affinity.keyOverrides.holds, view(), nowMs);
     for (const recorder of this.#recorders) recorder.sample?.(nowMs);
+  }
+
+  /** Sends the latest row to the next peer by name. An idle process sends nothing. */
+  #copyHistory(): void {
+    const { config, membership, messenger, world } = this.#node;
+    const row = this.#traffic.history.at(-1)!;
+    if (row.slice(1).every((count) => count === 0)) return;
+    const others = livingPeers(membership.members())
+      .map(({ name }) => name)
+      .filter((name) => hostOf(name) !== hostOf(config.name) && world.links.isUp(name))
+      .sort();
+    const next = others.find((name) => name > config.name) ?? others[0];
+    if (next !== undefined)
+      messenger.notify(next, { kind: 'history-row', process: config.name, row }, true);
   }
 
   #judgeTraffic(nowMs: number, unixMs: number): void {
@@ -232,7 +256,7 @@ export class Monitor {
   }
 
   #watchStates(): void {
-    const { world, view, life } = this.#node;
+    const { world, view, life, state } = this.#node;
     // A joining peer learns of all members at once, although they have not changed.
     if (!life.hasJoined) return;
     for (const recorder of this.#recorders) recorder.watch?.(world.clock.now());
@@ -240,6 +264,12 @@ export class Monitor {
       this.#states.update(subject, new Map(states), world.clock.now(), world.clock.unixMs());
     for (const { states } of this.#recorders) if (states) update(states.subject, states.byName);
     update('rules', [[world.rules.digest, 'up']]);
+    if (state.announced !== this.#seenStateDigest)
+      update(
+        'override',
+        state.instances().map(({ name, flags }) => [name, overrideText(flags)]),
+      );
+    this.#seenStateDigest = state.announced;
     const { linksUp, linksDown } = this.#links();
     update('link', [
       ...linksUp.map((peer) => [peer, 'up'] as const),
@@ -343,6 +373,10 @@ export class Monitor {
     }
     return { linksUp, linksDown, missingInbound };
   }
+}
+
+function overrideText({ status, weight }: InstanceFlags): string {
+  return weight === undefined ? status : `${status}, weight ${weight}`;
 }
 
 function oldestOf(dialogs: Dialogs): ListedCall[] {

@@ -1,5 +1,5 @@
 import { overviewLimits } from './limits.ts';
-import type { PeerReport } from './report.ts';
+import type { CopiedRow, PeerReport } from './report.ts';
 import type { ClusterEvent, Overview } from './shape.ts';
 import { trafficEventsOf } from './traffic-events.ts';
 
@@ -7,13 +7,21 @@ const { historyStepMs: stepMs, historyMs, tickMs, eventsMax } = overviewLimits;
 
 /** Adds up the histories of all processes. The interval that some of them may still be recording is left out. */
 export function historyOf(
-  reports: readonly PeerReport[],
+  byProcess: ReadonlyMap<string, PeerReport>,
   unixMs: number,
 ): NonNullable<Overview['history']> {
   const openStep = Math.floor((unixMs - tickMs) / stepMs);
-  const rows = reports
-    .flatMap(({ history = [] }) => history)
-    .filter(([step]) => step < openStep && step >= openStep - historyMs / stepMs);
+  const copies = [...byProcess.values()].flatMap(({ copiedHistory = [] }) => copiedHistory);
+  const own = [...byProcess].flatMap(([process, { history = [] }]) =>
+    history.map((row): CopiedRow => [process, row]),
+  );
+  // A process's own row comes last, and so replaces any copy of it.
+  const unique = new Map(
+    [...copies, ...own].map(([process, row]) => [`${row[0]} ${process}`, row]),
+  );
+  const rows = [...unique.values()].filter(
+    ([step]) => step < openStep && step >= openStep - historyMs / stepMs,
+  );
   const points = [...Map.groupBy(rows, ([step]) => step)]
     .sort(([one], [other]) => one - other)
     .map(([step, alike]) => {

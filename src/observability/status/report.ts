@@ -1,3 +1,4 @@
+import type { InstanceOverview } from './shape.ts';
 import type { Unavailability } from '../../base/health.ts';
 import type { Server } from '../../base/server.ts';
 import type { ListedCall } from '../../cluster/calls/dialogs.ts';
@@ -33,6 +34,9 @@ export type HistoryRow = readonly [
   timed: number,
   totalMs: number,
 ];
+
+/** One interval of another process's history; see `history-copies.ts`. */
+export type CopiedRow = readonly [process: string, row: HistoryRow];
 
 export interface RecordedEvent {
   readonly atUnixMs: number;
@@ -121,6 +125,7 @@ export interface PeerReport {
   readonly notices: readonly string[];
   readonly oldestCalls: readonly ListedCall[];
   readonly history?: readonly HistoryRow[];
+  readonly copiedHistory?: readonly CopiedRow[];
   readonly events?: readonly RecordedEvent[];
   /** The latest changes, the oldest first. They are sent with the history. */
   readonly trafficChanges?: readonly TrafficChange[];
@@ -147,7 +152,8 @@ export interface LocalKnowledge {
   readonly members: readonly AnnouncedMember[];
   readonly servers: readonly Server[];
   bans(): readonly Ban[];
-  hasOverride(instance: string): boolean;
+  /** Returns the status that an operator has set for an instance. */
+  overrideOf(instance: string): InstanceOverview['override'];
   /** Whether a reload has removed the address of a member from `gossip.seeds`. */
   isRetired(member: AnnouncedMember): boolean;
   /** Returns the time since the last state change, or undefined if this peer has seen none. */

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { banner } from '../../../src/host/admin/dashboard/banner.ts';
 import { markup } from '../../../src/host/admin/dashboard/html.ts';
 import { livePart } from '../../../src/host/admin/dashboard/overview-tab.ts';
+import { difference } from '../../../src/host/admin/dashboard/rules-difference.ts';
 import { sequenceDiagrams } from '../../../src/host/admin/dashboard/sequence.ts';
 import {
   AdminServer,
@@ -62,6 +63,7 @@ const serverDown = overviewWith({
       state: 'down',
       severity: 'critical',
       cause: 'connection refused',
+      override: 'disabled',
       forMs: 16_000,
     }),
   ],
@@ -100,7 +102,14 @@ async function start(
       {
         method: 'GET',
         path: '/rules',
-        serve: () => json(200, { ...status.rules, running: nasty }),
+        serve: () =>
+          json(200, {
+            ...status.rules,
+            text: nasty,
+            running: nasty,
+            previous: { text: `${nasty}2` },
+            peers: [{ name: nasty, hasRules: false }],
+          }),
       },
       route('GET', '/locate', located),
       { ...route('POST', '/explain', explained), isReading: true },
@@ -153,6 +162,24 @@ describe('the dashboard', () => {
       assert.match(text, /&#60;script&#62;alert\(&#34;x/);
       assert.doesNotMatch(text, /<script>alert|alert\("x/);
     }
+  });
+
+  it('escapes the rules, their differences and the names of peers', async (t) => {
+    const { ask } = await start(t);
+    const text = await (
+      await ask(form({ draft: `${nasty}3`, base: nasty, apply: '' }), `/?applied=`)
+    ).text();
+    assert.match(
+      text,
+      /Waiting for &#60;script.*<del>&#60;script.*have changed since.*<ins>&#60;script/s,
+    );
+    assert.doesNotMatch(text, /<script>alert|alert\("x/);
+  });
+
+  it('goes back only from the rules that the page has shown', async (t) => {
+    const { ask } = await start(t);
+    const text = await (await ask(form({ back: 'files', base: 'earlier' }))).text();
+    assert.match(text, /Nothing was changed, because other rules/);
   });
 
   it("shows a trunk's registration, and its rate limit on a second line", async (t) => {
@@ -227,10 +254,12 @@ describe('the dashboard', () => {
     await page.getByRole('heading', { name: 'lost contact with peer-1: no response' }).waitFor();
     assert.equal(await healthy.isVisible(), false);
 
+    await page.getByLabel('Change peer-1').focus();
     serve(() => serverDown);
     await refresh();
     await page.getByRole('heading', { name: 'peer-2 DOWN for 16 s' }).waitFor();
     assert.equal(await page.getByRole('alert').isVisible(), false);
+    assert.equal(await page.evaluate('document.activeElement.ariaLabel'), 'Change peer-1');
     assert.equal(await page.title(), 'Critical: site – Sailring');
     assert.equal(await page.locator('.chart canvas').count(), 4);
 
@@ -278,7 +307,7 @@ describe('the dashboard for whoever may change nothing', () => {
     ] as const) {
       const answer = await ask({ ...init, headers }, path);
       assert.equal(answer.status, 200);
-      assert.doesNotMatch(await answer.text(), /\?instance=|name="apply"|card alert/);
+      assert.doesNotMatch(await answer.text(), /\?instance=|name="(?:apply|back)"|card alert/);
     }
   });
 
@@ -307,6 +336,19 @@ describe('what the dashboard is made of', () => {
     );
   });
 
+  it('shows the changed lines of two texts, with two lines around them', () => {
+    const shown = (before: string, after: string): string =>
+      difference(before, after).text.replaceAll(/<pre.*?>|<\/\w+>|<span>/g, '');
+    const lines = (letters: string): string => letters.split('').join('\n');
+    assert.equal(shown(lines('abcdefghijkl'), lines('abcXefghijl')), '…bc<del>d<ins>Xef…ij<del>kl');
+    assert.equal(shown('', 'a\n'), '<ins>a');
+    assert.match(shown('a\r\nb', 'a\nb'), /the same/);
+    assert.match(
+      shown(lines('ab'.repeat(400)), lines('ba'.repeat(400))),
+      /^(?:<del>.){800}(?:<ins>.){800}$/,
+    );
+  });
+
   it('lists a failed instance first, with its cause and duration', () => {
     const { text } = livePart(serverDown, false);
     assert.match(
@@ -314,7 +356,10 @@ describe('what the dashboard is made of', () => {
       /class="banner critical".*<h1>peer-2 DOWN for 16\u00a0s<\/h1>\s*<p>Start it\./s,
     );
     const [first = ''] = /<tbody>.*?<\/tr>/s.exec(text) ?? [];
-    assert.match(first, /<tr class="critical".*peer-2.*DOWN.*for 16 s.*connection refused/s);
+    assert.match(
+      first,
+      /<tr class="critical".*peer-2.*DOWN.*for 16 s.*connection refused.*set to disabled/s,
+    );
   });
 
   it('keeps each number of the banner on one line with its unit', () => {
@@ -379,7 +424,8 @@ describe('what the dashboard is made of', () => {
       atMs: 20,
       kind: 'sent',
       method: 'BYE',
-      source: 'peer-1',
+      source: '127.0.0.1:5070',
+      sender: 'peer-1',
       taker: invite.source,
     };
     const { text } = sequenceDiagrams([

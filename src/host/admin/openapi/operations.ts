@@ -108,6 +108,11 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     summary: 'Remove the cluster-wide rules, so that each peer uses its own rule file',
     answers: { 200: 'RulesChanged', ...rejections },
   },
+  'POST /rules/rollback': {
+    id: 'rollBackRules',
+    summary: 'Return all peers to the rules that were in force before the latest change',
+    answers: { 200: 'RulesChanged', 409: 'Fault', 422: 'Fault', ...rejections },
+  },
   'POST /rules/try': {
     id: 'tryRules',
     summary:
@@ -316,7 +321,9 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
       went: 'a Call-ID, user, address, path or routing key to trace',
       key: 'a routing key to locate',
       pool: 'the pool of that routing key',
-      part: '"live" returns only the part that refreshes itself',
+      part: '"live" and "in-force" return only the part of a tab that refreshes itself',
+      applied: 'the revision of the rules whose spread the Rules tab reports',
+      shown: 'the tag of the part "in-force" that the browser has; an unchanged part is empty',
     },
     answers: { 200: page },
   },
