@@ -10,17 +10,25 @@ export interface Tunnel {
   onChunk?: () => void;
 }
 
+interface Frame {
+  readonly opcode: number;
+  readonly isFinal: boolean;
+  readonly payload: Buffer;
+}
+
 const opcodes = { text: 1, binary: 2, close: 8 } as const;
 /** The codes for a close frame without a code, and for a missing close frame (RFC 6455 section 7.4.1). */
 const [noStatus, abnormalClosure] = [1005, 1006];
 const patienceMs = 600_000;
 
-/** A WebSocket client for the simulated cluster, whose peers neither fragment messages nor send pings. */
+/** A WebSocket client for the simulated cluster, whose peers send no pings. */
 export class SimulatedWebSocket implements BrowserSocket {
   readonly messages: (string | Uint8Array)[] = [];
   readonly #tunnel: Tunnel;
   readonly #time: VirtualTime;
   #unread: Buffer = Buffer.alloc(0);
+  /** The frames of the message that is being received. */
+  readonly #fragments: Frame[] = [];
   #returnedCount = 0;
   #receivedCode: number | undefined;
   #hasSentClose = false;
@@ -74,19 +82,26 @@ export class SimulatedWebSocket implements BrowserSocket {
       if (opcode === opcodes.close) {
         this.#receivedCode = payload.length < 2 ? noStatus : payload.readUInt16BE();
         this.#write(opcodes.close, payload);
-      } else
-        this.messages.push(opcode === opcodes.text ? payload.toString() : new Uint8Array(payload));
+      } else this.#addFragment(frame);
     }
+  }
+
+  #addFragment(frame: Frame): void {
+    this.#fragments.push(frame);
+    if (!frame.isFinal) return;
+    const isText = this.#fragments[0]!.opcode === opcodes.text;
+    const bytes = Buffer.concat(this.#fragments.splice(0).map(({ payload }) => payload));
+    this.messages.push(isText ? bytes.toString() : new Uint8Array(bytes));
   }
 }
 
 /** Returns the first frame, or undefined if it is incomplete. */
-function frameIn(bytes: Buffer): { opcode: number; payload: Buffer; rest: Buffer } | undefined {
+function frameIn(bytes: Buffer): (Frame & { rest: Buffer }) | undefined {
   const [first = 0, size = 0] = bytes;
   const start = { 126: 4, 127: 10 }[size] ?? 2;
   if (bytes.length < start) return undefined;
   const lengthBytes = start / 2;
   const end = start + bytes.readUIntBE(start - lengthBytes, lengthBytes);
   if (bytes.length < end) return undefined;
-  return { opcode: first & 0x0f, payload: bytes.subarray(start, end), rest: bytes.subarray(end) };
+  return { opcode: first & 0x0f, isFinal: first >= 0x80, payload: bytes.subarray(start, end), rest: bytes.subarray(end) };
 }

@@ -131,9 +131,15 @@ export const applicationLimits = {
   /** The unread request body bytes above which the HTTP request is reset. */
   httpBodyBytesMax: 4_194_304,
   /** The largest message that a module's WebSocket accepts. A larger one closes the connection with 1009. */
-  webSocketMessageBytesMax: 1_048_576,
-  /** The unsent bytes of a module's WebSocket above which the next `send` drops the connection. */
+  webSocketMessageBytesMax: 16_777_216,
+  /** A longer WebSocket message counts as large, and is sent in fragments of this size. */
+  webSocketFragmentBytes: 65_536,
+  /** The memory for the large messages of all WebSockets, in both directions. Above it, the oldest message's connection is dropped. */
+  webSocketLargeBytesMax: 268_435_456,
+  /** The unsent bytes of small messages in one WebSocket above which the next `send` drops the connection. */
   webSocketUnsentBytesMax: 4_194_304,
+  /** The same limit for large messages. */
+  webSocketUnsentLargeBytesMax: 67_108_864,
   /** The time that a client gets to complete the closing handshake of a WebSocket. */
   webSocketCloseMs: 3_000,
   /** The part of that time for which the move of a session waits. `onClose` then runs without the client's reply. */

@@ -24,7 +24,7 @@ import type {
 } from '../../../sessions/module/interface.ts';
 import { kindOpenedBy } from '../../../proxy/http-proxy/long-connection.ts';
 import type { BodyPacer } from './body-pacer.ts';
-import { acceptingFields, webSocketKey, WebSocketTunnel } from './embedded-web-socket.ts';
+import { acceptingFields, webSocketKey, WebSocketTunnel, type WebSocketParts } from './embedded-web-socket.ts';
 
 const { STATUS_CODES, validateHeaderName, validateHeaderValue } =
   process.getBuiltinModule('node:http');
@@ -49,6 +49,11 @@ export interface EmbeddedExchangeEvents {
   listenerRuns(result: Promise<unknown>): void;
   /** Reports the end of the exchange, successful or not. It is called once. */
   ended(): void;
+}
+
+/** The parts of the peer that all exchanges share. */
+export interface ExchangeParts extends Omit<WebSocketParts, 'pace'> {
+  readonly pacer: BodyPacer;
 }
 
 /** The headers that are removed from a module's response, because the peer controls framing and connections. */
@@ -83,7 +88,7 @@ export class EmbeddedExchange implements RequestReceiver {
   readonly #response: ResponseReceiver;
   readonly #events: EmbeddedExchangeEvents;
   readonly #body: EmbeddedBody;
-  readonly #pacer: BodyPacer;
+  readonly #parts: ExchangeParts;
   /** The pace of the response body. */
   readonly #pace: Pace;
   readonly #abort = new AbortController();
@@ -104,12 +109,13 @@ export class EmbeddedExchange implements RequestReceiver {
     response: ResponseReceiver,
     handler: HttpHandler | undefined,
     events: EmbeddedExchangeEvents,
-    pacer: BodyPacer,
+    parts: ExchangeParts,
   ) {
+    const { pacer } = parts;
     this.#request = request;
     this.#response = response;
     this.#events = events;
-    this.#pacer = pacer;
+    this.#parts = parts;
     this.#pace = pacer.forProducer();
     this.#body = new EmbeddedBody(
       {
@@ -261,7 +267,7 @@ export class EmbeddedExchange implements RequestReceiver {
         ...this.#events,
         ended: () => this.#finish('The WebSocket has closed'),
       },
-      this.#pacer.forReader(),
+      { ...this.#parts, pace: this.#parts.pacer.forReader() },
     ));
     this.#response.head({ status: 101, reason: 'Switching Protocols', headers, framing });
     this.#events.socketOpened(tunnel.socket);

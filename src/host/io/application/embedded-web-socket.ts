@@ -11,6 +11,7 @@ import type { Pace } from '../../../sessions/module/web/embedded-body.ts';
 import type { ConnectionGates } from '../../../sessions/module/web/http-session-scope.ts';
 import type { Outcome } from '../../../sessions/store/round.ts';
 import { SessionStoreError } from '../../../sessions/store/store-error.ts';
+import type { Claim, Content, LargeMessages } from './large-messages.ts';
 
 export interface WebSocketEvents {
   readonly gates?: Pick<ConnectionGates, 'listen' | 'whenCommitted'> | undefined;
@@ -21,6 +22,13 @@ export interface WebSocketEvents {
   listenerRuns(result: Promise<unknown>): void;
   /** Reports that the connection has ended. It is called once. */
   ended(): void;
+}
+
+/** The parts of the peer that a WebSocket uses. */
+export interface WebSocketParts {
+  /** The pace at which the client's messages are read. */
+  readonly pace: Pace;
+  readonly largeMessages: LargeMessages;
 }
 
 /** Service Restart, which invites the client to reconnect (IANA close code registry). */
@@ -41,12 +49,15 @@ interface Output {
 /** The client's bytes are parsed in pieces of this size, because `ws` delivers all messages of a piece without a pause. */
 const pieceBytes = 1_024;
 
+/** A client's ping or pong has two bytes of header and four of mask (RFC 6455 section 5.2). */
+const controlHeaderBytes = 6;
+
 const serverOptions = {
   noServer: true,
   clientTracking: false,
   perMessageDeflate: false,
   maxPayload: applicationLimits.webSocketMessageBytesMax,
-  maxFragments: applicationLimits.httpBodyPausePieces,
+  maxFragments: applicationLimits.webSocketMessageBytesMax / pieceBytes,
   closeTimeout: applicationLimits.webSocketCloseMs,
 };
 
@@ -79,16 +90,25 @@ export class WebSocketTunnel {
   readonly #closeListeners: Parameters<EmbeddedWebSocket['onClose']>[0][] = [];
   readonly #held: Output[] = [];
   #heldBytes = 0;
+  readonly #largeMessages: LargeMessages;
+  /** The claims for the large messages that have not been written yet, and their total size. */
+  readonly #unsentClaims = new Set<Claim>();
+  #unsentLargeBytes = 0;
+  /** The bytes of the client's incomplete message, and a claim for each fragment's worth of them. */
+  #incomingBytes = 0;
+  readonly #incomingClaims: Claim[] = [];
   #isReleased = false;
   #isPaused = false;
   #written: (() => void) | undefined;
   /** Whether the exchange needs no reset, because the client has reset it or this side has ended it. */
   #isSettled = false;
 
-  constructor(key: string, response: ResponseReceiver, events: WebSocketEvents, pace: Pace) {
+  constructor(key: string, response: ResponseReceiver, events: WebSocketEvents, { pace, largeMessages }: WebSocketParts) {
     this.#events = events;
+    this.#largeMessages = largeMessages;
     this.#stream = this.#streamTo(response);
     const webSocket = (this.#webSocket = upgraded(key, this.#stream));
+    this.#measureIncoming();
     this.#stream.on('data', () => {
       const nextShare = pace();
       if (nextShare === undefined) return;
@@ -100,6 +120,7 @@ export class WebSocketTunnel {
       events.count(isLimit ? 'websocket-message-limit' : 'websocket-protocol');
     });
     webSocket.on('close', (code, reason) => {
+      this.#releaseClaims();
       if (!this.#isSettled) response.reset('broken');
       events.ended();
       this.release(code, reason.toString());
@@ -113,6 +134,46 @@ export class WebSocketTunnel {
         ),
       onClose: (listener) => void this.#closeListeners.push(listener),
     };
+  }
+
+  /** Counts the bytes that `ws` retains until a message is complete. */
+  #measureIncoming(): void {
+    const { webSocketFragmentBytes: bytes, webSocketMessageBytesMax } = applicationLimits;
+    const claims = this.#incomingClaims;
+    this.#stream.prependListener('data', ({ length }: Buffer) => {
+      // `ws` discards what follows an error, so no connection retains more than one message.
+      this.#incomingBytes = Math.min(this.#incomingBytes + length, webSocketMessageBytesMax);
+      if (this.#incomingBytes < (claims.length + 1) * bytes || this.#stream.destroyed) return;
+      const claim = this.#claimOf({ bytes, claims: 0 });
+      claims.push(claim);
+      this.#largeMessages.add(claim);
+    });
+    this.#webSocket.on('message', () => this.#releaseIncoming());
+    for (const event of ['ping', 'pong'])
+      this.#webSocket.on(event, ({ length }: Buffer) => {
+        this.#incomingBytes -= controlHeaderBytes + length;
+      });
+  }
+
+  #claimOf(content: Content): Claim {
+    return { content, drop: () => this.#drop('websocket-memory') };
+  }
+
+  #releaseIncoming(): void {
+    this.#incomingBytes = 0;
+    for (const claim of this.#incomingClaims.splice(0)) this.#largeMessages.release(claim);
+  }
+
+  #releaseClaims(): void {
+    this.#releaseIncoming();
+    for (const claim of this.#unsentClaims) this.#largeMessages.release(claim);
+  }
+
+  /** Ends the connection without a closing handshake, which would wait behind the data that is stuck. */
+  #drop(reason: string): void {
+    this.#events.count(reason);
+    this.#releaseClaims();
+    this.#webSocket.terminate();
   }
 
   get isReleased(): boolean {
@@ -215,14 +276,41 @@ export class WebSocketTunnel {
   #send(message: string | Uint8Array): void {
     const webSocket = this.#webSocket;
     if (webSocket.readyState !== webSocket.OPEN) return;
-    if (webSocket.bufferedAmount + this.#heldBytes > applicationLimits.webSocketUnsentBytesMax) {
-      this.#events.count('websocket-slow-reader');
-      return webSocket.terminate();
+    const smallBytes = webSocket.bufferedAmount + this.#heldBytes - this.#unsentLargeBytes;
+    const isBehind =
+      smallBytes > applicationLimits.webSocketUnsentBytesMax ||
+      this.#unsentLargeBytes > applicationLimits.webSocketUnsentLargeBytesMax;
+    if (isBehind) return this.#drop('websocket-slow-reader');
+    const content = contentOf(message);
+    if (content.length > applicationLimits.webSocketFragmentBytes) return this.#sendLarge(content);
+    // The message is written later, when the module may have reused its buffer.
+    const copy = Buffer.from(content);
+    this.#output(copy.length, () => this.#write(copy, typeof content !== 'string'));
+  }
+
+  #sendLarge(content: string | Uint8Array): void {
+    const payload = this.#largeMessages.copyOf(content);
+    const claim = this.#claimOf(payload);
+    this.#unsentClaims.add(claim);
+    this.#unsentLargeBytes += payload.bytes;
+    this.#largeMessages.add(claim);
+    this.#output(payload.bytes, () =>
+      this.#write(payload.data, payload.text === undefined, () => {
+        this.#unsentClaims.delete(claim);
+        this.#unsentLargeBytes -= payload.bytes;
+        this.#largeMessages.release(claim);
+      }),
+    );
+  }
+
+  /** Writes a message in fragments (RFC 6455 section 5.4), because a link to another peer buffers only a little beyond its window. */
+  #write(data: Buffer, binary: boolean, written?: () => void): void {
+    const webSocket = this.#webSocket;
+    for (let start = 0, fin = false; !fin && webSocket.readyState === webSocket.OPEN; ) {
+      const fragment = data.subarray(start, (start += applicationLimits.webSocketFragmentBytes));
+      fin = start >= data.length;
+      webSocket.send(fragment, { binary, fin }, fin ? written : undefined);
     }
-    const copy = copyOf(message);
-    this.#output(copy.length, () => {
-      if (webSocket.readyState === webSocket.OPEN) webSocket.send(copy);
-    });
   }
 
   #streamTo(response: ResponseReceiver): Duplex {
@@ -261,14 +349,11 @@ function upgraded(key: string, stream: Duplex): WebSocket {
   return opened;
 }
 
-/**
- * Copies a message, because it is written later, when the module may have reused its buffer. A JavaScript module may pass a
- * number, or any binary type, such as an `Int16Array` of audio samples.
- */
-function copyOf(message: string | number | ArrayBufferView | ArrayBufferLike): string | Buffer {
-  if (isAnyArrayBuffer(message)) return Buffer.from(new Uint8Array(message));
+/** A JavaScript module may pass a number, or any binary type, such as an `Int16Array` of audio samples. */
+function contentOf(message: string | number | ArrayBufferView | ArrayBufferLike): string | Uint8Array {
+  if (isAnyArrayBuffer(message)) return new Uint8Array(message);
   if (ArrayBuffer.isView(message))
-    return Buffer.from(new Uint8Array(message.buffer, message.byteOffset, message.byteLength));
+    return new Uint8Array(message.buffer, message.byteOffset, message.byteLength);
   if (typeof message === 'string' || typeof message === 'number') return String(message);
   try {
     return Buffer.from((message as readonly number[] | undefined) ?? []);

@@ -25,8 +25,10 @@ import type { BodyPacer } from './body-pacer.ts';
 import {
   EmbeddedExchange,
   type EmbeddedExchangeEvents,
+  type ExchangeParts,
   type HttpHandler,
 } from './embedded-http.ts';
+import { LargeMessages } from './large-messages.ts';
 import { LeavingSockets } from './leaving-sockets.ts';
 
 export type HttpEnvelope = Pick<
@@ -50,6 +52,7 @@ export interface EmbeddedWebOptions extends Clock {
 export class EmbeddedWeb {
   readonly sockets: SessionSockets = new SessionSockets();
   readonly #options: EmbeddedWebOptions;
+  readonly #parts: ExchangeParts;
   /** The HTTP exchanges in progress, each with the access to its session. */
   readonly #exchanges = new Map<EmbeddedExchange, HttpSessionScope | undefined>();
   /** The HTTP requests whose handlers have not returned, and whose clients still wait. */
@@ -60,7 +63,9 @@ export class EmbeddedWeb {
   readonly #leavingSockets = new LeavingSockets();
 
   constructor(options: EmbeddedWebOptions) {
+    const { pacer } = options;
     this.#options = options;
+    this.#parts = { pacer, largeMessages: new LargeMessages() };
   }
 
   get size(): number {
@@ -68,7 +73,7 @@ export class EmbeddedWeb {
   }
 
   serve(request: RequestHead, envelope: HttpEnvelope, response: ResponseReceiver): RequestReceiver {
-    const { count, errors, now, pacer, clientAddressIn } = this.#options;
+    const { count, errors, now, clientAddressIn } = this.#options;
     const { clientAddress = clientAddressIn(request.headers) } = envelope;
     const scope = this.#scopeOf(request, envelope, clientAddress);
     const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
@@ -97,7 +102,7 @@ export class EmbeddedWeb {
       response,
       handler,
       events,
-      pacer,
+      this.#parts,
     );
     this.#exchanges.set(exchange, scope);
     return exchange;

@@ -7,6 +7,7 @@ import { applicationLimits } from '../../../../src/sessions/module/limits.ts';
 import { sessionLimits } from '../../../../src/sessions/replication/limits.ts';
 import { envelope, HostBench, HttpClient } from '../../../sessions/module/embedded-bench.ts';
 import { useIdleClock } from '../../../support/idle-clock.ts';
+import { lowerLimits } from '../../../support/lower-limits.ts';
 
 useIdleClock();
 
@@ -22,6 +23,10 @@ async function open(webSocket: (it: EmbeddedWebSocket) => void, version = '13'):
   const own = [['Sec-WebSocket-Protocol', 'chat']] as const;
   const bench = new HostBench(() => ({ http: () => ({ status: 101, headers: own, webSocket }) }));
   await bench.host.start();
+  return connect(bench, version);
+}
+
+async function connect(bench: HostBench, version = '13'): Promise<Opened> {
   const client = new HttpClient();
   const headers = HeaderBlock.of([
     ['Upgrade', 'websocket'],
@@ -41,6 +46,8 @@ async function open(webSocket: (it: EmbeddedWebSocket) => void, version = '13'):
 
 /** Frames of the client, masked with zeros. */
 const frames = { text: '81810000000061', binary: '828100000000ff', close: '88820000000003f4' };
+
+const fragmentBytes = applicationLimits.webSocketFragmentBytes;
 
 describe('a WebSocket of a module', () => {
   it('spreads a burst of messages over several turns, and delivers all before the close', async () => {
@@ -167,17 +174,80 @@ describe('a WebSocket of a module', () => {
     sender.reset('cancelled');
   });
 
-  it('drops a client that does not read', async () => {
-    const large = Buffer.alloc(applicationLimits.webSocketUnsentBytesMax + 1);
-    const { bench, client, sender, exchange } = await open((socket) =>
-      socket.onMessage(() => socket.send(large)),
+  for (const [limit, bytes] of [
+    ['webSocketUnsentBytesMax', fragmentBytes],
+    ['webSocketUnsentLargeBytesMax', fragmentBytes + 1],
+  ] as const)
+    it(`drops a client that does not read at ${limit}`, async (t) => {
+      lowerLimits(t, applicationLimits, { [limit]: 1.5 * fragmentBytes });
+      const { bench, client, sender, exchange } = await open((socket) =>
+        socket.onMessage(() => socket.send(Buffer.alloc(bytes))),
+      );
+      sender.pause();
+      await exchange(frames.text + frames.text);
+      assert.equal(client.resetCode, undefined);
+      await exchange(frames.text);
+      await client.over;
+      assert.equal(bench.counters.get('application_http', 'websocket-slow-reader'), 1);
+      assert.deepEqual([client.resetCode, bench.host.exchanges], ['broken', 0]);
+    });
+
+  it('passes on a large message only as fast as it is read, and lets small ones follow it', async () => {
+    const large = Buffer.alloc(2 * applicationLimits.webSocketUnsentBytesMax);
+    const { client, sender } = await open((socket) =>
+      socket.onMessage(() => [large, 'a'].forEach((message) => socket.send(message))),
     );
-    sender.pause();
-    await exchange(frames.text + frames.text);
-    await client.over;
-    assert.equal(bench.counters.get('application_http', 'websocket-slow-reader'), 1);
-    assert.deepEqual([client.resetCode, bench.host.exchanges], ['broken', 0]);
+    const receivedBytes = (): number => client.chunks.reduce((sum, { length }) => sum + length, 0);
+    client.onData = () => void (receivedBytes() > fragmentBytes && sender.pause());
+    sender.data(Buffer.from(frames.text, 'hex'));
+    await setImmediate();
+    assert.ok(receivedBytes() < 2 * fragmentBytes);
+    client.onData = undefined;
+    sender.resume();
+    await setImmediate();
+    assert.ok(receivedBytes() > large.length);
+    assert.equal(Buffer.concat(client.chunks.slice(-2)).toString('hex'), '810161');
+    sender.reset('cancelled');
   });
+
+  it('drops the oldest incomplete message when the memory for large ones is used up', async (t) => {
+    lowerLimits(t, applicationLimits, { webSocketLargeBytesMax: 4 * fragmentBytes });
+    const lengths: number[] = [];
+    const pinging = await open((it) => it.onMessage(({ length }) => void lengths.push(length)));
+    const [stalled, sending] = [await connect(pinging.bench), await connect(pinging.bench)];
+    await pinging.exchange(`89fd00000000${'00'.repeat(125)}`.repeat(1_000));
+    const length = 3 * fragmentBytes;
+    const message = `82ff${length.toString(16).padStart(16, '0')}00000000${'00'.repeat(length)}`;
+    await stalled.exchange(message.slice(0, -2));
+    await sending.exchange(message.repeat(3));
+    assert.deepEqual(lengths, [length, length, length]);
+    const codes = [pinging, stalled, sending].map(({ client }) => client.resetCode);
+    assert.deepEqual(codes, [undefined, 'broken', undefined]);
+    assert.equal(pinging.bench.counters.get('application_http', 'websocket-memory'), 1);
+    await pinging.bench.host.stop();
+  });
+
+  for (const [kind, messageOf] of [
+    ['text', (letter: string) => letter.repeat(3 * fragmentBytes)],
+    ['bytes', (letter: string) => Buffer.alloc(3 * fragmentBytes, letter)],
+  ] as const)
+    it(`stores a broadcast of ${kind} once, and frees it when it is written`, async (t) => {
+      lowerLimits(t, applicationLimits, { webSocketLargeBytesMax: 4 * fragmentBytes });
+      const sockets: EmbeddedWebSocket[] = [];
+      const reading = await open((socket) => void sockets.push(socket));
+      const stalled = await connect(reading.bench);
+      for (const { sender } of [reading, stalled]) sender.pause();
+      for (const socket of sockets) socket.send(messageOf('a'));
+      reading.sender.resume();
+      assert.match(await reading.exchange(), /616161/);
+      assert.equal(stalled.client.resetCode, undefined);
+      for (const letter of 'bc') {
+        sockets[0]!.send(messageOf(letter));
+        assert.ok((await reading.exchange()).includes(Buffer.alloc(9, letter).toString('hex')));
+      }
+      assert.deepEqual([reading.client.resetCode, stalled.client.resetCode], [undefined, 'broken']);
+      await reading.bench.host.stop();
+    });
 
   it('is not opened by an invalid handshake', async () => {
     const { client } = await open(() => assert.fail('opened'), '8');
