@@ -16,12 +16,12 @@ interface Frame {
   readonly payload: Buffer;
 }
 
-const opcodes = { text: 1, binary: 2, close: 8 } as const;
+const opcodes = { text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
 /** The codes for a close frame without a code, and for a missing close frame (RFC 6455 section 7.4.1). */
 const [noStatus, abnormalClosure] = [1005, 1006];
 const patienceMs = 600_000;
 
-/** A WebSocket client for the simulated cluster, whose peers send no pings. */
+/** A WebSocket client for the simulated cluster. Like a browser, it responds to pings by itself. */
 export class SimulatedWebSocket implements BrowserSocket {
   readonly messages: (string | Uint8Array)[] = [];
   readonly #tunnel: Tunnel;
@@ -82,7 +82,8 @@ export class SimulatedWebSocket implements BrowserSocket {
       if (opcode === opcodes.close) {
         this.#receivedCode = payload.length < 2 ? noStatus : payload.readUInt16BE();
         this.#write(opcodes.close, payload);
-      } else this.#addFragment(frame);
+      } else if (opcode === opcodes.ping) this.#write(opcodes.pong, payload);
+      else this.#addFragment(frame);
     }
   }
 

@@ -140,6 +140,12 @@ export const applicationLimits = {
   webSocketUnsentBytesMax: 4_194_304,
   /** The same limit for large messages. */
   webSocketUnsentLargeBytesMax: 67_108_864,
+  /** The interval at which a WebSocket is checked for silence. The next two limits are multiples of it. */
+  webSocketCheckMs: 15_000,
+  /** A client that has sent nothing for at most this long gets a ping. */
+  webSocketPingMs: 30_000,
+  /** A client that has sent nothing, not even a pong, for at most this long is dropped. */
+  webSocketSilenceMs: 90_000,
   /** The time that a client gets to complete the closing handshake of a WebSocket. */
   webSocketCloseMs: 3_000,
   /** The part of that time for which the move of a session waits. `onClose` then runs without the client's reply. */

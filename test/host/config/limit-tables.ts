@@ -260,6 +260,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Bindings that a module registers', count(applicationLimits.ownRegistrationsMax), 'The least recently used one is refreshed with a new Call-ID.', 'application_sip{registration-limit}'],
     ['A module\'s call without any response', time(transactionLimits.timeoutMs), 'It resolves with 408. `responseMs` shortens the time, and only such calls are counted.', 'application_sip{callee-silent}'],
     ['Body of a SIP response from a module', bytes(applicationLimits.sipBodyBytesMax), '`respond` throws.'],
+    ["Silence of a module's WebSocket client", time(applicationLimits.webSocketSilenceMs), `The connection is dropped. A ping is sent within ${time(applicationLimits.webSocketPingMs)} of silence.`, 'application_http{websocket-no-pong}'],
     ['WebSocket message to a module', bytes(applicationLimits.webSocketMessageBytesMax), 'The connection is closed with 1009.', 'application_http{websocket-message-limit}'],
     [`Unsent messages of up to ${bytes(applicationLimits.webSocketFragmentBytes)} in one WebSocket of a module`, bytes(applicationLimits.webSocketUnsentBytesMax), 'The connection is dropped.', 'application_http{websocket-slow-reader}'],
     ['Unsent larger messages in one WebSocket of a module', bytes(applicationLimits.webSocketUnsentLargeBytesMax), 'The connection is dropped.', 'application_http{websocket-slow-reader}'],

@@ -16,7 +16,7 @@ export const httpCounters: CounterTexts = {
     trial_size trial_work trial_queue`,
   application_http: `HTTP requests that an embedded application did not receive, failed to handle or could not send.
     body-limit exchange-limit handler-error internal-body-limit internal-request-limit internal-timeout unsupported-request
-    websocket-memory websocket-message-limit websocket-protocol websocket-slow-reader`,
+    websocket-memory websocket-message-limit websocket-no-pong websocket-protocol websocket-slow-reader`,
   http2_goaways: `HTTP/2 connections that were closed because the client misbehaved.
     resets pings settings invalid-frames protocol`,
   http2_resets: `HTTP/2 streams that were reset.

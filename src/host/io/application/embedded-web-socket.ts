@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
 import { isAnyArrayBuffer } from 'node:util/types';
 import { WebSocketServer, type WebSocket } from 'ws';
+import type { Clock } from '../../../base/clock.ts';
 import type { Field } from '../../../sessions/module/messages/content.ts';
 import type { RequestHead, ResponseReceiver } from '../../../protocol/http/index.ts';
 import type { EmbeddedWebSocket } from '../../../sessions/module/interface.ts';
@@ -29,6 +30,7 @@ export interface WebSocketParts {
   /** The pace at which the client's messages are read. */
   readonly pace: Pace;
   readonly largeMessages: LargeMessages;
+  readonly clock: Clock;
 }
 
 /** Service Restart, which invites the client to reconnect (IANA close code registry). */
@@ -97,18 +99,23 @@ export class WebSocketTunnel {
   /** The bytes of the client's incomplete message, and a claim for each fragment's worth of them. */
   #incomingBytes = 0;
   readonly #incomingClaims: Claim[] = [];
+  /** The number of checks since the client's last bytes. */
+  #silentChecks = 0;
+  #cancelCheck: (() => void) | undefined;
+  #bytesSincePing = 0;
   #isReleased = false;
   #isPaused = false;
   #written: (() => void) | undefined;
   /** Whether the exchange needs no reset, because the client has reset it or this side has ended it. */
   #isSettled = false;
 
-  constructor(key: string, response: ResponseReceiver, events: WebSocketEvents, { pace, largeMessages }: WebSocketParts) {
+  constructor(key: string, response: ResponseReceiver, events: WebSocketEvents, { pace, largeMessages, clock }: WebSocketParts) {
     this.#events = events;
     this.#largeMessages = largeMessages;
     this.#stream = this.#streamTo(response);
     const webSocket = (this.#webSocket = upgraded(key, this.#stream));
     this.#measureIncoming();
+    this.#checkLater(clock);
     this.#stream.on('data', () => {
       const nextShare = pace();
       if (nextShare === undefined) return;
@@ -120,6 +127,7 @@ export class WebSocketTunnel {
       events.count(isLimit ? 'websocket-message-limit' : 'websocket-protocol');
     });
     webSocket.on('close', (code, reason) => {
+      this.#cancelCheck?.();
       this.#releaseClaims();
       if (!this.#isSettled) response.reset('broken');
       events.ended();
@@ -134,6 +142,26 @@ export class WebSocketTunnel {
         ),
       onClose: (listener) => void this.#closeListeners.push(listener),
     };
+  }
+
+  /**
+   * Pings a silent client, and drops one that stays silent (RFC 6455 section 5.5.2). TCP keep-alive would not notice it,
+   * because that rests while data is unacknowledged. The silence is measured in checks, so that the time for which this
+   * process was paused does not count against the client.
+   */
+  #checkLater(clock: Clock): void {
+    const { webSocketCheckMs, webSocketPingMs, webSocketSilenceMs } = applicationLimits;
+    this.#cancelCheck = clock.schedule(clock.now() + webSocketCheckMs, () => {
+      const silentMs = ++this.#silentChecks * webSocketCheckMs;
+      if (silentMs >= webSocketSilenceMs) return this.#drop('websocket-no-pong');
+      if (silentMs === webSocketPingMs) this.#ping();
+      this.#checkLater(clock);
+    });
+  }
+
+  #ping(): void {
+    this.#bytesSincePing = 0;
+    if (this.#webSocket.readyState === this.#webSocket.OPEN) this.#webSocket.ping();
   }
 
   /** Counts the bytes that `ws` retains until a message is complete. */
@@ -244,6 +272,7 @@ export class WebSocketTunnel {
 
   /** Takes bytes from the client. Returns false if the caller should pause. */
   data(chunk: Uint8Array): boolean {
+    this.#silentChecks = 0;
     // The chunk's memory is only lent for this call.
     const bytes = Buffer.from(chunk);
     let hasRoom = true;
@@ -310,6 +339,9 @@ export class WebSocketTunnel {
       const fragment = data.subarray(start, (start += applicationLimits.webSocketFragmentBytes));
       fin = start >= data.length;
       webSocket.send(fragment, { binary, fin }, fin ? written : undefined);
+      // A slow client reads a ping only after all that precedes it, so pings within the data let it show its progress.
+      this.#bytesSincePing += fragment.length;
+      if (this.#bytesSincePing >= applicationLimits.webSocketFragmentBytes) this.#ping();
     }
   }
 

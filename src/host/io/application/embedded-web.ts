@@ -63,9 +63,9 @@ export class EmbeddedWeb {
   readonly #leavingSockets = new LeavingSockets();
 
   constructor(options: EmbeddedWebOptions) {
-    const { pacer } = options;
+    const { pacer, now, schedule } = options;
     this.#options = options;
-    this.#parts = { pacer, largeMessages: new LargeMessages() };
+    this.#parts = { pacer, clock: { now, schedule }, largeMessages: new LargeMessages() };
   }
 
   get size(): number {

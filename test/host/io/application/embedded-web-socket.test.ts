@@ -45,7 +45,7 @@ async function connect(bench: HostBench, version = '13'): Promise<Opened> {
 }
 
 /** Frames of the client, masked with zeros. */
-const frames = { text: '81810000000061', binary: '828100000000ff', close: '88820000000003f4' };
+const frames = { text: '81810000000061', binary: '828100000000ff', close: '88820000000003f4', pong: '8a8000000000' };
 
 const fragmentBytes = applicationLimits.webSocketFragmentBytes;
 
@@ -252,5 +252,55 @@ describe('a WebSocket of a module', () => {
   it('is not opened by an invalid handshake', async () => {
     const { client } = await open(() => assert.fail('opened'), '8');
     assert.equal(client.status, 426);
+  });
+});
+
+describe('the pings of a module', () => {
+  const { webSocketCheckMs, webSocketPingMs, webSocketSilenceMs } = applicationLimits;
+  const ping = '8900';
+
+  for (const room of ['quiet', 'busy'])
+    it(`notice a client that has vanished from a ${room} room`, async () => {
+      const codes: number[] = [];
+      let socket: EmbeddedWebSocket | undefined;
+      const { bench, exchange } = await open((opened) => {
+        (socket = opened).onClose((code) => void codes.push(code));
+      });
+      for (let passedMs = 0; passedMs < webSocketSilenceMs; passedMs += webSocketCheckMs) {
+        if (room === 'busy') socket!.send('a');
+        assert.equal((await exchange()).includes(ping), passedMs === webSocketPingMs);
+        assert.deepEqual(codes, []);
+        bench.advance(webSocketCheckMs);
+      }
+      await exchange();
+      assert.deepEqual([codes, bench.host.exchanges], [[1006], 0]);
+      assert.equal(bench.counters.get('application_http', 'websocket-no-pong'), 1);
+    });
+
+  it('keep a client that needs much longer than the limit to read what is buffered', async () => {
+    const { bench, client, exchange } = await open((socket) => {
+      socket.send('a'.repeat(10 * fragmentBytes));
+      for (let count = 0; count < 100; count++) socket.send('a'.repeat(fragmentBytes / 10));
+    });
+    const buffered = Buffer.from(await exchange(), 'hex');
+    for (let start = 0; start < buffered.length; start += fragmentBytes / 2) {
+      bench.advance(webSocketCheckMs);
+      const hasPing = buffered.subarray(start, start + fragmentBytes / 2 + 1).includes(ping, 'hex');
+      await exchange(hasPing ? frames.pong : '');
+    }
+    assert.equal(client.resetCode, undefined);
+    await bench.host.stop();
+  });
+
+  it('do not count the time for which the peer was paused', async () => {
+    const { bench, client, exchange } = await open(() => undefined);
+    bench.advance(webSocketPingMs);
+    assert.equal(await exchange(), ping);
+    bench.time.work(10 * webSocketSilenceMs);
+    bench.advance(0);
+    await exchange(frames.pong);
+    bench.advance(webSocketPingMs);
+    assert.deepEqual([await exchange(), client.resetCode], [ping, undefined]);
+    await bench.host.stop();
   });
 });
