@@ -104,5 +104,10 @@ function frameIn(bytes: Buffer): (Frame & { rest: Buffer }) | undefined {
   const lengthBytes = start / 2;
   const end = start + bytes.readUIntBE(start - lengthBytes, lengthBytes);
   if (bytes.length < end) return undefined;
-  return { opcode: first & 0x0f, isFinal: first >= 0x80, payload: bytes.subarray(start, end), rest: bytes.subarray(end) };
+  return {
+    opcode: first & 0x0f,
+    isFinal: first >= 0x80,
+    payload: bytes.subarray(start, end),
+    rest: bytes.subarray(end),
+  };
 }

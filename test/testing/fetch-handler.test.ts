@@ -182,6 +182,16 @@ describe('The WebSockets of a session', () => {
     assert.deepEqual([sockets[0].closeCode, sockets[1].closeCode], [undefined, 4000]);
   });
 
+  it('stay open while they are idle, and carry a document of several megabytes', async () => {
+    const { browser, time } = await chat();
+    const socket = await browser.webSocket('/?key=a');
+    await time.run(200_000);
+    const document = `a${'ü'.repeat(1_000_000)}`;
+    socket.send(document);
+    assert.equal(await socket.next(), '1');
+    assert.ok((await socket.next()) === document);
+  });
+
   it('close in a drain, and a client learns why a handshake fails', async () => {
     const { browser, cluster } = await chat();
     await assert.rejects(browser.webSocket('/other'), /handshake for \/other got 404/u);

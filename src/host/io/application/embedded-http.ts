@@ -24,7 +24,12 @@ import type {
 } from '../../../sessions/module/interface.ts';
 import { kindOpenedBy } from '../../../proxy/http-proxy/long-connection.ts';
 import type { BodyPacer } from './body-pacer.ts';
-import { acceptingFields, webSocketKey, WebSocketTunnel, type WebSocketParts } from './embedded-web-socket.ts';
+import {
+  acceptingFields,
+  webSocketKey,
+  WebSocketTunnel,
+  type WebSocketParts,
+} from './embedded-web-socket.ts';
 
 const { STATUS_CODES, validateHeaderName, validateHeaderValue } =
   process.getBuiltinModule('node:http');

@@ -103,13 +103,19 @@ export class WebSocketTunnel {
   #silentChecks = 0;
   #cancelCheck: (() => void) | undefined;
   #bytesSincePing = 0;
+  #unansweredPings = 0;
   #isReleased = false;
   #isPaused = false;
   #written: (() => void) | undefined;
   /** Whether the exchange needs no reset, because the client has reset it or this side has ended it. */
   #isSettled = false;
 
-  constructor(key: string, response: ResponseReceiver, events: WebSocketEvents, { pace, largeMessages, clock }: WebSocketParts) {
+  constructor(
+    key: string,
+    response: ResponseReceiver,
+    events: WebSocketEvents,
+    { pace, largeMessages, clock }: WebSocketParts,
+  ) {
     this.#events = events;
     this.#largeMessages = largeMessages;
     this.#stream = this.#streamTo(response);
@@ -126,6 +132,7 @@ export class WebSocketTunnel {
       const isLimit = code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';
       events.count(isLimit ? 'websocket-message-limit' : 'websocket-protocol');
     });
+    webSocket.on('pong', () => (this.#unansweredPings = Math.max(0, this.#unansweredPings - 1)));
     webSocket.on('close', (code, reason) => {
       this.#cancelCheck?.();
       this.#releaseClaims();
@@ -159,7 +166,18 @@ export class WebSocketTunnel {
     });
   }
 
+  /**
+   * A slow client reads a ping only after all that precedes it, so pings within the data let it show its progress. Their
+   * distance grows while they are unanswered, because clients take dozens of pending pings for an attack.
+   */
+  #pingWithinData(sentBytes: number): void {
+    const distanceBytes = (this.#unansweredPings + 1) * applicationLimits.webSocketFragmentBytes;
+    this.#bytesSincePing += sentBytes;
+    if (this.#bytesSincePing >= distanceBytes) this.#ping();
+  }
+
   #ping(): void {
+    this.#unansweredPings++;
     this.#bytesSincePing = 0;
     if (this.#webSocket.readyState === this.#webSocket.OPEN) this.#webSocket.ping();
   }
@@ -335,13 +353,11 @@ export class WebSocketTunnel {
   /** Writes a message in fragments (RFC 6455 section 5.4), because a link to another peer buffers only a little beyond its window. */
   #write(data: Buffer, binary: boolean, written?: () => void): void {
     const webSocket = this.#webSocket;
-    for (let start = 0, fin = false; !fin && webSocket.readyState === webSocket.OPEN; ) {
+    for (let start = 0, fin = false; !fin && webSocket.readyState === webSocket.OPEN;) {
       const fragment = data.subarray(start, (start += applicationLimits.webSocketFragmentBytes));
       fin = start >= data.length;
       webSocket.send(fragment, { binary, fin }, fin ? written : undefined);
-      // A slow client reads a ping only after all that precedes it, so pings within the data let it show its progress.
-      this.#bytesSincePing += fragment.length;
-      if (this.#bytesSincePing >= applicationLimits.webSocketFragmentBytes) this.#ping();
+      this.#pingWithinData(fragment.length);
     }
   }
 
@@ -382,7 +398,9 @@ function upgraded(key: string, stream: Duplex): WebSocket {
 }
 
 /** A JavaScript module may pass a number, or any binary type, such as an `Int16Array` of audio samples. */
-function contentOf(message: string | number | ArrayBufferView | ArrayBufferLike): string | Uint8Array {
+function contentOf(
+  message: string | number | ArrayBufferView | ArrayBufferLike,
+): string | Uint8Array {
   if (isAnyArrayBuffer(message)) return new Uint8Array(message);
   if (ArrayBuffer.isView(message))
     return new Uint8Array(message.buffer, message.byteOffset, message.byteLength);

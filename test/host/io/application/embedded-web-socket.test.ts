@@ -45,7 +45,12 @@ async function connect(bench: HostBench, version = '13'): Promise<Opened> {
 }
 
 /** Frames of the client, masked with zeros. */
-const frames = { text: '81810000000061', binary: '828100000000ff', close: '88820000000003f4', pong: '8a8000000000' };
+const frames = {
+  text: '81810000000061',
+  binary: '828100000000ff',
+  close: '88820000000003f4',
+  pong: '8a8000000000',
+};
 
 const fragmentBytes = applicationLimits.webSocketFragmentBytes;
 
@@ -215,7 +220,7 @@ describe('a WebSocket of a module', () => {
     const lengths: number[] = [];
     const pinging = await open((it) => it.onMessage(({ length }) => void lengths.push(length)));
     const [stalled, sending] = [await connect(pinging.bench), await connect(pinging.bench)];
-    await pinging.exchange(`89fd00000000${'00'.repeat(125)}`.repeat(1_000));
+    await pinging.exchange(`8afd00000000${'00'.repeat(125)}`.repeat(1_000));
     const length = 3 * fragmentBytes;
     const message = `82ff${length.toString(16).padStart(16, '0')}00000000${'00'.repeat(length)}`;
     await stalled.exchange(message.slice(0, -2));
@@ -283,12 +288,20 @@ describe('the pings of a module', () => {
       for (let count = 0; count < 100; count++) socket.send('a'.repeat(fragmentBytes / 10));
     });
     const buffered = Buffer.from(await exchange(), 'hex');
-    for (let start = 0; start < buffered.length; start += fragmentBytes / 2) {
+    for (let start = 0; start < buffered.length; start += 2 * fragmentBytes) {
       bench.advance(webSocketCheckMs);
-      const hasPing = buffered.subarray(start, start + fragmentBytes / 2 + 1).includes(ping, 'hex');
+      const hasPing = buffered.subarray(start, start + 2 * fragmentBytes + 1).includes(ping, 'hex');
       await exchange(hasPing ? frames.pong : '');
     }
     assert.equal(client.resetCode, undefined);
+    await bench.host.stop();
+  });
+
+  it('stay below the 60 pending pings at which a client with `ws` disconnects', async () => {
+    const largest = Buffer.alloc(applicationLimits.webSocketMessageBytesMax);
+    const { bench, client } = await open((socket) => socket.send(largest));
+    const pings = client.chunks.filter((chunk) => chunk.equals(Buffer.from(ping, 'hex')));
+    assert.ok(pings.length > 0 && pings.length < 60, `${pings.length} pings`);
     await bench.host.stop();
   });
 
