@@ -19,3 +19,21 @@ export function grpcUnavailable(message: string): HeaderList {
     ['grpc-message', message],
   ];
 }
+
+const errorCodes = { refusedStream: 7, cancel: 8, enhanceYourCalm: 11, inadequateSecurity: 12 };
+
+/** The status for the error code of a RST_STREAM frame ("gRPC over HTTP2", section "Errors"). Any other is INTERNAL. */
+const statusOfErrorCode: ReadonlyMap<number, string> = new Map([
+  [errorCodes.refusedStream, '14'],
+  [errorCodes.cancel, '1'],
+  [errorCodes.enhanceYourCalm, '8'],
+  [errorCodes.inadequateSecurity, '7'],
+]);
+
+/** Returns the trailers with the status that a client would report if it had received the server's reset itself. */
+export function grpcTrailersOfReset(errorCode: number): HeaderList {
+  return [
+    ['grpc-status', statusOfErrorCode.get(errorCode) ?? '13'],
+    ['grpc-message', `the server reset the stream with HTTP/2 error code ${errorCode}`],
+  ];
+}

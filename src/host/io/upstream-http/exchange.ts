@@ -2,6 +2,7 @@ import { performance } from 'node:perf_hooks';
 import { httpLimits } from '../../../protocol/http/limits.ts';
 import { upstreamHttp2Limits } from './limits.ts';
 import {
+  HeaderBlock,
   type HeaderList,
   type RequestHead,
   type RequestReceiver,
@@ -231,6 +232,15 @@ export class UpstreamExchange implements RequestReceiver, Waiting {
   /** Resets the exchange and counts the failure against the server's health. */
   fail(code: ResetCode): void {
     this.#end(verdictOfReset(code), code);
+  }
+
+  /** Ends a gRPC call before its response has begun, and counts the failure against the server's health. */
+  failCall(trailers: HeaderList): void {
+    if (this.isOver) return;
+    if (!this.#isJudged) this.#report('broken');
+    const headers = HeaderBlock.of([['content-type', 'application/grpc'], ...trailers]);
+    this.response.head({ status: 200, reason: '', headers, framing: { kind: 'none' } });
+    this.complete([]);
   }
 
   /**

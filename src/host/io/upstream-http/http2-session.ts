@@ -103,6 +103,10 @@ export class UpstreamHttp2Session implements PooledConnection {
     return this.#session.destroyed && !this.#hasHung;
   }
 
+  get isDestroyed(): boolean {
+    return this.#session.destroyed;
+  }
+
   get isReady(): boolean {
     return this.#state === 'ready';
   }

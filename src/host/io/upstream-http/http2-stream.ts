@@ -1,6 +1,12 @@
 import { type ClientHttp2Stream, constants } from 'node:http2';
 import { Readable } from 'node:stream';
-import type { HeaderList, ResetCode } from '../../../protocol/http/index.ts';
+import {
+  grpcTrailersOfReset,
+  hasGrpcType,
+  type HeaderList,
+  type ResetCode,
+} from '../../../protocol/http/index.ts';
+import { isGrpc } from '../../../proxy/http-proxy/long-connection.ts';
 import { forgetListeners } from '../forget-listeners.ts';
 import type { RequestCarrier, UpstreamExchange } from './exchange.ts';
 import { responseHead, responseTrailers, trailerFields } from './http2-head.ts';
@@ -15,6 +21,7 @@ interface StreamOwner {
   readonly restMs: number;
   readonly receivedCount: number;
   readonly isBroken: boolean;
+  readonly isDestroyed: boolean;
   nowMs(): number;
   count(reason: string): void;
   markReceived(): void;
@@ -36,6 +43,7 @@ export class UpstreamHttp2Stream implements RequestCarrier {
   #exchange: UpstreamExchange | undefined;
   #hasBegun = false;
   #hasHead = false;
+  #hasGrpcHead = false;
   #hasEnd = false;
   #trailersToSend: HeaderList = [];
   #trailers: HeaderList = [];
@@ -158,6 +166,7 @@ export class UpstreamHttp2Stream implements RequestCarrier {
     if (typeof head === 'string') return this.#reject(head);
     this.#session.responded(exchange, head.status, head.headers.get('grpc-status'));
     this.#hasHead = true;
+    this.#hasGrpcHead = exchange.request.method === 'POST' && hasGrpcType(head);
     this.#wait('body');
     exchange.response.head(head);
     this.#stream.on('data', (chunk: Buffer) => this.#data(chunk));
@@ -182,7 +191,7 @@ export class UpstreamHttp2Stream implements RequestCarrier {
     const exchange = this.#exchange;
     if (exchange === undefined) return;
     if (this.#hasEnd && this.#hasHead) this.#finish(exchange);
-    else if (this.#hasHead) this.#reject('truncated');
+    else if (this.#hasHead && !this.#isResetCall(exchange)) this.#reject('truncated');
   }
 
   /** Records the arrival of response headers or trailers, and returns the exchange if it is still active. */
@@ -245,9 +254,22 @@ export class UpstreamHttp2Stream implements RequestCarrier {
     if ((isRefused || isStale) && exchange.canMove) {
       exchange.dropped();
       this.#session.resend(exchange);
-    } else {
-      exchange.fail(isRefused ? 'refused' : this.#failure());
-    }
+    } else if (isRefused) exchange.fail('refused');
+    else if (this.#isResetCall(exchange)) this.#endResetCall(exchange);
+    else exchange.fail(this.#failure());
+  }
+
+  /** Returns whether a server has reset a gRPC call. Node also gives the streams of a lost connection a reset code. */
+  #isResetCall({ request }: UpstreamExchange): boolean {
+    if (this.#session.isDestroyed || !this.#stream.closed || this.isProbe) return false;
+    return isGrpc(request) && (this.#hasGrpcHead || !this.#hasHead);
+  }
+
+  /** Sends the reset as a status, which keeps its meaning through other peers. A failure would become UNAVAILABLE, which clients retry. */
+  #endResetCall(exchange: UpstreamExchange): void {
+    const trailers = grpcTrailersOfReset(this.#stream.rstCode);
+    if (this.#hasHead) exchange.complete(trailers);
+    else exchange.failCall(trailers);
   }
 
   #isUnprocessed(): boolean {

@@ -514,3 +514,63 @@ describe('whoever is slow over HTTP/2', () => {
     assert.deepEqual([received, rig.upstream.bufferedBytes], [4_194_304, 0]);
   });
 });
+
+describe('a gRPC call that its server resets', () => {
+  const grpc = requestOf({
+    method: 'POST',
+    headers: [
+      ['host', 'a.example'],
+      ['content-type', 'application/grpc'],
+    ],
+    framing: { kind: 'chunked' },
+  });
+  /** HPACK for `:status: 200` and `content-type: application/grpc`. */
+  const grpcHead = Buffer.from('\u0088\u000f\u0010\u0010application/grpc', 'latin1');
+
+  for (const [code, status] of [
+    [constants.NGHTTP2_NO_ERROR, '13'],
+    [constants.NGHTTP2_INTERNAL_ERROR, '13'],
+    [constants.NGHTTP2_CANCEL, '1'],
+    [constants.NGHTTP2_ENHANCE_YOUR_CALM, '8'],
+    [constants.NGHTTP2_INADEQUATE_SECURITY, '7'],
+  ] as const)
+    it(`with code ${code} ends with status ${status}, before and after its headers`, async (t) => {
+      const { port, opened } = await startRawHttp2(t);
+      const rig = new Http2Rig(t, port);
+      const early = rig.ask(grpc);
+      const server = await opened.take();
+      server.reset((await server.next(1)).stream, code);
+      assert.equal((await early.over).heads[0]?.headers.get('grpc-status'), status);
+      const late = rig.ask(grpc);
+      const { stream } = await server.next(1);
+      server.send(1, 4, stream, grpcHead);
+      await late.headed;
+      server.reset(stream, code);
+      assert.deepEqual((await late.over).trailers?.[0], ['grpc-status', status]);
+    });
+
+  it('is broken if its response is not gRPC, so that a truncated body does not look complete', async (t) => {
+    const { port, opened } = await startRawHttp2(t);
+    const asker = new Http2Rig(t, port).ask(grpc);
+    const server = await opened.take();
+    const { stream } = await server.next(1);
+    server.ok(stream);
+    await asker.headed;
+    server.reset(stream, constants.NGHTTP2_CANCEL);
+    assert.deepEqual([(await asker.over).code, asker.trailers], ['broken', undefined]);
+  });
+
+  for (const hasHead of [false, true])
+    it(`differs from a connection that is lost ${hasHead ? 'after' : 'before'} the headers`, async (t) => {
+      const held = new Inbox<ServerHttp2Stream>();
+      const origin = await startHttp2Origin(t, (stream) => held.put(stream));
+      const asker = new Http2Rig(t, origin.port).ask(grpc);
+      const stream = await held.take();
+      if (hasHead) {
+        stream.respond({ 'content-type': 'application/grpc' });
+        await asker.headed;
+      }
+      stream.session!.destroy();
+      assert.equal((await asker.over).code, 'broken');
+    });
+});
