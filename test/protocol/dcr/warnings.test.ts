@@ -91,6 +91,8 @@ describe('a valid rule file gets one warning', () => {
       header('Room'),
       `<and separator="/">${header('Room')}${caller}</and>`,
     ],
+    [/^2: .*line 1 takes all/u, 'http', uri('^/([^/]+)/'), uri('^/(\\p{L}+)/')],
+    [/^2: .*line 1 takes all/u, 'http', uri('^/(\\p{L}+)/'), uri('^/([a-z]+)/')],
     [/^2: .*line 1 takes all/u, 'http', uri('^/([^/]+)/'), uri('^/rooms/(\\d+)')],
     [
       /^3: .*line 1 takes all/u,
@@ -145,6 +147,7 @@ describe('a correct rule file gets no warning', () => {
     ],
     ['sip-pools', header('To', 'method')],
     ['sip', match('Event', ';id=(\\w+)'), match('P-Asserted-Identity', '^tel:(\\+\\d+)')],
+    ['http', uri('^/(\\p{L}+)$'), uri('^/([^\\x00-\\x7f]+)$')],
     ['http-pools', pool('^/café'), pool('^/cafè'), uri('^/(api|static)/(.+)')],
     ['http', uri('[?&]meeting=(\\d+)', 'parameter="meeting"'), uri('[?&]rooms?id=(\\d+)')],
     [

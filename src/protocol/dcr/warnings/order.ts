@@ -116,12 +116,12 @@ function widerExpression(
   if (example === undefined) return undefined;
   return rivals.find((rival) => {
     if (rival.kind !== 'match' || rival.parameter !== undefined) return false;
-    // The automata cannot tell one character outside ASCII from another.
-    if (/[^ -~]/u.test(rival.pattern.text)) return false;
     // One example rules out most rivals at little cost.
     const { pattern, isCondition } = rival;
     if (isCondition ? !pattern.occursIn(example) : pattern.value(example) === null) return false;
     const automaton = examples.automatonOf(rival);
+    // The automata cannot tell one character outside ASCII from another.
+    if (search.wanted.program.takesOthers && automaton.program.tellsOthersApart) return false;
     return (
       !automaton.program.hasWordBoundary &&
       examples.find({ ...search, excluded: [automaton] }) === undefined

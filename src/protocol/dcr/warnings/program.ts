@@ -24,6 +24,12 @@ const assertionMasks = { start: 0b0101, end: 0b1010, word: 0b11_0000 };
 /** Stands for all characters outside printable ASCII. */
 export const otherCharacter = 'é';
 
+/** The code points outside ASCII, without the controls and line ends that `.` leaves out. */
+const otherRanges = [
+  [0xa0, 0x2027],
+  [0x202a, 0x10_ffff],
+] as const;
+
 /** The characters of which examples are made, with the plainest first. */
 export const alphabet: readonly string[] = [
   ...new Set(['a', '1', ...Array.from({ length: 95 }, (_, at) => String.fromCodePoint(126 - at))]),
@@ -49,6 +55,23 @@ export class Program {
 
   get hasWordBoundary(): boolean {
     return this.#instructions.some((_, at) => this.asserts(at, 'word'));
+  }
+
+  /** Whether an instruction consumes `otherCharacter`. */
+  get takesOthers(): boolean {
+    return this.#instructions.some((_, at) => this.#takesOther(at));
+  }
+
+  /** Whether an instruction consumes only some of the characters for which `otherCharacter` stands, as `\p{L}` does. */
+  get tellsOthersApart(): boolean {
+    return this.#instructions.some(
+      ({ runes }, at) =>
+        this.#takesOther(at) && !otherRanges.every((range) => covers(runes, range)),
+    );
+  }
+
+  #takesOther(at: number): boolean {
+    return this.charactersOf(at)?.includes(otherCharacter) === true;
   }
 
   successorsOf(at: number): readonly number[] {
@@ -102,6 +125,11 @@ export class Program {
     }
     return [...reached];
   }
+}
+
+/** @param runes the first and last code point of each range of a class */
+function covers(runes: Int32Array, [first, last]: readonly [number, number]): boolean {
+  return runes.some((rune, at) => at % 2 === 0 && rune <= first && (runes[at + 1] ?? 0) >= last);
 }
 
 function charactersOf(instruction: Instruction): readonly string[] {
