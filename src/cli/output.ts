@@ -24,8 +24,8 @@ export function printError(out: CliOutput, message: string): void {
   out.err(`sailring: error: ${message.replaceAll(/\s+/gu, ' ').trim()}\n`);
 }
 
-/** All control characters except the tab and the line ends LF and CRLF. */
-const unprintable = /\r(?!\n)|[^\P{Cc}\t\n\r]/gu;
+/** All control characters except the tab and the line ends LF and CRLF, and those that end or reorder a line. */
+const unprintable = /\r(?!\n)|[^\P{Cc}\t\n\r]|[\p{Bidi_Control}\u2028\u2029]/gu;
 
 /**
  * Wraps an output so that it escapes control characters. Routing keys, header values and file contents come from other
@@ -47,8 +47,8 @@ function escaped(text: string): string {
   return text.replaceAll(unprintable, (character) => {
     const code = character.charCodeAt(0);
     const hex = code.toString(16).padStart(2, '0');
-    // Write DEL and the C1 control characters as `\u00XX`, which is valid in JSON. They can occur in JSON output,
+    // Write the characters from DEL upwards as `\uXXXX`, which is valid in JSON. They can occur in JSON output,
     // because JSON.stringify does not escape them.
-    return code < 0x20 ? `\\x${hex}` : `\\u00${hex}`;
+    return code < 0x20 ? `\\x${hex}` : `\\u${hex.padStart(4, '0')}`;
   });
 }

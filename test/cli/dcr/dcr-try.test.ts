@@ -114,6 +114,7 @@ describe('dcr try reads captures', () => {
         inDialog: 1,
         ackOrCancel: 2,
         retransmissions: 1,
+        outgoing: 0,
       });
       assert.deepEqual(keysOf(await tried(clients, messages.map(format))), ['192.0.2.7=2']);
     });
@@ -154,6 +155,34 @@ describe('dcr try reads captures', () => {
   });
 });
 
+const haproxyClfEnd = ' "" "" 40000 120 "web" "app" "a" 0 0 1 2 3 ---- 1 1 0 0 0 0 0 "" ""';
+const httplog = (target: string, client = '192.0.2.7'): string =>
+  `Mar  2 09:15:04 edge haproxy[411]: ${client}:40000 [02/Mar/2026:09:15:04.120] web~ app/a 0/0/-1/-1/+3 200 512 - - ---- 1/1/0/0/0 0/0 {a b} "GET ${target} HTTP/1.1"`;
+const time = '2026-03-02T09:15:04.120Z';
+const ownHttp = (members: object): string =>
+  JSON.stringify({
+    type: 'http',
+    time,
+    method: 'GET',
+    host: 'a.example',
+    path: '/rooms/a',
+    client: '192.0.2.7',
+    ...members,
+  });
+const ownSip = (members: object): string =>
+  JSON.stringify({
+    type: 'sip',
+    time,
+    method: 'INVITE',
+    uri: 'sip:42@a.example',
+    from: 'sip:ann@a.example',
+    to: 'sip:42@a.example',
+    callId: 'c',
+    direction: 'incoming',
+    source: '[2001:db8::1]:5060',
+    ...members,
+  });
+
 describe('dcr try reads access logs and lists', () => {
   const fields = file(
     `export const httpKey = ({ clientHost, header }) => [clientHost, ...['Host', 'Referer', 'User-Agent'].map(header)].join('|');`,
@@ -169,6 +198,15 @@ describe('dcr try reads access logs and lists', () => {
     [logged('/', 'a.example:443 ::1 - -', ' "/from" "curl"'), '::1|a.example|/from|curl', 0],
     [logged('/', 'web-1  | 192.0.2.7 - -'), '192.0.2.7|||', 3],
     [logged('http://a.example/', 'client.example - -'), '|a.example||', 3],
+    [logged('/', 'a.example 192.0.2.7, 10.0.0.2, 10.0.0.3 - -'), '192.0.2.7|a.example||', 2],
+    [logged('/', '192.0.2.7,10.0.0.2 - -'), '192.0.2.7|||', 3],
+    [logged('/', 'unknown, 10.0.0.2 - -'), '|||', 4],
+    [logged('/', '::ffff:192.0.2.7 - -'), '192.0.2.7|||', 3],
+    [logged('/', '192.0.2.7 - -', haproxyClfEnd), '192.0.2.7|||', 3],
+    [httplog('/'), '192.0.2.7|||', 3],
+    [httplog('https://a.example/', '2001:db8::1'), '2001:db8::1|a.example||', 2],
+    [`peer-1  | ${ownHttp({ userAgent: 'curl' })}`, '192.0.2.7|a.example||curl', 2],
+    [ownHttp({ userAgent: 'cu…' }), '192.0.2.7|a.example||', 3],
     ['https://a.example/x', '|a.example||', 3],
     ['/x?next=https://a.example', '|||', 4],
   ] as const)
@@ -176,6 +214,54 @@ describe('dcr try reads access logs and lists', () => {
       const report = await tried(fields, [line]);
       assert.deepEqual(keysOf(report), [`${key}=1`]);
       assert.equal(report.missing.length, missing);
+    });
+
+  it("and undoes HAProxy's escapes only in its own formats", async () => {
+    const target = String.raw`/?room=#22#C3#A4\t`;
+    const lines = [httplog(target), logged(target, undefined, haproxyClfEnd)];
+    assert.deepEqual(keysOf(await tried(rooms, lines)), [String.raw`"ä\t=2`]);
+    assert.notDeepEqual(keysOf(await tried(rooms, [logged('/?room=a#22')])), ['a"=1']);
+  });
+
+  it("and takes the initial SIP requests from a peer's log", async () => {
+    const others = [{ method: 'BYE' }, { reason: 'stamp' }, { direction: 'outgoing' }];
+    const report = await tried(rooms, [{}, ...others].map(ownSip));
+    assert.deepEqual(
+      [keysOf(report), report.skipped.inDialog, report.skipped.outgoing],
+      [['42=1'], 2, 1],
+    );
+    assert.deepEqual(keysOf(await tried(clients, [ownSip({})])), ['2001:db8::1=1']);
+    assert.deepEqual(
+      report.missing.map(({ text }) => text),
+      ['the Room header'],
+    );
+    const byName = xml(`<sip-rules>${header('To', 'request.to.uri.display-name')}</sip-rules>`);
+    assert.match((await tried(byName, [ownSip({})])).missing[0]!.text, /display names/u);
+  });
+
+  it("and rejects what a peer's log has shortened, and other JSON", async () => {
+    const lines = [ownHttp({ path: '/a…' }), ownHttp({}).slice(0, -9), ownHttp({}), '{"level":30}'];
+    assert.deepEqual(unreadableOf(await tried(rooms, lines)), ['2 from line 1', '1 from line 4']);
+  });
+
+  const matching = (pattern: string): string =>
+    `<request-uri><match>${pattern}</match></request-uri>`;
+  for (const [rule, isNeeded] of [
+    [byRoom, true],
+    [matching(String.raw`[?&amp;]id=(\w+)`), true],
+    [matching(String.raw`^/find\?(\w+)`), true],
+    [matching('^/rooms/(.*)'), true],
+    [matching('^/rooms/([^/?]+)'), false],
+    [matching(String.raw`^/rooms/(\w+)(?:/|\?|$)`), false],
+    [header('Host'), false],
+  ] as const)
+    it(`and ${isNeeded ? 'warns' : 'does not warn'} that a peer's log has no query for ${rule}`, async () => {
+      const draft = xml(`<http-rules>${rule}</http-rules>`);
+      const { missing } = await tried(draft, [ownHttp({}), logged('http://a.example/rooms/a')]);
+      assert.deepEqual(
+        missing.map(({ text, count }) => [text, count]),
+        isNeeded ? [['the query string', 1]] : [],
+      );
     });
 
   it('and counts the lines that it cannot read', async () => {
@@ -228,6 +314,8 @@ describe('the report of dcr try', () => {
     );
     const { out } = await run(['dcr', 'try', rules, '-'], '/?room=a%1B%0A%E2%80%AEb\n'.repeat(2));
     assert.ok(out.includes(String.raw`"a\x1b\x0a\u{202e}b", the same for all 2  (stdin:1)`), out);
+    const json = await run(['dcr', 'try', rules, '-', '--json'], '/?room=%C2%9B%E2%80%AE');
+    assert.ok(json.out.includes(String.raw`"\u009b\u202e"`), json.out);
     assert.match(out, /Busiest of 3 instances: 100\.0%/u);
     assert.match(out, /does not record\n +2 +the cookie id/u);
   });

@@ -78,7 +78,7 @@ export class CapturedMessage {
     if (isRepeatedByTcpdump(start, next)) return;
     if (this.#kind === 'request') this.#endRequest();
     // A SIP status line without headers is a mention in a log, or the body of a NOTIFY (RFC 3515 section 2.4.5).
-    else if (start.includes('HTTP/') || this.#has(/CSeq *:/iu)) this.#sink.response();
+    else if (start.includes('HTTP/') || this.#has(/CSeq *:/iu)) this.#sink.skip('responses');
   }
 
   get #isCut(): boolean {

@@ -67,7 +67,7 @@ function printReport(
   if (isEmpty)
     printError(
       out,
-      'found no request that rules route; pass a text capture, an access log in common or combined format, or a list of URLs or SIP URIs',
+      'found no request that rules route; pass a text capture, an access log in common, combined, HAProxy or Sailring format, or a list of URLs or SIP URIs',
     );
   return isComplete && !isEmpty ? 0 : 1;
 }

@@ -7,7 +7,7 @@ import type { ExplainedRequest } from '../../explain/request-file.ts';
 import { Causes } from './causes.ts';
 import { tryLimits } from './limits.ts';
 import { RecordedHttp, RecordedSip } from './recorded-subjects.ts';
-import type { Place, Recorded, TrafficSink } from './recorded.ts';
+import type { Place, Recorded, Skipped, TrafficSink } from './recorded.ts';
 
 export type InitialRequest = ExplainedRequest & {
   readonly subject: RecordedSip | RecordedHttp;
@@ -16,7 +16,7 @@ export type InitialRequest = ExplainedRequest & {
 
 /** Parses recorded requests, passes on those that rules route, and counts all other input. */
 export class InitialRequests implements TrafficSink {
-  readonly skipped = { responses: 0, inDialog: 0, ackOrCancel: 0, retransmissions: 0 };
+  readonly skipped = { responses: 0, inDialog: 0, ackOrCancel: 0, retransmissions: 0, outgoing: 0 };
   readonly errors = new Causes();
   readonly #recent = new OldestFirstMap<string, true>(tryLimits.recentRequestsMax);
   readonly #take: (request: InitialRequest) => void;
@@ -30,8 +30,8 @@ export class InitialRequests implements TrafficSink {
     else this.#http(recorded, place);
   }
 
-  response(): void {
-    this.skipped.responses += 1;
+  skip(kind: Skipped): void {
+    this.skipped[kind] += 1;
   }
 
   unreadable(cause: string, place: Place, count?: number): void {
@@ -59,7 +59,7 @@ export class InitialRequests implements TrafficSink {
     else if (isCaptured && this.#isRetransmission(message)) this.skipped.retransmissions += 1;
     else {
       const subject = new RecordedSip(message, recorded);
-      const callId = isCaptured ? message.callId : '';
+      const callId = recorded.knownHeaders?.includes('call-id') === false ? '' : message.callId;
       this.#take({ kind: 'sip', subject, place, callId, isInDialog: false });
     }
   }

@@ -1,5 +1,6 @@
 /** Reads the formats that have one request on each line: web access logs, and lists of URLs and SIP URIs. */
 import { isIP } from 'node:net';
+import { plainAddress } from '../../../host/io/address.ts';
 import { plainRequest } from '../../../observability/diagnostics/explain/index.ts';
 import type { Recorded } from './recorded.ts';
 
@@ -9,23 +10,36 @@ const logEntry = new RegExp(
   String.raw` \[\d[^\]]{8,40}\] ${quoted} (?:\d{3}|-) \S+(?: ${quoted} ${quoted})?`,
   'u',
 );
+/** HAProxy's CLF has two empty texts in place of Referer and User-Agent, and then the client's port and the milliseconds. */
+const haproxyClfEnd = /^ \d+ \d{3} "/u;
+/** Matches the client and the request line of HAProxy's `option httplog` and `option httpslog`. */
+const haproxyEntry =
+  /(?:^| )(\S+):\d+ \[\d[^\]]{8,40}\] \S+ \S+ (?:[+-]?\d+\/){4}\+?\d+ [^"]*"([^"]*)"/u;
 const requestLine = /^(\S+) (\S+) HTTP\/\d(?:\.\d)?$/u;
 /** A single letter is not a host, but the flag in the prefix "stdout F" of a Kubernetes container log. */
 const virtualHost = /^(?:[a-z\d][\w.-]+|\[[\da-f:]+\])(?::\d+)?$/iu;
 const escapedControls: Readonly<Record<string, string>> = { t: '\t', n: ' ', r: ' ' };
 
+/** The parts of a request that a line of a web server's log has. */
+interface Logged {
+  readonly request: string;
+  readonly clientHost: string | undefined;
+  readonly host?: string | undefined;
+  readonly referer?: string | undefined;
+  readonly agent?: string | undefined;
+}
+
 /**
- * Reads a line in the common, combined or vhost-combined log format.
+ * Reads a line in the common, combined, vhost-combined or HAProxy log format.
  *
  * @returns the request; a string that says why the entry has none; or undefined if the line is not a log entry
  */
 export function loggedRequest(line: string): Recorded | string | undefined {
-  const entry = line.includes('] "') ? logEntry.exec(line) : null;
-  if (entry === null) return undefined;
-  const [, request = '', referer, agent] = entry;
+  const logged = commonEntry(line) ?? httplogEntry(line);
+  if (logged === undefined) return undefined;
+  const { request, clientHost, host, referer, agent } = logged;
   const [, method, target] = requestLine.exec(request) ?? [];
   if (target === undefined) return 'the log entry has no valid request line';
-  const { clientHost, host } = addressesOf(line.slice(0, entry.index).trim().split(' '));
   const targetHost = /^https?:\/\/([^/?]+)/iu.exec(target)?.[1];
   const fields = Object.entries({ host: targetHost ?? host, referer, 'user-agent': agent });
   const knownHeaders: string[] = [];
@@ -44,13 +58,43 @@ export function loggedRequest(line: string): Recorded | string | undefined {
   };
 }
 
+function commonEntry(line: string): Logged | undefined {
+  const entry = line.includes('] "') ? logEntry.exec(line) : null;
+  if (entry === null) return undefined;
+  const [{ length }, request = '', referer, agent] = entry;
+  const addresses = addressesOf(line.slice(0, entry.index));
+  return haproxyClfEnd.test(line.slice(entry.index + length))
+    ? { ...addresses, request: fromHaproxy(request) }
+    : { ...addresses, request, referer, agent };
+}
+
+function httplogEntry(line: string): Logged | undefined {
+  const [, client = '', request] = haproxyEntry.exec(line) ?? [];
+  if (request === undefined) return undefined;
+  return { request: fromHaproxy(request), clientHost: addressIn(client) };
+}
+
+/** Rewrites HAProxy's escapes, such as `#22`, as those of Apache and nginx. HAProxy does not escape a backslash. */
+function fromHaproxy(logged: string): string {
+  return logged.replaceAll('\\', '\\\\').replaceAll(/#(?=[\dA-F]{2})/gu, '\\x');
+}
+
+/** A peer shows the rules an IPv4 client of a dual-stack socket by its IPv4 address. */
+function addressIn(field = ''): string | undefined {
+  return isIP(field) === 0 ? undefined : plainAddress(field);
+}
+
 /** Reads the fields before the time: any prefix, an optional virtual host, the client, its identity and its user. */
-function addressesOf(fields: readonly string[]): Record<'clientHost' | 'host', string | undefined> {
+function addressesOf(start: string): Pick<Logged, 'clientHost' | 'host'> {
+  // X-Forwarded-For may stand for the client. Its list begins with the client, and the proxies follow.
+  const fields = start.trim().replaceAll(', ', ',').split(' ');
   // The client is found by its form, because a user name may contain spaces. Some servers log its host name instead.
-  const addressAt = fields.slice(0, -2).findLastIndex((field) => isIP(field) !== 0);
+  const addressAt = fields
+    .slice(0, -2)
+    .findLastIndex((field) => isIP(field.split(',').at(-1)!) !== 0);
   const before = fields[addressAt < 0 ? fields.length - 4 : addressAt - 1] ?? '';
   return {
-    clientHost: fields[addressAt],
+    clientHost: addressIn(fields[addressAt]?.split(',')[0]),
     // Browsers leave the default ports out of Host.
     host: virtualHost.test(before) ? before.replace(/:(?:80|443)$/u, '') : undefined,
   };

@@ -3,11 +3,13 @@ import type { HttpSubject, SipSubject } from '../../../protocol/dcr/index.ts';
 import { bodyText } from '../../../cluster/routing/rule-subjects.ts';
 import type { SipMessage } from '../../../protocol/sip/index.ts';
 import type { Recorded } from './recorded.ts';
+import { droppedParts } from './shortened-addresses.ts';
 
 /** The methods are bound functions, because plug-ins may destructure them. */
 class RecordedSubject {
   /** The parts of the request that the rules have read and that the input does not record. */
   readonly missing = new Set<string>();
+  readonly isShortened: boolean;
   readonly method: string;
   readonly header: SipSubject['header'];
   readonly headers: SipSubject['headers'];
@@ -15,6 +17,7 @@ class RecordedSubject {
 
   constructor(parsed: SipMessage | HttpSubject, recorded: Recorded) {
     this.#recorded = recorded;
+    this.isShortened = recorded.isShortened === true;
     this.method = parsed.method;
     this.header = (name) => (this.#hasHeader(name) ? parsed.header(name) : undefined);
     this.headers = (name) => (this.#hasHeader(name) ? parsed.headers(name) : []);
@@ -59,11 +62,16 @@ export class RecordedHttp extends RecordedSubject implements HttpSubject {
   readonly target: string;
   readonly parameter: HttpSubject['parameter'];
   readonly cookie: HttpSubject['cookie'];
+  /** The same request with a made-up query string; undefined if the input records the real one. */
+  readonly withQuery: RecordedHttp | undefined;
 
-  constructor(parsed: HttpSubject, recorded: Recorded) {
+  constructor(parsed: HttpSubject, recorded: Recorded, query = '') {
     super(parsed, recorded);
-    this.target = parsed.target;
-    this.parameter = (name) => parsed.parameter(name);
+    this.target = parsed.target + query;
+    this.parameter = (name) =>
+      !this.isShortened || this.has(droppedParts.http) ? parsed.parameter(name) : undefined;
     this.cookie = (name) => (this.has(`the cookie ${name}`) ? parsed.cookie(name) : undefined);
+    this.withQuery =
+      this.isShortened && query === '' ? new RecordedHttp(parsed, recorded, '?a=1') : undefined;
   }
 }

@@ -52,6 +52,7 @@ function totalsText({ rules, requests, skipped, unreadable }: TryReport): Paragr
     counted(skipped.inDialog, 'in-dialog request'),
     `${figure(skipped.ackOrCancel)} ACK or CANCEL`,
     counted(skipped.retransmissions, 'retransmission'),
+    ...(skipped.outgoing > 0 ? [counted(skipped.outgoing, 'outgoing request')] : []),
   ].filter((text) => !text.startsWith('0'));
   return [
     `${rules}: ${counted(requests.total, 'request')} (${protocols}), ${problems}`,
@@ -145,7 +146,7 @@ function missingText(missing: readonly Cause[]): Paragraph {
   if (missing.length === 0) return [];
   return [
     ...causesText('Warning: the rules read what the input does not record', missing),
-    '  These parts counted as absent, so real requests may get other keys or pools. Use a capture, or begin each log line with the host.',
+    '  These parts counted as absent, so real requests may get other keys or pools. Use a capture, or a log format that records them.',
   ];
 }
 

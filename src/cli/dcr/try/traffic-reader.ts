@@ -1,6 +1,7 @@
 import { CapturedMessage, messageStartIn } from './captured-message.ts';
 import { tryLimits } from './limits.ts';
 import { listedRequest, loggedRequest } from './one-line-requests.ts';
+import { ownLogEntry } from './own-log.ts';
 import type { Place, Recorded, TrafficSink } from './recorded.ts';
 
 const unindentedAddress = /^(?:sips?|tel|https?|wss?):\S/u;
@@ -28,11 +29,12 @@ export class TrafficReader {
   add(text: string): void {
     this.#line += 1;
     if (text.length > tryLimits.lineCharactersMax) return this.#addOverlong(text);
-    const entry = loggedRequest(text) ?? this.#listed(text);
+    const entry = ownLogEntry(text) ?? loggedRequest(text) ?? this.#listed(text);
     if (entry === undefined) return this.#addCaptured(text);
     this.end();
     this.#followsEntry = true;
     if (typeof entry === 'string') this.#sink.unreadable(entry, this.#place);
+    else if ('skipped' in entry) this.#sink.skip(entry.skipped);
     else this.#sink.request(entry, this.#place);
   }
 
@@ -51,7 +53,8 @@ export class TrafficReader {
 
   #reportUnknown(): void {
     if (this.#unknown === undefined) return;
-    const cause = 'the line is not a request, a URL, or a log entry in common or combined format';
+    const cause =
+      'the line is not a request, a URL, or a log entry in common, combined, HAProxy or Sailring format';
     this.#sink.unreadable(cause, this.#unknown.first, this.#unknown.count);
   }
 

@@ -4,7 +4,9 @@ import { Causes, type Cause } from './causes.ts';
 import { Changes, type ChangeSummary } from './changes.ts';
 import { InitialRequests, type InitialRequest } from './initial-requests.ts';
 import { KeyCounts, type KeySummary } from './key-counts.ts';
+import { RecordedHttp } from './recorded-subjects.ts';
 import { RuleCounts, type SectionSummary } from './rule-counts.ts';
+import { droppedParts } from './shortened-addresses.ts';
 import { Spread, type SpreadSummary } from './spread.ts';
 import { decide, type TriedRules } from './tried-rules.ts';
 
@@ -91,9 +93,22 @@ export class Trial {
     return digestOf(this.#draft.rules.offlineKey?.(request.callId) ?? request.callId);
   }
 
-  #addProblems({ subject, place }: InitialRequest): void {
+  #addProblems(request: InitialRequest): void {
+    const { subject, place } = request;
+    if ([this.#draft, this.#other].some((rules) => rules && needsDroppedPart(rules, request)))
+      subject.missing.add(droppedParts[request.kind]);
     for (const part of subject.missing) this.#missing.add(part, place);
     for (const rules of [this.#draft, this.#other])
       for (const error of rules?.errors.splice(0) ?? []) this.#pluginErrors.add(error, place);
   }
+}
+
+/** Returns whether what a log has left out of an address could change the routing key or the pool of a request. */
+function needsDroppedPart({ rules, namesDropped }: TriedRules, request: InitialRequest): boolean {
+  if (request.subject.isShortened && namesDropped[request.kind]) return true;
+  const subject = request.subject instanceof RecordedHttp ? request.subject.withQuery : undefined;
+  if (subject === undefined) return false;
+  // A rule such as `^/rooms/(.*)` takes the query without naming it.
+  const [plain, probed] = [decide(rules, request), decide(rules, { kind: 'http', subject })];
+  return plain.key.value !== probed.key.value || plain.poolName !== probed.poolName;
 }

@@ -10,12 +10,15 @@ import { uriReader } from '../../../cluster/routing/rule-subjects.ts';
 import type { ExplainedRequest } from '../../explain/request-file.ts';
 import type { CliOutput } from '../../output.ts';
 import { poolOf, routingKeyOf, rulesFor } from '../evaluate.ts';
+import { namesDroppedParts } from './shortened-addresses.ts';
 
 /** A loaded rule file. */
 export interface TriedRules {
   readonly file: string;
   readonly rules: Rules;
   readonly document: RuleDocument | undefined;
+  /** Whether the rules of a protocol name a part that the access log of a peer leaves out. */
+  readonly namesDropped: Readonly<Record<'http' | 'sip', boolean>>;
   /** The errors of a plug-in, which the caller removes after each request. */
   readonly errors: string[];
 }
@@ -46,7 +49,9 @@ export async function loadTriedRules(
     return undefined;
   }
   for (const warning of loaded.warnings) out.err(`${formatRuleWarning(warning)}\n`);
-  return { file, rules: rulesFor(loaded.rules, options), document: loaded.document, errors };
+  const { document } = loaded;
+  const rules = rulesFor(loaded.rules, options);
+  return { file, rules, document, namesDropped: namesDroppedParts(document), errors };
 }
 
 export function decide(rules: Rules, request: ExplainedRequest): Decision {
