@@ -9,6 +9,7 @@ import type {
   Session,
 } from '../module/interface.ts';
 import { demoLimits } from './limits.ts';
+import { OpenPages } from './open-pages.ts';
 import { Participants } from './participants.ts';
 import { Registrar } from './registrar.ts';
 import { RingingCalls, type Reply } from './ringing-calls.ts';
@@ -49,6 +50,7 @@ class Conference implements EmbeddedApplication {
   readonly sipHeaders: readonly (readonly [name: string, value: string])[];
   readonly #world: DemoWorld;
   readonly #ringing: RingingCalls;
+  readonly #openPages: OpenPages;
   readonly #participants: Participants;
   readonly #registrar = new Registrar();
   readonly #visitors = new Visitors();
@@ -59,12 +61,14 @@ class Conference implements EmbeddedApplication {
     this.sipHeaders = [['X-Served-By', context.instance]];
     this.#world = world;
     this.#ringing = new RingingCalls(world, this.#reply);
-    this.#participants = new Participants(world, context.instance);
+    this.#openPages = new OpenPages(world);
+    this.#participants = new Participants(world, context.instance, this.#openPages);
     this.#website = new Website({
       context,
       world,
       participants: this.#participants,
       visitors: this.#visitors,
+      openPages: this.#openPages,
     });
   }
 
@@ -104,6 +108,7 @@ class Conference implements EmbeddedApplication {
   stop(): void {
     this.#cancelSweep?.();
     this.#ringing.stop();
+    this.#openPages.stop();
     this.#participants.stop();
   }
 

@@ -6,7 +6,13 @@ export const demoLimits = {
   visitorIdleMs: 600_000,
   /** The number of participants that one page or JSON response lists. */
   participantsShownMax: 200,
-  /** The longest conference name. Longer names are truncated. */
+  /** The time for which changes are collected before the open pages of a conference are updated. */
+  updateDelayMs: 100,
+  /** The interval at which an open page checks its WebSocket. It reconnects if the previous check got no reply. */
+  heartbeatMs: 5_000,
+  /** The mean pause before a page reconnects. */
+  reconnectMs: 1_000,
+  /** The longest conference name that is shown. Longer names are truncated. */
   nameCharactersMax: 64,
   /** The delay between the 180 and the 200 of a call. */
   answerDelayMs: 20,

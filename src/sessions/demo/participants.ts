@@ -2,6 +2,7 @@ import type { Dialog, EmbeddedSipRequest, Session } from '../module/interface.ts
 import { conferenceInfo } from './conference-info.ts';
 import { demoLimits } from './limits.ts';
 import { plainSipUri } from './name-address.ts';
+import type { OpenPages } from './open-pages.ts';
 import type { DemoWorld } from './world.ts';
 
 /** The details of a call, stored in the session under the id of its dialog. */
@@ -38,10 +39,12 @@ interface Watch {
 export class Participants {
   readonly #world: DemoWorld;
   readonly #instance: string;
+  readonly #openPages: OpenPages;
   /** The functions that cancel each local call's maximum-duration timer, by dialog id. */
   readonly #cancelEnds = new Map<string, () => void>();
 
-  constructor(world: DemoWorld, instance: string) {
+  constructor(world: DemoWorld, instance: string, openPages: OpenPages) {
+    this.#openPages = openPages;
     this.#instance = instance;
     this.#world = world;
   }
@@ -101,8 +104,9 @@ export class Participants {
     for (const cancel of this.#cancelEnds.values()) cancel();
   }
 
-  #notifyAll({ dialogs }: Session): void {
-    for (const dialog of dialogs) if (dialog.method === 'SUBSCRIBE') this.notify(dialog);
+  #notifyAll(session: Session): void {
+    this.#openPages.changed(session);
+    for (const dialog of session.dialogs) if (dialog.method === 'SUBSCRIBE') this.notify(dialog);
   }
 
   /**

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { demoLimits } from '../../../src/sessions/demo/limits.ts';
 import { conferencePage } from '../../../src/sessions/demo/page.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 import type { HttpClient } from '../module/embedded-bench.ts';
 import { settled, words, type FarEnd } from '../module/far-end.ts';
 import { call, callIds, conference } from './conference-bench.ts';
@@ -12,6 +13,7 @@ interface View {
   conference: string;
   instance: string;
   participants: { id: string; callId: string; from: string; since: string }[];
+  participantCount: number;
   visitors: number;
   you: string;
 }
@@ -51,6 +53,7 @@ describe('the page of a conference', () => {
           joinedAt: 'a',
         },
       ],
+      participantCount: 1,
       visitors: 1,
     });
     assert.equal(client.header('Set-Cookie'), `CONFSESSION=${you}; Path=/; HttpOnly; SameSite=Lax`);
@@ -69,14 +72,13 @@ describe('the page of a conference', () => {
       /default-src 'none'.* frame-ancestors 'none'/,
     );
     assert.match(client.text, /<span class="instance">a<\/span>/);
-    assert.match(client.text, /http-equiv="refresh"/);
     assert.match(client.text, /&#60;b&#62;&#38;/);
     assert.match(client.text, /sip:ann@example.com/);
-    assert.ok(!client.text.includes('<script'));
+    assert.ok(!client.text.includes('<script>'));
     assert.ok(!client.text.includes('<b>'));
   });
 
-  it('reports a failover while calls from another instance remain, and links to the dashboard', () => {
+  it('reports a move while calls from another instance remain, and links to the dashboard', () => {
     const caller = { id: '1', uri: 'sip:a@b', isCaller: true, callId: 'c', from: 'a', since: '' };
     const shown = { conference: '42', instance: 'b', visitors: 1, you: 'visitor-id' };
     const moved = [
@@ -87,7 +89,7 @@ describe('the page of a conference', () => {
     assert.match(text, /moved from &#60;a&#62; to b\.\s1 call stayed connected/);
     assert.match(text, /<a href="http:\/\/127\.0\.0\.1:7948\/">/);
     const calm = conferencePage({ ...shown, participants: [caller, moved[1]!] }, undefined);
-    assert.doesNotMatch(calm, /Failover|dashboard|visitor-id/);
+    assert.doesNotMatch(calm, /has moved|dashboard|visitor-id/);
   });
 
   it('knows a visitor again by the cookie, and gives a new one for what is none', async () => {
@@ -119,6 +121,42 @@ describe('the page of a conference', () => {
       const client = await end.bench.fetch(target);
       assert.equal(client.status, 400);
       assert.equal(client.header('X-Served-By'), 'a');
+    }
+  });
+
+  it('redirects a name with spaces around it, which would be another routing key', async () => {
+    const end = await conference();
+    const client = await end.bench.fetch('/conference?ConferenceName=42+');
+    assert.deepEqual(
+      [client.status, client.header('Location')],
+      [307, '/conference?ConferenceName=42'],
+    );
+    assert.equal((await view(end, '+4930')).conference, '+4930');
+    const long = `ConferenceName=${'x'.repeat(100)}"`;
+    assert.ok((await end.bench.fetch(`/conference?${long.slice(0, -1)}`)).text.includes(long));
+  });
+
+  it('counts all callers, and says when its list is cut', async (t) => {
+    lowerLimits(t, demoLimits, { participantsShownMax: 1 });
+    const end = await conference();
+    const text = async (): Promise<string> =>
+      (await end.bench.fetch('/conference?ConferenceName=42')).text;
+    await call(end, { callId: 'one' });
+    assert.doesNotMatch(await text(), /shows the first/);
+    await call(end, { callId: 'two' });
+    assert.match(await text(), /connected<\/dt><dd>2<.*the first 1 of 2 phones/s);
+    const { participants, participantCount } = await view(end, '42');
+    assert.deepEqual([participants.length, participantCount], [1, 2]);
+  });
+
+  it('gives a browser a link back from an error', async () => {
+    const end = await conference();
+    for (const [target, status, link] of [
+      ['/conference?ConferenceName=', 400, '/'],
+      ['/other?ConferenceName=42', 404, '/conference?ConferenceName=42'],
+    ] as const) {
+      const client = await end.bench.fetch(target, [['Accept', 'text/html']]);
+      assert.deepEqual([client.status, /href="(.*?)"/.exec(client.text)?.[1]], [status, link]);
     }
   });
 
@@ -259,12 +297,11 @@ describe('other pages of the demo', () => {
     assert.equal(client.header('X-Served-By'), 'a');
   });
 
-  it('the page that asks for a phone is not loaded anew while somebody types', async () => {
+  it('the page that asks for a phone sends its form to the conference', async () => {
     const end = await conference();
     const client = await end.bench.fetch(`/phone?ConferenceName=${encodeURIComponent(`'"4`)}`);
     assert.match(client.text, /action="\/conference\?ConferenceName=&#39;%224"/);
     assert.match(client.text, /name="call"/);
-    assert.doesNotMatch(client.text, /refresh/);
   });
 
   it('others do not exist, and each serves its methods alone', async () => {

@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { openBrowser } from '../support/browser.ts';
+import { startCluster } from '../support/cluster.ts';
+import { startSipp } from '../support/sipp-process.ts';
+import { requireTool } from '../support/tools.ts';
+
+it('the conference page follows calls, a drain and a crash in Chromium, and keeps the focus', async (t) => {
+  if (!requireTool('chromium', t) || !requireTool('sipp', t)) return;
+  const cluster = await startCluster(t);
+  const phones = await startSipp(t, { scenario: '../../../docs/examples/phone' });
+  const url = `${cluster.http}/conference?ConferenceName=42`;
+  const callPhone = async (user: string): Promise<void> => {
+    const body = new URLSearchParams({ call: `sip:${user}@127.0.0.1:${phones.port}` });
+    assert.equal((await fetch(url, { method: 'POST', body, redirect: 'manual' })).status, 303);
+  };
+  const page = await (await openBrowser(t)).newPage();
+  page.setDefaultTimeout(100_000);
+  await page.goto(`${url}%20`);
+  let loads = 0;
+  page.on('load', () => loads++);
+  const button = (user: string) => page.getByRole('button', { name: `Hang up <sip:${user}@` });
+  const focused = (): Promise<string> =>
+    page.evaluate('document.activeElement.ariaLabel ?? document.activeElement.id');
+
+  for (const user of ['ann', 'bob']) await callPhone(user);
+  await button('bob').focus();
+  await callPhone('cy');
+  await button('cy').waitFor();
+  assert.match(await focused(), /bob/u);
+
+  for (const failure of ['crash', 'drain']) {
+    const instance = await page.locator('.instance').textContent();
+    const { admin, pid } = cluster.peers.find(({ name }) => name === instance)!;
+    if (failure === 'crash') process.kill(pid, 'SIGKILL');
+    else assert.equal((await fetch(`${admin}/drain`, { method: 'POST' })).status, 202);
+    await page.locator('.instance', { hasNotText: instance! }).waitFor();
+    await page.getByText('3 calls stayed connected').waitFor();
+    assert.match(await focused(), /bob/u);
+  }
+
+  await page.keyboard.press('Enter');
+  await button('bob').waitFor({ state: 'detached' });
+  assert.deepEqual(
+    [await focused(), await page.getByRole('button').count(), loads],
+    ['counts', 2, 0],
+  );
+});
