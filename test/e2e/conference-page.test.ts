@@ -39,6 +39,9 @@ it('the conference page follows calls, a drain and a crash in Chromium, and keep
     assert.match(await focused(), /bob/u);
   }
 
+  await page.setViewportSize({ width: 360, height: 640 });
+  assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 360);
+
   await page.keyboard.press('Enter');
   await button('bob').waitFor({ state: 'detached' });
   assert.deepEqual(

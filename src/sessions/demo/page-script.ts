@@ -5,7 +5,7 @@ import { demoLimits } from './limits.ts';
  * The script of the conference page. The instance sends the page's `main` element over a WebSocket after each change, and
  * the script applies only the differences, so that the keyboard focus stays where it is.
  */
-export const pageScript: string = `
+export const pageScript = `
 const main = document.querySelector('main');
 const connection = document.querySelector('#connection');
 
@@ -48,7 +48,7 @@ function connect() {
     clearInterval(heartbeat);
     socket.onmessage = socket.onclose = null;
     socket.close();
-    connection.textContent = 'The connection was lost. Reconnecting…';
+    connection.textContent = 'Reconnecting…';
     setTimeout(connect, ${demoLimits.reconnectMs} * (0.5 + Math.random()));
   }
   socket.onclose = reconnect;
@@ -71,4 +71,4 @@ connect();
 `;
 
 /** The source by which a Content-Security-Policy allows this script and no other. */
-export const pageScriptSource: string = `'sha256-${hash('sha256', pageScript, 'base64')}'`;
+export const pageScriptSource = `'sha256-${hash('sha256', pageScript, 'base64')}'`;

@@ -33,9 +33,10 @@ th, td { text-align: left; padding: .5rem 1rem .5rem 0; border-bottom: 1px solid
   vertical-align: baseline; }
 th { color: var(--soft); font-weight: 500; }
 td:last-child { padding-right: 0; text-align: right; }
-time, button, th { white-space: nowrap; }
+time, button { white-space: nowrap; }
 small { display: block; }
-input { box-sizing: border-box; max-width: 100%; }
+caption { text-align: left; }
+input { margin: .25rem 0; box-sizing: border-box; max-width: 100%; }
 input, button { font: inherit; padding: .35rem .7rem; border: 1px solid var(--line); border-radius: .35rem; }
 button { cursor: pointer; }
 td button { font-size: .875rem; padding: .15rem .6rem; }

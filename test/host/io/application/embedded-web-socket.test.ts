@@ -203,7 +203,9 @@ describe('a WebSocket of a module', () => {
       socket.onMessage(() => [large, 'a'].forEach((message) => socket.send(message))),
     );
     const receivedBytes = (): number => client.chunks.reduce((sum, { length }) => sum + length, 0);
-    client.onData = () => void (receivedBytes() > fragmentBytes && sender.pause());
+    client.onData = () => {
+      if (receivedBytes() > fragmentBytes) sender.pause();
+    };
     sender.data(Buffer.from(frames.text, 'hex'));
     await setImmediate();
     assert.ok(receivedBytes() < 2 * fragmentBytes);
