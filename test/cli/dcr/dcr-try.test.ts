@@ -206,6 +206,7 @@ describe('dcr try reads access logs and lists', () => {
     [httplog('/'), '192.0.2.7|||', 3],
     [httplog('https://a.example/', '2001:db8::1'), '2001:db8::1|a.example||', 2],
     [`peer-1  | ${ownHttp({ userAgent: 'curl' })}`, '192.0.2.7|a.example||curl', 2],
+    [`{"attempts":1,${ownHttp({}).slice(1)}`, '192.0.2.7|a.example||', 2],
     [ownHttp({ userAgent: 'cu…' }), '192.0.2.7|a.example||', 3],
     ['https://a.example/x', '|a.example||', 3],
     ['/x?next=https://a.example', '|||', 4],

@@ -30,8 +30,7 @@ const logLine = z.discriminatedUnion('type', [
 
 type LogLine<Type> = Extract<z.infer<typeof logLine>, { type: Type }>;
 
-/** A prefix, such as that of `journalctl`, may precede the record. */
-const record = /\{"type":"(?:http|sip)","time":.*/u;
+const typeMember = /"type": ?"(?:http|sip)"/u;
 
 /** The log has no To tag, so an in-dialog request is known by its method, or by a route that only a dialog has. */
 const dialogMethods: ReadonlySet<string> = new Set(['BYE', 'INFO', 'PRACK', 'UPDATE']);
@@ -39,9 +38,9 @@ const dialogReasons: ReadonlySet<string | undefined> = new Set(['flow', 'stamp',
 
 /** Returns undefined if the line is not from the access log of a peer. */
 export function ownLogEntry(line: string): Entry | undefined {
-  const json = record.exec(line)?.[0];
-  if (json === undefined) return undefined;
-  const { data } = logLine.safeParse(parsed(json));
+  if (!typeMember.test(line) || !line.includes('"time":')) return undefined;
+  // A prefix, such as that of `journalctl`, may precede the record.
+  const { data } = logLine.safeParse(parsed(line.slice(line.indexOf('{"'))));
   if (data === undefined) return 'the log entry has no complete request';
   return data.type === 'http' ? httpEntry(data) : sipEntry(data);
 }
