@@ -2,9 +2,13 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import {
   buildRequest,
   ClientTransactions,
+  isChallenge,
+  readUri,
+  requestIn,
   type ClientEffect,
   type ClientTransaction,
   type Credentials,
+  type DialogState,
   type RequestParts,
   type SipMessage,
 } from '../../protocol/sip/index.ts';
@@ -18,6 +22,14 @@ import { withLongerInterval } from './supervision/session-timer.ts';
 /** A request without the Via sent-by and branch, which identify its transaction and are added when it is sent. */
 export type UnsentRequest = Omit<RequestParts, 'sentBy' | 'branch'>;
 
+/** How the digest challenges to a request are answered. The requests in a call use the login of its INVITE. */
+export interface Login {
+  /** The credentials for any realm. By default, the module's `credentials` handler supplies them. */
+  readonly credentials?: Credentials | undefined;
+  /** The URI that the handler receives in place of the Request-URI, which in a dialog is the callee's Contact. */
+  readonly uri?: string | undefined;
+}
+
 /** An outgoing request of the module, with the callbacks for its responses. */
 export interface ClientRequest {
   /** The digest of the session's routing key. */
@@ -27,8 +39,7 @@ export interface ClientRequest {
    * Returns the CSeq number for resending the request with credentials. The default is the previous number plus one.
    */
   readonly nextSequence?: () => number;
-  /** The credentials for any realm. By default, the module's `credentials` handler supplies them. */
-  readonly credentials?: Credentials | undefined;
+  readonly login?: Login | undefined;
   /** Called with the bytes of the request, and again for each attempt after a challenge or a 422. */
   readonly sending?: (bytes: Buffer) => void;
   /** Called for each provisional response. */
@@ -55,6 +66,8 @@ export interface ClientRequestsOptions {
   /** Calls back once this instance has a session, which may have moved away. */
   readonly recall?: (key: KeyDigest, done: () => void) => void;
   readonly count: (reason: string) => void;
+  /** Logs a warning of {@link ClientRequests.reportBye} at a limited rate. */
+  readonly warn?: (summary: string, detail: string) => void;
   readonly now: () => number;
   readonly schedule: Clock['schedule'];
   /** Returns 64 random bits as a SIP token. */
@@ -130,6 +143,30 @@ export class ClientRequests {
     const bytes = buildRequest(this.#withTransactionId(parts, key));
     this.repeat(bytes);
     return bytes;
+  }
+
+  /** Sends BYE in a dialog that is not stored. */
+  hangUp(
+    key: KeyDigest,
+    { dialog, login }: { dialog: DialogState; login?: Login | undefined },
+  ): void {
+    const { parts } = requestIn(dialog, 'BYE');
+    this.send({ key, parts, login, answered: (response) => this.reportBye(dialog, response) });
+  }
+
+  /** Counts and logs the final result of a BYE if the remote party may still have the call. */
+  reportBye({ callId, target }: DialogState, response: SipMessage | undefined): void {
+    const { status = 408 } = response ?? {};
+    if (status < 300 || status === 481 || this.#isStopped) return;
+    const result = response === undefined ? 'no response' : status;
+    const remedy = isChallenge(status)
+      ? 'pass valid credentials to call() or connect(), or return them from the credentials handler'
+      : 'check whether that party has ended the call';
+    this.#options.count('bye-failed');
+    this.#options.warn?.(
+      `the BYE of call ${callId} to ${readUri(target)?.hostPort} got ${result}, so the call may still be up there`,
+      remedy,
+    );
   }
 
   repeat(bytes: Buffer): void {
@@ -282,7 +319,8 @@ export class ClientRequests {
     if (response.status === 422) return withLongerInterval(headers, response);
     if (response.status !== 401 && response.status !== 407) return undefined;
     pending.digest ??= new DigestClient(
-      (realm) => request.credentials ?? credentialsOf(realm, parts.uri),
+      (realm) =>
+        request.login?.credentials ?? credentialsOf(realm, request.login?.uri ?? parts.uri),
       newToken,
     );
     return pending.digest.challenged(response, parts) ? headers : undefined;

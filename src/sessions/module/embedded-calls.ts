@@ -33,7 +33,12 @@ import {
   rejectionOf,
   acceptedAnswer,
 } from './dialogs/call-answer.ts';
-import { ClientRequests, isResponseToReInvite, type UnsentRequest } from './client-requests.ts';
+import {
+  ClientRequests,
+  isResponseToReInvite,
+  type ClientRequestsOptions,
+  type UnsentRequest,
+} from './client-requests.ts';
 import {
   bodyType,
   checkedContent,
@@ -78,6 +83,7 @@ export interface EmbeddedCallsOptions extends Omit<StoredDialogsOptions, 'store'
   readonly lastTargetSinceMs: (invite: Buffer) => number | undefined;
   /** Returns whether a new call would go to a trunk or stay in the cluster. */
   readonly isTrustedDestination: (uri: string, routes: readonly string[]) => boolean;
+  readonly warn: NonNullable<ClientRequestsOptions['warn']>;
   readonly defaultProbeSent?: CallSupervisorOptions['defaultProbeSent'];
   /** Returns the cluster's public `host:port`. */
   readonly publicAddress: () => string;
@@ -147,6 +153,7 @@ export class EmbeddedCalls implements DialogActions {
       ...shared,
       send,
       newToken,
+      warn: options.warn,
       sentBy: `${instance}.invalid`,
       credentialsOf: (realm, uri) => {
         let credentials: ReturnType<NonNullable<EmbeddedApplication['credentials']>>;
@@ -288,9 +295,10 @@ export class EmbeddedCalls implements DialogActions {
       content: sent,
       over: (outcome) => {
         if (outcome.kind === 'rejected') return resolve(rejectionOf(outcome));
-        const { response, dialog: state, acknowledge } = outcome;
+        const { response, dialog: state, login, acknowledge } = outcome;
         const dialog = this.dialogs.add(key, {
           state,
+          login,
           method: 'INVITE',
           isCaller: false,
           sinceMs: this.#options.unixMs(),
@@ -300,7 +308,7 @@ export class EmbeddedCalls implements DialogActions {
         });
         if (dialog === undefined) {
           acknowledge(plainAcknowledgement);
-          this.client.hangUpUnstored(key, state);
+          this.client.hangUpUnstored(key, outcome);
           return resolve(localAnswer(503));
         }
         this.dialogs.label(key, { name: call.session?.name });
@@ -331,7 +339,7 @@ export class EmbeddedCalls implements DialogActions {
       ...numbered,
       key: digestOfCall(this.#digestOf(numbered.parts.callId)),
       answered,
-      credentials: request.credentials,
+      login: { credentials: request.credentials },
     });
     return promise;
   }
@@ -588,7 +596,7 @@ export class EmbeddedCalls implements DialogActions {
       const dialog = dialogOfResponse(response, sequence + applicationLimits.sequencesSkipped);
       if (dialog === undefined || !this.#isOrphaned(name)) return;
       acknowledge(dialog, plainAcknowledgement);
-      return this.client.hangUpUnstored(key, dialog);
+      return this.#requests.hangUp(key, { dialog });
     }
     const { state, answer = '' } = stored.record;
     if (answer !== '') return acknowledge(state, withSdp(Buffer.from(answer, 'base64')));

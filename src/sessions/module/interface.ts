@@ -88,7 +88,8 @@ export interface OutgoingRequest extends Content {
   readonly from?: string;
   /**
    * The digest credentials for this request, in place of {@link EmbeddedApplication.credentials}. A request that
-   * `createApplication` awaits needs them here, because the handlers do not exist yet.
+   * `createApplication` awaits needs them here, because the handlers do not exist yet. Those of a call also serve its
+   * later requests, such as the BYE, and are replicated with its dialog.
    */
   readonly credentials?: { readonly user: string; readonly password: string };
 }
@@ -613,7 +614,7 @@ export interface EmbeddedApplication {
   /**
    * Called when a server challenges a request of the module with 401 or 407. Return the digest credentials for the
    * realm and Request-URI, and the peer resends the request with them. Return undefined to receive the challenge as the
-   * final response.
+   * final response. In a call whose INVITE was challenged, `uri` is that of the INVITE.
    */
   credentials?(
     realm: string,

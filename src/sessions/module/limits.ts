@@ -83,6 +83,8 @@ export const applicationLimits = {
   earlyResponsesMax: 32,
   /** The number of relayed digest challenges that an instance remembers. Above it, the oldest is forgotten. */
   relayedChallengesMax: 16_384,
+  /** The time in which a caller that has logged in across a bridge must get its BYE accepted. The peer then hangs up itself. */
+  relayedByeMs: 8_000,
   /** The number of registered contacts in one session whose address of record is the default To. The oldest is forgotten. */
   registeredContactsMax: 64,
   /** The number of bindings that the module registers whose Call-ID is kept. Above it, the least recently used is forgotten. */

@@ -48,16 +48,6 @@ async function established(
   return { invite, toTag };
 }
 
-async function failOver(
-  end: FarEnd,
-  module: EmbeddedApplication | CreateApplication,
-): Promise<FarEnd> {
-  const next = await FarEnd.with(module);
-  next.bench.sessions.resume(end.bench.sessions);
-  await settled();
-  return next;
-}
-
 describe('A request that overlaps a pending one in a bridge', () => {
   const requests = {
     're-INVITE': ['INVITE', sdp('ann', 2)],
@@ -157,7 +147,7 @@ describe('A bridge', () => {
     const { invite, toTag } = await established(first);
     await first.send('REFER', { toTag, cseq: 40, headers: ['Refer-To: <sip:carol@c.example>'] });
     const { cseqNumber } = first.request('REFER');
-    const end = await failOver(first, bridging());
+    const end = await first.failOver(bridging());
     await end.sendBack(invite, 'NOTIFY', { headers: [`Event: refer;id=${cseqNumber}`] });
     const notify = end.request('NOTIFY');
     assert.equal(notify.header('Event'), 'refer;id=40');
@@ -195,7 +185,7 @@ describe('A bridge', () => {
     const { invite } = await established(first);
     await first.sendBack(invite, 'BYE', { headers: ['Reason: Q.850;cause=41'] });
     const ends: unknown[] = [];
-    const end = await failOver(first, {
+    const end = await first.failOver({
       ended: ({ callId }, how) => void ends.push([callId, how.by, how.cause, how.header('reason')]),
     });
     const bye = end.request('BYE');
@@ -260,7 +250,7 @@ describe('A bridge', () => {
     };
     const first = await FarEnd.with(module);
     await first.send('REGISTER');
-    const end = await failOver(first, module);
+    const end = await first.failOver(module);
     assert.equal(
       (await ringing(end, [`X-Uri: ${contacts[1]!}`], 'a')).header('To'),
       '<sip:42@example.com>',
@@ -294,7 +284,7 @@ describe('A bridge', () => {
     const data = 'a'.repeat(applicationLimits.storedEndingCharactersMax);
     await first.sendBack(invite, 'BYE', { headers: [`User-to-User: ${data}`] });
     assert.equal(first.request('BYE').header('User-to-User'), data);
-    assert.equal((await failOver(first, {})).request('BYE').header('User-to-User'), undefined);
+    assert.equal((await first.failOver({})).request('BYE').header('User-to-User'), undefined);
   });
 
   it('logs that the new leg cannot join another session', async () => {
@@ -346,7 +336,7 @@ describe('The hooks of a bridge', () => {
     const [ok] = first.bench.responses();
     await first.send('ACK', { toTag: ok?.toTag, body: sdp('ann') });
     const relayed = [ok, first.request('ACK')];
-    const end = await failOver(first, module);
+    const end = await first.failOver(module);
     const multipart = `--b\r\nContent-Type: application/sdp\r\n\r\n${sdp('bob', 2)}\r\n--b--\r\n`;
     await end.sendBack(invite, 'UPDATE', { body: multipart });
     const update = end.request('UPDATE');
@@ -401,7 +391,7 @@ describe('The survey example', () => {
   it('keeps the caller after a failover, and connects it again with the same SDP origin', async () => {
     const first = await FarEnd.with(await load());
     const { invite } = await established(first);
-    const end = await failOver(first, await load());
+    const end = await first.failOver(await load());
     await end.sendBack(invite, 'BYE');
     const survey = end.request('INVITE');
     await end.answer(survey, 200, { body: sdp('survey', 9, 5000) });

@@ -46,6 +46,14 @@ export class FarEnd {
     return end;
   }
 
+  /** Returns another instance that has taken over the sessions of this one. */
+  async failOver(application: EmbeddedApplication | CreateApplication = {}): Promise<FarEnd> {
+    const next = await FarEnd.with(application);
+    next.bench.sessions.resume(this.bench.sessions);
+    await settled();
+    return next;
+  }
+
   /** Requests of the module since the last call. */
   requests(): SipMessage[] {
     return this.bench.sent.splice(0).map((bytes) => {

@@ -311,6 +311,8 @@ export class EmbeddedApplicationHost implements Application {
   #createCalls(application: EmbeddedApplication): EmbeddedCalls {
     const { instance, outlet, counters, clock, schedule, sessions } = this.#options;
     const { newTag = randomToken, unixMs = Date.now } = this.#options;
+    const write = (line: string): void => this.#options.log('warn', line);
+    const warnings = new ModuleErrorLog(write, counters, () => clock.now());
     return new EmbeddedCalls({
       application,
       schedule,
@@ -338,6 +340,7 @@ export class EmbeddedApplicationHost implements Application {
       },
       guard: (call, visit) => this.#guard(call, visit),
       failed: (error) => this.#failed(error),
+      warn: (summary, detail) => warnings.report(summary, detail),
       count: (reason) => counters.count('application_sip', reason),
     });
   }

@@ -134,6 +134,7 @@ export class DialogBridge {
     const { response } = outcome;
     const callee = dialogs.add(caller.session.key, {
       state: outcome.dialog,
+      login: outcome.login,
       method: 'INVITE',
       isCaller: false,
       sinceMs: this.#services.unixMs(),
@@ -200,7 +201,7 @@ export class DialogBridge {
   #abandon(outcome: Accepted, callee: StoredDialog | undefined, status: number): void {
     const { client } = this.#services;
     outcome.acknowledge(decliningAck(this.#offer, outcome.response, this.#services.origin()));
-    if (callee === undefined) client.hangUpUnstored(this.#caller.session.key, outcome.dialog);
+    if (callee === undefined) client.hangUpUnstored(this.#caller.session.key, outcome);
     else void client.hangUp(callee, { by: 'peer', cause: 'failed' });
     this.#result.resolve(localAnswer(status));
   }

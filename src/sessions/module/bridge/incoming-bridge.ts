@@ -25,8 +25,9 @@ import { requires, supports, withTag } from '../messages/option-tags.ts';
 import type { OutgoingEarlyDialog } from '../dialogs/outgoing-early-dialog.ts';
 import type { Cross } from '../dialogs/early-dialogs.ts';
 import { originOf } from '../messages/sdp-origin.ts';
-import { legOf, type StoredDialog } from '../dialogs/stored-dialog.ts';
+import { legOf, type DialogRecord, type StoredDialog } from '../dialogs/stored-dialog.ts';
 import { nameOf } from '../dialogs/stored-dialogs.ts';
+import { realmsIn, type Destination } from './challenges.ts';
 import {
   partiesOf,
   senderParty,
@@ -52,6 +53,9 @@ export class IncomingBridge {
   /** Our To tag for each To tag of the callee. Each fork is a separate early dialog with its own SDP for the caller too. */
   readonly #tags = new Map<string, string>();
   readonly #firstTag: string;
+  readonly #destination: Destination;
+  /** The realms of the caller's credentials that the outgoing INVITE carries. */
+  #relayedRealms: readonly string[] = [];
   #invitation: Invitation | undefined;
   /** The body of the outgoing INVITE. */
   #offer: Uint8Array = plainAcknowledgement.body;
@@ -61,6 +65,7 @@ export class IncomingBridge {
     this.#calls = calls;
     this.#request = request;
     this.#call = call;
+    this.#destination = { id: call.uri };
     this.#moduleContent = checkedContent(call);
     const callee = calls.calleeOf(call.uri, this.#moduleContent);
     this.#parties = partiesOf(call, senderParty(request.message), callee);
@@ -76,8 +81,9 @@ export class IncomingBridge {
       request.message,
       direction,
       this.#trust('caller'),
-      this.#call.uri,
+      this.#destination,
     );
+    this.#relayedRealms = realmsIn(relayed);
     const content = replacing(request.message, relayed, this.#moduleContent);
     request.connecting();
     request.onCancel(() => {
@@ -134,7 +140,7 @@ export class IncomingBridge {
       cancellation,
       this.#direction('caller'),
       this.#trust('caller'),
-      '',
+      { id: '' },
     );
     // A CANCEL has no body and cannot require an extension (RFC 3261 section 9.1).
     return headers.filter(([name]) => !/^content-|require$/.test(canonicalName(name)));
@@ -175,7 +181,7 @@ export class IncomingBridge {
       message,
       direction,
       this.#trust('callee'),
-      this.#call.uri,
+      this.#destination,
     );
     const toTag = this.#tagFor(response);
     const contact = status < 300 ? this.#calls.contactFor(message, parts.headers) : [];
@@ -215,7 +221,7 @@ export class IncomingBridge {
       const direction = this.#direction(from, response);
       const { cseqMethod: method, isRequest, status } = message;
       const fields = isRequest
-        ? relay.requestHeaders(message, direction, this.#trust(from), this.#call.uri)
+        ? relay.requestHeaders(message, direction, this.#trust(from), this.#destination)
         : relay.responseHeaders(message, direction, this.#trust(from));
       const described = { ...direction, method, status: isRequest ? undefined : status, type };
       relay.sdp(message.body, described, (body) => done(body && { headers: fields, body }));
@@ -253,7 +259,7 @@ export class IncomingBridge {
   #abandon(outcome: Accepted, status: number, callee?: StoredDialog): void {
     const { client } = this.#calls;
     this.#decline(outcome);
-    if (callee === undefined) client.hangUpUnstored(this.#request.key, outcome.dialog);
+    if (callee === undefined) client.hangUpUnstored(this.#request.key, outcome);
     else void client.hangUp(callee, { by: 'peer', cause: 'failed' });
     this.#fail(status);
   }
@@ -267,9 +273,9 @@ export class IncomingBridge {
     state: DialogState,
     partner: DialogState,
     sent: Uint8Array,
+    own: Pick<DialogRecord, 'begunBy' | 'login' | 'relayedRealms'>,
   ): StoredDialog | undefined {
-    const { message, key } = this.#request;
-    return this.#calls.dialogs.add(key, {
+    return this.#calls.dialogs.add(this.#request.key, {
       state,
       method: 'INVITE',
       isCaller: side === 'caller',
@@ -277,19 +283,26 @@ export class IncomingBridge {
       origin: originOf(sent),
       ...this.#parties[side],
       ...legOf(side, nameOf(partner), this.#call),
-      ...(side === 'caller' ? { begunBy: message.cseqNumber } : {}),
+      ...own,
     });
   }
 
   /** Stores both legs, and relays the callee's 2xx to the caller once they are replicated. */
   #join(outcome: Accepted, answer: ResponseParts): void {
     const [request, { dialogs, client }] = [this.#request, this.#calls];
-    const { response, dialog: state } = outcome;
+    const { response, dialog: state, login } = outcome;
+    const relayedRealms = this.#relayedRealms;
     const own = dialogOfRequest(request.message, this.#tagFor(response));
     if (own === undefined) return this.#abandon(outcome, 400);
-    const callee = this.#store('callee', state, own, this.#offer);
+    const callee = this.#store('callee', state, own, this.#offer, {
+      login,
+      ...(relayedRealms.length > 0 && { relayedRealms }),
+    });
     const caller =
-      callee && this.#store('caller', own, state, answer.body ?? plainAcknowledgement.body);
+      callee &&
+      this.#store('caller', own, state, answer.body ?? plainAcknowledgement.body, {
+        begunBy: request.message.cseqNumber,
+      });
     if (callee === undefined || caller === undefined) return this.#abandon(outcome, 503, callee);
     request.dialog = caller;
     dialogs.whenAnswerable(caller, request, answer, () => {

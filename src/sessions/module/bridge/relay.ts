@@ -14,7 +14,7 @@ import { applicationLimits } from '../limits.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import type { StoredDialog } from '../dialogs/stored-dialog.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
-import { fieldsIn, RelayedChallenges } from './challenges.ts';
+import { fieldsIn, RelayedChallenges, type Destination } from './challenges.ts';
 import { isFromTrustedSource, withPermittedIdentities, type Trust } from './identity.ts';
 import { withTranslatedDialogs } from './transfer.ts';
 
@@ -69,7 +69,7 @@ export class Relay {
     request: SipMessage,
     direction: Direction,
     trust: Trust,
-    destination: string,
+    destination: Destination,
   ): readonly Field[] {
     // The request's own source counts too, because a stored dialog may lack its trust.
     const isSenderTrusted = trust.isSenderTrusted || isFromTrustedSource(request);
@@ -91,7 +91,7 @@ export class Relay {
     request: SipMessage,
     direction: Direction,
     trust: Trust,
-    destination: string,
+    destination: Destination,
   ): ResponseParts & { readonly headers: readonly Field[]; readonly body: Uint8Array } {
     const { status, body } = response;
     const fields = [...crossingFields(response, trust)];

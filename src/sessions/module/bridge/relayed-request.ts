@@ -7,17 +7,67 @@ import type { IncomingRequest } from '../incoming-request.ts';
 import { plainAcknowledgement, type Acknowledgement } from '../dialogs/invitation.ts';
 import { isGlare } from '../dialogs/overlapping-requests.ts';
 import type { StoredDialog } from '../dialogs/stored-dialog.ts';
+import { applicationLimits } from '../limits.ts';
+import type { Destination } from './challenges.ts';
 import { trustBetween } from './identity.ts';
 import { carriesSdp, directionOf, Steps } from './relay.ts';
 import { rememberRefer, withTranslatedEvent } from './transfer.ts';
 
+/**
+ * Ends the call of a BYE, and responds to it. If only its sender has the password for the other leg, the BYE first crosses
+ * the bridge like any other request, so that a challenge can return (RFC 3261 section 22).
+ */
+export function takeBye(calls: EmbeddedCalls, request: IncomingRequest, from: StoredDialog): void {
+  const { client, dialogs, relay } = calls;
+  const { message } = request;
+  const ending = endingOf(calls, from, message);
+  const to = client.partnerOf(from);
+  const accept = (): void => {
+    if (!from.isOver) client.terminated(from, ending);
+    // The sender stops retransmitting its BYE once it has our 200. Replicate the session before responding, so that
+    // after a failover the new primary still hangs up the bridged call.
+    dialogs.whenReplicated(from.session.key, () => request.answer({ status: 200 }));
+  };
+  if (to === undefined || !needsRelayedBye(to)) return accept();
+  const stopTimer = calls.after(applicationLimits.relayedByeMs, () =>
+    dialogs.whenSure(from, (isHeld) => {
+      if (!isHeld) return;
+      calls.count('bye-timeout');
+      accept();
+    }),
+  );
+  from.whenOver(stopTimer);
+  client.relayBye(from, to, ending, (challenge) => {
+    if (challenge === undefined) return accept();
+    const trust = trustBetween(to.record, from.record);
+    request.answer(
+      relay.response(challenge, message, directionOf(to, from), trust, destinationOf(to)),
+    );
+  });
+}
+
+/** Returns whether a leg ends together with the other one, whose party alone can authenticate its BYE. */
+function needsRelayedBye({ record, connecting, ending }: StoredDialog): boolean {
+  const endsToo = record.isKept !== true && connecting === 0 && ending === undefined;
+  return endsToo && record.relayedRealms !== undefined;
+}
+
+function destinationOf({ id, record }: StoredDialog): Destination {
+  return { id, realms: record.relayedRealms };
+}
+
 /** Returns the ending that a BYE causes, with the headers and body for the BYE on the other leg. */
-export function endingOf(calls: EmbeddedCalls, dialog: StoredDialog, bye: SipMessage): Ending {
+function endingOf(calls: EmbeddedCalls, dialog: StoredDialog, bye: SipMessage): Ending {
   const ending = { by: dialog.side, cause: 'hangup', headers: relayedFields(bye) } as const;
   const partner = calls.client.partnerOf(dialog);
   if (partner === undefined) return ending;
   const trust = trustBetween(dialog.record, partner.record);
-  const headers = calls.relay.requestHeaders(bye, directionOf(dialog, partner), trust, partner.id);
+  const headers = calls.relay.requestHeaders(
+    bye,
+    directionOf(dialog, partner),
+    trust,
+    destinationOf(partner),
+  );
   return { ...ending, relayed: { headers, body: bye.body.toString('base64') } };
 }
 
@@ -51,7 +101,12 @@ export class RelayedRequest {
     }
     const direction = directionOf(from, to);
     const headers = withTranslatedEvent(
-      relay.requestHeaders(message, direction, trustBetween(from.record, to.record), to.id),
+      relay.requestHeaders(
+        message,
+        direction,
+        trustBetween(from.record, to.record),
+        destinationOf(to),
+      ),
       method,
       from,
       to,
@@ -137,7 +192,7 @@ export class RelayedRequest {
       const { status } = response;
       const direction = directionOf(this.#to, this.#from);
       const trust = trustBetween(this.#to.record, this.#from.record);
-      const parts = relay.response(response, message, direction, trust, this.#to.id);
+      const parts = relay.response(response, message, direction, trust, destinationOf(this.#to));
       const contact = status < 300 ? this.#calls.contactFor(message, parts.headers) : [];
       const type = carriesSdp(message.body) ? 'answer' : 'offer';
       relay.sdp(parts.body, { ...direction, method, status, type }, (body) => {

@@ -1,15 +1,15 @@
 import { noDigest, type KeyDigest } from '../../../base/key-digest.ts';
 import {
   afterResponse,
+  isChallenge,
   requestIn,
-  type DialogState,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
 import { isSuccess } from './call-answer.ts';
 import type { ClientRequest, ClientRequests, UnsentRequest } from '../client-requests.ts';
 import { bodyType, hasField, type CheckedContent, type Field } from '../messages/content.ts';
 import { storedEnding, type Ending } from './ending.ts';
-import { acknowledgementOf, type Acknowledgement } from './invitation.ts';
+import { acknowledgementOf, type Accepted, type Acknowledgement } from './invitation.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import { isRefreshMethod, requestFieldsWith } from '../supervision/session-timer.ts';
 import { OfferQueue, type Offer, type OfferQueueOptions } from './offer-queue.ts';
@@ -240,6 +240,7 @@ export class DialogClient {
     return this.#options.requests.send({
       key: dialog.session.key,
       parts,
+      login: dialog.record.login,
       nextSequence,
       ...listener,
     });
@@ -343,7 +344,9 @@ export class DialogClient {
       if (dialog.isOver) return done();
       const [method, content] = terminatingRequest(dialog, ending, this.#options.unixMs());
       this.#send(dialog, method, content, {
-        answered: () => {
+        answered: (response) => {
+          if (method === 'BYE' && !dialog.isOver && !hasVanished(dialog, ending))
+            this.#options.requests.reportBye(dialog.record.state, response);
           // This process may have stalled before reading the response, and a new primary may have ended the dialog.
           this.#options.dialogs.whenSure(dialog, (isHeld) => {
             if (isHeld) this.#options.dialogs.over(dialog, ending);
@@ -354,11 +357,42 @@ export class DialogClient {
     });
   }
 
-  /** Sends BYE in a dialog that could not be stored. */
-  hangUpUnstored(key: KeyDigest, state: DialogState): void {
-    const { parts } = requestIn(state, 'BYE');
-    this.#options.requests.send({ key, parts, answered: () => undefined });
+  /**
+   * Sends the BYE of the leg `from` on the leg `to`, and removes both legs unless it is challenged.
+   * @param answered receives the challenge, or undefined if the BYE needs no further attempt
+   */
+  relayBye(
+    from: StoredDialog,
+    to: StoredDialog,
+    ending: Ending,
+    answered: (challenge: SipMessage | undefined) => void,
+  ): void {
+    const { dialogs, requests, unixMs } = this.#options;
+    this.#send(to, ...terminatingRequest(to, ending, unixMs()), {
+      answered: (response) => {
+        if (isChallenge(response?.status ?? 0) && to.ending === undefined)
+          return answered(response);
+        dialogs.whenSure(to, (isHeld) => {
+          if (isHeld) {
+            requests.reportBye(to.record.state, response);
+            [from.lastPartner, to.lastPartner] = [to, from];
+            for (const leg of [from, to]) dialogs.over(leg, leg.record.end ?? ending);
+          }
+          answered(undefined);
+        });
+      },
+    });
   }
+
+  /** Sends BYE in a dialog that could not be stored. */
+  hangUpUnstored(key: KeyDigest, call: Accepted): void {
+    this.#options.requests.hangUp(key, call);
+  }
+}
+
+/** Returns whether a dialog ends because its own remote party is gone, so that its BYE is expected to fail. */
+function hasVanished({ side }: StoredDialog, { by, cause }: Ending): boolean {
+  return by === side && cause !== 'hangup';
 }
 
 /** Returns the request that ends a dialog: BYE, or a terminating NOTIFY (RFC 6665 section 4.2.2). */

@@ -13,7 +13,7 @@ import {
 import { senderParty } from '../bridge/identity.ts';
 import { IncomingBridge } from '../bridge/incoming-bridge.ts';
 import { rememberContacts } from '../bridge/registered-contacts.ts';
-import { endingOf, RelayedRequest } from '../bridge/relayed-request.ts';
+import { RelayedRequest, takeBye } from '../bridge/relayed-request.ts';
 import { localAnswer } from './call-answer.ts';
 import {
   checkedBody,
@@ -304,10 +304,7 @@ export class DialogRequests implements RequestActions {
   #takeIn(dialog: StoredDialog, request: IncomingRequest): boolean {
     const { method } = request;
     if (method === 'BYE') {
-      this.#calls.client.terminated(dialog, endingOf(this.#calls, dialog, request.message));
-      // The sender stops retransmitting its BYE once it has our 200. Replicate the session before responding, so that
-      // after a failover the new primary still hangs up the bridged call.
-      this.#calls.dialogs.whenReplicated(dialog.session.key, () => request.answer({ status: 200 }));
+      takeBye(this.#calls, request, dialog);
       return true;
     }
     if (method === 'SUBSCRIBE' && dialog.method === 'SUBSCRIBE') {

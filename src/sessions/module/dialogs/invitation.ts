@@ -8,7 +8,7 @@ import {
   type DialogState,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
-import type { ClientRequests, UnsentRequest } from '../client-requests.ts';
+import type { ClientRequests, Login, UnsentRequest } from '../client-requests.ts';
 import type { CheckedContent, Field } from '../messages/content.ts';
 import type { OutgoingCall } from '../interface.ts';
 import { OutgoingEarlyDialog } from './outgoing-early-dialog.ts';
@@ -28,6 +28,7 @@ export type Outcome =
       readonly kind: 'accepted';
       readonly response: SipMessage;
       readonly dialog: DialogState;
+      readonly login: Login | undefined;
       /** Sends the ACK. Call it once and promptly, because the callee retransmits the 2xx until then. */
       readonly acknowledge: (acknowledgement: Acknowledgement) => void;
     }
@@ -99,14 +100,18 @@ export class Invitation {
   readonly #early = new Map<string, OutgoingEarlyDialog>();
   /** The credentials that the INVITE carried, which its ACKs must repeat (RFC 3261 section 22.1). */
   #credentials: readonly Field[] = [];
+  #login: Login | undefined;
   /** The ACKs sent, by the To tag of their 2xx. The value is undefined while the ACK still waits for its content. */
   readonly #acknowledged = new Map<string, Buffer | undefined>();
 
   constructor(options: InvitationOptions) {
-    const { requests, key, parts, ringMs, signal, after } = options;
+    const { requests, key, parts, ringMs, signal, after, credentials } = options;
     this.#requests = requests;
     this.#key = key;
     this.#ringing = options;
+    // The login is stored with the dialog, so it must not include other members of the module's object.
+    if (credentials)
+      this.#login = { credentials: { user: credentials.user, password: credentials.password } };
     if (signal?.aborted === true) {
       this.giveUp(487);
       return;
@@ -116,7 +121,7 @@ export class Invitation {
     this.#cancel = requests.send({
       key,
       parts,
-      credentials: options.credentials,
+      login: this.#login,
       sending: this.#sending,
       progress: this.#progress,
       answered: this.#answered,
@@ -176,6 +181,7 @@ export class Invitation {
       this.#requests,
       this.#key,
       (parts.body?.length ?? 0) > 0,
+      { uri: parts.uri, ...this.#login },
     );
     this.#early.set(own(state.remoteTag), dialog);
     early.opened(dialog);
@@ -184,6 +190,7 @@ export class Invitation {
 
   readonly #answered = (response: SipMessage | undefined, sent: UnsentRequest): void => {
     this.#credentials = credentialsIn(sent);
+    if (this.#credentials.length > 0) this.#login ??= { uri: sent.uri };
     if (response !== undefined && response.status < 300) this.#onSuccess(response);
     else this.#over({ kind: 'rejected', status: response?.status ?? 408, response });
   };
@@ -215,12 +222,12 @@ export class Invitation {
         kind: 'accepted',
         response: early?.completed(response) ?? response,
         dialog,
+        login: this.#login,
         acknowledge,
       });
     }
     acknowledge(plainAcknowledgement);
-    const { parts } = requestIn(dialog, 'BYE');
-    this.#requests.send({ key: this.#key, parts, answered: () => undefined });
+    this.#requests.hangUp(this.#key, { dialog, login: this.#login });
   };
 
   #over(outcome: Outcome): void {

@@ -5,7 +5,7 @@ import {
   type DialogState,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
-import type { ClientRequests } from '../client-requests.ts';
+import type { ClientRequests, Login } from '../client-requests.ts';
 import type { Field } from '../messages/content.ts';
 import { requires } from '../messages/option-tags.ts';
 import { hasSdp, sdpField } from '../supervision/silent-media.ts';
@@ -26,6 +26,7 @@ export class OutgoingEarlyDialog {
   readonly #requests: ClientRequests;
   readonly #key: KeyDigest;
   readonly #inviteHasOffer: boolean;
+  readonly #login: Login;
   #rseq: number | undefined;
   /** The first reliable response with SDP, which carries the callee's answer or offer. */
   #withSdp: SipMessage | undefined;
@@ -40,10 +41,12 @@ export class OutgoingEarlyDialog {
     requests: ClientRequests,
     key: KeyDigest,
     inviteHasOffer: boolean,
+    login: Login,
   ) {
     this.state = state;
     this.#requests = requests;
     this.#key = key;
+    this.#login = login;
     this.#inviteHasOffer = inviteHasOffer;
   }
 
@@ -96,7 +99,13 @@ export class OutgoingEarlyDialog {
       return parts;
     };
     const parts = { ...next(), headers, body };
-    this.#requests.send({ key: this.#key, parts, nextSequence: () => next().sequence, answered });
+    this.#requests.send({
+      key: this.#key,
+      parts,
+      login: this.#login,
+      nextSequence: () => next().sequence,
+      answered,
+    });
   }
 
   /**

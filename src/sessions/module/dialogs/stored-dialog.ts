@@ -5,6 +5,7 @@ import {
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
 import type { Party } from '../bridge/identity.ts';
+import type { Login } from '../client-requests.ts';
 import type { SentOrigin } from '../messages/sdp-origin.ts';
 import type { SessionTimer } from '../supervision/session-timer.ts';
 import type { Ending } from './ending.ts';
@@ -38,6 +39,10 @@ export interface DialogRecord extends Party {
   readonly side?: Side;
   /** True if this leg stays up when the other leg of its bridge ends. */
   readonly isKept?: boolean;
+  /** The login of an outgoing call. It can contain a password, so a record must never be logged or shown. */
+  readonly login?: Login | undefined;
+  /** The digest realms in which the caller has logged in at this leg's party. Only the caller has that password. */
+  readonly relayedRealms?: readonly string[];
   /** For each REFER that was relayed to this leg, its CSeq number here and on the other leg. */
   readonly refers?: readonly (readonly [sent: number, received: number])[];
   /** The origin of the last SDP that the peer sent in this dialog. */
