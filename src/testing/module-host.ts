@@ -60,7 +60,7 @@ export function hostModule(
         publicAddress: () => core.sip.publicAddress(),
         lastTargetSinceMs: (invite) => core.sip.lastTargetSinceMs(invite),
         isTrustedDestination: (uri, routes) => core.sip.isTrustedDestination(uri, routes),
-        callResumed: (dialog) => core.sip.callResumed(dialog),
+        callResumed: (...call) => core.sip.callResumed(...call),
         callTaken: (callId) => core.sip.callTaken(callId),
       },
       log: (level, message) => log(name, level, message),

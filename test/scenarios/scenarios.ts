@@ -111,6 +111,35 @@ scenario('trunk-limit', async (rig) => {
   await rig.hangUp(await rig.establish([...rig.dialIn(2), ...(await rig.dialOut(2))]));
 }).without(...similar, { caller: 'phone' }, { transport: 'ws' }, { key: 'rule' });
 
+scenario('trunk-takeover', async (rig) => {
+  const callsMax = several / 2;
+  await rig.deployment.setTrunkLimits({ callsMax });
+  const incoming = await rig.establish(rig.dialIn(callsMax));
+  const outgoing = await rig.establish(await rig.dialOut(callsMax));
+  const expectCalls = async (when: string, expected: number): Promise<void> => {
+    await rig.pass(spreadMs);
+    const { trunks } = await rig.deployment.overview();
+    const trunk = trunks.find(({ name }) => name === rig.plan.trunk)!;
+    const counts = [trunk.incoming?.calls, trunk.outgoing?.calls];
+    rig.expect(
+      counts.every((it) => it === expected),
+      `the trunk counts ${counts.join(' and ')} calls ${when}`,
+    );
+  };
+  await rig.drain(outgoing[0]!.from);
+  await expectCalls('after a drain', callsMax);
+  await rig.untilRegistered();
+  await rig.finish('a call above the limit', callsOf(rig.dialIn(2)), 486);
+  await rig.hangUp([...incoming, ...outgoing]);
+  await expectCalls('after the BYEs', 0);
+}).without(
+  ...similar,
+  { caller: 'phone' },
+  { key: 'rule' },
+  { instances: 'sidecar' },
+  { instances: 'remote' },
+);
+
 scenario('call-duration', async (rig) => {
   const callDurationMs = 10_000;
   await rig.deployment.setTrunkLimits({ callDurationMs });

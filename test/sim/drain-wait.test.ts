@@ -133,7 +133,9 @@ describe('instance drain --wait', () => {
         role === 'no keeper' ? !keepers.includes(name) : name === keepers[1],
       )!;
       environment.links.interceptTables = () => [];
-      core.tracker.of('s1').resumed({ callId: 'a', localTag: 'b', remoteTag: 'c' } as never);
+      core.tracker
+        .of('s1')
+        .resumed({ callId: 'a', localTag: 'b', remoteTag: 'c' } as never, 'incoming', undefined);
       simulation.clock.after(15_000, () => (environment.links.interceptTables = undefined));
       assert.match(
         await drain(simulation, 's1'),

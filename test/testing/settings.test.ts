@@ -119,6 +119,33 @@ describe('the trunks of a simulated cluster', () => {
       assert.equal(await callIn(cluster, 'acme', 'account'), 'acme account');
     });
 
+  for (const fault of ['kill', 'leave', 'drain'] as const)
+    for (const direction of ['incoming', 'outgoing'])
+      it(`keep counting an ${direction} call after each ${fault} of its instance`, async () => {
+        const acme = { name: 'acme', ...kinds['an address'], limits: { callsMax: 1 } };
+        const module: CreateApplication = async (context) => ({
+          ...(await exchange()(context)),
+          resumed: () => undefined,
+        });
+        const cluster = await simulate(module, { peers: 4, settings: { trunks: [acme] } });
+        cluster.phone('sip:bob@phones.test');
+        const place = async () => {
+          if (direction === 'outgoing') return dial(cluster);
+          const call = cluster.trunk('acme').call('sip:42@example.com');
+          await cluster.run(1_000);
+          return call;
+        };
+        const call = await place();
+        for (let round = 0; round < 2; round++) {
+          cluster[fault](cluster.holderOf(call));
+          await cluster.run(10_000);
+          assert.equal((await place()).reason, 'Trunk Call Limit Reached');
+        }
+        assert.equal(await call.hangUp(), 200);
+        await cluster.run(1_000);
+        assert.equal((await place()).status, 200);
+      });
+
   it('fail over to the next gateway, and to another account at the same gateway', async () => {
     const trunks = [
       { name: 'acme', gateways: ['a.example', 'b.example'], fallback: ['spare'] },

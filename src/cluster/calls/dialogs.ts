@@ -22,6 +22,7 @@ import { leaseOfInvite, leaseOfResponse, type Lease } from './lease.ts';
 import { legOf, stages } from './legs.ts';
 import { dialogLimits } from './limits.ts';
 import { RecentNames } from './recent-names.ts';
+import type { TrunkDirection } from './trunk-legs.ts';
 
 /** An active call, as a drain lists it. */
 export interface ListedCall {
@@ -213,10 +214,18 @@ export class Dialogs {
     this.#merge(name, ['', noDigest, '', 0, 0, 0, 0, [trunkLeg]], isUrgent);
   }
 
-  /** Adds an answered call that this instance has taken over from another. */
-  resumed({ callId, localTag, remoteTag }: DialogState): void {
+  /** Adds an answered call that this instance has taken over from another, and that goes on counting on its trunk. */
+  resumed(
+    { callId, localTag, remoteTag }: DialogState,
+    direction: TrunkDirection,
+    trunk: string | undefined,
+  ): void {
     const dialog = dialogOf({ fromTag: localTag, toTag: remoteTag });
-    this.#merge(callName(callId), this.#newCall(legOf('d', dialog, stages.confirmed), callId));
+    const name = callName(callId);
+    this.#merge(name, this.#newCall(legOf('d', dialog, stages.confirmed), callId));
+    // The branch of the INVITE is no longer known, so the dialog's ID stands for it.
+    const invite = legOf(direction === 'incoming' ? 'i' : 'o', dialog, stages.trying);
+    if (trunk !== undefined) this.addTrunkLeg(name, invite + trunk, true);
   }
 
   /** Removes a call that another instance has taken over, and that may come back. */

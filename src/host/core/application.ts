@@ -61,5 +61,5 @@ export interface ApplicationOutlet {
   /** Reports that another instance has taken over a call, so that this peer will not see the call end. */
   callTaken?(callId: string): void;
   /** Reports that this instance has taken over an answered call, so that it is counted here. */
-  callResumed?(dialog: DialogState): void;
+  callResumed?(dialog: DialogState, isIncoming: boolean): void;
 }

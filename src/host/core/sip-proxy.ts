@@ -35,6 +35,7 @@ import { SharedFlows } from '../../proxy/sip-proxy/flows/shared-flows.ts';
 import type { PipelineOptions, PipelinePorts, StageServices } from '../../proxy/sip-proxy/ports.ts';
 import { isRetransmitted } from '../../proxy/sip-proxy/rewrite/return-path.ts';
 import type { ResponseTarget } from '../../proxy/sip-proxy/sip-target.ts';
+import { trunkOfDialog } from '../../proxy/sip-proxy/trunks/trunk-dialogs.ts';
 import { sourceNetworks } from '../../proxy/sip-proxy/trunks/trunks.ts';
 import { throughRegistrant } from '../../proxy/sip-proxy/trunks/account/registered-path.ts';
 import type { ApplicationOutlet } from './application.ts';
@@ -383,8 +384,9 @@ export class SipProxy implements ApplicationOutlet {
     return this.options?.names.publicAddress ?? '';
   }
 
-  callResumed(dialog: DialogState): void {
-    this.#node.dialogs.resumed(dialog);
+  callResumed(dialog: DialogState, isIncoming: boolean): void {
+    const { dialogs, stamper } = this.#node;
+    dialogs.resumed(dialog, isIncoming ? 'incoming' : 'outgoing', trunkOfDialog(dialog, stamper));
   }
 
   callTaken(callId: string): void {

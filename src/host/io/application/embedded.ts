@@ -332,7 +332,7 @@ export class EmbeddedApplicationHost implements Application {
       isTrustedDestination: (uri, routes) => outlet.isTrustedDestination?.(uri, routes) === true,
       defaultProbeSent: this.#options.defaultProbeSent,
       publicAddress: () => outlet.publicAddress(),
-      callResumed: (dialog) => outlet.callResumed?.(dialog),
+      callResumed: (...call) => outlet.callResumed?.(...call),
       callTaken: (callId) => outlet.callTaken?.(callId),
       resendAnswer: (invite, key) => {
         outlet.legs?.answerResumed(invite);

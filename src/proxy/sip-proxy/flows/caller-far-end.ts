@@ -1,7 +1,6 @@
 import { parseAddress } from '../../../base/network.ts';
 import type { ListenerNames, SipNames } from '../arrival.ts';
 import type { SipRequest } from '../request.ts';
-import { hasCallDuration } from '../trunks/limits/settings.ts';
 import { usableVia, withoutBrackets } from './client-address.ts';
 import type { FarEnd } from './far-end.ts';
 
@@ -23,9 +22,9 @@ export function callerFarEnd(request: SipRequest, names: SipNames): FarEnd | und
     : { listener, serverName, trunk };
 }
 
-/** Only `accept` and `callDurationMs` need the trunk of such a dialog. */
+/** Only `accept` and `limits` need the trunk of such a dialog. */
 function webSocketFarEnd({ trunk }: SipRequest): FarEnd | undefined {
-  return trunk && (trunk.accept || hasCallDuration(trunk)) ? { trunk: trunk.name } : undefined;
+  return trunk && (trunk.accept ?? trunk.limits) ? { trunk: trunk.name } : undefined;
 }
 
 /** Returns the flow name of a listener, or undefined if no other listener could be selected in its place. */

@@ -1,5 +1,5 @@
 import type { Stamper } from '../../../cluster/routing/stamp.ts';
-import { readRouteUri, type Rejection } from '../../../protocol/sip/index.ts';
+import { readRouteUri, type DialogState, type Rejection } from '../../../protocol/sip/index.ts';
 import { mayHaveFarEnd, readFarEnd, type FarEnd } from '../flows/far-end.ts';
 import type { PipelineOptions } from '../ports.ts';
 import { hasDialogStamp } from '../recognise.ts';
@@ -110,6 +110,16 @@ export function farEndsOf(
   return ownUris(request).flatMap((uri) =>
     [partyTag, ''].flatMap((tag) => readFarEnd(uri, { callId, tag }, stamper) ?? []),
   );
+}
+
+/** Returns the trunk of the remote party in a dialog of an embedded module, whose first Route is always ours. */
+export function trunkOfDialog(
+  { callId, remoteTag, routes: [own = ''] }: DialogState,
+  stamper: Stamper,
+): string | undefined {
+  const trunkFor = (tag: string): string | undefined =>
+    readFarEnd(own, { callId, tag }, stamper)?.trunk;
+  return trunkFor(remoteTag) ?? trunkFor('');
 }
 
 /** The stamp of a Path does not count, because it is valid for any call. */

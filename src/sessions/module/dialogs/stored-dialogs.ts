@@ -53,7 +53,7 @@ export interface StoredDialogsOptions extends SessionParts {
   /** Called when another instance has taken over the call of a dialog. */
   readonly callTaken: (callId: string) => void;
   /** Called when this instance has taken over a call. */
-  readonly callResumed: (dialog: DialogState) => void;
+  readonly callResumed: (dialog: DialogState, isIncoming: boolean) => void;
   /**
    * Called to retransmit the 2xx to an INVITE that a failed instance answered, because the caller may not have received
    * it.
@@ -538,7 +538,7 @@ export class StoredDialogs implements SessionOwner {
       const record = JSON.parse(held.get(entry)!) as DialogRecord;
       const dialog = this.#create(name, held.key, skippingNumbers(record));
       this.#track(dialog);
-      if (record.method === 'INVITE') this.#options.callResumed(record.state);
+      if (record.method === 'INVITE') this.#options.callResumed(record.state, record.isCaller);
       this.#answerAgain(held, dialog);
       loaded.push(dialog);
     }
