@@ -3,6 +3,7 @@ const stubMembers = {
   ApplicationContext: 'fetch|sessions',
   Browser: 'webSocket',
   Call: 'invite|reason|requests|respond|response|responses|send|status',
+  CallAnswer: 'addresses|headers',
   Cluster: 'drain|heal|logs|now|partition|restart|startDatabase|stopDatabase|trunk|webSocket',
   Dialog: 'callId|partner',
   DialogEnd: 'at|id',
@@ -14,6 +15,7 @@ const stubMembers = {
   ReceivedMessage: 'headers',
   ReceivedResponse: 'headers|reason',
   Session: 'clear|getAlarm|list|name|setAlarm|sync|webSockets',
+  SipAnswer: 'addresses|headers',
 };
 
 /**

@@ -200,6 +200,10 @@ export interface SipAnswer {
   readonly status: number;
   /** Returns the first value of the named header, or undefined if the response has no such header. */
   header(name: string): string | undefined;
+  /** Returns all values of the named header, in the order of the message. */
+  headers(name: string): readonly string[];
+  /** Parses all addresses in the named header, such as the Contact of a 302, in the order of the message. Malformed ones are skipped. */
+  addresses(name: string): readonly Address[];
   readonly body: Uint8Array;
 }
 

@@ -4,6 +4,7 @@ import type {
   BridgedCall,
   CreateApplication,
   EmbeddedApplication,
+  SipAnswer,
 } from '../../../src/sessions/module/interface.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import { continueOrigin, originOf } from '../../../src/sessions/module/messages/sdp-origin.ts';
@@ -107,6 +108,36 @@ describe('A bridge', () => {
     await end.answer(invite, 180);
     await end.send('CANCEL', { callId: 'second', branch, headers: ['Reason: SIP;cause=200'] });
     assert.equal(end.request('CANCEL').header('Reason'), 'SIP;cause=200');
+  });
+
+  it('shows the module all values and addresses of each response', async () => {
+    const seen: string[] = [];
+    const note = (answer: SipAnswer): void => {
+      const contacts = answer
+        .addresses('m')
+        .map(({ user, parameters }) => `${user}${parameters['q'] ?? ''}`);
+      seen.push([answer.status, ...contacts, ...answer.headers('X-Rate')].join(' '));
+    };
+    const end = await FarEnd.with({
+      async sip(request) {
+        for (const uri of ['sip:a@a.example', 'sip:b@b.example', 'sip:c@c.example'])
+          note(await request.connect({ uri, progress: note, responseMs: 1_000 }));
+        note(await end.context.send({ method: 'OPTIONS', uri: 'sip:d.example' }));
+      },
+    });
+    const headers = [
+      ['Contact', '"Doe, J" <sip:one@x.example>;q=0.9, <sip:two@x.example>'],
+      ['Contact', '<sip:three@x.example>'],
+      ['X-Rate', '1'],
+      ['X-Rate', '2'],
+    ] as const;
+    const invite = await ringing(end);
+    for (const status of [180, 302]) await end.answer(invite, status, { headers });
+    await end.advance(1_000);
+    await end.answer(end.requests().at(-1)!, 200, { headers: headers.slice(2), body: sdp('bob') });
+    await end.answer(end.requests().at(-1)!, 300, { headers });
+    const all = 'one0.9 two three 1 2';
+    assert.deepEqual(seen, [`180 ${all}`, `302 ${all}`, '408', '200 phone 1 2', `300 ${all}`]);
   });
 
   it('relays only the credentials that the callee has asked for', async () => {

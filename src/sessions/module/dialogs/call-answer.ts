@@ -1,6 +1,7 @@
 import type { SipMessage } from '../../../protocol/sip/index.ts';
 import { plainAcknowledgement, type Acknowledgement, type Outcome } from './invitation.ts';
 import type { CallAnswer, Dialog, SipAnswer } from '../interface.ts';
+import { addressesIn } from '../messages/parsed-address.ts';
 import { rejectingAnswer, sdpField, type Origin } from '../supervision/silent-media.ts';
 
 /** @param source the message that the body came from, whose Content-Type may be multipart */
@@ -29,11 +30,22 @@ export function isSuccess(response: SipMessage | undefined): boolean {
 
 /** Returns a locally generated result for a request that got no usable response. */
 export function localAnswer(status: number): SipAnswer & { readonly dialog: undefined } {
-  return { status, header: () => undefined, body: Buffer.alloc(0), dialog: undefined };
+  const empty = { status, header: () => undefined, headers: () => [], body: Buffer.alloc(0) };
+  return { ...viewOf(empty), dialog: undefined };
 }
 
 export function answerOf(response: SipMessage | undefined): SipAnswer {
-  return response ?? localAnswer(408);
+  return response === undefined ? localAnswer(408) : viewOf(response);
+}
+
+function viewOf(response: Omit<SipAnswer, 'addresses'>): SipAnswer {
+  return {
+    status: response.status,
+    header: (name) => response.header(name),
+    headers: (name) => response.headers(name),
+    addresses: (name) => addressesIn(response.headers(name)),
+    body: response.body,
+  };
 }
 
 export function rejectionOf({
@@ -41,11 +53,9 @@ export function rejectionOf({
   response,
 }: Extract<Outcome, { kind: 'rejected' }>): CallAnswer {
   if (response === undefined) return localAnswer(status);
-  const { body } = response;
-  return { status, header: (name) => response.header(name), body, dialog: undefined };
+  return { ...viewOf(response), dialog: undefined };
 }
 
 export function acceptedAnswer(response: SipMessage, dialog: Dialog): CallAnswer {
-  const { status, body } = response;
-  return { status, header: (name) => response.header(name), body, dialog };
+  return { ...viewOf(response), dialog };
 }
