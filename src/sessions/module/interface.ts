@@ -313,7 +313,8 @@ export interface Dialog {
   send(request: Content & { readonly method: string }): Promise<SipAnswer>;
   /**
    * Places a new call and bridges it to this one by third-party call control (RFC 3725). If this dialog was bridged to
-   * another call, the peer hangs up that call once the new bridge is established.
+   * another call, the peer hangs up that call once the new bridge is established. If that call's party has sent a REFER,
+   * the BYE waits for up to 5 s until your NOTIFY with `Subscription-State: terminated` has its response.
    */
   connect(call: BridgedCall): Promise<CallAnswer>;
   /**

@@ -85,6 +85,8 @@ export const applicationLimits = {
   relayedChallengesMax: 16_384,
   /** The time in which a caller that has logged in across a bridge must get its BYE accepted. The peer then hangs up itself. */
   relayedByeMs: 8_000,
+  /** The longest time for which the BYE of a replaced leg waits for the final NOTIFY of that leg's REFER. */
+  transferResultMs: 5_000,
   /** The number of registered contacts in one session whose address of record is the default To. The oldest is forgotten. */
   registeredContactsMax: 64,
   /** The number of bindings that the module registers whose Call-ID is kept. Above it, the least recently used is forgotten. */

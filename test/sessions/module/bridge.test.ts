@@ -3,7 +3,9 @@ import { describe, it } from 'node:test';
 import type {
   BridgedCall,
   CreateApplication,
+  Dialog,
   EmbeddedApplication,
+  EmbeddedSipResponse,
   SipAnswer,
 } from '../../../src/sessions/module/interface.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
@@ -454,4 +456,77 @@ it('The SDP version rises only when the description changes', () => {
   ] as const) {
     assert.equal(Buffer.from(continueOrigin(last, Buffer.from(given)).body).toString(), expected);
   }
+});
+
+describe('The BYE to a transferor whose REFER the module carries out', () => {
+  const notify = (dialog: Dialog, state: string, event = 'refer'): void =>
+    void dialog.send({
+      method: 'NOTIFY',
+      headers: [
+        ['Event', event],
+        ['Subscription-State', state],
+      ],
+    });
+
+  /** Plays a transfer until the caller is bridged to the target, and returns what the module has sent at that moment. */
+  async function transferred(response: EmbeddedSipResponse = { status: 202 }) {
+    let transferor!: Dialog;
+    const end = await FarEnd.with(
+      bridging({
+        intercept(request) {
+          transferor = request.dialog!;
+          request.respond(response);
+          void transferor.partner!.connect({ uri: 'sip:carol@c.example' });
+        },
+      }),
+    );
+    const { invite } = await established(end);
+    await end.sendBack(invite, 'REFER');
+    await end.answer(end.request('INVITE'), 200, { body: sdp('carol') });
+    await end.answer(end.request('INVITE'), 200, { body: sdp('ann', 2) });
+    return { end, invite, transferor, sent: words(end.requests()) };
+  }
+
+  it('follows the response to the final NOTIFY, and to no other', async () => {
+    const { end, transferor, sent } = await transferred();
+    assert.deepEqual(sent, ['ACK', 'ACK']);
+    for (const [state, event] of [
+      ['active', 'refer'],
+      ['terminated', 'dialog'],
+      ['terminated;reason=noresource', 'refer;id=7'],
+    ] as const) {
+      await end.advance(1_000);
+      notify(transferor, state, event);
+      await end.answer(end.request('NOTIFY'), 200);
+    }
+    assert.equal(end.request('BYE').callId, transferor.callId);
+  });
+
+  it('is sent at the limit if the module reports no result', async () => {
+    const { end } = await transferred();
+    await end.advance(applicationLimits.transferResultMs);
+    end.request('BYE');
+    assert.equal(end.bench.counters.get('application_sip', 'transfer-timeout'), 1);
+  });
+
+  it('is sent at once if the REFER has created no subscription', async () => {
+    for (const response of [
+      { status: 403 },
+      { status: 202, headers: [['Refer-Sub', 'false']] },
+    ] as const)
+      assert.deepEqual((await transferred(response)).sent, ['ACK', 'ACK', 'BYE']);
+  });
+
+  it('is not sent if the transferor hangs up first', async () => {
+    const { end, invite, transferor } = await transferred();
+    await end.sendBack(invite, 'BYE', { cseq: 8 });
+    await end.advance(applicationLimits.transferResultMs);
+    assert.deepEqual([end.requests(), end.ended], [[], [transferor]]);
+    assert.equal(end.bench.counters.get('application_sip', 'transfer-timeout'), 0);
+  });
+
+  it('is sent by a new primary', async () => {
+    const { end, transferor } = await transferred();
+    assert.equal((await end.failOver()).request('BYE').callId, transferor.callId);
+  });
 });

@@ -10,6 +10,7 @@ import type { ClientRequest, ClientRequests, UnsentRequest } from '../client-req
 import { bodyType, hasField, type CheckedContent, type Field } from '../messages/content.ts';
 import { storedEnding, type Ending } from './ending.ts';
 import { acknowledgementOf, type Accepted, type Acknowledgement } from './invitation.ts';
+import { applicationLimits } from '../limits.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import { isRefreshMethod, requestFieldsWith } from '../supervision/session-timer.ts';
 import { OfferQueue, type Offer, type OfferQueueOptions } from './offer-queue.ts';
@@ -134,6 +135,7 @@ export class DialogClient {
         const isOtherUsage = dialog.method === 'INVITE' && /^(?:NOTIFY|SUBSCRIBE)$/.test(method);
         if (!isOtherUsage || isSuccess(response)) this.#applyResponse(dialog, response);
         handlers.answered(response);
+        if (method === 'NOTIFY') dialog.transfers?.notified(content.headers);
       },
     });
   }
@@ -328,7 +330,10 @@ export class DialogClient {
         if (!isHeld) return resolve();
         const { dialogs } = this.#options;
         dialogs.change(dialog, { isEnding: true, end: storedEnding(ending) });
-        const send = (): void => this.#sendTermination(dialog, ending, resolve);
+        const send = (): void =>
+          this.#afterTransfers(dialog, ending, () =>
+            this.#sendTermination(dialog, ending, resolve),
+          );
         dialogs.whenReplicated(dialog.session.key, () => {
           if (sending === undefined) send();
           else void sending.then(send);
@@ -336,6 +341,20 @@ export class DialogClient {
       });
     });
     return dialog.ending;
+  }
+
+  /** Delays the BYE of a replaced leg until its party has received the result of its REFER. */
+  #afterTransfers(dialog: StoredDialog, { cause }: Ending, proceed: () => void): void {
+    const { transfers } = dialog;
+    if (cause !== 'replaced' || dialog.isOver || transfers?.isEmpty !== false) return proceed();
+    const { promise, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
+    const stopTimer = this.#options.after(applicationLimits.transferResultMs, () => {
+      this.#options.count('transfer-timeout');
+      resolve();
+    });
+    transfers.whenEmpty(resolve);
+    dialog.whenOver(resolve);
+    void promise.then(stopTimer).then(proceed);
   }
 
   #sendTermination(dialog: StoredDialog, ending: Ending, done: () => void): void {

@@ -30,6 +30,7 @@ import {
   type RequestActions,
 } from '../incoming-request.ts';
 import type { Acknowledgement } from './invitation.ts';
+import { OpenTransfers } from './open-transfers.ts';
 import { admitInTurn } from './overlapping-requests.ts';
 import { isIntervalTooSmall } from '../supervision/session-timer.ts';
 import { UnknownDialogError } from './unknown-dialogs.ts';
@@ -295,6 +296,7 @@ export class DialogRequests implements RequestActions {
   }
 
   #follow(dialog: StoredDialog, message: SipMessage): void {
+    if (message.method === 'REFER') (dialog.transfers ??= new OpenTransfers()).referred();
     const { record } = dialog;
     const state = afterRequest(record.state, message);
     if (state.target === record.state.target) dialog.record = { ...record, state };
@@ -350,12 +352,12 @@ export class DialogRequests implements RequestActions {
 
   inDialog(request: IncomingRequest, response: ResponseParts): ResponseParts {
     const { status, body } = response;
-    if (body === undefined || status >= 300 || !negotiatesMedia(request.method)) return response;
     const { dialogs } = this.#calls;
     const dialog = dialogs.find(noDigest, request.dialog?.id ?? '');
-    return dialog === undefined
-      ? response
-      : { ...response, body: dialogs.outgoingSdp(dialog, body) };
+    if (dialog === undefined) return response;
+    if (request.method === 'REFER') dialog.transfers?.responded(response);
+    if (body === undefined || status >= 300 || !negotiatesMedia(request.method)) return response;
+    return { ...response, body: dialogs.outgoingSdp(dialog, body) };
   }
 }
 

@@ -9,6 +9,7 @@ import type { Login } from '../client-requests.ts';
 import type { SentOrigin } from '../messages/sdp-origin.ts';
 import type { SessionTimer } from '../supervision/session-timer.ts';
 import type { Ending } from './ending.ts';
+import type { OpenTransfers } from './open-transfers.ts';
 import type {
   BridgedCall,
   CallAnswer,
@@ -109,6 +110,8 @@ export class StoredDialog implements Dialog {
   pendingRequests: readonly SipMessage[] = [];
   /** Resolves when the module's requests that wait at the output gate have left. Later requests and a hang-up follow them. */
   sending: Promise<void> | undefined;
+  /** Undefined until the remote party sends a REFER. */
+  transfers: OpenTransfers | undefined;
   /** The promise of the dialog's hang-up; undefined until the hang-up has started. */
   ending: Promise<void> | undefined;
   /** The other leg at the time when this dialog began to end, for the module's `ended` handler. */
