@@ -55,6 +55,7 @@ export function hostModule(
       http: core.http.memoryContext(),
       outlet: {
         legs: core.sip.legs,
+        pages: core.sip.pages,
         sipResponse: write,
         sipRequest: write,
         publicAddress: () => core.sip.publicAddress(),

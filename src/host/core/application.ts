@@ -3,6 +3,7 @@ import type { Envelope } from '../../cluster/routing/envelope.ts';
 import type { DialogState, SipMessage } from '../../protocol/sip/index.ts';
 import type { ResponseTarget } from '../../proxy/sip-proxy/sip-target.ts';
 import type { SessionAccess } from '../../sessions/module/session-access.ts';
+import type { ClosedFlows } from '../../sessions/module/supervision/call-supervisor.ts';
 
 /**
  * The application of the local instance: an embedded module, or upstream servers in sidecar mode. It receives messages
@@ -45,9 +46,15 @@ export interface LegOutlet {
   answerResumed(invite: Buffer): void;
 }
 
+/** Connects an embedded module to the peers' reports of browsers that have closed their pages. */
+export interface PageOutlet {
+  onClosed: ((flows: ClosedFlows) => void) | undefined;
+}
+
 /** Receives the SIP messages that an embedded module sends, and passes them to the pipeline. */
 export interface ApplicationOutlet {
   readonly legs?: LegOutlet;
+  readonly pages?: PageOutlet;
   /** Receives a response, whose top Via is the one that the ingress peer added. */
   sipResponse(message: Buffer): void;
   /** Receives a request. Its responses return through `answer`, or through `deliverResponse` after a failover. */

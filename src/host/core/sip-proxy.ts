@@ -41,6 +41,7 @@ import { throughRegistrant } from '../../proxy/sip-proxy/trunks/account/register
 import type { ApplicationOutlet } from './application.ts';
 import { acceptedLogins } from './accepted-logins.ts';
 import { Bans } from './bans.ts';
+import { ClosedPages } from './closed-pages.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { throughHolder } from './floating.ts';
 import { MediaService } from './media.ts';
@@ -66,6 +67,7 @@ export class SipProxy implements ApplicationOutlet {
   readonly bans: Bans;
   readonly recovery: Recovery;
   readonly legs: ModuleLegs;
+  readonly pages: ClosedPages;
   readonly features: readonly SipFeature[];
   readonly services: StageServices;
   readonly #node: ClusterNode;
@@ -95,6 +97,9 @@ export class SipProxy implements ApplicationOutlet {
       this.traceBuffer.borderOf = (name) => this.trunks.borderOf(name);
     }
     const { counters, clock } = world;
+    const movedFlows = new MovedFlows({ tables: node.tables, clock, counters });
+    const flowRegistry = new SharedFlows({ tables: node.tables, clock, counters });
+    this.pages = new ClosedPages(node, movedFlows, flowRegistry);
     this.features = [
       this.trunks,
       this.media,
@@ -103,6 +108,7 @@ export class SipProxy implements ApplicationOutlet {
       this.recovery,
       this.recovery.repairLog,
       this.legs,
+      this.pages,
       ...recorders,
     ];
     this.#responses = new ResponseRelay(node);
@@ -121,17 +127,12 @@ export class SipProxy implements ApplicationOutlet {
         pool: config.pool,
         view: node.view,
       });
-    const movedFlows = new MovedFlows({ tables: node.tables, clock, counters });
     const lineRegistry = new SharedFlows({ tables: node.tables, clock, counters }, 'lines');
     this.services = this.features.reduce<StageServices>(
       (all, { services }) => ({ ...all, ...services }),
       {
         sessionValues: this.#stored,
-        flowRegistry: new SharedFlows({
-          tables: node.tables,
-          clock: node.world.clock,
-          counters: node.world.counters,
-        }),
+        flowRegistry,
         lineRegistry,
         movedFlows,
       },

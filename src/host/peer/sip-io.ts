@@ -56,6 +56,7 @@ export class SipIo {
       issued: (names) => core.world.acme?.pairFor(names),
       unlimitedSources: sip.protection.allow,
       receive: (message, arrival) => proxy.receive(message, arrival),
+      wentAway: (flow) => proxy.pages.closed(flow),
     }));
     const { addressesOf } = new NamedApplications(now);
     const instanceAt = (origin: SenderPlace): string | undefined =>

@@ -18,7 +18,11 @@ import type { Party } from './bridge/identity.ts';
 import { addressOfRecordOf } from './bridge/registered-contacts.ts';
 import { Relay } from './bridge/relay.ts';
 import { originOf } from './messages/sdp-origin.ts';
-import { CallSupervisor, type CallSupervisorOptions } from './supervision/call-supervisor.ts';
+import {
+  CallSupervisor,
+  type CallSupervisorOptions,
+  type ClosedFlows,
+} from './supervision/call-supervisor.ts';
 import type { Gates } from './gates.ts';
 import { EarlyDialogs } from './dialogs/early-dialogs.ts';
 import { withTag } from './messages/option-tags.ts';
@@ -123,6 +127,7 @@ export class EmbeddedCalls implements DialogActions {
   readonly #registrations: OwnRegistrations;
   /** For INVITEs that a failed instance sent: the time at which the first 2xx arrived here, by dialog id. */
   readonly #orphans = new Map<string, number>();
+  readonly #ringing = new Set<Invitation>();
   /** Resolves when the latest response that waits for its replica is sent. */
   #heldResponse: Promise<undefined> | undefined;
 
@@ -238,6 +243,16 @@ export class EmbeddedCalls implements DialogActions {
 
   supervise(dialog: StoredDialog): void {
     this.supervisor.watch(dialog);
+  }
+
+  /** Ends the calls to and from browsers that have closed their page. */
+  pagesClosed(flows: ClosedFlows): void {
+    for (const invitation of this.#ringing) {
+      if (!flows.hasRoute(invitation.route)) continue;
+      this.count('page-closed');
+      invitation.giveUp(480);
+    }
+    this.supervisor.pagesClosed(flows);
   }
 
   /** Lists the unanswered requests of the module and its unacknowledged responses, each with the key of its session. */
@@ -370,6 +385,7 @@ export class EmbeddedCalls implements DialogActions {
       signal: call.signal,
       cancelHeaders,
       over,
+      ringing: this.#ringing,
       parts: to === undefined ? parts : { ...parts, to: senderOf(to, 'To') },
       after: (delayMs, callback) => this.after(delayMs, callback),
       progress: (response, early) => {

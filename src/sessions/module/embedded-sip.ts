@@ -22,6 +22,7 @@ import { failureResponses, IncomingRequest, instanceFull } from './incoming-requ
 import { applicationLimits } from './limits.ts';
 import type { ModuleErrorLog } from './module-error-log.ts';
 import type { ApplicationContext, EmbeddedApplication } from './interface.ts';
+import type { ClosedFlows } from './supervision/call-supervisor.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Timer } from '../../base/timer.ts';
 
@@ -120,6 +121,17 @@ export class EmbeddedSip {
       this.#options.calls.early.forget(request);
       this.#run(this.#transactions.handle({ kind: 'forget', transaction }, this.#options.now()));
       for (const listener of listeners) this.#guard(request, listener);
+    }
+  }
+
+  /** Ends the ringing calls of callers that have closed their page. No response could reach them on another connection. */
+  pagesClosed(flows: ClosedFlows): void {
+    for (const request of this.#unanswered.values()) {
+      const isNewCall = request.method === 'INVITE' && request.toTag === undefined;
+      if (!isNewCall || !request.isOpen || !flows.hasRoute(request.headers('Record-Route')[0]))
+        continue;
+      this.#count('page-closed');
+      this.#abort(request, 487);
     }
   }
 

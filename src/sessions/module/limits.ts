@@ -22,6 +22,10 @@ export const applicationLimits = {
   probeIntervalMsMin: 1_000,
   /** The pause after a failed probe, in which a phone can reconnect. */
   probeRetryMs: 15_000,
+  /** The time for which reports of closed pages are collected before the calls are searched for them. */
+  closedPagesBatchMs: 1_000,
+  /** The time in which a page whose WebSocket was closed with "going away" can return to its call. JsSIP and SIP.js reconnect within 4 s. */
+  pageReturnMs: 10_000,
   /** The time in which a callback of the module can still respond to a request of an unknown dialog, before it gets 481. */
   unknownDialogMs: 2_000,
   /** The longest duration of a subscription, and the default when a SUBSCRIBE has no Expires header. */

@@ -139,9 +139,11 @@ describe('The messenger', () => {
     return [...sent];
   }
 
-  it('sends each released kind to the previous release', () => {
+  it('sends each released kind to the previous release, and no other', () => {
     const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
-    assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds)]);
+    const released = kinds.filter((kind) => kind !== 'page-closed');
+    assert.deepEqual(sentAt(oldestLevel), [...new Set(released)]);
+    assert.deepEqual(sentAt(oldestLevel + 1), [...new Set(kinds)]);
   });
 
   it('sends nothing that the tables withhold, and still completes each query', (t) => {

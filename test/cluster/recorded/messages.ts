@@ -32,6 +32,7 @@ export const notifications: readonly (readonly [Notification, hex: string])[] = 
     '0a3852360a206f6d4d3370596f7066314f5f385541656f765f67656930416d786a336569363312120a0162120d716d33346c38373431676b696f',
   ],
   [{ kind: 'web-unreachable', peer: 'b' }, '0a0a52080a017512030a0162'],
+  [{ kind: 'page-closed', peer: 'b', flow: 'w1-42' }, '0a0f520d0a067077312d343212030a0162'],
   [{ kind: 'server-adopted', instance }, '0a0b52090a026f6112030a0162'],
   [
     { kind: 'gateway-health', trunk: hash64('carrier'), address: '203.0.113.5:5060', isUp: true },

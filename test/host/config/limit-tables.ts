@@ -252,6 +252,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Request of an unknown dialog that a module leaves without a response', time(applicationLimits.unknownDialogMs), 'The request gets 481.'],
     ['BYE of a caller that has logged in across a bridge', time(applicationLimits.relayedByeMs), 'The peer ends both legs, and sends a BYE of its own.', 'application_sip{bye-timeout}'],
     ['Wait of a replaced leg for the final NOTIFY of its REFER', time(applicationLimits.transferResultMs), 'The peer sends the BYE.', 'application_sip{transfer-timeout}'],
+    ['Return of a browser that has closed its WebSocket with code 1001 during a call of a module', time(applicationLimits.pageReturnMs), 'The peer hangs up the call.', 'application_sip{page-closed}'],
     ['Wait for the `relaySdp` of a module', time(applicationLimits.relaySdpMs), 'The request gets 500.', 'application_sip{sdp-timeout}'],
     ['Early dialogs of one bridged INVITE', count(applicationLimits.earlyResponsesMax), 'Further provisional responses are dropped.', 'application_sip{early-response-limit}'],
     ['Retries of a module\'s request after a challenge or a 422', count(applicationLimits.retriesMax), 'The module receives the last response.', 'application_sip{retry-limit}'],

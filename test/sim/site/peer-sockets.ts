@@ -105,6 +105,15 @@ export class PeerSockets {
     wire.listen('TCP', peer.internal.own, () => this.inner);
   }
 
+  /** Reports each WebSocket of this peer that has closed since the last call as a closed page. */
+  reportClosedPages(): void {
+    for (const [flow, { transport, isOpen }] of this.#connections) {
+      if (transport !== 'WS' || isOpen) continue;
+      this.#connections.delete(flow);
+      this.#peer.run(() => this.#peer.core.sip.pages.closed(flow));
+    }
+  }
+
   io(defaults: World): SipIo {
     const send: ServerNetwork['send'] = (server, message, refused, isShared) => {
       const { host, port, transport } = server;

@@ -289,6 +289,11 @@ export class EmbeddedApplicationHost implements Application {
     if (outlet.legs !== undefined)
       outlet.legs.onEnded = (ending) =>
         ending.isRequest ? calls.cancelledByPeer(ending) : this.#sip?.rejectedByPeer(ending);
+    if (outlet.pages !== undefined)
+      outlet.pages.onClosed = (flows) => {
+        this.#sip?.pagesClosed(flows);
+        this.#calls?.pagesClosed(flows);
+      };
     const authenticator = new DigestAuthenticator({
       stamper: this.#options.stamper,
       unixMs,

@@ -87,6 +87,7 @@ export class SipListeners {
       unlimited,
       limits,
       descriptors,
+      wentAway: options.wentAway,
       trustedProxies: options.trustedProxies,
       trunks: options.trunks,
       issued: options.issued,

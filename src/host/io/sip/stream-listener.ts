@@ -217,6 +217,7 @@ export class StreamListener {
       mirrored: this.#mirrored(handshake.socket, handshake),
       receive: (message) => context.receive(message, arrival),
       closed: () => table.forget(flow, connection),
+      wentAway: () => context.wentAway?.(flow),
     });
     table.keep(flow, connection, handshake.socket);
   }

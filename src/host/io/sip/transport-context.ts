@@ -22,6 +22,8 @@ export interface WebSocketProxies {
 /** The state that all SIP transports of a peer share. */
 export interface TransportContext {
   readonly receive: (message: Buffer, arrival: Arrival) => void;
+  /** Called with the flow of a WebSocket that its client has closed with "going away", as a browser does for a closed page. */
+  readonly wentAway?: ((flow: string) => void) | undefined;
   readonly mirror: SipMirror;
   readonly counters: Counters;
   /** Returns the monotonic time in ms. */

@@ -3,7 +3,10 @@ import { WebSocket } from 'ws';
 import { ConnectionAge } from './connection-age.ts';
 import type { SipConnection, SipConnectionOptions } from './connection.ts';
 
-export type WebSocketConnectionOptions = SipConnectionOptions<WebSocket, 'ws' | 'wss'>;
+export interface WebSocketConnectionOptions extends SipConnectionOptions<WebSocket, 'ws' | 'wss'> {
+  /** Called after `closed` if the client has begun the closing handshake with the code "going away". */
+  readonly wentAway: () => void;
+}
 
 const pong = Buffer.from('\r\n');
 /** The WebSocket close code "going away" (RFC 6455 section 7.4.1). */
@@ -30,7 +33,7 @@ export class WebSocketConnection implements SipConnection {
 
   constructor(options: WebSocketConnectionOptions) {
     this.#options = options;
-    const { socket, context, closed } = options;
+    const { socket, context, closed, wentAway } = options;
     this.#age = new ConnectionAge(context);
     this.#lastReceivedMs = context.now();
     socket.on('message', (data: Buffer) => this.#take(data));
@@ -41,7 +44,11 @@ export class WebSocketConnection implements SipConnection {
     });
     // The `ws` library itself closes the connection on a frame that is too large, malformed or invalid UTF-8.
     socket.on('error', () => context.counters.count('sip_connections_lost', 'error'));
-    socket.on('close', closed);
+    socket.on('close', (code) => {
+      closed();
+      // A client repeats the code of our own Close frame (RFC 6455 section 5.5.1).
+      if (code === goingAway && !this.#isEnding) wentAway();
+    });
   }
 
   get isOpen(): boolean {

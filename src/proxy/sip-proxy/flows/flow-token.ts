@@ -62,6 +62,12 @@ export function dialogTokenOf(token: FlowToken, callId: string, stamper: Stamper
   return dialogToken(token.peer, token.flowText, callId, stamper);
 }
 
+/** Returns the WebSocket that the flow token in a text names, without verifying the token. */
+export function unverifiedWebSocketIn(text: string): Pick<FlowToken, 'peer' | 'flow'> | undefined {
+  const [, peer, flow] = /(?:ob|fl)~([\w.-]+)~([wx][\d-]+)~/.exec(text) ?? [];
+  return peer === undefined || flow === undefined ? undefined : { peer, flow };
+}
+
 /**
  * Parses and verifies the user part of one of the cluster's own URIs.
  *

@@ -91,6 +91,12 @@ export class MovedFlows {
     this.#calls.merge(globalShard, hash64(callId), [[party, atUnixMs, token]]);
   }
 
+  /** Returns the token of the flow to which a party has moved, or an empty string if it has not moved. */
+  tokenFor(callId: string, tag: string, contact = ''): string {
+    const [, , token = asRouted] = this.#moveOf(callId, hash64(tag, ' ', contact)) ?? [];
+    return token;
+  }
+
   #noteEnd({ message, recognised, isStandIn }: SipRequest): void {
     if (message.method !== 'BYE' || isStandIn || recognised.stamp === undefined) return;
     const call = message.callIdName;
@@ -108,8 +114,7 @@ export class MovedFlows {
     const { callId, toTag = '' } = request.message;
     const contact = request.recognised.flow ? '' : privateUdpAddress(nextHopOf(request));
     if (contact === undefined) return undefined;
-    const [, , text = asRouted] = this.#moveOf(callId, hash64(toTag, ' ', contact)) ?? [];
-    const token = readFlowToken(text, callId, stamper);
+    const token = readFlowToken(this.tokenFor(callId, toTag, contact), callId, stamper);
     if (typeof token !== 'object') return undefined;
     // A callee that is still at the source of its response has not moved.
     const source = farEndOf(request, stamper)?.source;

@@ -63,6 +63,8 @@ export interface InvitationOptions extends SilenceTools {
   readonly responseMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly credentials?: Credentials | undefined;
+  /** The set that contains the call for as long as it rings. */
+  readonly ringing: Set<Invitation>;
   /** The registry through which requests find the early dialogs of this call. */
   readonly early: Record<'opened' | 'closed', (dialog: OutgoingEarlyDialog) => void>;
   readonly count: (reason: string) => void;
@@ -116,6 +118,7 @@ export class Invitation {
       this.giveUp(487);
       return;
     }
+    options.ringing.add(this);
     this.#stopClock = after(ringMs ?? applicationLimits.ringMsDefault, this.#tooLong);
     signal?.addEventListener('abort', this.#abort);
     this.#cancel = requests.send({
@@ -127,6 +130,11 @@ export class Invitation {
       answered: this.#answered,
       further: this.#onSuccess,
     });
+  }
+
+  /** The first Route of a ringing call, such as the Path of a browser. */
+  get route(): string | undefined {
+    return this.#ringing?.parts.routes[0];
   }
 
   /**
@@ -232,7 +240,8 @@ export class Invitation {
 
   #over(outcome: Outcome): void {
     if (this.#ringing === undefined) return;
-    const { signal, over, early } = this.#ringing;
+    const { signal, over, early, ringing } = this.#ringing;
+    ringing.delete(this);
     for (const dialog of this.#early.values()) early.closed(dialog);
     this.#stopSilenceWatch?.();
     this.#stopSilenceWatch = undefined;

@@ -1,6 +1,11 @@
 import type { Clock } from '../../../base/clock.ts';
 import { Timer } from '../../../base/timer.ts';
-import { readRouteUri, type ResponseParts, type SipMessage } from '../../../protocol/sip/index.ts';
+import {
+  readRouteUri,
+  type DialogState,
+  type ResponseParts,
+  type SipMessage,
+} from '../../../protocol/sip/index.ts';
 import { transactionLimits } from '../../../protocol/sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../../protocol/sip/transaction-timers.ts';
 import { isSuccess } from '../dialogs/call-answer.ts';
@@ -29,6 +34,14 @@ export interface CallSupervisorOptions {
   readonly now: () => number;
   readonly unixMs: () => number;
   readonly schedule: Clock['schedule'];
+}
+
+/** The WebSockets of pages that browsers have just closed. */
+export interface ClosedFlows {
+  /** Whether a Path or Record-Route of the cluster names one of them. */
+  hasRoute(route: string | undefined): boolean;
+  /** Whether the remote party of a dialog has last used one of them. */
+  hasDialog(dialog: DialogState): boolean;
 }
 
 /** The local state of one supervised call. Times are on the monotonic clock. */
@@ -98,6 +111,29 @@ export class CallSupervisor {
       this.#queue.remove(watch);
     });
     this.#schedule(watch);
+  }
+
+  /**
+   * Ends the calls of closed pages. An HTTP proxy that restarts may close a WebSocket in the same way, so the page gets
+   * time to reconnect, and its call ends only if a probe then finds no flow (RFC 5626 section 5.3).
+   */
+  pagesClosed(flows: ClosedFlows): void {
+    const { dialogs, client, count, now, schedule } = this.#options;
+    const check = (dialog: StoredDialog): void =>
+      client.probe(dialog, 'OPTIONS', (response) => {
+        if (response?.status !== 430 || dialog.isOver || dialog.ending !== undefined) return;
+        count('page-closed');
+        void client.end(dialog, { by: dialog.side, cause: 'timeout' });
+      });
+    for (const dialog of this.#watches.keys()) {
+      if (!flows.hasDialog(dialog.record.state)) continue;
+      const stopTimer = schedule(now() + applicationLimits.pageReturnMs, () =>
+        dialogs.whenSure(dialog, (isHeld) => {
+          if (isHeld) check(dialog);
+        }),
+      );
+      dialog.whenOver(stopTimer);
+    }
   }
 
   /** Negotiates the timer in our 2xx to an INVITE or UPDATE, and returns the response to send. */

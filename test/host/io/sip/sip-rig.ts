@@ -62,7 +62,7 @@ const connections: SipConnectionsConfig = { idleMs: 660_000, lifetimeMs: 0, perS
 
 export type RigOptions = Pick<
   SipListenersOptions,
-  'limits' | 'publicAddress' | 'unlimitedSources' | 'trustedProxies' | 'trunks'
+  'limits' | 'publicAddress' | 'unlimitedSources' | 'trustedProxies' | 'trunks' | 'wentAway'
 > & {
   readonly connections?: Partial<SipConnectionsConfig>;
 };

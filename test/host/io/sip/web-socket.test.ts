@@ -314,3 +314,17 @@ describe('a WebSocket', () => {
     assert.equal(rig.counters.get('sip_connections_lost', 'idle'), 1);
   });
 });
+
+it('a WebSocket is reported as a closed page only if its client goes away', async (t) => {
+  const reported: string[] = [];
+  const rig = await bind(t, { wentAway: (flow) => void reported.push(flow) });
+  const [normal, broken, away] = [await known(t, rig), await known(t, rig), await known(t, rig)];
+  const { socket: remaining } = await known(t, rig);
+  normal.socket.close(1000);
+  broken.socket.terminate();
+  away.socket.close(1001);
+  await until(() => reported.length > 0);
+  const closed = new Promise<number>((resolve) => remaining.once('close', resolve));
+  const [code] = await Promise.all([closed, rig.listeners.stop()]);
+  assert.deepEqual([code, reported], [1001, [away.flow]]);
+});
