@@ -35,11 +35,13 @@ import { SharedFlows } from '../../proxy/sip-proxy/flows/shared-flows.ts';
 import type { PipelineOptions, PipelinePorts, StageServices } from '../../proxy/sip-proxy/ports.ts';
 import { isRetransmitted } from '../../proxy/sip-proxy/rewrite/return-path.ts';
 import type { ResponseTarget } from '../../proxy/sip-proxy/sip-target.ts';
+import { trunkOfDialog } from '../../proxy/sip-proxy/trunks/trunk-dialogs.ts';
 import { sourceNetworks } from '../../proxy/sip-proxy/trunks/trunks.ts';
 import { throughRegistrant } from '../../proxy/sip-proxy/trunks/account/registered-path.ts';
 import type { ApplicationOutlet } from './application.ts';
 import { acceptedLogins } from './accepted-logins.ts';
 import { Bans } from './bans.ts';
+import { ClosedPages } from './closed-pages.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { throughHolder } from './floating.ts';
 import { MediaService } from './media.ts';
@@ -65,6 +67,7 @@ export class SipProxy implements ApplicationOutlet {
   readonly bans: Bans;
   readonly recovery: Recovery;
   readonly legs: ModuleLegs;
+  readonly pages: ClosedPages;
   readonly features: readonly SipFeature[];
   readonly services: StageServices;
   readonly #node: ClusterNode;
@@ -94,6 +97,9 @@ export class SipProxy implements ApplicationOutlet {
       this.traceBuffer.borderOf = (name) => this.trunks.borderOf(name);
     }
     const { counters, clock } = world;
+    const movedFlows = new MovedFlows({ tables: node.tables, clock, counters });
+    const flowRegistry = new SharedFlows({ tables: node.tables, clock, counters });
+    this.pages = new ClosedPages(node, movedFlows, flowRegistry);
     this.features = [
       this.trunks,
       this.media,
@@ -102,6 +108,7 @@ export class SipProxy implements ApplicationOutlet {
       this.recovery,
       this.recovery.repairLog,
       this.legs,
+      this.pages,
       ...recorders,
     ];
     this.#responses = new ResponseRelay(node);
@@ -120,17 +127,12 @@ export class SipProxy implements ApplicationOutlet {
         pool: config.pool,
         view: node.view,
       });
-    const movedFlows = new MovedFlows({ tables: node.tables, clock, counters });
     const lineRegistry = new SharedFlows({ tables: node.tables, clock, counters }, 'lines');
     this.services = this.features.reduce<StageServices>(
       (all, { services }) => ({ ...all, ...services }),
       {
         sessionValues: this.#stored,
-        flowRegistry: new SharedFlows({
-          tables: node.tables,
-          clock: node.world.clock,
-          counters: node.world.counters,
-        }),
+        flowRegistry,
         lineRegistry,
         movedFlows,
       },
@@ -383,8 +385,9 @@ export class SipProxy implements ApplicationOutlet {
     return this.options?.names.publicAddress ?? '';
   }
 
-  callResumed(dialog: DialogState): void {
-    this.#node.dialogs.resumed(dialog);
+  callResumed(dialog: DialogState, isIncoming: boolean): void {
+    const { dialogs, stamper } = this.#node;
+    dialogs.resumed(dialog, isIncoming ? 'incoming' : 'outgoing', trunkOfDialog(dialog, stamper));
   }
 
   callTaken(callId: string): void {

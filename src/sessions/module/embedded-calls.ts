@@ -18,7 +18,11 @@ import type { Party } from './bridge/identity.ts';
 import { addressOfRecordOf } from './bridge/registered-contacts.ts';
 import { Relay } from './bridge/relay.ts';
 import { originOf } from './messages/sdp-origin.ts';
-import { CallSupervisor, type CallSupervisorOptions } from './supervision/call-supervisor.ts';
+import {
+  CallSupervisor,
+  type CallSupervisorOptions,
+  type ClosedFlows,
+} from './supervision/call-supervisor.ts';
 import type { Gates } from './gates.ts';
 import { EarlyDialogs } from './dialogs/early-dialogs.ts';
 import { withTag } from './messages/option-tags.ts';
@@ -33,7 +37,12 @@ import {
   rejectionOf,
   acceptedAnswer,
 } from './dialogs/call-answer.ts';
-import { ClientRequests, isResponseToReInvite, type UnsentRequest } from './client-requests.ts';
+import {
+  ClientRequests,
+  isResponseToReInvite,
+  type ClientRequestsOptions,
+  type UnsentRequest,
+} from './client-requests.ts';
 import {
   bodyType,
   checkedContent,
@@ -78,6 +87,7 @@ export interface EmbeddedCallsOptions extends Omit<StoredDialogsOptions, 'store'
   readonly lastTargetSinceMs: (invite: Buffer) => number | undefined;
   /** Returns whether a new call would go to a trunk or stay in the cluster. */
   readonly isTrustedDestination: (uri: string, routes: readonly string[]) => boolean;
+  readonly warn: NonNullable<ClientRequestsOptions['warn']>;
   readonly defaultProbeSent?: CallSupervisorOptions['defaultProbeSent'];
   /** Returns the cluster's public `host:port`. */
   readonly publicAddress: () => string;
@@ -117,6 +127,7 @@ export class EmbeddedCalls implements DialogActions {
   readonly #registrations: OwnRegistrations;
   /** For INVITEs that a failed instance sent: the time at which the first 2xx arrived here, by dialog id. */
   readonly #orphans = new Map<string, number>();
+  readonly #ringing = new Set<Invitation>();
   /** Resolves when the latest response that waits for its replica is sent. */
   #heldResponse: Promise<undefined> | undefined;
 
@@ -147,6 +158,7 @@ export class EmbeddedCalls implements DialogActions {
       ...shared,
       send,
       newToken,
+      warn: options.warn,
       sentBy: `${instance}.invalid`,
       credentialsOf: (realm, uri) => {
         let credentials: ReturnType<NonNullable<EmbeddedApplication['credentials']>>;
@@ -233,6 +245,16 @@ export class EmbeddedCalls implements DialogActions {
     this.supervisor.watch(dialog);
   }
 
+  /** Ends the calls to and from browsers that have closed their page. */
+  pagesClosed(flows: ClosedFlows): void {
+    for (const invitation of this.#ringing) {
+      if (!flows.hasRoute(invitation.route)) continue;
+      this.count('page-closed');
+      invitation.giveUp(480);
+    }
+    this.supervisor.pagesClosed(flows);
+  }
+
   /** Lists the unanswered requests of the module and its unacknowledged responses, each with the key of its session. */
   *work(): Generator<readonly [key: KeyDigest, work: object]> {
     yield* this.#requests.work();
@@ -288,9 +310,10 @@ export class EmbeddedCalls implements DialogActions {
       content: sent,
       over: (outcome) => {
         if (outcome.kind === 'rejected') return resolve(rejectionOf(outcome));
-        const { response, dialog: state, acknowledge } = outcome;
+        const { response, dialog: state, login, acknowledge } = outcome;
         const dialog = this.dialogs.add(key, {
           state,
+          login,
           method: 'INVITE',
           isCaller: false,
           sinceMs: this.#options.unixMs(),
@@ -300,7 +323,7 @@ export class EmbeddedCalls implements DialogActions {
         });
         if (dialog === undefined) {
           acknowledge(plainAcknowledgement);
-          this.client.hangUpUnstored(key, state);
+          this.client.hangUpUnstored(key, outcome);
           return resolve(localAnswer(503));
         }
         this.dialogs.label(key, { name: call.session?.name });
@@ -331,7 +354,7 @@ export class EmbeddedCalls implements DialogActions {
       ...numbered,
       key: digestOfCall(this.#digestOf(numbered.parts.callId)),
       answered,
-      credentials: request.credentials,
+      login: { credentials: request.credentials },
     });
     return promise;
   }
@@ -362,6 +385,7 @@ export class EmbeddedCalls implements DialogActions {
       signal: call.signal,
       cancelHeaders,
       over,
+      ringing: this.#ringing,
       parts: to === undefined ? parts : { ...parts, to: senderOf(to, 'To') },
       after: (delayMs, callback) => this.after(delayMs, callback),
       progress: (response, early) => {
@@ -588,7 +612,7 @@ export class EmbeddedCalls implements DialogActions {
       const dialog = dialogOfResponse(response, sequence + applicationLimits.sequencesSkipped);
       if (dialog === undefined || !this.#isOrphaned(name)) return;
       acknowledge(dialog, plainAcknowledgement);
-      return this.client.hangUpUnstored(key, dialog);
+      return this.#requests.hangUp(key, { dialog });
     }
     const { state, answer = '' } = stored.record;
     if (answer !== '') return acknowledge(state, withSdp(Buffer.from(answer, 'base64')));

@@ -88,7 +88,8 @@ export interface OutgoingRequest extends Content {
   readonly from?: string;
   /**
    * The digest credentials for this request, in place of {@link EmbeddedApplication.credentials}. A request that
-   * `createApplication` awaits needs them here, because the handlers do not exist yet.
+   * `createApplication` awaits needs them here, because the handlers do not exist yet. Those of a call also serve its
+   * later requests, such as the BYE, and are replicated with its dialog.
    */
   readonly credentials?: { readonly user: string; readonly password: string };
 }
@@ -199,6 +200,10 @@ export interface SipAnswer {
   readonly status: number;
   /** Returns the first value of the named header, or undefined if the response has no such header. */
   header(name: string): string | undefined;
+  /** Returns all values of the named header, in the order of the message. */
+  headers(name: string): readonly string[];
+  /** Parses all addresses in the named header, such as the Contact of a 302, in the order of the message. Malformed ones are skipped. */
+  addresses(name: string): readonly Address[];
   readonly body: Uint8Array;
 }
 
@@ -308,7 +313,8 @@ export interface Dialog {
   send(request: Content & { readonly method: string }): Promise<SipAnswer>;
   /**
    * Places a new call and bridges it to this one by third-party call control (RFC 3725). If this dialog was bridged to
-   * another call, the peer hangs up that call once the new bridge is established.
+   * another call, the peer hangs up that call once the new bridge is established. If that call's party has sent a REFER,
+   * the BYE waits for up to 5 s until your NOTIFY with `Subscription-State: terminated` has its response.
    */
   connect(call: BridgedCall): Promise<CallAnswer>;
   /**
@@ -613,7 +619,7 @@ export interface EmbeddedApplication {
   /**
    * Called when a server challenges a request of the module with 401 or 407. Return the digest credentials for the
    * realm and Request-URI, and the peer resends the request with them. Return undefined to receive the challenge as the
-   * final response.
+   * final response. In a call whose INVITE was challenged, `uri` is that of the INVITE.
    */
   credentials?(
     realm: string,

@@ -22,6 +22,10 @@ export const applicationLimits = {
   probeIntervalMsMin: 1_000,
   /** The pause after a failed probe, in which a phone can reconnect. */
   probeRetryMs: 15_000,
+  /** The time for which reports of closed pages are collected before the calls are searched for them. */
+  closedPagesBatchMs: 1_000,
+  /** The time in which a page whose WebSocket was closed with "going away" can return to its call. JsSIP and SIP.js reconnect within 4 s. */
+  pageReturnMs: 10_000,
   /** The time in which a callback of the module can still respond to a request of an unknown dialog, before it gets 481. */
   unknownDialogMs: 2_000,
   /** The longest duration of a subscription, and the default when a SUBSCRIBE has no Expires header. */
@@ -83,6 +87,10 @@ export const applicationLimits = {
   earlyResponsesMax: 32,
   /** The number of relayed digest challenges that an instance remembers. Above it, the oldest is forgotten. */
   relayedChallengesMax: 16_384,
+  /** The time in which a caller that has logged in across a bridge must get its BYE accepted. The peer then hangs up itself. */
+  relayedByeMs: 8_000,
+  /** The longest time for which the BYE of a replaced leg waits for the final NOTIFY of that leg's REFER. */
+  transferResultMs: 5_000,
   /** The number of registered contacts in one session whose address of record is the default To. The oldest is forgotten. */
   registeredContactsMax: 64,
   /** The number of bindings that the module registers whose Call-ID is kept. Above it, the least recently used is forgotten. */

@@ -152,10 +152,11 @@ describe('The messenger', () => {
     return [...sent];
   }
 
-  it('sends each released kind to the previous release', () => {
+  it('sends each released kind to the previous release, and no other', () => {
     const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
-    const released = kinds.filter((kind) => kind !== 'history-row');
+    const released = kinds.filter((kind) => kind !== 'page-closed' && kind !== 'history-row');
     assert.deepEqual(sentAt(oldestLevel), [...new Set(released)]);
+    assert.deepEqual(sentAt(oldestLevel + 1), [...new Set(kinds)]);
   });
 
   it('sends nothing that the tables withhold, and still completes each query', (t) => {

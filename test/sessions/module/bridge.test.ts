@@ -3,7 +3,10 @@ import { describe, it } from 'node:test';
 import type {
   BridgedCall,
   CreateApplication,
+  Dialog,
   EmbeddedApplication,
+  EmbeddedSipResponse,
+  SipAnswer,
 } from '../../../src/sessions/module/interface.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import { continueOrigin, originOf } from '../../../src/sessions/module/messages/sdp-origin.ts';
@@ -46,16 +49,6 @@ async function established(
   await end.send('ACK', { callId, toTag });
   end.request('ACK');
   return { invite, toTag };
-}
-
-async function failOver(
-  end: FarEnd,
-  module: EmbeddedApplication | CreateApplication,
-): Promise<FarEnd> {
-  const next = await FarEnd.with(module);
-  next.bench.sessions.resume(end.bench.sessions);
-  await settled();
-  return next;
 }
 
 describe('A request that overlaps a pending one in a bridge', () => {
@@ -119,6 +112,36 @@ describe('A bridge', () => {
     assert.equal(end.request('CANCEL').header('Reason'), 'SIP;cause=200');
   });
 
+  it('shows the module all values and addresses of each response', async () => {
+    const seen: string[] = [];
+    const note = (answer: SipAnswer): void => {
+      const contacts = answer
+        .addresses('m')
+        .map(({ user, parameters }) => `${user}${parameters['q'] ?? ''}`);
+      seen.push([answer.status, ...contacts, ...answer.headers('X-Rate')].join(' '));
+    };
+    const end = await FarEnd.with({
+      async sip(request) {
+        for (const uri of ['sip:a@a.example', 'sip:b@b.example', 'sip:c@c.example'])
+          note(await request.connect({ uri, progress: note, responseMs: 1_000 }));
+        note(await end.context.send({ method: 'OPTIONS', uri: 'sip:d.example' }));
+      },
+    });
+    const headers = [
+      ['Contact', '"Doe, J" <sip:one@x.example>;q=0.9, <sip:two@x.example>'],
+      ['Contact', '<sip:three@x.example>'],
+      ['X-Rate', '1'],
+      ['X-Rate', '2'],
+    ] as const;
+    const invite = await ringing(end);
+    for (const status of [180, 302]) await end.answer(invite, status, { headers });
+    await end.advance(1_000);
+    await end.answer(end.requests().at(-1)!, 200, { headers: headers.slice(2), body: sdp('bob') });
+    await end.answer(end.requests().at(-1)!, 300, { headers });
+    const all = 'one0.9 two three 1 2';
+    assert.deepEqual(seen, [`180 ${all}`, `302 ${all}`, '408', '200 phone 1 2', `300 ${all}`]);
+  });
+
   it('relays only the credentials that the callee has asked for', async () => {
     const end = await FarEnd.with(bridging());
     const own = 'Authorization: Digest realm="module", nonce="m"';
@@ -157,7 +180,7 @@ describe('A bridge', () => {
     const { invite, toTag } = await established(first);
     await first.send('REFER', { toTag, cseq: 40, headers: ['Refer-To: <sip:carol@c.example>'] });
     const { cseqNumber } = first.request('REFER');
-    const end = await failOver(first, bridging());
+    const end = await first.failOver(bridging());
     await end.sendBack(invite, 'NOTIFY', { headers: [`Event: refer;id=${cseqNumber}`] });
     const notify = end.request('NOTIFY');
     assert.equal(notify.header('Event'), 'refer;id=40');
@@ -195,7 +218,7 @@ describe('A bridge', () => {
     const { invite } = await established(first);
     await first.sendBack(invite, 'BYE', { headers: ['Reason: Q.850;cause=41'] });
     const ends: unknown[] = [];
-    const end = await failOver(first, {
+    const end = await first.failOver({
       ended: ({ callId }, how) => void ends.push([callId, how.by, how.cause, how.header('reason')]),
     });
     const bye = end.request('BYE');
@@ -260,7 +283,7 @@ describe('A bridge', () => {
     };
     const first = await FarEnd.with(module);
     await first.send('REGISTER');
-    const end = await failOver(first, module);
+    const end = await first.failOver(module);
     assert.equal(
       (await ringing(end, [`X-Uri: ${contacts[1]!}`], 'a')).header('To'),
       '<sip:42@example.com>',
@@ -294,7 +317,7 @@ describe('A bridge', () => {
     const data = 'a'.repeat(applicationLimits.storedEndingCharactersMax);
     await first.sendBack(invite, 'BYE', { headers: [`User-to-User: ${data}`] });
     assert.equal(first.request('BYE').header('User-to-User'), data);
-    assert.equal((await failOver(first, {})).request('BYE').header('User-to-User'), undefined);
+    assert.equal((await first.failOver({})).request('BYE').header('User-to-User'), undefined);
   });
 
   it('logs that the new leg cannot join another session', async () => {
@@ -346,7 +369,7 @@ describe('The hooks of a bridge', () => {
     const [ok] = first.bench.responses();
     await first.send('ACK', { toTag: ok?.toTag, body: sdp('ann') });
     const relayed = [ok, first.request('ACK')];
-    const end = await failOver(first, module);
+    const end = await first.failOver(module);
     const multipart = `--b\r\nContent-Type: application/sdp\r\n\r\n${sdp('bob', 2)}\r\n--b--\r\n`;
     await end.sendBack(invite, 'UPDATE', { body: multipart });
     const update = end.request('UPDATE');
@@ -401,7 +424,7 @@ describe('The survey example', () => {
   it('keeps the caller after a failover, and connects it again with the same SDP origin', async () => {
     const first = await FarEnd.with(await load());
     const { invite } = await established(first);
-    const end = await failOver(first, await load());
+    const end = await first.failOver(await load());
     await end.sendBack(invite, 'BYE');
     const survey = end.request('INVITE');
     await end.answer(survey, 200, { body: sdp('survey', 9, 5000) });
@@ -433,4 +456,77 @@ it('The SDP version rises only when the description changes', () => {
   ] as const) {
     assert.equal(Buffer.from(continueOrigin(last, Buffer.from(given)).body).toString(), expected);
   }
+});
+
+describe('The BYE to a transferor whose REFER the module carries out', () => {
+  const notify = (dialog: Dialog, state: string, event = 'refer'): void =>
+    void dialog.send({
+      method: 'NOTIFY',
+      headers: [
+        ['Event', event],
+        ['Subscription-State', state],
+      ],
+    });
+
+  /** Plays a transfer until the caller is bridged to the target, and returns what the module has sent at that moment. */
+  async function transferred(response: EmbeddedSipResponse = { status: 202 }) {
+    let transferor!: Dialog;
+    const end = await FarEnd.with(
+      bridging({
+        intercept(request) {
+          transferor = request.dialog!;
+          request.respond(response);
+          void transferor.partner!.connect({ uri: 'sip:carol@c.example' });
+        },
+      }),
+    );
+    const { invite } = await established(end);
+    await end.sendBack(invite, 'REFER');
+    await end.answer(end.request('INVITE'), 200, { body: sdp('carol') });
+    await end.answer(end.request('INVITE'), 200, { body: sdp('ann', 2) });
+    return { end, invite, transferor, sent: words(end.requests()) };
+  }
+
+  it('follows the response to the final NOTIFY, and to no other', async () => {
+    const { end, transferor, sent } = await transferred();
+    assert.deepEqual(sent, ['ACK', 'ACK']);
+    for (const [state, event] of [
+      ['active', 'refer'],
+      ['terminated', 'dialog'],
+      ['terminated;reason=noresource', 'refer;id=7'],
+    ] as const) {
+      await end.advance(1_000);
+      notify(transferor, state, event);
+      await end.answer(end.request('NOTIFY'), 200);
+    }
+    assert.equal(end.request('BYE').callId, transferor.callId);
+  });
+
+  it('is sent at the limit if the module reports no result', async () => {
+    const { end } = await transferred();
+    await end.advance(applicationLimits.transferResultMs);
+    end.request('BYE');
+    assert.equal(end.bench.counters.get('application_sip', 'transfer-timeout'), 1);
+  });
+
+  it('is sent at once if the REFER has created no subscription', async () => {
+    for (const response of [
+      { status: 403 },
+      { status: 202, headers: [['Refer-Sub', 'false']] },
+    ] as const)
+      assert.deepEqual((await transferred(response)).sent, ['ACK', 'ACK', 'BYE']);
+  });
+
+  it('is not sent if the transferor hangs up first', async () => {
+    const { end, invite, transferor } = await transferred();
+    await end.sendBack(invite, 'BYE', { cseq: 8 });
+    await end.advance(applicationLimits.transferResultMs);
+    assert.deepEqual([end.requests(), end.ended], [[], [transferor]]);
+    assert.equal(end.bench.counters.get('application_sip', 'transfer-timeout'), 0);
+  });
+
+  it('is sent by a new primary', async () => {
+    const { end, transferor } = await transferred();
+    assert.equal((await end.failOver()).request('BYE').callId, transferor.callId);
+  });
 });

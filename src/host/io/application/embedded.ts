@@ -289,6 +289,11 @@ export class EmbeddedApplicationHost implements Application {
     if (outlet.legs !== undefined)
       outlet.legs.onEnded = (ending) =>
         ending.isRequest ? calls.cancelledByPeer(ending) : this.#sip?.rejectedByPeer(ending);
+    if (outlet.pages !== undefined)
+      outlet.pages.onClosed = (flows) => {
+        this.#sip?.pagesClosed(flows);
+        this.#calls?.pagesClosed(flows);
+      };
     const authenticator = new DigestAuthenticator({
       stamper: this.#options.stamper,
       unixMs,
@@ -311,6 +316,8 @@ export class EmbeddedApplicationHost implements Application {
   #createCalls(application: EmbeddedApplication): EmbeddedCalls {
     const { instance, outlet, counters, clock, schedule, sessions } = this.#options;
     const { newTag = randomToken, unixMs = Date.now } = this.#options;
+    const write = (line: string): void => this.#options.log('warn', line);
+    const warnings = new ModuleErrorLog(write, counters, () => clock.now());
     return new EmbeddedCalls({
       application,
       schedule,
@@ -330,7 +337,7 @@ export class EmbeddedApplicationHost implements Application {
       isTrustedDestination: (uri, routes) => outlet.isTrustedDestination?.(uri, routes) === true,
       defaultProbeSent: this.#options.defaultProbeSent,
       publicAddress: () => outlet.publicAddress(),
-      callResumed: (dialog) => outlet.callResumed?.(dialog),
+      callResumed: (...call) => outlet.callResumed?.(...call),
       callTaken: (callId) => outlet.callTaken?.(callId),
       resendAnswer: (invite, key) => {
         outlet.legs?.answerResumed(invite);
@@ -338,6 +345,7 @@ export class EmbeddedApplicationHost implements Application {
       },
       guard: (call, visit) => this.#guard(call, visit),
       failed: (error) => this.#failed(error),
+      warn: (summary, detail) => warnings.report(summary, detail),
       count: (reason) => counters.count('application_sip', reason),
     });
   }

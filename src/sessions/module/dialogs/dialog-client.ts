@@ -1,15 +1,16 @@
 import { noDigest, type KeyDigest } from '../../../base/key-digest.ts';
 import {
   afterResponse,
+  isChallenge,
   requestIn,
-  type DialogState,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
 import { isSuccess } from './call-answer.ts';
 import type { ClientRequest, ClientRequests, UnsentRequest } from '../client-requests.ts';
 import { bodyType, hasField, type CheckedContent, type Field } from '../messages/content.ts';
 import { storedEnding, type Ending } from './ending.ts';
-import { acknowledgementOf, type Acknowledgement } from './invitation.ts';
+import { acknowledgementOf, type Accepted, type Acknowledgement } from './invitation.ts';
+import { applicationLimits } from '../limits.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import { isRefreshMethod, requestFieldsWith } from '../supervision/session-timer.ts';
 import { OfferQueue, type Offer, type OfferQueueOptions } from './offer-queue.ts';
@@ -134,6 +135,7 @@ export class DialogClient {
         const isOtherUsage = dialog.method === 'INVITE' && /^(?:NOTIFY|SUBSCRIBE)$/.test(method);
         if (!isOtherUsage || isSuccess(response)) this.#applyResponse(dialog, response);
         handlers.answered(response);
+        if (method === 'NOTIFY') dialog.transfers?.notified(content.headers);
       },
     });
   }
@@ -240,6 +242,7 @@ export class DialogClient {
     return this.#options.requests.send({
       key: dialog.session.key,
       parts,
+      login: dialog.record.login,
       nextSequence,
       ...listener,
     });
@@ -327,7 +330,10 @@ export class DialogClient {
         if (!isHeld) return resolve();
         const { dialogs } = this.#options;
         dialogs.change(dialog, { isEnding: true, end: storedEnding(ending) });
-        const send = (): void => this.#sendTermination(dialog, ending, resolve);
+        const send = (): void =>
+          this.#afterTransfers(dialog, ending, () =>
+            this.#sendTermination(dialog, ending, resolve),
+          );
         dialogs.whenReplicated(dialog.session.key, () => {
           if (sending === undefined) send();
           else void sending.then(send);
@@ -337,13 +343,29 @@ export class DialogClient {
     return dialog.ending;
   }
 
+  /** Delays the BYE of a replaced leg until its party has received the result of its REFER. */
+  #afterTransfers(dialog: StoredDialog, { cause }: Ending, proceed: () => void): void {
+    const { transfers } = dialog;
+    if (cause !== 'replaced' || dialog.isOver || transfers?.isEmpty !== false) return proceed();
+    const { promise, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
+    const stopTimer = this.#options.after(applicationLimits.transferResultMs, () => {
+      this.#options.count('transfer-timeout');
+      resolve();
+    });
+    transfers.whenEmpty(resolve);
+    dialog.whenOver(resolve);
+    void promise.then(stopTimer).then(proceed);
+  }
+
   #sendTermination(dialog: StoredDialog, ending: Ending, done: () => void): void {
     // The callee must not send BYE before it has received the ACK (RFC 3261 section 15).
     dialog.whenAcknowledged(() => {
       if (dialog.isOver) return done();
       const [method, content] = terminatingRequest(dialog, ending, this.#options.unixMs());
       this.#send(dialog, method, content, {
-        answered: () => {
+        answered: (response) => {
+          if (method === 'BYE' && !dialog.isOver && !hasVanished(dialog, ending))
+            this.#options.requests.reportBye(dialog.record.state, response);
           // This process may have stalled before reading the response, and a new primary may have ended the dialog.
           this.#options.dialogs.whenSure(dialog, (isHeld) => {
             if (isHeld) this.#options.dialogs.over(dialog, ending);
@@ -354,11 +376,42 @@ export class DialogClient {
     });
   }
 
-  /** Sends BYE in a dialog that could not be stored. */
-  hangUpUnstored(key: KeyDigest, state: DialogState): void {
-    const { parts } = requestIn(state, 'BYE');
-    this.#options.requests.send({ key, parts, answered: () => undefined });
+  /**
+   * Sends the BYE of the leg `from` on the leg `to`, and removes both legs unless it is challenged.
+   * @param answered receives the challenge, or undefined if the BYE needs no further attempt
+   */
+  relayBye(
+    from: StoredDialog,
+    to: StoredDialog,
+    ending: Ending,
+    answered: (challenge: SipMessage | undefined) => void,
+  ): void {
+    const { dialogs, requests, unixMs } = this.#options;
+    this.#send(to, ...terminatingRequest(to, ending, unixMs()), {
+      answered: (response) => {
+        if (isChallenge(response?.status ?? 0) && to.ending === undefined)
+          return answered(response);
+        dialogs.whenSure(to, (isHeld) => {
+          if (isHeld) {
+            requests.reportBye(to.record.state, response);
+            [from.lastPartner, to.lastPartner] = [to, from];
+            for (const leg of [from, to]) dialogs.over(leg, leg.record.end ?? ending);
+          }
+          answered(undefined);
+        });
+      },
+    });
   }
+
+  /** Sends BYE in a dialog that could not be stored. */
+  hangUpUnstored(key: KeyDigest, call: Accepted): void {
+    this.#options.requests.hangUp(key, call);
+  }
+}
+
+/** Returns whether a dialog ends because its own remote party is gone, so that its BYE is expected to fail. */
+function hasVanished({ side }: StoredDialog, { by, cause }: Ending): boolean {
+  return by === side && cause !== 'hangup';
 }
 
 /** Returns the request that ends a dialog: BYE, or a terminating NOTIFY (RFC 6665 section 4.2.2). */

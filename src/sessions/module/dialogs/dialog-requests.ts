@@ -13,7 +13,7 @@ import {
 import { senderParty } from '../bridge/identity.ts';
 import { IncomingBridge } from '../bridge/incoming-bridge.ts';
 import { rememberContacts } from '../bridge/registered-contacts.ts';
-import { endingOf, RelayedRequest } from '../bridge/relayed-request.ts';
+import { RelayedRequest, takeBye } from '../bridge/relayed-request.ts';
 import { localAnswer } from './call-answer.ts';
 import {
   checkedBody,
@@ -30,6 +30,7 @@ import {
   type RequestActions,
 } from '../incoming-request.ts';
 import type { Acknowledgement } from './invitation.ts';
+import { OpenTransfers } from './open-transfers.ts';
 import { admitInTurn } from './overlapping-requests.ts';
 import { isIntervalTooSmall } from '../supervision/session-timer.ts';
 import { UnknownDialogError } from './unknown-dialogs.ts';
@@ -295,6 +296,7 @@ export class DialogRequests implements RequestActions {
   }
 
   #follow(dialog: StoredDialog, message: SipMessage): void {
+    if (message.method === 'REFER') (dialog.transfers ??= new OpenTransfers()).referred();
     const { record } = dialog;
     const state = afterRequest(record.state, message);
     if (state.target === record.state.target) dialog.record = { ...record, state };
@@ -304,10 +306,7 @@ export class DialogRequests implements RequestActions {
   #takeIn(dialog: StoredDialog, request: IncomingRequest): boolean {
     const { method } = request;
     if (method === 'BYE') {
-      this.#calls.client.terminated(dialog, endingOf(this.#calls, dialog, request.message));
-      // The sender stops retransmitting its BYE once it has our 200. Replicate the session before responding, so that
-      // after a failover the new primary still hangs up the bridged call.
-      this.#calls.dialogs.whenReplicated(dialog.session.key, () => request.answer({ status: 200 }));
+      takeBye(this.#calls, request, dialog);
       return true;
     }
     if (method === 'SUBSCRIBE' && dialog.method === 'SUBSCRIBE') {
@@ -353,12 +352,12 @@ export class DialogRequests implements RequestActions {
 
   inDialog(request: IncomingRequest, response: ResponseParts): ResponseParts {
     const { status, body } = response;
-    if (body === undefined || status >= 300 || !negotiatesMedia(request.method)) return response;
     const { dialogs } = this.#calls;
     const dialog = dialogs.find(noDigest, request.dialog?.id ?? '');
-    return dialog === undefined
-      ? response
-      : { ...response, body: dialogs.outgoingSdp(dialog, body) };
+    if (dialog === undefined) return response;
+    if (request.method === 'REFER') dialog.transfers?.responded(response);
+    if (body === undefined || status >= 300 || !negotiatesMedia(request.method)) return response;
+    return { ...response, body: dialogs.outgoingSdp(dialog, body) };
   }
 }
 
