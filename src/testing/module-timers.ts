@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
-import timers from 'node:timers';
+import timers, { type TimerOptions } from 'node:timers';
 import promises from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { timerStarted } from '../sessions/module/pending-timers.ts';
@@ -98,7 +98,7 @@ function replaceAll(clock: Clock): () => void {
     clearInterval: globalThis.clearInterval,
     clearImmediate: globalThis.clearImmediate,
   };
-  const { setTimeout: realSleep } = promises;
+  const { setTimeout: realSleep, setInterval: realTicks, scheduler } = promises;
   const realTimeout = signals.timeout.bind(signals);
   const once = (callback: Callback, delayMs = 1, ...args: unknown[]): ModuleTimer =>
     new ModuleTimer(clock, delayMs, () => callback(...args));
@@ -139,7 +139,13 @@ function replaceAll(clock: Clock): () => void {
   Object.assign(timers, own);
   const sleep = (...args: Parameters<typeof realSleep>): Promise<unknown> =>
     (isOutside() ? realSleep : sleepOf(clock))(...args);
-  Object.assign(promises, { setTimeout: sleep });
+  async function* ticks(...args: Parameters<typeof realSleep>): AsyncGenerator {
+    for (;;) yield await sleep(...args);
+  }
+  Object.assign(promises, { setTimeout: sleep, setInterval: ticks });
+  Object.assign(scheduler, {
+    wait: (delayMs: number, options?: TimerOptions) => sleep(delayMs, undefined, options),
+  });
   Object.assign(own.setTimeout, { [promisify.custom]: sleep });
   Object.assign(signals, {
     timeout: (delayMs: number) => {
@@ -156,7 +162,8 @@ function replaceAll(clock: Clock): () => void {
     stopWatching();
     Object.assign(globalThis, real, { Date: RealDate });
     Object.assign(timers, real);
-    Object.assign(promises, { setTimeout: realSleep });
+    Object.assign(promises, { setTimeout: realSleep, setInterval: realTicks });
+    Reflect.deleteProperty(scheduler, 'wait');
     Object.assign(signals, { timeout: realTimeout });
     syncBuiltinESMExports();
   };

@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import crypto from 'node:crypto';
+import dgram from 'node:dgram';
 import { on, once } from 'node:events';
 import fs from 'node:fs';
 import http from 'node:http';
+import http2 from 'node:http2';
 import net from 'node:net';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
+import { scheduler, setInterval as ticks } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import zlib from 'node:zlib';
@@ -96,6 +99,18 @@ describe('virtual time stands still during', () => {
     // The client calls setImmediate, which takes a virtual millisecond.
     assert.ok((await virtualMsOf(t, post)) < 10);
     assert.equal(await virtualMsOf(t, get), 0);
+  });
+
+  it('requests over HTTP/2', async (t) => {
+    const server = http2.createServer((_request, response) => {
+      response.write('a');
+      setTimeout(() => response.end('b'), 60);
+    });
+    const session = http2.connect(`http://127.0.0.1:${await listen(t, server)}`);
+    t.after(() => session.destroy());
+    session.on('error', () => undefined);
+    const get = async () => assert.equal(String(await buffer(session.request())), 'ab');
+    assert.ok((await virtualMsOf(t, get)) < 10);
   });
 
   it('queries on a connection that the test has opened', async (t) => {
@@ -210,6 +225,25 @@ describe('virtual time does not wait for', () => {
         await assert.rejects(cluster.fetch('/', { method }), /could not wait for a worker thread$/);
       assert.equal(warn.mock.callCount(), 1);
     });
+
+  it('the timers of node:timers/promises, which are virtual', async (t) => {
+    assert.equal(await virtualMsOf(t, () => scheduler.wait(500)), 1_000);
+    assert.equal(await virtualMsOf(t, () => ticks(700).next()), 1_400);
+  });
+
+  it('a reply over UDP, which the error names', async (t) => {
+    t.mock.method(console, 'warn', () => undefined);
+    const [server, client] = [dgram.createSocket('udp4'), dgram.createSocket('udp4')];
+    t.after(() => [server.close(), client.close()]);
+    await once(server.bind(0, '127.0.0.1'), 'listening');
+    async function fetch() {
+      client.send('q', server.address().port, '127.0.0.1');
+      await once(client, 'message');
+      return new Response();
+    }
+    const cluster = await simulate(() => ({ fetch }), { peers: 1 });
+    await assert.rejects(cluster.fetch('/', { method: 'POST' }), /a reply to a UDP datagram$/);
+  });
 
   it('a server that never replies, which the error names', async (t) => {
     shortenReplyLimit(t);

@@ -1,11 +1,13 @@
 /*
- * Records the sockets and child processes from which a module expects a reply, and its use of worker threads.
+ * Records the sockets and child processes from which a module expects a reply, and its use of worker threads and UDP.
  *
  * Node does not know whether a reply will come. A module is taken to expect one after it has sent something, so an idle
  * connection delays nothing. A party that has not replied within the limit is not awaited again until it sends something.
  */
 import { ChildProcess } from 'node:child_process';
+import { Socket as UdpSocket } from 'node:dgram';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import type { ClientHttp2Stream } from 'node:http2';
 import { Socket } from 'node:net';
 import { MessagePort } from 'node:worker_threads';
 import { awaitTurn, isForModule, pending, replyDueMs, steady } from './pending.ts';
@@ -110,6 +112,23 @@ function workerUsed(): void {
   if (isForModule()) pending.set(workerUsed, { name: () => 'a worker thread', dueMs: 0 });
 }
 
+/** Many datagrams, such as those for metrics, never get a reply, so that wait is abandoned at once too. */
+function datagramSent(): void {
+  pending.set(datagramSent, { name: () => 'a reply to a UDP datagram', dueMs: 0 });
+}
+
+/** HTTP/2 does not write through its socket. `fetch` uses it if a server offers it. */
+function http2StreamCreated(message: unknown): void {
+  if (!isForModule()) return;
+  const { stream } = message as { readonly stream: ClientHttp2Stream };
+  hasConversed = true;
+  pending.set(stream, {
+    name: () => `the HTTP/2 response from ${String(stream.sentHeaders[':authority'])}`,
+    dueMs: replyDueMs(),
+    isOver: () => stream.closed || stream.destroyed,
+  });
+}
+
 function spawned(child: ChildProcess & SocketDetails): void {
   let isClosed = false;
   child.once('close', () => (isClosed = true));
@@ -152,6 +171,7 @@ function intercept<Self>(
 const subscriptions = [
   ['undici:client:sendHeaders', fetchSent],
   ['undici:request:trailers', fetchEnded],
+  ['http2.client.stream.created', http2StreamCreated],
   ['worker_threads', workerUsed],
 ] as const;
 
@@ -165,6 +185,7 @@ export function watchConversations(): () => void {
     intercept(Socket.prototype, 'write', written),
     // A pool opens its next connection only after the former one has reported its close.
     intercept(Socket.prototype, 'destroy', awaitTurn),
+    intercept(UdpSocket.prototype, 'send', datagramSent),
     intercept(MessagePort.prototype, 'postMessage', workerUsed),
     intercept(ChildProcess.prototype, 'spawn', spawned),
     ...['compile', 'instantiate', 'compileStreaming', 'instantiateStreaming'].map((name) =>
