@@ -132,6 +132,11 @@ describe('sailring init with the servers in --settings', () => {
       assert.deepEqual([sip.listeners.length > 0, http.listeners.length > 0], expected);
     });
 
+  it('warns of a rule file that only the settings name', async () => {
+    const printed = await new Site().init(sidecars, 'rules: { file: rules.xml }');
+    assert.match(printed, /names rules\.xml, which init does not write/u);
+  });
+
   it('warns once if instances names no source of servers', async () => {
     const warning = /warning: instances names no server.*instances\.list/u;
     const site = new Site();

@@ -18,6 +18,13 @@ import { openedFolders, stopSeconds } from './unit.ts';
 /** The file with the read-only token, which Prometheus finds next to its configuration. */
 export const prometheusToken = 'sailring-token';
 
+/** The files that an option or the demo supplies, and that must be the same on all hosts. */
+export const inputFiles: readonly string[] = [
+  hostFiles.rules,
+  hostFiles.tlsCertificate,
+  hostFiles.tlsKey,
+];
+
 /** Returns the files of a host's folder, apart from its configuration and the cluster's own secrets. */
 export function hostDeployFiles(host: ResolvedHost, { setUp, inputs, demoRules }: Site): Files {
   const files: Files = new Map();

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { networksOverlap } from '../../base/network.ts';
 import { isLoopback, parseHostPort } from '../../host/config/address.ts';
 import { possibleProcessNames, processErrors } from '../../host/config/index.ts';
+import { hostDeployFiles, inputFiles } from './deploy-files.ts';
 import { clientPorts } from './front-end-files.ts';
 import { isNameTaken, localLogs } from './linked-logs.ts';
 import { dataDirLine, hostFiles } from './peer-yaml.ts';
@@ -28,7 +29,10 @@ export function conflicts(host: ResolvedHost, site: Site): string[] {
 /** Returns what the operator has to complete by hand. */
 export function gaps(host: ResolvedHost, site: Site, folder: string): string[] {
   const { processes, processPorts, admin } = host.config;
-  const own: readonly string[] = Object.values(hostFiles);
+  const supplied = hostDeployFiles(host, site);
+  const own = Object.values<string>(hostFiles).filter(
+    (name) => !inputFiles.includes(name) || supplied.has(name),
+  );
   const missing = host.readPaths
     .filter((path) => isInside(path, unitFolders.configuration))
     .map((path) => relative(unitFolders.configuration, path))

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { formatPath } from '../../host/config/index.ts';
 import type { AuthorityFolder } from './authority-folder.ts';
-import { hostDeployFiles, prometheusToken, siteDeployFiles } from './deploy-files.ts';
+import { hostDeployFiles, inputFiles, prometheusToken, siteDeployFiles } from './deploy-files.ts';
 import { engineWarnings, withEngines } from './engine-files.ts';
 import { type NewFile, copyOf, readText } from './files.ts';
 import { GeneratedRecord } from './generated-record.ts';
@@ -32,9 +32,6 @@ export interface SiteChange {
   /** Whether `--settings` is new or changed. Only then is a conflict an error, so that an existing site can still grow. */
   readonly hasNewSettings: boolean;
 }
-
-/** The files that an option or the demo supplies, and that must be the same on all hosts. */
-const inputFiles: readonly string[] = [hostFiles.rules, hostFiles.tlsCertificate, hostFiles.tlsKey];
 
 /** Computes which files of the output folder a run has to write, without writing any. */
 export class SitePlan {
