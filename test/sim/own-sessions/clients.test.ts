@@ -123,6 +123,7 @@ describe("The client's URL", () => {
     [proxy, ['Host: localhost:8080', 'Forwarded: proto=https;host=a.test'], 'https://a.test'],
     [proxy, ['Host: 10.0.0.1', https, 'Forwarded: host=b.test'], 'https://10.0.0.1'],
     [proxy, ['Host: 10.0.0.1', `${host} b.test/path`], 'http://10.0.0.1'],
+    [proxy, ['Host: localhost', `${port} 8081`], 'http://localhost:8081'],
     [proxy, ['Host: a.test', https, `${port} 8443`], 'https://a.test'],
     [proxy, ['Host: a.test', https, `${host} a.test:8443`], 'https://a.test:8443'],
     [proxy, ['Host: a.test:8080', `${host} a.test`, `${port} 81`], 'http://a.test:8080'],

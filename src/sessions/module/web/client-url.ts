@@ -32,10 +32,10 @@ function parsedOrigin([host, protocol, forwardedHost, port]: OriginHeaders): str
   const direct = urlOf(host === '' ? 'localhost' : host);
   const forwarded = urlOf(forwardedHost);
   if (direct === null || forwarded === null) return direct?.origin;
-  if (forwarded.hostname === direct.hostname)
-    return (direct.port === '' ? forwarded : direct).origin;
   // A public name in Host shows that the proxy keeps that header, so another name may be the client's own invention.
-  if (!privateHost.test(direct.hostname)) return direct.origin;
-  if (forwarded.port === '') forwarded.port = port;
+  const isPrivate = privateHost.test(direct.hostname);
+  if (forwarded.hostname === direct.hostname ? direct.port !== '' : !isPrivate)
+    return direct.origin;
+  if (forwarded.port === '' && isPrivate) forwarded.port = port;
   return forwarded.origin;
 }
