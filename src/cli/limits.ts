@@ -39,6 +39,8 @@ export const cliLimits = {
   /** The longest time that `sailring cluster` waits for all peers to see each other. */
   clusterReadyTimeoutMs: 30_000,
   clusterPollMs: 50,
+  /** The time without a response after which `sailring cluster` reports that a restart waits for a peer. */
+  clusterPausedMs: 2_000,
   /** The interval at which `sailring cluster --watch` looks whether a file has changed. */
   watchPollMs: 100,
   /** The longest drain under `--watch`. Sessions that have not moved by themselves do so 5 s before its end. */

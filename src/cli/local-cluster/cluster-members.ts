@@ -14,6 +14,16 @@ export async function waitForMembers(
   await Promise.all(adminUrls.map((url) => waitForOne(url, count, signal)));
 }
 
+/** Waits until a peer responds or has exited, and calls `onPaused` if that takes long. */
+export async function waitWhilePaused(adminUrl: string, onPaused: () => void): Promise<void> {
+  for (let attempt = 0; ; attempt++) {
+    const signal = AbortSignal.timeout(cliLimits.clusterPausedMs);
+    await fetch(`${adminUrl}/readyz`, { method: 'HEAD', signal }).catch(() => undefined);
+    if (!signal.aborted) return;
+    if (attempt === 0) onPaused();
+  }
+}
+
 async function waitForOne(adminUrl: string, count: number, signal: AbortSignal): Promise<void> {
   for (;;) {
     const response = await fetch(`${adminUrl}/status`, { signal });

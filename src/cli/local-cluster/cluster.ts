@@ -79,6 +79,8 @@ class Launcher {
       // With `--json`, standard output is for programs, so it must not carry what a module prints.
       outputFd: options.json === true ? 2 : 1,
       onRestart: restartText(options.json, out),
+      onPaused: (name) =>
+        this.#tell(`the restart waits for ${name}; if it is at a breakpoint, let it continue`),
       onExit: (text, runningCount) => {
         const rest = plan.isWatched ? 'it returns at the next change' : 'it is not restarted';
         this.#report(`${text}; ${runningCount > 0 ? 'the other peers keep running' : rest}`);

@@ -3,7 +3,7 @@ import { formatHostPort } from '../../base/network.ts';
 import { Sprayer, type SprayerMode } from '../../host/io/sprayer/sprayer.ts';
 import { cliLimits } from '../limits.ts';
 import type { ClusterPlan } from './cluster-config.ts';
-import { waitForMembers } from './cluster-members.ts';
+import { waitForMembers, waitWhilePaused } from './cluster-members.ts';
 import { clusterAddress, type PeerPorts } from './cluster-ports.ts';
 import type { ClusterAddresses } from './cluster-text.ts';
 import { LocalProcess } from './local-process.ts';
@@ -15,6 +15,8 @@ export interface RunningClusterOptions {
   readonly outputFd: number;
   /** Called when a process has replaced another. */
   readonly onRestart: (name: string, pid: number) => void;
+  /** Called when a restart has to wait for a peer that does not respond. */
+  readonly onPaused: (name: string) => void;
   /** Called when a peer that was serving exits by itself. */
   readonly onExit: (text: string, runningCount: number) => void;
 }
@@ -149,6 +151,9 @@ export class RunningCluster {
   }
 
   async #retire(peer: PeerPorts, how: 'drain' | 'stop'): Promise<void> {
+    // A peer at a breakpoint can neither take sessions over nor admit a new process.
+    for (const { name, admin } of how === 'drain' ? this.#serving.keys() : [])
+      await waitWhilePaused(url(admin), () => this.#options.onPaused(name));
     const process = this.#serving.get(peer);
     this.#serving.delete(peer);
     await process?.[how]();

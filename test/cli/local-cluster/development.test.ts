@@ -100,6 +100,23 @@ describe('sailring cluster as a development loop', () => {
     assert.equal((await caller.within(call, 'BYE', cluster.sip.udp)).status, 200);
   });
 
+  it('delays an edit until a paused peer continues', async (t) => {
+    const { child, cluster, page, save } = await develop(t, (base) => [
+      '--watch',
+      `--inspect=${base + 40}`,
+      '--peers',
+      '2',
+    ]);
+    const { pid } = cluster.peers[1]!;
+    process.kill(pid, 'SIGSTOP');
+    save('version.mjs', 'export const version = 2;\n');
+    await child.complains(/the restart waits for peer-2/u);
+    process.kill(pid, 'SIGCONT');
+    await asked(() => /"peer-2"[^]*"peer-2"/u.test(child.out));
+    assert.equal((await page()).version, 2);
+    assert.doesNotMatch(child.err, /error/u);
+  });
+
   it('waits for a peer at a breakpoint, but not for one that has exited', async (t) => {
     const inspect = (base: number) => [`--inspect=${base + 40}`, '--peers', '3'];
     const { child, cluster, page } = await develop(t, inspect);
