@@ -1,9 +1,10 @@
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, stat } from 'node:fs/promises';
+import { mkdir, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { replaceFile } from './atomic-file.ts';
+import { readStateFile } from './read-file.ts';
 import {
   foreignHolder,
   lockFolder,
@@ -172,7 +173,7 @@ async function marksOf(file: string | undefined): Promise<string[]> {
 async function isOfAnother(folder: string, own: Origin, home: StateHome): Promise<boolean> {
   const origin = await originOf(folder);
   if (origin !== undefined) return !continues(own, origin, home);
-  const bytes = await readFile(join(folder, 'cluster-state')).catch(() => undefined);
+  const bytes = await readStateFile(join(folder, 'cluster-state')).catch(() => undefined);
   const read = bytes && parseStateFile(bytes);
   if (read?.ok === true && (read.owner.cluster !== own.cluster || read.owner.peer !== own.peer))
     return true;

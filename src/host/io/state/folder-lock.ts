@@ -1,7 +1,8 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { link, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
+import { readStateFile } from './read-file.ts';
 
 /** The process that holds the lock, as recorded in the lock file. */
 interface LockHolder {
@@ -35,7 +36,7 @@ export async function lockFolder(file: string, peer: string): Promise<string | u
   };
   const draft = `${file}.${randomUUID()}`;
   try {
-    await writeFile(draft, `${JSON.stringify(own)}\n`, { mode: 0o600 });
+    await writeFile(draft, `${JSON.stringify(own)}\n`, { mode: 0o600, flush: true });
     for (let attempt = 0; attempt < attempts; attempt++) {
       if (await linkIfAbsent(draft, file)) return undefined;
       const found = await textOf(file);
@@ -122,7 +123,7 @@ export async function unlockFolder(file: string): Promise<void> {
 /** Returns the content of a file, or undefined if the file does not exist. */
 export async function textOf(file: string): Promise<string | undefined> {
   try {
-    return await readFile(file, 'utf8');
+    return (await readStateFile(file)).toString();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw error;

@@ -1,4 +1,4 @@
-import { open, readFile, rename, rm, stat } from 'node:fs/promises';
+import { open, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Counters } from '../../../base/counters.ts';
 import type { Log } from '../../../base/log.ts';
@@ -6,6 +6,7 @@ import type { Notice } from '../../../observability/status/notice.ts';
 import { WriteFailure } from '../write-failure.ts';
 import { describeHolder, lockHolder, lockName } from './folder-lock.ts';
 import { stateFolderLimits } from './limits.ts';
+import { readStateFile } from './read-file.ts';
 
 export interface PersistedFileOptions {
   /** The absolute path of an existing folder that only this process uses. */
@@ -78,7 +79,7 @@ export class PersistedFile {
       await this.#setAside(this.path, 'too-large');
       return undefined;
     }
-    return readFile(this.path).catch((error: unknown) => {
+    return readStateFile(this.path).catch((error: unknown) => {
       throw unusableFolder(this.#options.folder, error);
     });
   }

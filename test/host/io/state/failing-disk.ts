@@ -12,6 +12,7 @@ export function breakDisk(t: TestContext, fault: string): () => void {
   const mocks = (['link', 'mkdir', 'open', 'rename', 'rm', 'writeFile'] as const).map((name) => {
     const original = fs[name] as (...args: unknown[]) => Promise<unknown>;
     return t.mock.method(fs, name, async (...args: unknown[]) => {
+      if (name === 'open' && args.length === 1) return original(...args);
       if (fault === 'hang') return repaired.promise.then(() => original(...args));
       // Creating a folder that exists and removing a file that does not exist change nothing.
       const exists = (await fs.stat(String(args[0])).catch(() => undefined)) !== undefined;

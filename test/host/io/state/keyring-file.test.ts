@@ -237,7 +237,7 @@ describe('the file of the gossip keys', () => {
   it('stops the start with a remedy when the folder cannot be used', async (t) => {
     const given = setUp(t);
     writeFileSync(given.file, '');
-    t.mock.method(fs, 'readFile', () => Promise.reject(new Error('EACCES: permission denied')));
+    t.mock.method(fs, 'open', () => Promise.reject(new Error('EACCES: permission denied')));
     syncBuiltinESMExports();
     t.after(() => {
       t.mock.restoreAll();
