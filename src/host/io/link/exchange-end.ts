@@ -329,6 +329,8 @@ export class ServerEnd extends ExchangeEnd implements ResponseReceiver {
   head(response: ResponseHead): void {
     if (this.isClosed) return;
     assertLatin1(response.reason);
+    // A frame that is too large for a gRPC message would end the lane with all its exchanges.
+    if (response.headers.text.length > this.host.limits.headBytesMax) return this.abort('limit');
     const exchange = this.id;
     this.begin({ kind: 'head', exchange, response, data: noBytes, end: false, trailers: [] });
   }

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { Counters } from '../../../../src/base/counters.ts';
 import { HeaderBlock, type HeaderList } from '../../../../src/protocol/http/index.ts';
+import { ServerEnd } from '../../../../src/host/io/link/exchange-end.ts';
 import { OutboundExchanges } from '../../../../src/host/io/link/exchanges.ts';
 import { defaultLimits as linkLimits } from '../../../../src/host/io/link/options.ts';
 import { Outbox } from '../../../../src/host/io/link/outbox.ts';
@@ -81,6 +82,19 @@ describe('the outbox of a lane', () => {
     const sizes = stream.batches.map(({ length }) => length);
     assert.ok(Math.max(...sizes) <= linkLimits.messageBytesMax, String(sizes));
     assert.equal(sizes.length, 2);
+  });
+
+  it('resets only the exchange whose response head is too large', async () => {
+    const { stream, outbox } = setUp();
+    const ignore = () => undefined;
+    const host = { outbox, limits: linkLimits, passed: ignore, stalled: ignore, closed: ignore };
+    const end = new ServerEnd(1, host, linkLimits.exchangeWindowBytes);
+    const headers = HeaderBlock.of([['x-large', 'x'.repeat(200_000)]]);
+    end.head({ status: 200, reason: 'OK', headers, framing: { kind: 'chunked' } });
+    end.data(Buffer.alloc(linkLimits.dataBytesPerFrame));
+    await turn();
+    assert.equal(end.isClosed, true);
+    assert.ok(stream.batches.every(({ length }) => length <= linkLimits.messageBytesMax));
   });
 
   it('reuses the memory of its batches only when all of them have been sent', () => {
