@@ -181,6 +181,15 @@ describe('a lazy message', () => {
     assert.equal(await new Response('1').json(), 'wrapped');
   });
 
+  it('survives a wrapper of Response.json, and is not sent past an own member', (t) => {
+    replaced(t);
+    const json = Response.json.bind(Response);
+    t.mock.method(Response, 'json', (value: unknown, init?: ResponseInit) => json({ value }, init));
+    assert.equal(Response.json(1, { statusText: 'Fine' }).statusText, 'Fine');
+    const covered = Object.defineProperty(new Response('a'), 'status', { value: 201 });
+    assert.equal(LazyResponse.partsOf(covered), undefined);
+  });
+
   it('leaves subclasses standard, and the globals can be restored', async (t) => {
     replaced(t);
     class Page extends Response {}

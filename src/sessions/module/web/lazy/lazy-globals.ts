@@ -10,6 +10,7 @@ import { bodilessStatuses, LazyResponse } from './lazy-response.ts';
  */
 
 const standard = { Request, Response, fetch: globalThis.fetch };
+const standardJson = Reflect.get(Response, 'json');
 
 /** Matches a header that `Headers` would accept unchanged. */
 const plainName = /^[\w-]+$/u;
@@ -55,7 +56,7 @@ function json(...parameters: [value: unknown, init?: ResponseInit]): Response {
   const [value, init] = parameters;
   const text = JSON.stringify(value) as string | undefined;
   const response = text === undefined ? undefined : lazyResponse(text, init, 'application/json');
-  return response ?? standard.Response.json(...parameters);
+  return response ?? standardJson(...parameters);
 }
 
 function withStandardInput(parameters: unknown[]): unknown[] {
@@ -89,8 +90,6 @@ const replacements: typeof standard = {
       Reflect.apply(target, self, withStandardInput(parameters)),
   }),
 };
-
-const standardJson: unknown = Reflect.get(standard.Response, 'json');
 
 /** Whether a lazy request can be passed to all functions that take a `Request`. */
 export function hasLazyGlobals(): boolean {

@@ -72,7 +72,7 @@ export function lazyBaseOf<
     }
 
     [toStandard](): Standard {
-      const { headers } = this;
+      const headers = (this.#headers ??= this.#source.headers());
       if (this.#standard === undefined) {
         this.#standard = this.#source.standard(headers, this.#isRead);
         if (this.#isRead) void this.#standard.arrayBuffer();

@@ -71,7 +71,10 @@ export class LazyResponse extends Base {
 
   /** Consumes a response and returns its parts, unless its body must be read as a stream. */
   static partsOf(response: unknown): EmbeddedHttpResponse | undefined {
-    const source = response instanceof LazyResponse ? response[claim]() : undefined;
+    // A library may have covered a member with an own property.
+    const isPlain =
+      response instanceof LazyResponse && Object.getOwnPropertyNames(response).length === 0;
+    const source = isPlain ? response[claim]() : undefined;
     if (source === undefined) return undefined;
     const { status, headerList: headers, body } = source;
     return body === undefined ? { status, headers } : { status, headers, body };
