@@ -74,8 +74,8 @@ export async function requireOldNode(t: TestContext): Promise<string | undefined
   for (const folder of new Set(folders)) {
     const path = join(folder, 'node');
     const version = await run(path, ['--version']).catch(() => undefined);
-    if (version !== undefined && Number.parseInt(version.stdout.slice(1), 10) < 24) return path;
+    if (version !== undefined && Number.parseInt(version.stdout.slice(1), 10) < 26) return path;
   }
-  missing('no Node before 24 is installed (Debian package nodejs)', t);
+  missing('no Node before 26 is installed (Debian package nodejs)', t);
   return undefined;
 }

@@ -72,7 +72,6 @@ export const http2Limits = {
 /** TCP keep-alive towards clients. It finds vanished clients of silent WebSockets and streams, and keeps NAT bindings open. */
 export const tcpKeepAlive = {
   idleMs: 60_000,
-  /** Node before 24.19 ignores the interval and the count, and sends ten probes in ten seconds. */
   intervalMs: 15_000,
   probesMax: 4,
 } as const;
