@@ -38,8 +38,6 @@ const restartMs = 1_000;
 /** The longest delay of a link with erratic timing. A round trip stays below the time for which a replica is awaited. */
 const erraticLinkMsMax = 20;
 
-const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
-
 /** Implements the public `Cluster` of `sailring/testing` on a simulated cluster whose peers all run one module. */
 export class ModuleCluster implements Cluster {
   readonly #cluster: SimulatedCluster<HostedModule>;
@@ -73,7 +71,7 @@ export class ModuleCluster implements Cluster {
     this.#carriers = carriers;
     const host = hostModule(
       module,
-      (instance, level, message) => this.#log({ instance, level, message }, config.log.level),
+      (instance, level, message) => this.#log({ instance, level, message }),
       (callId, sequence) => this.#defaultProbes.add(`${sequence} ${callId}`),
     );
     this.#cluster = new SimulatedCluster(
@@ -104,11 +102,10 @@ export class ModuleCluster implements Cluster {
   readonly #isDefaultProbe: ProbeFilter = ({ cseqNumber, callId }) =>
     this.#defaultProbes.has(`${cseqNumber} ${callId}`);
 
-  #log(line: LogLine, printedLevel: string): void {
+  #log(line: LogLine): void {
     const { instance, level, message } = line;
     this.logs.push(line);
-    if (logLevels.indexOf(level) >= logLevels.indexOf(printedLevel))
-      console[level](`${instance}: ${message}`);
+    if (level === 'error') console.error(`${instance}: ${message}`);
   }
 
   /** Advances virtual time until the module has started on all peers. */
