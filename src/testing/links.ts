@@ -32,6 +32,9 @@ type Ending = 'reset' | 'silent';
 /** The time after which the link to a peer that has stopped responding counts as down. */
 export const linkSilenceMs: number = linkLimits.keepaliveIntervalMs + linkLimits.keepaliveTimeoutMs;
 
+/** Matches the `transaction` field of a `history-row` notification. */
+const historyRow = /^h\w+,\w+,\w+$/u;
+
 export interface LinksOptions {
   readonly clock: Clock;
   readonly trace: Trace;
@@ -334,14 +337,11 @@ export class SimulatedLinks {
     const lost = (): void => {
       hop.fate = 'lost';
     };
-    // The frames of the tables draw no random number, so that a seed gives the same calls however many there are.
-    const isSent = this.#carry(
-      hop.from,
-      hop.to,
-      arrive,
-      lost,
-      hop.word === 'tables' ? 0.5 : undefined,
-    );
+    // The frames of the tables and of the traffic history draw no random number, so that a seed gives the same calls
+    // however many there are.
+    const isPeriodic =
+      hop.word === 'tables' || (hop.word === 'note' && historyRow.test(hop.subject));
+    const isSent = this.#carry(hop.from, hop.to, arrive, lost, isPeriodic ? 0.5 : undefined);
     if (!isSent) hop.fate = 'refused';
     return isSent;
   }
