@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { inspect } from 'node:util';
 import type { SipMessage } from '../../../src/protocol/sip/index.ts';
 import type { Dialog, EmbeddedApplication } from '../../../src/sessions/module/interface.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
@@ -59,6 +60,7 @@ describe('A call whose requests are all challenged', () => {
         if (it.method === 'INVITE') await first.answer(it, 200, { body });
       const end = await first.failOver(hooks);
       const dialog = end.resumed[0]!.dialogs.find(({ remoteUri }) => remoteUri === uri)!;
+      assert.doesNotMatch(inspect(dialog, { depth: 9 }), /hunter2/);
       const info = dialog.send({ method: 'INFO' });
       await end.answer(await repeated(end, 'INFO'), 200);
       assert.equal((await info).status, 200);

@@ -87,11 +87,8 @@ export class StoredDialog implements Dialog {
   readonly id: string;
   readonly session: KeyedSession;
   readonly #actions: DialogActions;
-  /**
-   * The current state of the dialog. A change of only the CSeq number is not replicated, because a new primary may skip
-   * CSeq numbers (RFC 3261 section 12.2.2).
-   */
-  record: DialogRecord;
+  /** This field is private, so that a password does not appear when a module prints or serializes the dialog. */
+  #record: DialogRecord;
   /** True once the dialog has ended or moved to another instance. This instance then sends no more requests in it. */
   isOver = false;
   /** True until the step that has accepted this dialog is known to be committed; see `receipts.ts`. */
@@ -130,8 +127,20 @@ export class StoredDialog implements Dialog {
   constructor(id: string, session: KeyedSession, record: DialogRecord, actions: DialogActions) {
     this.id = id;
     this.session = session;
-    this.record = record;
+    this.#record = record;
     this.#actions = actions;
+  }
+
+  /**
+   * The current state of the dialog. A change of only the CSeq number is not replicated, because a new primary may skip
+   * CSeq numbers (RFC 3261 section 12.2.2).
+   */
+  get record(): DialogRecord {
+    return this.#record;
+  }
+
+  set record(record: DialogRecord) {
+    this.#record = record;
   }
 
   /** The {@link inviteOf} id of the initial request, or an empty string if the module started the dialog. */
