@@ -54,6 +54,9 @@ const pieceBytes = 1_024;
 /** A client's ping or pong has two bytes of header and four of mask (RFC 6455 section 5.2). */
 const controlHeaderBytes = 6;
 
+/** The payload of the ping whose pong shows that the client has read all messages. */
+const lastPing = Buffer.from('last');
+
 const serverOptions = {
   noServer: true,
   clientTracking: false,
@@ -104,6 +107,8 @@ export class WebSocketTunnel {
   #cancelCheck: (() => void) | undefined;
   #bytesSincePing = 0;
   #unansweredPings = 0;
+  /** Whether the module has closed the connection, and the Close frame waits until the client has read the messages. */
+  #isClosing = false;
   #isReleased = false;
   #isPaused = false;
   #written: (() => void) | undefined;
@@ -142,7 +147,7 @@ export class WebSocketTunnel {
     });
     this.socket = {
       send: (message) => this.#send(message),
-      close: (code = 1000, reason) => this.#output(0, () => webSocket.close(code, reason)),
+      close: (code = 1000, reason) => this.#output(0, () => this.#closeWhenRead(code, reason)),
       onMessage: (listener) =>
         void webSocket.on('message', (data: Buffer, isBinary) =>
           this.#runListener(() => listener(isBinary ? data : data.toString())),
@@ -174,6 +179,21 @@ export class WebSocketTunnel {
     const distanceBytes = (this.#unansweredPings + 1) * applicationLimits.webSocketFragmentBytes;
     this.#bytesSincePing += sentBytes;
     if (this.#bytesSincePing >= distanceBytes) this.#ping();
+  }
+
+  /** The closing handshake has a short timeout, so it begins only when a slow client has caught up. */
+  #closeWhenRead(code: number, reason: string | undefined): void {
+    const webSocket = this.#webSocket;
+    if (this.#isClosing) return;
+    if (this.#unansweredPings === 0 || webSocket.readyState !== webSocket.OPEN)
+      return webSocket.close(code, reason);
+    this.#isClosing = true;
+    this.#silentChecks = 0;
+    webSocket.removeAllListeners('message');
+    webSocket.on('pong', (payload) => {
+      if (payload.equals(lastPing)) this.guard(() => webSocket.close(code, reason));
+    });
+    webSocket.ping(lastPing);
   }
 
   #ping(): void {
@@ -290,7 +310,8 @@ export class WebSocketTunnel {
 
   /** Takes bytes from the client. Returns false if the caller should pause. */
   data(chunk: Uint8Array): boolean {
-    this.#silentChecks = 0;
+    // A client must not be able to delay its close for ever.
+    if (!this.#isClosing) this.#silentChecks = 0;
     // The chunk's memory is only lent for this call.
     const bytes = Buffer.from(chunk);
     let hasRoom = true;
@@ -353,6 +374,7 @@ export class WebSocketTunnel {
   /** Writes a message in fragments (RFC 6455 section 5.4), because a link to another peer buffers only a little beyond its window. */
   #write(data: Buffer, binary: boolean, written?: () => void): void {
     const webSocket = this.#webSocket;
+    if (this.#isClosing) return written?.();
     for (let start = 0, fin = false; !fin && webSocket.readyState === webSocket.OPEN;) {
       const fragment = data.subarray(start, (start += applicationLimits.webSocketFragmentBytes));
       fin = start >= data.length;

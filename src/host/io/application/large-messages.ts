@@ -1,5 +1,8 @@
 import { applicationLimits } from '../../../sessions/module/limits.ts';
 
+/** The number of different messages that a broadcast may send to each connection in turn, and still store once. */
+const recentMax = 8;
+
 /** A block of memory, which counts once however many connections use it. */
 export interface Content {
   readonly bytes: number;
@@ -29,16 +32,20 @@ export class LargeMessages {
   /** Oldest first. */
   readonly #claims = new Set<Claim>();
   #bytes = 0;
-  #latest: Payload | undefined;
+  /** The latest outgoing messages that are still in use, newest first. */
+  #recent: Payload[] = [];
 
-  /** Returns a copy of an outgoing message, which is the previous copy if that is equal and still in use. */
+  /** Returns a copy of an outgoing message, which is a recent copy if that is equal. */
   copyOf(message: string | Uint8Array): Payload {
     const text = typeof message === 'string' ? message : undefined;
-    const latest = this.#latest;
-    const isSameText = latest !== undefined && latest.text === text;
-    if (isSameText && (typeof message === 'string' || latest.data.equals(message))) return latest;
+    const equal = this.#recent.find(
+      (it) => it.text === text && (typeof message === 'string' || it.data.equals(message)),
+    );
+    if (equal !== undefined) return equal;
     const data = Buffer.from(message);
-    return (this.#latest = { data, text, bytes: data.length, claims: 0 });
+    const payload = { data, text, bytes: data.length, claims: 0 };
+    this.#recent = [payload, ...this.#recent].slice(0, recentMax);
+    return payload;
   }
 
   /** Adds a claim, which may drop any connection, including its own. */
@@ -54,6 +61,6 @@ export class LargeMessages {
   release(claim: Claim): void {
     if (!this.#claims.delete(claim) || --claim.content.claims > 0) return;
     this.#bytes -= claim.content.bytes;
-    if (this.#latest === claim.content) this.#latest = undefined;
+    this.#recent = this.#recent.filter((it) => it !== claim.content);
   }
 }

@@ -256,6 +256,31 @@ describe('a WebSocket of a module', () => {
       await reading.bench.host.stop();
     });
 
+  it('stores each message of a broadcast once if they alternate', async (t) => {
+    lowerLimits(t, applicationLimits, { webSocketLargeBytesMax: 7 * fragmentBytes });
+    const sockets: EmbeddedWebSocket[] = [];
+    const first = await open((socket) => void sockets.push(socket));
+    const second = await connect(first.bench);
+    for (const { sender } of [first, second]) sender.pause();
+    for (const socket of sockets)
+      for (const letter of 'ab') socket.send(letter.repeat(3 * fragmentBytes));
+    assert.equal(first.bench.counters.get('application_http', 'websocket-memory'), 0);
+    await first.bench.host.stop();
+  });
+
+  it('begins the closing handshake only when the client has read a large message', async () => {
+    const { bench, exchange } = await open((socket) => {
+      socket.send(Buffer.alloc(3 * fragmentBytes));
+      socket.close();
+      socket.send('late');
+    });
+    const last = Buffer.from('last').toString('hex');
+    assert.ok((await exchange()).endsWith(`8904${last}`));
+    assert.equal(await exchange(frames.pong), '');
+    assert.equal(await exchange(`8a8400000000${last}`), '880203e8');
+    await bench.host.stop();
+  });
+
   it('is not opened by an invalid handshake', async () => {
     const { client } = await open(() => assert.fail('opened'), '8');
     assert.equal(client.status, 426);
