@@ -112,6 +112,19 @@ describe('a closed page', () => {
     assert.equal(results.filter((it) => it === 487).length, several);
   });
 
+  it('keeps its calls if it returns twice in quick succession', async () => {
+    const { time, page, register, call, close, deskStates } = await start();
+    await register();
+    await call(page, 'desk');
+    for (const stayMs of [5_000, 30_000]) {
+      close();
+      await time.run(3_000);
+      await register();
+      await time.run(stayMs);
+    }
+    assert.deepEqual(deskStates(), ['established']);
+  });
+
   for (const way of ['REGISTER', 'INFO'])
     it(`keeps its calls if it returns with ${way}, until it closes again`, async () => {
       const { time, page, register, call, close, deskStates } = await start();

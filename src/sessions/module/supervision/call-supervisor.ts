@@ -47,6 +47,8 @@ export interface ClosedFlows {
 /** The local state of one supervised call. Times are on the monotonic clock. */
 interface Watch extends Timed {
   readonly dialog: StoredDialog;
+  /** Stops the wait for a closed page, which begins anew if the page returns and closes again. */
+  stopPageTimer?: () => void;
   /** The last time at which the remote party was known to have the call. */
   aliveAtMs: number;
   /** No probe or refresh is sent before this time. It is `Infinity` while one awaits its response. */
@@ -125,14 +127,15 @@ export class CallSupervisor {
         count('page-closed');
         void client.end(dialog, { by: dialog.side, cause: 'timeout' });
       });
-    for (const dialog of this.#watches.keys()) {
+    for (const [dialog, watch] of this.#watches) {
       if (!flows.hasDialog(dialog.record.state)) continue;
-      const stopTimer = schedule(now() + applicationLimits.pageReturnMs, () =>
+      watch.stopPageTimer?.();
+      watch.stopPageTimer = schedule(now() + applicationLimits.pageReturnMs, () =>
         dialogs.whenSure(dialog, (isHeld) => {
           if (isHeld) check(dialog);
         }),
       );
-      dialog.whenOver(stopTimer);
+      dialog.whenOver(watch.stopPageTimer);
     }
   }
 
