@@ -238,6 +238,8 @@ describe('dcr try reads access logs and lists', () => {
     );
     const byName = xml(`<sip-rules>${header('To', 'request.to.uri.display-name')}</sip-rules>`);
     assert.match((await tried(byName, [ownSip({})])).missing[0]!.text, /display names/u);
+    const byDomain = xml('<sip-rules><request-uri><match>@(.*)</match></request-uri></sip-rules>');
+    assert.match((await tried(byDomain, [ownSip({})])).missing[0]!.text, /ports/u);
   });
 
   it("and rejects what a peer's log has shortened, and other JSON", async () => {
@@ -264,6 +266,11 @@ describe('dcr try reads access logs and lists', () => {
         isNeeded ? [['the query string', 1]] : [],
       );
     });
+
+  it('and says that HAProxy has cut a long line', async () => {
+    const report = await tried(rooms, [logged('/'), logged('/long').split(' HTTP/')[0]!]);
+    assert.match(report.unreadable.causes[0]!.text, /cut off/u);
+  });
 
   it('and counts the lines that it cannot read', async () => {
     const report = await tried(rooms, ['junk', logged('/'), '', logged('a b'), '/\u0001']);

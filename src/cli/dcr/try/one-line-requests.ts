@@ -15,6 +15,9 @@ const haproxyClfEnd = /^ \d+ \d{3} "/u;
 /** Matches the client and the request line of HAProxy's `option httplog` and `option httpslog`. */
 const haproxyEntry =
   /(?:^| )(\S+):\d+ \[\d[^\]]{8,40}\] \S+ \S+ (?:[+-]?\d+\/){4}\+?\d+ [^"]*"([^"]*)"/u;
+/** Matches an entry that ends within its request line, as HAProxy's do at 1,024 bytes. */
+const cutEntry = /\[\d[^\]]{8,40}\] [^"]*"[A-Z]+ [^"]*$/u;
+const cutReason = 'the log entry is cut off; in HAProxy, raise "len" in the "log" line';
 const requestLine = /^(\S+) (\S+) HTTP\/\d(?:\.\d)?$/u;
 /** A single letter is not a host, but the flag in the prefix "stdout F" of a Kubernetes container log. */
 const virtualHost = /^(?:[a-z\d][\w.-]+|\[[\da-f:]+\])(?::\d+)?$/iu;
@@ -36,7 +39,7 @@ interface Logged {
  */
 export function loggedRequest(line: string): Recorded | string | undefined {
   const logged = commonEntry(line) ?? httplogEntry(line);
-  if (logged === undefined) return undefined;
+  if (logged === undefined) return cutEntry.test(line) ? cutReason : undefined;
   const { request, clientHost, host, referer, agent } = logged;
   const [, method, target] = requestLine.exec(request) ?? [];
   if (target === undefined) return 'the log entry has no valid request line';

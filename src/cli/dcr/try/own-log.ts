@@ -18,7 +18,7 @@ const logLine = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('sip'),
     method: text,
-    uri: text,
+    uri: text.min(1),
     from: text,
     to: text,
     callId: text,

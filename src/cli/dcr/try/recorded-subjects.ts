@@ -53,6 +53,21 @@ export class RecordedSip extends RecordedSubject implements SipSubject {
     this.#parsed = parsed;
   }
 
+  /** The same request with a made-up port and parameter in its addresses; undefined if the input records the real ones. */
+  get withDetails(): SipSubject | undefined {
+    if (!this.isShortened) return undefined;
+    const detailed = (text: string): string => text.replace(/sips?:[^>]*/u, '$&:5070;a=1');
+    const headers = (name: string): string[] => this.headers(name).map(detailed);
+    return {
+      method: this.method,
+      requestUri: detailed(this.requestUri),
+      header: (name) => headers(name)[0],
+      headers,
+      clientHost: this.clientHost,
+      body: undefined,
+    };
+  }
+
   get body(): string | undefined {
     return this.has('the body') ? bodyText(this.#parsed) : undefined;
   }

@@ -8,7 +8,7 @@ import { RecordedHttp } from './recorded-subjects.ts';
 import { RuleCounts, type SectionSummary } from './rule-counts.ts';
 import { droppedParts } from './shortened-addresses.ts';
 import { Spread, type SpreadSummary } from './spread.ts';
-import { decide, type TriedRules } from './tried-rules.ts';
+import { decide, type Decision, type TriedRules } from './tried-rules.ts';
 
 export type SectionName = `${'sip' | 'http'}-${'rules' | 'pools'}`;
 
@@ -106,9 +106,20 @@ export class Trial {
 /** Returns whether what a log has left out of an address could change the routing key or the pool of a request. */
 function needsDroppedPart({ rules, namesDropped }: TriedRules, request: InitialRequest): boolean {
   if (request.subject.isShortened && namesDropped[request.kind]) return true;
-  const subject = request.subject instanceof RecordedHttp ? request.subject.withQuery : undefined;
-  if (subject === undefined) return false;
-  // A rule such as `^/rooms/(.*)` takes the query without naming it.
-  const [plain, probed] = [decide(rules, request), decide(rules, { kind: 'http', subject })];
+  // A rule such as `^/rooms/(.*)` or `@(.*)` takes such a part without naming it.
+  const probed = probe(rules, request);
+  if (probed === undefined) return false;
+  const plain = decide(rules, request);
   return plain.key.value !== probed.key.value || plain.poolName !== probed.poolName;
+}
+
+/** Decides a shortened request as if it had the parts that the log has left out. */
+function probe(rules: TriedRules['rules'], request: InitialRequest): Decision | undefined {
+  const { subject } = request;
+  if (subject instanceof RecordedHttp)
+    return subject.withQuery && decide(rules, { kind: 'http', subject: subject.withQuery });
+  const { withDetails } = subject;
+  return withDetails && request.kind === 'sip'
+    ? decide(rules, { ...request, subject: withDetails })
+    : undefined;
 }
