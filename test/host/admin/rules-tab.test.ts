@@ -233,6 +233,14 @@ describe('trying a draft of the rules', () => {
     await page.getByLabel('Draft').fill(first);
     await changeTo(first, 'Apply to all peers');
 
+    // Applied rules stay as the draft if the cluster no longer has them.
+    await context.setOffline(true);
+    for (const text of [mine, theirs]) await send(one, 'PUT', '/rules', text);
+    await context.setOffline(false);
+    await page.locator('.conflict').waitFor();
+    assert.equal(await page.getByLabel('Draft').inputValue(), first);
+    await changeTo(first, 'Replace the changed rules');
+
     // The draft and the revision on which it builds outlive the tab.
     await page.getByLabel('Draft').fill(mine);
     await page.close();

@@ -38,14 +38,14 @@ export function cardTag(inForce: RulesInForce): string {
 
 /** Renders the rules in force, how far they have spread, and the ways back. The browser script keeps it up to date. */
 export function inForceCard({ inForce, initial, applied, mayChange }: InForceCard): Html {
-  const { running, digest } = inForce;
+  const { running, digest, previous, configured = '' } = inForce;
   const revision = revisionOf(textInForce(inForce));
   const text =
     running === null
       ? undefined
       : markup`<details><summary>Show the text <span class="soft">(digest ${digest})</span></summary><pre tabindex="0">${running}</pre></details>`;
-  return markup`<section id="in-force" class="card" aria-live="polite">
-    <div id="facts" data-initial="${initial}" data-revision="${revision}" data-applied="${applied}" data-tag="${cardTag(inForce)}">
+  return markup`<section id="in-force" class="card" aria-live="polite" tabindex="-1">
+    <div id="facts" data-initial="${initial}" data-revision="${revision}" data-previous="${revisionOf(previous?.text ?? configured)}" data-applied="${applied}" data-tag="${cardTag(inForce)}">
       <h2>Rules in force</h2>
       <p>${originOf(inForce)}</p>
       ${applied === '' || applied === revision ? progress(inForce, applied !== '') : replacedNotice}
@@ -70,7 +70,7 @@ function originOf({ source, file }: RulesInForce): Html {
 function progress({ peers, odd, text }: RulesInForce, isApplied: boolean): Html | undefined {
   const awaited = peers.filter(({ hasRules }) => !hasRules).map(({ name }) => name);
   if (awaited.length > 0)
-    return markup`<p class="callout neutral">Waiting for ${awaited.join(', ')} to load the rules. If this takes more than a few seconds, look at the overview and at their logs.</p>`;
+    return markup`<p class="callout neutral">Waiting for ${awaited.join(', ')} to load the rules. If this takes more than a few seconds, look at the overview and at their logs.<noscript> Reload this page to see the result.</noscript></p>`;
   if (odd.length > 0)
     return markup`<p class="callout critical">These peers have other ${text === null ? 'rule files or prefix tables' : 'prefix tables'} than the rest of the cluster: ${odd.join(', ')}.</p>`;
   if (!isApplied) return undefined;

@@ -119,9 +119,13 @@ function showInForce(card) {
   const wasEdited = isEdited(), { revision, tag, applied } = facts();
   const fresh = card.firstElementChild.dataset;
   if (fresh.tag === tag && fresh.applied === applied) return;
+  const hadFocus = byId('in-force').contains(document.activeElement);
   byId('in-force').replaceChildren(...card.childNodes);
+  if (hadFocus) byId('in-force').focus();
   if (fresh.revision === revision) return;
-  if (!wasEdited) editor.value = fresh.initial;
+  // A simultaneous change at another peer can replace applied rules without keeping them, so they stay as the draft.
+  const isOverruled = fresh.applied === revision && fresh.previous !== revision;
+  if (!wasEdited && !isOverruled) editor.value = fresh.initial;
   changed();
 }
 
