@@ -34,6 +34,7 @@ th, td { text-align: left; padding: .5rem 1rem .5rem 0; border-bottom: 1px solid
 th { color: var(--soft); font-weight: 500; }
 td:last-child { padding-right: 0; text-align: right; }
 time, button { white-space: nowrap; }
+@media (max-width: 30rem) { td time { white-space: normal; font-size: .75rem; } th, td { padding-right: .4rem; } }
 small { display: block; }
 caption { text-align: left; }
 input { margin: .25rem 0; box-sizing: border-box; max-width: 100%; }

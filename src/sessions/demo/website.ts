@@ -176,6 +176,8 @@ export class Website {
     if (id !== null) {
       // A participant that has already left is not an error.
       void request.session.dialogs.find((dialog) => dialog.id === id)?.end();
+      // The phone may never respond to the BYE.
+      this.#parts.openPages.changed(request.session);
     } else if (phone !== null) {
       const problem = await this.#call(phone, request);
       if (problem !== undefined) return problem;
