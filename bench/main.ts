@@ -23,7 +23,7 @@ const usage = `Usage: npm run bench -- sip|ring|http [ROUNDS] [--only TEXT] [--s
   ROUNDS       rounds, each with every subject in turn; 5, or 3 for interfaces. Crashes, and leaves; 20
   --only TEXT  only subjects, or rows of interfaces, whose name contains TEXT (may be given again)
   --seconds N  length of one run after its warm-up; 3, or 2 for interfaces. Of processor time of idle peers; 30
-  --warm-up N  interfaces: the longest warm-up of one peer, in seconds; 10
+  --warm-up N  interfaces: the longest warm-up of one peer, in seconds; 20
   --install    interfaces: first install workerd, @hono/node-server and ioredis into bench/build/tools
   --window N   SIP dialogs, or HTTP connections, open at a time; 48
   --rate N     sip and ring: also measure at N calls per second (may be given again)
@@ -57,7 +57,7 @@ const isMembership = what === 'membership';
 const isInterfaces = what === 'interfaces';
 const rounds = Number(roundsText ?? (isMembership ? 20 : isInterfaces ? 3 : 5));
 const seconds = Number(values.seconds ?? (isMembership ? 30 : isInterfaces ? 2 : 3));
-const warmUpSeconds = Number(values['warm-up'] ?? 10);
+const warmUpSeconds = Number(values['warm-up'] ?? 20);
 const window = Number(values.window ?? 48);
 const isUsable =
   rounds >= 1 &&
