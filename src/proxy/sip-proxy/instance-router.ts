@@ -14,6 +14,7 @@ import { asReceived, type SipRequest, type SipRoute } from './request.ts';
 import type { SipResponse, Verdict } from './stage.ts';
 import { overtaken } from './transactions/index.ts';
 import {
+  leavesSilentInstance,
   rejectersOf,
   resendsToLeftHome,
   trackAvoidance,
@@ -176,6 +177,7 @@ export class InstanceRouter {
     const tools = this.#tools;
     const { options, directory, transactions } = tools;
     const { message, arrival } = request;
+    if (leavesSilentInstance(request, decision, transactions)) return;
     const acceptedBy = deliver(request, decision, options, rejectersOf(request, transactions));
     this.#reportMissedBye(request, acceptedBy);
     transactions.routed(message, decision.located, acceptedBy === waitForInstance);

@@ -304,6 +304,13 @@ export class InstanceDestination implements Destination {
     return this.#moveToAny(others, request) || this.#moveTo(home, request, way);
   }
 
+  /** Begins a further attempt if routing has chosen another instance for a retransmission. */
+  leaveFor(instance: string, request: SipRequest): boolean {
+    const way = { isRetry: false, takesDetour: false };
+    const isNew = instance !== this.#instance && !this.rejectedBy.includes(instance);
+    return isNew && this.#moveTo(instance, request, way);
+  }
+
   prepareReturn(request: SipRequest, done: () => void): boolean {
     const home = this.#silentHome(request);
     return home !== undefined && this.#bond?.bringBack(request, home, done) === true;

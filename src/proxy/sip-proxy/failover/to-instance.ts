@@ -42,6 +42,22 @@ export function resendsToLeftHome(request: SipRequest, transactions: Transaction
   return true;
 }
 
+/**
+ * Treats a retransmitted INVITE that routing leads away from its silent instance as a failover. That instance has a
+ * copy, and its answer must not pass for that of the next one. Returns false for any other request.
+ */
+export function leavesSilentInstance(
+  request: SipRequest,
+  { located: { instance } }: SipRoute,
+  transactions: Transactions,
+): boolean {
+  const { method, toTag } = request.message;
+  if (method !== 'INVITE' || toTag !== undefined || instance === undefined) return false;
+  const running = transactions.destinationOf(request);
+  if (!(running instanceof InstanceDestination)) return false;
+  return transactions.isWaitingFor(request, running) && running.leaveFor(instance, request);
+}
+
 function laterAttemptOf(
   request: SipRequest,
   transactions: Transactions,
