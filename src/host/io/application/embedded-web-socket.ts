@@ -107,8 +107,8 @@ export class WebSocketTunnel {
   #cancelCheck: (() => void) | undefined;
   #bytesSincePing = 0;
   #unansweredPings = 0;
-  /** Whether the module has closed the connection, and the Close frame waits until the client has read the messages. */
-  #isClosing = false;
+  /** Sends the module's Close frame; undefined unless that frame waits until the client has read the messages. */
+  #finishClose: (() => void) | undefined;
   #isReleased = false;
   #isPaused = false;
   #written: (() => void) | undefined;
@@ -181,19 +181,27 @@ export class WebSocketTunnel {
     if (this.#bytesSincePing >= distanceBytes) this.#ping();
   }
 
-  /** The closing handshake has a short timeout, so it begins only when a slow client has caught up. */
+  /** The closing handshake has a short timeout, so it begins only when a slow client has caught up. The module does not wait. */
   #closeWhenRead(code: number, reason: string | undefined): void {
     const webSocket = this.#webSocket;
-    if (this.#isClosing) return;
+    if (this.#finishClose !== undefined) return;
     if (this.#unansweredPings === 0 || webSocket.readyState !== webSocket.OPEN)
       return webSocket.close(code, reason);
-    this.#isClosing = true;
-    this.#silentChecks = 0;
-    webSocket.removeAllListeners('message');
+    this.#finishClose = () => webSocket.close(code, reason);
     webSocket.on('pong', (payload) => {
-      if (payload.equals(lastPing)) this.guard(() => webSocket.close(code, reason));
+      if (payload.equals(lastPing)) this.guard(() => this.#close(code));
     });
     webSocket.ping(lastPing);
+    queueMicrotask(() => this.release(code, reason));
+  }
+
+  /** The module's own code takes precedence, so that a client that it has removed is not invited to reconnect. */
+  #close(code: number): void {
+    const finishClose = this.#finishClose;
+    // It throws if the module's code is invalid, and must not run again for the close that follows.
+    this.#finishClose = undefined;
+    if (finishClose === undefined) this.#webSocket.close(code);
+    else finishClose();
   }
 
   #ping(): void {
@@ -279,7 +287,7 @@ export class WebSocketTunnel {
   }
 
   #closeInTurn(code: number): void {
-    this.#held.push({ bytes: 0, send: () => this.#webSocket.close(code), outcome: 'kept' });
+    this.#held.push({ bytes: 0, send: () => this.#close(code), outcome: 'kept' });
     this.#sendPassed();
   }
 
@@ -311,7 +319,7 @@ export class WebSocketTunnel {
   /** Takes bytes from the client. Returns false if the caller should pause. */
   data(chunk: Uint8Array): boolean {
     // A client must not be able to delay its close for ever.
-    if (!this.#isClosing) this.#silentChecks = 0;
+    if (this.#finishClose === undefined) this.#silentChecks = 0;
     // The chunk's memory is only lent for this call.
     const bytes = Buffer.from(chunk);
     let hasRoom = true;
@@ -374,7 +382,7 @@ export class WebSocketTunnel {
   /** Writes a message in fragments (RFC 6455 section 5.4), because a link to another peer buffers only a little beyond its window. */
   #write(data: Buffer, binary: boolean, written?: () => void): void {
     const webSocket = this.#webSocket;
-    if (this.#isClosing) return written?.();
+    if (this.#finishClose !== undefined) return written?.();
     for (let start = 0, fin = false; !fin && webSocket.readyState === webSocket.OPEN;) {
       const fragment = data.subarray(start, (start += applicationLimits.webSocketFragmentBytes));
       fin = start >= data.length;

@@ -268,16 +268,35 @@ describe('a WebSocket of a module', () => {
     await first.bench.host.stop();
   });
 
-  it('begins the closing handshake only when the client has read a large message', async () => {
-    const { bench, exchange } = await open((socket) => {
-      socket.send(Buffer.alloc(3 * fragmentBytes));
-      socket.close();
-      socket.send('late');
+  for (const [code, frame] of [
+    [1000, '880203e8'],
+    [7, '880203f3'],
+  ] as const)
+    it(`delays a close with ${code} until the client has read a large message`, async () => {
+      const { bench, exchange } = await open((socket) => {
+        socket.send(Buffer.alloc(3 * fragmentBytes));
+        socket.close(code);
+        socket.send('late');
+      });
+      const last = Buffer.from('last').toString('hex');
+      assert.ok((await exchange()).endsWith(`8904${last}`));
+      assert.equal(await exchange(frames.pong), '');
+      assert.equal(await exchange(`8a8400000000${last}`), frame);
+      await bench.host.stop();
     });
-    const last = Buffer.from('last').toString('hex');
-    assert.ok((await exchange()).endsWith(`8904${last}`));
-    assert.equal(await exchange(frames.pong), '');
-    assert.equal(await exchange(`8a8400000000${last}`), '880203e8');
+
+  it("reports such a close at once, and keeps the module's code when the session moves", async () => {
+    const codes: number[] = [];
+    const { bench, exchange } = await open((socket) => {
+      socket.onClose((code) => void codes.push(code));
+      socket.send(Buffer.alloc(3 * fragmentBytes));
+      socket.close(4001);
+    });
+    await exchange();
+    assert.deepEqual(codes, [4001]);
+    bench.sessions.activity?.moved(envelope.keyDigest);
+    bench.advance(0);
+    assert.equal(await exchange(), '88020fa1');
     await bench.host.stop();
   });
 
