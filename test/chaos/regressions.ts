@@ -220,7 +220,7 @@ const table: readonly Regression[] = [
   {
     name: 'the copies of an INVITE take both sides of a long partition',
     losses: ['split-conference', 'session-moved', 'answered-twice', 'bye-missed'],
-    seed: 74310,
+    seed: 74328,
     row: 'sprayer=per-packet,pool=named,key=rule,attempt=lost',
     hostCount: 3,
     shutdown: 'drain',

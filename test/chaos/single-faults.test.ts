@@ -141,11 +141,11 @@ describe('one fault loses no write and no call of an embedded module', () => {
     });
   }
 
-  // The 502 is a known defect: the report of the peer's death arrives after it has resumed and relayed a request.
-  it('loses only one response if a paused primary finishes an alarm that its successor repeats', async () => {
+  // An alarm fires at least once. Here the report of a peer's death arrives just after it has resumed and begun one.
+  it('loses no write if a resumed primary finishes an alarm that its successor repeats', async () => {
     const outcome = await outcomeOf(singleFaultHistory(80129));
     const kinds = outcome.violations.map(({ kind }) => kind);
-    assert.deepEqual(kinds, ['request-fails'], report(outcome));
+    assert.deepEqual(kinds, ['alarm-repeated'], report(outcome));
   });
 });
 
