@@ -58,7 +58,7 @@ describe('the recorded instruction counts', () => {
     assert.doesNotMatch(text, /sip-relayed .*but this is/);
   });
 
-  it('cover every figure in the repository', { todo: 'record the six new figures' }, () => {
+  it('cover every figure in the repository', () => {
     const committed = join(import.meta.dirname, '../../bench/instructions/recorded.json');
     const counts = selectFigures([]).map(({ name }) => count(name, 1));
     assert.equal(compareCounts(committed, counts).exitCode, 0);
