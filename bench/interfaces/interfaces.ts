@@ -169,6 +169,13 @@ async function measure(
       progress(`${entrant.name}: ${String(error)}`);
     }
   }
+  // A subject has rested while the later ones were warmed, and V8 may have discarded its optimized code meanwhile.
+  for (const entry of [...warmed.values()].slice(0, -1)) {
+    if (entry.warmUp === undefined) continue;
+    const again = { durationMs: options.warmUpMsMax / 5, isWarmUp: true };
+    const { failed } = await load.play(entry.site, again);
+    entry.warmUp = { ...entry.warmUp, failed: entry.warmUp.failed + failed };
+  }
   const settledAtMs = Math.max(0, ...[...warmed.values()].map(({ site }) => site.settledAtMs));
   if (load.isSip === true) await delay(Math.max(0, settledAtMs - performance.now()));
 

@@ -59,16 +59,13 @@ function overHttp2(name: string, load: Load, target?: number): Operation {
 const inMemory = [the.oneInMemory, the.threeInMemory];
 
 const operations: readonly Operation[] = [
-  {
-    name: 'Hono write',
-    load: counterWrites,
-    rows: [
-      { subject: the.oneInMemory, reference: the.honoWithRedis, target: 1 },
-      { subject: the.threeInMemory, reference: the.honoWithRedis, target: 5 },
-      { subject: the.oneWithSqlite, reference: the.objectWithSqlite, target: 0.5 },
-      { subject: the.threeWithPostgres, reference: the.honoWithPostgres, target: 3 },
-    ],
-  },
+  // Each pair has its own rounds, because V8 discards optimized code in a process that rests for many seconds.
+  ...[
+    { subject: the.oneInMemory, reference: the.honoWithRedis, target: 1 },
+    { subject: the.threeInMemory, reference: the.honoWithRedis, target: 5 },
+    { subject: the.oneWithSqlite, reference: the.objectWithSqlite, target: 0.5 },
+    { subject: the.threeWithPostgres, reference: the.honoWithPostgres, target: 3 },
+  ].map((row) => ({ name: 'Hono write', load: counterWrites, rows: [row] })),
   ...atRates('Hono writes', counterWrites, [200, 1_000], inMemory),
   {
     name: 'Hono write of 16 kB',
