@@ -107,9 +107,13 @@ describe('virtual time stands still during', () => {
       setTimeout(() => response.end('b'), 60);
     });
     const session = http2.connect(`http://127.0.0.1:${await listen(t, server)}`);
-    t.after(() => session.destroy());
+    t.after(() => {
+      session.destroy();
+    });
     session.on('error', () => undefined);
-    const get = async () => assert.equal(String(await buffer(session.request())), 'ab');
+    const get = async () => {
+      assert.equal(String(await buffer(session.request())), 'ab');
+    };
     assert.ok((await virtualMsOf(t, get)) < 10);
   });
 

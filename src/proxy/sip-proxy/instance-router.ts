@@ -174,8 +174,7 @@ export class InstanceRouter {
   }
 
   #deliver(request: SipRequest, decision: SipRoute): void {
-    const tools = this.#tools;
-    const { options, directory, transactions } = tools;
+    const { options, directory, transactions } = this.#tools;
     const { message, arrival } = request;
     if (leavesSilentInstance(request, decision, transactions)) return;
     const acceptedBy = deliver(request, decision, options, rejectersOf(request, transactions));
@@ -190,12 +189,19 @@ export class InstanceRouter {
     if (isInvite) transactions.diverted.delivered(request, decision, acceptedBy);
     if (!isBound) directory.remember(request, decision, acceptedBy);
     if (isInvite) transactions.diverted.reportConflicts(decision.transaction);
+    this.#track(request, decision, acceptedBy);
+    if (message.method !== 'ACK') this.#recent.keep(asReceived(request).bytes, arrival);
+  }
+
+  /** Records a delivered request for failover and for the counts of calls. */
+  #track(request: SipRequest, decision: SipRoute, acceptedBy: string): void {
+    const tools = this.#tools;
+    const isInvite = request.message.method === 'INVITE';
     trackDelivery(request, decision, acceptedBy, tools);
     if (decision.located.spilledFrom !== undefined) {
       trackSpillOver(request, decision, acceptedBy, tools);
     } else if (isInvite) trackAvoidance(request, decision, acceptedBy, tools);
-    if (isInvite && decision.located.isNew) options.callCounts.assigned(acceptedBy);
-    if (message.method !== 'ACK') this.#recent.keep(asReceived(request).bytes, arrival);
+    if (isInvite && decision.located.isNew) tools.options.callCounts.assigned(acceptedBy);
   }
 
   /** Reports a BYE that failed over or found no instance, because the stamped instance would keep counting its call. */

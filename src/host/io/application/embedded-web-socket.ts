@@ -189,7 +189,7 @@ export class WebSocketTunnel {
       return webSocket.close(code, reason);
     this.#finishClose = () => webSocket.close(code, reason);
     webSocket.on('pong', (payload) => {
-      if (payload.equals(lastPing)) this.guard(() => this.#close(code));
+      if (payload.equals(lastPing)) this.#closeInTurn(code);
     });
     webSocket.ping(lastPing);
     queueMicrotask(() => this.release(code, reason));
