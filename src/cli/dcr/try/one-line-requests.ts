@@ -1,7 +1,7 @@
 /** Reads the formats that have one request on each line: web access logs, and lists of URLs and SIP URIs. */
 import { isIP } from 'node:net';
+import { plainAddress } from '../../../base/network.ts';
 import { plainRequest } from '../../../observability/diagnostics/explain/index.ts';
-import { canonicalAddress } from '../../../protocol/gossip/index.ts';
 import type { Recorded } from './recorded.ts';
 
 const quoted = String.raw`"([^"\\]*(?:\\.[^"\\]*)*)"`;
@@ -74,12 +74,17 @@ function commonEntry(line: string): Logged | undefined {
 function httplogEntry(line: string): Logged | undefined {
   const [, client = '', request] = haproxyEntry.exec(line) ?? [];
   if (request === undefined) return undefined;
-  return { request: fromHaproxy(request), clientHost: canonicalAddress(client) };
+  return { request: fromHaproxy(request), clientHost: addressIn(client) };
 }
 
 /** Rewrites HAProxy's escapes, such as `#22`, as those of Apache and nginx. HAProxy does not escape a backslash. */
 function fromHaproxy(logged: string): string {
   return logged.replaceAll('\\', '\\\\').replaceAll(/#(?=[\dA-F]{2})/gu, '\\x');
+}
+
+/** A peer shows the rules an IPv4 client of a dual-stack socket by its IPv4 address. */
+function addressIn(field = ''): string | undefined {
+  return isIP(field) === 0 ? undefined : plainAddress(field);
 }
 
 /** Reads the fields before the time: any prefix, an optional virtual host, the client, its identity and its user. */
@@ -92,7 +97,7 @@ function addressesOf(start: string): Pick<Logged, 'clientHost' | 'host'> {
     .findLastIndex((field) => isIP(field.split(',').at(-1)!) !== 0);
   const before = fields[addressAt < 0 ? fields.length - 4 : addressAt - 1] ?? '';
   return {
-    clientHost: canonicalAddress(fields[addressAt]?.split(',')[0] ?? ''),
+    clientHost: addressIn(fields[addressAt]?.split(',')[0]),
     // Browsers leave the default ports out of Host.
     host: virtualHost.test(before) ? before.replace(/:(?:80|443)$/u, '') : undefined,
   };

@@ -6,7 +6,7 @@ import type { ListenAddress, ServerTlsConfig } from '../../config/config.ts';
 import type { acceptLimits } from './limits.ts';
 import { Handshake, type Source } from './handshake.ts';
 import { HandshakeLog } from './handshake-log.ts';
-import { plainAddress } from '../address.ts';
+import { plainAddress } from '../../../base/network.ts';
 import type { ConnectionLimit, SourceConnectionLimit } from './connection-limits.ts';
 import { ProxyGate } from './proxy-gate.ts';
 import { TlsCredentials, type IssuedPairs } from './tls-credentials.ts';

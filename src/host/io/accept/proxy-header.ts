@@ -1,7 +1,7 @@
 import { isIPv4, isIPv6, SocketAddress } from 'node:net';
 import { acceptLimits } from './limits.ts';
 import type { Source } from './handshake.ts';
-import { plainAddress } from '../address.ts';
+import { plainAddress } from '../../../base/network.ts';
 
 export type ProxyHeader =
   /** More bytes are needed. */

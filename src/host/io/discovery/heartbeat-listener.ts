@@ -3,7 +3,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Counters } from '../../../base/counters.ts';
 import { serverLimits } from '../../../cluster/state/limits.ts';
 import type { ListenAddress } from '../../config/index.ts';
-import { plainAddress } from '../address.ts';
+import { plainAddress } from '../../../base/network.ts';
 
 const { createServer } = process.getBuiltinModule('node:http');
 

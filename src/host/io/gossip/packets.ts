@@ -1,7 +1,7 @@
 import type { RemoteInfo, Socket } from 'node:dgram';
 import type { Counters } from '../../../base/counters.ts';
 import { canonicalAddress, type Endpoint, type SwimInput } from '../../../protocol/gossip/index.ts';
-import { mappedAddress } from '../address.ts';
+import { mappedAddress } from '../../../base/network.ts';
 import type { PacketFilter } from './packet-filter.ts';
 
 export interface GossipPacketsOptions {

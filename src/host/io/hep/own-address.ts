@@ -1,7 +1,8 @@
 import { createSocket } from 'node:dgram';
 import { isIPv6 } from 'node:net';
 import { hepLimits } from './limits.ts';
-import { numericLookup, plainAddress } from '../address.ts';
+import { plainAddress } from '../../../base/network.ts';
+import { numericLookup } from '../address.ts';
 import type { SocketEnd } from '../sip-mirror.ts';
 
 /** A placeholder port, because `connect` requires one. No datagram is sent to it. */

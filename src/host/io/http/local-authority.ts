@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { plainAddress } from '../address.ts';
+import { plainAddress } from '../../../base/network.ts';
 
 /** Returns a socket's local address as a Host value, without the port if that is the scheme's default. */
 export function localAuthority(

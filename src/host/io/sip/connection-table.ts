@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { plainAddress } from '../address.ts';
+import { plainAddress } from '../../../base/network.ts';
 import { ConnectionLimit, SourceConnectionLimit } from '../accept/index.ts';
 import type { SipConnection } from './connection.ts';
 import type { TransportContext } from './transport-context.ts';

@@ -4,7 +4,7 @@ import { isIP, isIPv4, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { canonicalHost, isWildcard } from '../../config/address.ts';
-import { mappedAddress } from '../address.ts';
+import { mappedAddress } from '../../../base/network.ts';
 import type { SocketEnd } from '../sip-mirror.ts';
 import { UdpTraffic } from '../udp/index.ts';
 import type { TransportContext } from './transport-context.ts';

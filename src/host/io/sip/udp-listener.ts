@@ -6,7 +6,7 @@ import type { SipListenerConfig } from '../../config/config.ts';
 import type { ListenerNames } from '../../../proxy/sip-proxy/arrival.ts';
 import { BoundedCache } from '../../../base/bounded-cache.ts';
 import { answerStun } from '../../../protocol/sip/index.ts';
-import { mappedAddress, plainAddress } from '../address.ts';
+import { mappedAddress, plainAddress } from '../../../base/network.ts';
 import type { SocketEnd } from '../sip-mirror.ts';
 import { readWithDestination, UdpTraffic, type DatagramSent } from '../udp/index.ts';
 import { addressId, LocalSockets, type LocalSocket } from './local-sockets.ts';

@@ -5,7 +5,7 @@ import { TLSSocket } from 'node:tls';
 import type { Counters } from '../../../base/counters.ts';
 import { sipSocketLimits } from '../../../protocol/sip/limits.ts';
 import { upstreamLimits } from './limits.ts';
-import { plainAddress } from '../address.ts';
+import { plainAddress } from '../../../base/network.ts';
 import { MirroredConnection, type SipMirror } from '../sip-mirror.ts';
 import { UpstreamSipConnection } from './connection.ts';
 import { applicationTcpFlow } from '../../../proxy/sip-proxy/flows/flow-id.ts';

@@ -2,7 +2,8 @@ import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
 import { sipSocketLimits } from '../../../protocol/sip/limits.ts';
-import { mappedAddress, numericLookup } from '../address.ts';
+import { mappedAddress } from '../../../base/network.ts';
+import { numericLookup } from '../address.ts';
 
 export interface UdpBinding {
   readonly address: string;

@@ -1,5 +1,5 @@
 import { isIPv6, type Socket, type TcpNetConnectOpts } from 'node:net';
-import { formatHostPort } from '../../../base/network.ts';
+import { formatHostPort, plainAddress } from '../../../base/network.ts';
 import { answerStun } from '../../../protocol/sip/index.ts';
 import type { TLSSocket } from 'node:tls';
 import type { SipMonitor, SipServerTransport } from '../../../cluster/availability/sip-monitor.ts';
@@ -8,7 +8,6 @@ import type { Log } from '../../../base/log.ts';
 import { upstreamLimits } from './limits.ts';
 import type { Arrival, ListenerNames, SipTransport } from '../../../proxy/sip-proxy/arrival.ts';
 import { hasStatusLine } from '../../../protocol/sip/index.ts';
-import { plainAddress } from '../address.ts';
 import type { SipMirror, SocketEnd } from '../sip-mirror.ts';
 import { UpstreamTls } from '../upstream-tls/upstream-tls.ts';
 import type { SenderPlace } from './application-sender.ts';
