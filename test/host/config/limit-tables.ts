@@ -267,7 +267,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['WebSocket message to a module', bytes(applicationLimits.webSocketMessageBytesMax), 'The connection is closed with 1009.', 'application_http{websocket-message-limit}'],
     [`Unsent messages of up to ${bytes(applicationLimits.webSocketFragmentBytes)} in one WebSocket of a module`, bytes(applicationLimits.webSocketUnsentBytesMax), 'The connection is dropped.', 'application_http{websocket-slow-reader}'],
     ['Unsent larger messages in one WebSocket of a module', bytes(applicationLimits.webSocketUnsentLargeBytesMax), 'The connection is dropped.', 'application_http{websocket-slow-reader}'],
-    ['Larger messages that all WebSockets of a module are receiving or sending', bytes(applicationLimits.webSocketLargeBytesMax), 'The connection with the oldest message is dropped. A broadcast counts once.', 'application_http{websocket-memory}'],
+    ['Larger messages that all WebSockets of a module are receiving or sending', bytes(applicationLimits.webSocketLargeBytesMax), 'The connection with the oldest message is dropped. A message that is broadcast counts once.', 'application_http{websocket-memory}'],
     ['Concurrent HTTP requests and WebSockets of a module', `${count(applicationLimits.httpExchangesMax)}, plus ${count(applicationLimits.httpSpareExchanges)} shared`, 'The request gets 503 with Retry-After.', 'application_http{exchange-limit}'],
     ['Alarms of one session', count(applicationLimits.alarmsPerSessionMax), '`setAlarm` throws.', 'module_alarms{limit}'],
     ['Run time of an `alarm` handler', time(applicationLimits.alarmHandlerMs), 'The run counts as failed, and the alarm is repeated.', 'module_alarms{timeout}'],

@@ -81,6 +81,8 @@ export interface InstanceAttempt {
 
 /** The way in which a call goes to a further instance. */
 interface Move {
+  /** The new route of a retransmission, which may lead to another pool. */
+  readonly routed?: SipRoute;
   readonly isRetry: boolean;
   readonly takesDetour: boolean;
   readonly leftHome?: string | undefined;
@@ -305,8 +307,8 @@ export class InstanceDestination implements Destination {
   }
 
   /** Begins a further attempt if routing has chosen another instance for a retransmission. */
-  leaveFor(instance: string, request: SipRequest): boolean {
-    const way = { isRetry: false, takesDetour: false };
+  leaveFor(instance: string, request: SipRequest, routed: SipRoute): boolean {
+    const way = { isRetry: false, takesDetour: false, routed };
     const isNew = instance !== this.#instance && !this.rejectedBy.includes(instance);
     return isNew && this.#moveTo(instance, request, way);
   }
@@ -362,26 +364,30 @@ export class InstanceDestination implements Destination {
   }
 
   get #keepsKey(): boolean {
-    return this.#bond !== undefined && this.#bond.release !== 'alone';
+    return this.#bond !== undefined && !this.#leavesAlone;
+  }
+
+  get #leavesAlone(): boolean {
+    return this.#bond?.release === 'alone';
   }
 
   #moveTo(
     instance: string,
     request: SipRequest,
-    { isRetry, takesDetour, leftHome = this.leftHome }: Move,
+    { isRetry, takesDetour, leftHome = this.leftHome, routed = this.#route }: Move,
   ): boolean {
     const { options, transactions, directory } = this.#tools;
     const first = transactions.of(request)?.returnTarget;
     // A call that has left alone gets its routing key back when it returns.
     const isReturn = first instanceof InstanceDestination && first.#instance === instance;
-    const moved = { ...(isReturn ? first : this).#route.located, instance };
-    const isAlone = this.#bond?.release === 'alone' && !isReturn;
+    const moved = { ...(isReturn ? first.#route : routed).located, instance };
+    const isAlone = this.#leavesAlone && !isReturn;
     const located = isAlone
       ? withoutKey(request.message, moved, this.#tools.options.view())
       : moved;
     // Only a request that is bound to its instance takes a detour.
     const reason = takesDetour ? 'memory' : located.reason;
-    const route = { ...this.#route, located: { ...located, reason } };
+    const route = { ...routed, located: { ...located, reason } };
     const { keyDigest } = located;
     const rejectedBy = [...this.rejectedBy, this.#instance];
     const attempt = {

@@ -48,14 +48,17 @@ export function resendsToLeftHome(request: SipRequest, transactions: Transaction
  */
 export function leavesSilentInstance(
   request: SipRequest,
-  { located: { instance } }: SipRoute,
+  route: SipRoute,
   transactions: Transactions,
 ): boolean {
   const { method, toTag } = request.message;
+  const { instance } = route.located;
   if (method !== 'INVITE' || toTag !== undefined || instance === undefined) return false;
+  // An instance that has returned the INVITE undelivered has no copy.
+  if (request.arrival.returnCount !== undefined) return false;
   const running = transactions.destinationOf(request);
   if (!(running instanceof InstanceDestination)) return false;
-  return transactions.isWaitingFor(request, running) && running.leaveFor(instance, request);
+  return transactions.isWaitingFor(request, running) && running.leaveFor(instance, request, route);
 }
 
 function laterAttemptOf(
