@@ -158,7 +158,10 @@ async function submit(button) {
     const [card, rejection] = await fetchParts({ tab: 'rules' }, body, ['in-force', 'rejection']);
     const { applied } = card.firstElementChild.dataset;
     // What was typed meanwhile builds on the applied draft.
-    if (applied && button.form === form) form.elements.base.value = applied;
+    if (applied && button.form === form) {
+      form.elements.base.value = applied;
+      form.querySelector('.conflict')?.remove();
+    }
     showInForce(card);
     showPart(rejection);
     changed();
