@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Outcome, ViolationKind } from './evidence.ts';
-import { Series } from './gate.ts';
+import { allowances, Series, type Allowance } from './gate.ts';
 
 function outcome(parts: Partial<Outcome>) {
   const callIds = ['a', 'b', 'c', 'd'];
@@ -15,28 +15,45 @@ function outcome(parts: Partial<Outcome>) {
   } as Outcome;
 }
 
-/** Returns 100 seeds, of which the first ones have these violations. */
-function seriesWith(...kinds: ViolationKind[]) {
-  const series = new Series(0.01);
-  for (const kind of kinds) series.add(outcome({ violations: [{ kind, text: '' }] }));
-  for (let count = kinds.length; count < 100; count++) series.add(outcome({}));
-  return series;
+/** Whether 1,000 seeds pass if some of them have this violation. */
+function passes(allowance: Allowance, count: number, kind: ViolationKind, history = {}) {
+  const series = new Series(allowance);
+  for (let seed = 0; seed < 1_000; seed++) {
+    const violations = seed < count ? [{ kind, text: '' }] : [];
+    series.add(outcome({ history: { seed, ...history } as Outcome['history'], violations }));
+  }
+  return series.passes;
 }
 
 describe('a series of the release gate', () => {
-  it('allows its share of failures, but no prohibited one', () => {
-    assert.equal(seriesWith('left-ringing').passes, true);
-    assert.equal(seriesWith('left-ringing', 'bye-missed').passes, false);
-    assert.equal(seriesWith('left-ringing', 'count-too-high').passes, true);
-    assert.equal(seriesWith('live-call-hung-up').passes, false);
+  for (const [name, kind, countMax] of [
+    ['oneFault', 'left-ringing', 3],
+    ['overlappingFaults', 'left-ringing', 20],
+    ['overlappingFaults', 'live-call-hung-up', 2],
+    ['any', 'password-leaks', 0],
+    ['any', 'tables-differ', 0],
+  ] as const)
+    it(`allows ${countMax} of 1,000 seeds with ${kind} under "${name}"`, () => {
+      assert.equal(passes(allowances[name], countMax, kind), true);
+      assert.equal(passes(allowances[name], countMax + 1, kind), false);
+    });
+
+  it('allows what no caller notices', () => {
+    assert.equal(passes(allowances.none, 1_000, 'count-too-high'), true);
+  });
+
+  it('prohibits a lost write only with a database', () => {
+    const database = { delayMs: 1 };
+    assert.equal(passes(allowances.overlappingFaults, 1, 'write-lost'), true);
+    assert.equal(passes(allowances.overlappingFaults, 1, 'write-lost', { database }), false);
   });
 
   it('fails without a seed, as after a mistyped SAILRING_CHAOS_SEEDS', () => {
-    assert.equal(new Series(1).passes, false);
+    assert.equal(new Series(allowances.any).passes, false);
   });
 
   it('counts each harmed call once, also if an exception covers it', () => {
-    const series = new Series(0);
+    const series = new Series(allowances.none);
     const missed = (callId: string) => ({ kind: 'bye-missed', text: '', callId }) as const;
     const excused = ['a', 'b', 'b'].map((id) => ({ ...missed(id), reason: 'no-path' }));
     series.add(outcome({ violations: [missed('a')], excused, lostWithServer: ['c'] }));

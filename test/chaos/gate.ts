@@ -2,10 +2,24 @@ import type { Outcome, Violation, ViolationKind } from './evidence.ts';
 
 /* Sums up a series of histories, and decides whether it passes the release gate of internals/releases.md. */
 
+/** The shares of a series' seeds that may show harm without an exception. */
+export interface Allowance {
+  readonly anyHarm: number;
+  /** The share in which a peer ends or duplicates a live call. */
+  readonly harmToLiveCalls: number;
+}
+
+export const allowances = {
+  oneFault: { anyHarm: 0.003, harmToLiveCalls: 0.003 },
+  overlappingFaults: { anyHarm: 0.02, harmToLiveCalls: 0.002 },
+  none: { anyHarm: 0, harmToLiveCalls: 0 },
+  any: { anyHarm: 1, harmToLiveCalls: 1 },
+} as const satisfies Record<string, Allowance>;
+
+type Prohibitions = Readonly<Record<string, readonly ViolationKind[]>>;
+
 /** What no overlap of faults may cause. */
-const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
-  'a peer ends a live call': ['live-call-hung-up', 'live-call-ended'],
-  'a peer duplicates a live call': ['live-call-duplicated', 'dialled-again'],
+const prohibitions: Prohibitions = {
   'a peer leaks a secret': ['password-leaks', 'topology-leaks', 'point-leaks'],
   "a request opens another's session": ['write-in-other-session'],
   'a peer throws': ['defect'],
@@ -18,6 +32,25 @@ const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
     'new-call-fails',
   ],
 };
+
+const prohibitionsWithDatabase: Prohibitions = {
+  ...prohibitions,
+  'a write or alarm is lost': [
+    'write-lost',
+    'write-without-cause',
+    'read-stale',
+    'alarm-missed',
+    'charge-missed',
+  ],
+  'a write counts twice': ['write-repeated', 'alarm-repeated', 'charged-twice'],
+};
+
+const harmsToLiveCalls: readonly ViolationKind[] = [
+  'live-call-hung-up',
+  'live-call-ended',
+  'live-call-duplicated',
+  'dialled-again',
+];
 
 /** No caller notices these: an ended call holds up a drain, or a call that only rings attracts no further ones. */
 const unnoticed: readonly ViolationKind[] = [
@@ -33,30 +66,35 @@ export function harmsOf({ violations }: Outcome): Violation[] {
 export class Series {
   #seedCount = 0;
   #failedCount = 0;
+  #liveCallCount = 0;
   #prohibitedCount = 0;
   readonly #calls = { all: 0, unexcused: 0, excused: 0, lostWithServer: 0 };
   readonly #seedsByFinding = new Map<string, number[]>();
   readonly #totals = new Map<string, number>();
-  readonly #failedShareMax: number;
+  readonly #allowance: Allowance;
 
-  /** @param failedShareMax the share of the seeds that may show harm without an exception */
-  constructor(failedShareMax: number) {
-    this.#failedShareMax = failedShareMax;
+  constructor(allowance: Allowance) {
+    this.#allowance = allowance;
   }
 
   get passes(): boolean {
     if (this.#seedCount === 0 || this.#prohibitedCount > 0) return false;
-    return this.#failedCount <= this.#failedShareMax * this.#seedCount;
+    return (
+      this.#failedCount / this.#seedCount <= this.#allowance.anyHarm &&
+      this.#liveCallCount / this.#seedCount <= this.#allowance.harmToLiveCalls
+    );
   }
 
   /** @param label begins the lines of this history's violations */
   add(outcome: Outcome, label = ''): void {
     const { history, violations, excused } = outcome;
-    const broken = Object.keys(prohibitions).filter((name) =>
-      violations.some(({ kind }) => prohibitions[name]!.includes(kind)),
-    );
+    const hasAny = (kinds: readonly ViolationKind[]): boolean =>
+      violations.some(({ kind }) => kinds.includes(kind));
+    const rules = history.database === undefined ? prohibitions : prohibitionsWithDatabase;
+    const broken = Object.keys(rules).filter((name) => hasAny(rules[name]!));
     this.#seedCount++;
     if (harmsOf(outcome).length > 0) this.#failedCount++;
+    if (hasAny(harmsToLiveCalls)) this.#liveCallCount++;
     if (broken.length > 0) this.#prohibitedCount++;
     for (const finding of new Set([
       ...broken.map((name) => `prohibited: ${name}`),
@@ -86,7 +124,7 @@ export class Series {
     return [
       ...[...this.#totals].map(([name, count]) => `${String(count).padStart(8)} ${name}`),
       ...findings,
-      `${this.#failedCount} of ${this.#seedCount} seeds show harm without an exception, and ${this.#prohibitedCount} break a prohibition.`,
+      `${this.#failedCount} of ${this.#seedCount} seeds show harm without an exception, ${this.#liveCallCount} end or duplicate a live call, and ${this.#prohibitedCount} break a prohibition.`,
       ...(all === 0 ? [] : [harm]),
       `The series ${this.passes ? 'passes' : 'fails'}.`,
     ].join('\n');

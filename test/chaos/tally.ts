@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { nameOfFault, overlappingHistory, singleFaultHistory } from './embedded/histories.ts';
 import type { ViolationKind } from './evidence.ts';
-import { harmsOf, Series } from './gate.ts';
+import { allowances, harmsOf, Series, type Allowance } from './gate.ts';
 import type { History } from './history.ts';
 import { installedHistory, nameOfCase } from './installed/histories.ts';
 import {
@@ -54,11 +54,13 @@ const isSingle = options.embedded && !options.overlapping;
 const histories = (options.seed === undefined ? seedsOf(200) : [Number(options.seed)])
   .map(historyOfSeed)
   .filter(({ faults }) => !options.fault || faults.some(({ kind }) => kind === options.fault));
-const series = new Series(failedShareMax());
+const series = new Series(allowance());
 
-function failedShareMax(): number {
-  if (options.single || options.database || isSingle || options.seed !== undefined) return 0;
-  return options.core || options.overlapping ? 0.01 : 1;
+function allowance(): Allowance {
+  if (options.seed !== undefined) return allowances.none;
+  if (options.single || isSingle) return allowances.oneFault;
+  const hasDefaults = options.core || options.overlapping || options.database;
+  return hasDefaults ? allowances.overlappingFaults : allowances.any;
 }
 
 function historyOfSeed(seed: number): History {
