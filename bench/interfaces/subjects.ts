@@ -2,13 +2,13 @@
  * Starts Sailring and its references. Proxies have one core, as in the benchmarks `sip` and `http`. Modules and their
  * references may use all cores, because three peers can need more than one.
  */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { makeCertificate, type CertificateFiles } from '../../test/support/certificate.ts';
-import { Postgres } from '../../test/support/postgres.ts';
 import { configure, startOrigin } from '../http.ts';
 import { httpPeer, settleMs, sipPeer, startPeers, type PeerFile } from '../peers.ts';
+import { startPostgres } from '../postgres.ts';
 import { isBound, ports as sharedPorts, until } from '../ports.ts';
 import { findProgram, loadCore, startProgram, subjectCore, type Started } from '../processes.ts';
 import { startCaller, startKamailio, transactionTableFillMs } from '../sip.ts';
@@ -70,19 +70,10 @@ async function addPeers(site: Site, program: string, files: readonly PeerFile[])
 }
 
 async function addPostgres(site: Site): Promise<string> {
-  const server = await Postgres.start();
-  const pid = Number.parseInt(readFileSync(join(server.folder, 'data', 'postmaster.pid'), 'utf8'));
-  const abort = (): void => {
-    process.kill(pid, 'SIGQUIT');
-    rmSync(server.folder, { recursive: true, force: true, maxRetries: 3 });
-  };
-  process.on('exit', abort);
+  const { url, pid, stop } = await startPostgres();
   site.pids.push(pid);
-  site.onStop(() => {
-    process.off('exit', abort);
-    return server.remove();
-  });
-  return server.database();
+  site.onStop(stop);
+  return url;
 }
 
 function moduleOn(

@@ -3,7 +3,7 @@ import { peer, portsOf, type PeerFile } from '../peers.ts';
 import { probeEnvironment } from './memory.ts';
 import { transports, type Transport } from './sip-connection.ts';
 
-export const layouts = ['sidecar', 'module', 'remote'] as const;
+export const layouts = ['sidecar', 'module', 'remote', 'database'] as const;
 export type Layout = (typeof layouts)[number];
 
 /** The ports of one peer's listeners, and of one SIP server and one web server. */
@@ -11,7 +11,13 @@ export type Ports = Readonly<Record<Transport | 'HTTP' | 'sipServer' | 'webServe
 
 const host = '127.0.0.1';
 
-const backends: Readonly<Record<Layout, (own: Ports, all: readonly Ports[]) => object>> = {
+type Backend = (own: Ports, all: readonly Ports[], store: string) => object;
+
+const embedded: Backend = (_own, _all, store) => ({
+  application: { kind: 'embedded', module: join(import.meta.dirname, 'module.ts'), store },
+});
+
+const backends: Readonly<Record<Layout, Backend>> = {
   sidecar: ({ sipServer, webServer }) => ({
     application: {
       kind: 'upstream',
@@ -19,13 +25,8 @@ const backends: Readonly<Record<Layout, (own: Ports, all: readonly Ports[]) => o
       http: { host, port: webServer },
     },
   }),
-  module: () => ({
-    application: {
-      kind: 'embedded',
-      module: join(import.meta.dirname, 'module.ts'),
-      store: 'memory',
-    },
-  }),
+  module: embedded,
+  database: embedded,
   remote: (_own, all) => ({
     instances: {
       list: all.map(({ sipServer, webServer }, index) => ({
@@ -37,8 +38,14 @@ const backends: Readonly<Record<Layout, (own: Ports, all: readonly Ports[]) => o
   }),
 };
 
-/** Returns the three peers of a layout. Each layout has its own ports, so that all can run at once. */
-export function peersOf(layout: Layout): { file: PeerFile; ports: Ports }[] {
+export const hasModule = (layout: Layout): boolean => backends[layout] === embedded;
+
+/**
+ * Returns the three peers of a layout. Each layout has its own ports, so that all can run at once.
+ *
+ * @param store the value of `application.store`, for a layout with a module
+ */
+export function peersOf(layout: Layout, store: string): { file: PeerFile; ports: Ports }[] {
   const firstPort = 26_000 + 100 * layouts.indexOf(layout);
   const all = [0, 1, 2].map((index) => portsFrom(portsOf(firstPort, index).outside));
   return all.map((ports, index) => {
@@ -50,7 +57,7 @@ export function peersOf(layout: Layout): { file: PeerFile; ports: Ports }[] {
       },
       http: { listeners: [{ port: ports.HTTP }] },
       rules: { file: join(import.meta.dirname, 'rules.xml') },
-      ...backends[layout](ports, all),
+      ...backends[layout](ports, all, store),
     });
     const environment = {
       ...probeEnvironment,

@@ -5,6 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { cpuSeconds } from '../cpu.ts';
 import { startPeers } from '../peers.ts';
+import { startPostgres } from '../postgres.ts';
 import { layouts, peersOf } from './layouts.ts';
 import { judge, sample, type Sample } from './memory.ts';
 import { Outcomes } from './outcomes.ts';
@@ -30,7 +31,8 @@ const cycleMs = Math.min(60_000, (1_000 * seconds) / 3);
 const overloadMs = cycleMs / 15;
 const perSecond = { calm: 10, overloaded: 20 };
 
-const nodes = peersOf(layout).map(({ file, ports }) => {
+const postgres = layout === 'database' ? await startPostgres() : undefined;
+const nodes = peersOf(layout, postgres?.url ?? 'memory').map(({ file, ports }) => {
   const samples: Sample[] = [];
   return {
     file,
@@ -84,6 +86,7 @@ for (const { text } of served) console.log(text);
 const verdicts = nodes.map(({ file, samples }) => ({ name: file.name, ...judge(samples) }));
 for (const { name, text } of verdicts) console.log(`${name}: ${text}`);
 for (const started of peers) await started.stop();
+await postgres?.stop();
 
 const isServed = served.every((verdict) => verdict.isServed);
 const isFlat = verdicts.every((verdict) => verdict.isFlat);

@@ -1,4 +1,4 @@
-/** The application of the layout `module`. It keeps all its state in sessions, so any growth is the peer's. */
+/** The application of the layouts `module` and `database`. It keeps all its state in sessions, so any growth is the peer's. */
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import type {

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Layout, Ports } from './layouts.ts';
+import { hasModule, type Layout, type Ports } from './layouts.ts';
 import { call, type Ending } from './sip-caller.ts';
 import { transports } from './sip-connection.ts';
 import { register } from './sip-register.ts';
@@ -34,7 +34,7 @@ export function* visit(layout: Layout, peers: readonly Ports[]): Generator<Attem
   const user = anyUser();
   const transport = anyOf(transports);
   const ending = anyOf(endings);
-  const isBridged = layout === 'module' && Math.random() < 0.5;
+  const isBridged = hasModule(layout) && Math.random() < 0.5;
   yield {
     traffic: `${isBridged ? 'bridged call' : 'call'} over ${transport}`,
     intended: ending,
