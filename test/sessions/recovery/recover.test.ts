@@ -230,7 +230,7 @@ describe('a lost call', () => {
   });
 
   it('ends up with one leg if the recovering peer dies before or after its ACK', () => {
-    // A death within a millisecond after the ACK leaves a second leg; see docs/reference/lost-calls.md.
+    // A death within a millisecond after the ACK leaves a second leg; see internals/calls.md.
     for (const delayMs of [900, 1_050, 1_150, 1_203, 1_210, 1_215, 1_300]) {
       const rig = new RecoverySite({ isAnchored: true });
       const calls = rig.conference();
