@@ -34,7 +34,7 @@ USER node
 EXPOSE 5060/udp 5060/tcp 8080/tcp 7946/udp 7946/tcp 7947/tcp
 # The check asks for liveness, not readiness: restarting a draining peer would end its calls.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=15s --retries=3 \
-  CMD ["node", "-e", "fetch('http://127.0.0.1:7948/livez').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
+  CMD ["node", "deploy/probe.mjs", "livez"]
 # The peer is process 1 itself, so the signal reaches it and it drains.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["node", "dist/main.js"]

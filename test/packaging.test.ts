@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
-import { Script } from 'node:vm';
 import { parse, parseAllDocuments } from 'yaml';
 import { configDefaults } from './host/config/defaults.ts';
 import { formatProblem, parseConfig } from '../src/host/config/index.ts';
@@ -183,9 +182,7 @@ describe('the image', () => {
     assert.match(last, /^STOPSIGNAL SIGTERM$/m);
     // The form without a shell: a shell as process 1 would keep the signal to itself.
     assert.match(last, /^ENTRYPOINT \["node", "dist\/main\.js"\]$/m);
-    assert.match(last, /^HEALTHCHECK [^]*\/livez/m);
-    const health = /CMD \["node", "-e", "(.+)"\]/.exec(last)?.[1] ?? '';
-    assert.doesNotThrow(() => new Script(health));
+    assert.match(last, /^HEALTHCHECK .*\n +CMD \["node", "deploy\/probe\.mjs", "livez"\]$/m);
   });
 });
 

@@ -1,6 +1,14 @@
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -197,6 +205,7 @@ export class Engine {
       join(this.#image, instruction('WORKDIR'), 'dist/main.js'),
       `${shebang!}\nimport(${JSON.stringify(pathToFileURL(main).href)});\n`,
     );
+    symlinkSync(join(repository, 'deploy'), join(this.#image, instruction('WORKDIR'), 'deploy'));
     mkdirSync(join(this.#image, 'usr/local/bin'), { recursive: true });
     execFileSync('sh', ['-c', instruction('RUN').replaceAll(' /', ` ${this.#image}/`)]);
   }
