@@ -465,7 +465,7 @@ export interface EmbeddedHttpRequest {
    */
   readonly clientAddress: string;
   readonly method: string;
-  /** The request target (path and query string), exactly as the client sent it. */
+  /** The request target (path and query string). A path that selects the session is in the form in which the rules have read it. */
   readonly target: string;
   /** The whole URL, with the scheme, host and port that the client used, also behind one of `http.trustedProxies`. */
   readonly url: string;
