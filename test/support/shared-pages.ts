@@ -31,6 +31,7 @@ export class SharedPages {
   readonly audit: string[] = [];
   readonly routes: readonly Route[];
   running: RulesStatus = { source: 'file', digest: 'abc', odd: [], isOverdue: false };
+  fileText: string | undefined;
   /** What every change comes to, where it is to fail. */
   fault: ChangeFault | undefined;
   view: PinView = { instances: new Map([[member.name, {}]]) };
@@ -73,9 +74,13 @@ export class SharedPages {
       setInstance: (...args: Parameters<ClusterState['setInstance']>) =>
         this.#outcome(state.setInstance(...args)),
     };
+    const fileText = (): string | undefined => this.fileText;
     const rules = {
       status: () => this.running,
       text: 'of a file',
+      get configuredText() {
+        return fileText();
+      },
       check: (text: string, name: string) =>
         text.startsWith('good') ? [] : [`${name}:3:5: error: bad`],
     };

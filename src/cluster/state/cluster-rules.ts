@@ -14,7 +14,12 @@ export function readClusterRules(value: unknown): ClusterRules | undefined {
 }
 
 /** What was in force before the latest change: cluster-wide rules, or the rule files of the peers. */
-export type PreviousRules = ClusterRules | 'files';
+export type PreviousRules = ReplacedRules | 'files';
+
+interface ReplacedRules extends ClusterRules {
+  /** If a rule file has replaced these rules, this identifies the text that it had then. */
+  readonly fileRevision?: string;
+}
 
 /**
  * Reads the member `previous` of the stored rules. It is part of their entry, so that the two cannot be merged from
@@ -23,5 +28,8 @@ export type PreviousRules = ClusterRules | 'files';
 export function readPreviousRules(value: unknown): PreviousRules | undefined {
   if (!isRecord(value)) return undefined;
   const { previous } = value;
-  return previous === 'files' ? previous : readClusterRules(previous);
+  if (!isRecord(previous)) return previous === 'files' ? previous : undefined;
+  const { fileRevision } = previous;
+  const rules = readClusterRules(previous);
+  return rules && typeof fileRevision === 'string' ? { ...rules, fileRevision } : rules;
 }

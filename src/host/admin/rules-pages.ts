@@ -1,4 +1,5 @@
 import type { ClusterRules, PreviousRules } from '../../cluster/state/index.ts';
+import { revisionOf } from './dashboard/rules-in-force.ts';
 import type { ApiBody } from './openapi/shapes.ts';
 import { json, type Answer, type AuditLog, type Route } from './route.ts';
 import { changeAnswer, type ChangeOutcome, type StateVersion } from './state-change.ts';
@@ -11,7 +12,7 @@ export interface SharedRulesSource {
   readonly rules: ClusterRules | undefined;
   readonly previousRules: PreviousRules | undefined;
   /** Sets the cluster-wide rules, or removes them if `rules` is undefined. */
-  setRules(rules: ClusterRules | undefined): Promise<ChangeOutcome>;
+  setRules(rules: ClusterRules | undefined, fileRevision?: string): Promise<ChangeOutcome>;
 }
 
 /** The rules that this peer runs. */
@@ -47,8 +48,18 @@ export function rulesPages(
   audit: AuditLog,
   cluster: RulesInCluster,
 ): readonly Route[] {
+  const fileRevision = (): string => revisionOf(running.configuredText ?? '');
+
+  /** An edit of the rule file is then the latest change, and a rollback would revive rules that were discarded before it. */
+  const hasFileChanged = (): boolean => {
+    const previous = shared.previousRules;
+    const cleared = previous === 'files' ? undefined : previous?.fileRevision;
+    return cleared !== undefined && cleared !== fileRevision();
+  };
+
   const show = (): Answer => {
-    const { rules, previousRules: previous } = shared;
+    const { rules } = shared;
+    const previous = hasFileChanged() ? undefined : shared.previousRules;
     return json(200, {
       ...running.status(),
       text: rules?.text ?? null,
@@ -78,13 +89,14 @@ export function rulesPages(
 
   const clear = async (by: string): Promise<Answer> => {
     audit(`admin: cluster rules cleared by ${by}`);
-    const outcome = await shared.setRules(undefined);
+    const outcome = await shared.setRules(undefined, fileRevision());
     return changeAnswer(outcome, shared.status, { rules: running.status().digest });
   };
 
   const rollBack = async (by: string): Promise<Answer> => {
     const previous = shared.previousRules;
     if (previous === undefined) return json(409, { error: noPreviousRules });
+    if (hasFileChanged()) return json(409, { error: fileHasChanged });
     return previous === 'files' ? clear(by) : set(previous.text, 'previous rules', by);
   };
 
@@ -103,6 +115,9 @@ export function rulesPages(
 
 const noPreviousRules =
   'the cluster has stored no previous rules; apply a file with "sailring rules set", or return to the rule files with "sailring rules clear"';
+
+const fileHasChanged =
+  'the latest change is an edit of the rule file, of which the cluster has no copy; restore that file and run "sailring reload" on each peer';
 
 /** Returns the rule file's name as the client gave it, or `rules` if that name is missing or unsafe to print. */
 function fileName(requested: string | undefined): string {

@@ -206,8 +206,8 @@ export class SharedState {
   }
 
   /** Sets the cluster-wide rules, which the caller must have validated. Undefined removes them. */
-  setRules(rules: ClusterRules | undefined): Promise<ChangeOutcome> {
-    return this.#change('rules', () => this.#state.setRules(rules));
+  setRules(rules: ClusterRules | undefined, fileRevision?: string): Promise<ChangeOutcome> {
+    return this.#change('rules', () => this.#state.setRules(rules, fileRevision));
   }
 
   setPolicy(policy: Policy | undefined): Promise<ChangeOutcome> {

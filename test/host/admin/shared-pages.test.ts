@@ -45,6 +45,17 @@ describe('the rules of the cluster, for operators', () => {
     assert.deepEqual([await rolledBack(), await rolledBack()], ['good A', 'good B']);
   });
 
+  it('do not go back to cleared rules once the rule file has changed', async () => {
+    const given = new Given();
+    await given.ask('PUT', '/rules', 'good A');
+    await given.ask('DELETE', '/rules');
+    given.fileText = 'edited and reloaded';
+    const refused = await given.ask('POST', '/rules/rollback');
+    assert.deepEqual([refused.status, given.state.rules], [409, undefined]);
+    assert.match(String(refused.json['error']), /restore that file and run "sailring reload"/u);
+    assert.equal((await given.ask('GET', '/rules')).json['previous'], undefined);
+  });
+
   it('are refused with the places of their faults, and nobody gets them', async () => {
     const given = new Given();
     const refused = await given.ask('PUT', '/rules?file=my.xml', 'bad');
