@@ -65,8 +65,11 @@ function readSip(bytes: Buffer, clientHost: string | undefined): ReadRequest {
 /** The causes of the parser's errors in requests that people type. */
 const httpCauses: Readonly<Record<string, string>> = {
   HTTP_HOST_INVALID: ' (it needs one Host header, such as "Host: example.com")',
-  HTTP_START_LINE_INVALID: ' (its first line must look like "GET /page HTTP/1.1")',
 };
+
+/** Such text may have been meant as SIP too, so this message names both protocols. */
+const noRequestLine =
+  'its first line is neither an address with a scheme nor a request line, such as "GET /page HTTP/1.1" or "INVITE sip:42@example.com SIP/2.0"';
 
 function readHttp(bytes: Buffer, clientHost: string | undefined): ReadRequest {
   const parsed = parseRequestHead(bytes);
@@ -78,6 +81,7 @@ function readHttp(bytes: Buffer, clientHost: string | undefined): ReadRequest {
     case 'more':
       return { ok: false, fault: 'the HTTP headers are incomplete' };
     default:
+      if (parsed.code === 'HTTP_START_LINE_INVALID') return { ok: false, fault: noRequestLine };
       return {
         ok: false,
         fault: `cannot parse the HTTP request: ${parsed.code}${httpCauses[parsed.code] ?? ''}`,

@@ -218,6 +218,8 @@ function requireOne(
   }
 }
 
+const matchEveryUri = '; to use every URI, write <match>.</match> instead';
+
 /**
  * Checks that an element with an `exist` or `notexist` child has the attribute `return`, and `parameter` as well if it
  * is a `request-uri`. With a `match` child, these attributes are optional.
@@ -233,7 +235,8 @@ function checkPresenceAttributes(
   for (const required of names) {
     if (element.attributes.some(({ name }) => name === required)) continue;
     const text = `<${element.name}>: attribute "${required}" is missing; <${condition.name}> requires it`;
-    report.add(element.offset, element.name, text);
+    const remedy = required === 'parameter' && condition.name === 'exist' ? matchEveryUri : '';
+    report.add(element.offset, element.name, text + remedy);
   }
 }
 

@@ -237,13 +237,14 @@ function withKnownKind(text: string, protocol: Protocol): string | undefined {
   return parseVariable(corrected, protocol).ok ? `; did you mean "${corrected}"?` : undefined;
 }
 
-/** Suggests a fix for the most common mistake: a URI part without `.uri`, as in `request.from.user`. */
+/** Suggests a fix for the most common mistake: a URI part without `.uri`, as in `request.from.user` or `request.from.url.user`. */
 function withUri(text: string, protocol: Protocol): string | undefined {
   const dot = text.indexOf('.');
   const { name, chain } = splitSuffix(text.slice(dot + 1));
   const readings = protocol === 'sip' ? sipHeaderReadings : httpReadings;
   const isSlip = text.startsWith('request.') && readings.has(`uri.${chain}`);
-  return isSlip ? `; did you mean "request.${name}.uri.${chain}"?` : undefined;
+  const words = [...name.split('.').filter((word) => word !== 'url'), 'uri', chain];
+  return isSlip ? `; did you mean "request.${words.join('.')}"?` : undefined;
 }
 
 /** Returns the suggestions for a mistyped variable: its name with every suffix that the protocol supports. */

@@ -154,6 +154,7 @@ describe('dcr test', () => {
     ['a mistyped key', right.replace('key: 0042', 'kye: 1'), ':2:5: error: cases[0] has no key; add', ':7:5: error: unknown key "kye"; did you mean "key"?'],
     ['a case without request', 'cases:\n  - key: 1', ':2:5: error: cases[0] has no request; '],
     ['a case with two', right.replace('  - http', '    http').replace(/ key: h.*/, ''), 'error: cases[0] has two requests; '],
+    ['a SIP address without its scheme', 'cases: [{ sip: 100@example.com, key: 100 }]', 'is not a valid SIP request: its first line is neither an address with a scheme nor a request line'],
     ['a request of the other protocol', right.replace('http:', 'sip:'), ':8:10: error: cases[1].sip is not a valid SIP request: it is HTTP'],
     ['a response', 'cases:\n  - sip: SIP/2.0 200 OK\n    key: 1', 'a response has no routing key'],
     ['a group of one', `cases:\n  - same:\n      - sip: ${call('1')}`, 'cases[0].same must be a list of 2 or more'],

@@ -218,6 +218,8 @@ describe('unknown variables', () => {
     ['sip', 'requst.uri.user', /did you mean "request.uri.user"/],
     ['sip', 'request.uri.usr', /did you mean "request.uri.user"/],
     ['sip', 'request.uri.display-name', /unknown variable/],
+    ['sip', 'request.to.url.host', /did you mean "request.to.uri.host"/],
+    ['sip', 'request.url.host', /did you mean "request.uri.host"/],
     ['sip', 'request.from.user', /did you mean "request.from.uri.user"/],
     ['sip', 'request.from.uri.usr', /did you mean "request.from.uri.user"/],
     ['sip', 'request.from.uri.resolve.port', /did you mean "request.from.uri.resolve.host"/],

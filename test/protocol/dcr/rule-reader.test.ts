@@ -214,7 +214,7 @@ const faulty: readonly [why: string, text: string, ...errors: string[]][] = [
   [
     'request-uri exist without parameter and return',
     section('sip', '<request-uri><exist/></request-uri>'),
-    'attribute "parameter" is missing; <exist> requires it',
+    'attribute "parameter" is missing; <exist> requires it; to use every URI, write <match>.</match> instead',
     'attribute "return" is missing; <exist> requires it',
   ],
   [
