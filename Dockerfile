@@ -2,7 +2,6 @@
 FROM node:26-slim AS build
 WORKDIR /opt/sailring
 COPY package.json package-lock.json ./
-# The image brings Node 26 itself; install scripts would only fetch a second one.
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY src src

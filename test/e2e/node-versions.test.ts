@@ -1,17 +1,11 @@
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { promisify } from 'node:util';
-import manifest from '../../package.json' with { type: 'json' };
 import { testedMajors } from '../../src/host/io/node-internals/tested-versions.ts';
 import { startPeerProcess } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
-import { suite } from '../support/suite.ts';
 import { asked } from '../support/waiting.ts';
-
-const pinned = manifest.devDependencies.node;
 
 const root = join(import.meta.dirname, '../..');
 const canBatch = process.platform === 'linux' && existsSync(join(root, 'node_modules/koffi'));
@@ -32,20 +26,6 @@ async function callThroughPeer(
   await asked(() => log.includes('\n'));
   return { udp, warnings: log.split('\n').filter((line) => /\bNode\b/u.test(line)) };
 }
-
-/** Returns the package that the install script of the package `node` fetches on a platform. */
-function nodePackageFor(platform: string, arch: string): string {
-  return `${platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node'}-${platform}-${arch}`;
-}
-
-// The lock file does not list these packages, and `npm ci` fails on a platform whose package lacks the pinned version.
-for (const platform of suite === 'release' ? ['linux', 'darwin'] : [])
-  for (const arch of ['x64', 'arm64'])
-    it(`the registry has the pinned Node for ${platform} on ${arch}`, async () => {
-      const release = `${nodePackageFor(platform, arch)}@${pinned}`;
-      const { stdout } = await promisify(execFile)('npm', ['view', release, 'version']);
-      assert.equal(stdout.trim(), pinned, `${release} is missing; pin another version of "node"`);
-    });
 
 describe('The tested versions of Node', () => {
   it('batch UDP without a warning', async (t) => {

@@ -1,4 +1,4 @@
-import { join, relative } from 'node:path';
+import { relative } from 'node:path';
 import { describeStore, memoryStore } from '../../base/store-address.ts';
 import { programFile } from '../../host/package.ts';
 
@@ -127,7 +127,5 @@ function toTry({ sip, http, peers }: ClusterAddresses, { rules, home }: Trial): 
 
 /** Returns the command line that runs this program from the current folder. */
 function program(): string {
-  const node = join('node_modules', '.bin', 'node');
-  const own = relative(process.cwd(), process.execPath).startsWith('node_modules');
-  return `${own ? node : process.execPath} ${relative(process.cwd(), programFile())}`;
+  return `${process.execPath} ${relative(process.cwd(), programFile())}`;
 }
