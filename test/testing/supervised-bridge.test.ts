@@ -38,6 +38,23 @@ async function site() {
 }
 
 describe('a bridge to a carrier', () => {
+  for (const hasFailover of [false, true])
+    it(`ends with the hang-up although its BYE gets no response${hasFailover ? ' and its peer dies' : ''}`, async () => {
+      const { cluster, records, first, ann } = await site();
+      const call = ann.call(number);
+      await cluster.run(1_000);
+      ann.unplug();
+      await first.calls[0]!.hangUp();
+      const hungUpAtMs = cluster.now();
+      await cluster.run(1_000);
+      if (hasFailover) cluster.kill(cluster.holderOf(call));
+      await cluster.run(60_000);
+      assert.deepEqual(
+        records.map(({ at }) => Math.abs(at - hungUpAtMs) < 100),
+        [true],
+      );
+    });
+
   it('skips a silent carrier after 2 s, drops an asserted identity, and reports the end after a failover', async () => {
     const { cluster, statuses, records, ends, first, second, ann } = await site();
     first.whenCalled = 'silent';

@@ -189,7 +189,7 @@ export interface DialogEnd {
   readonly cause: 'hangup' | 'timeout' | 'lost' | 'expired' | 'replaced' | 'failed';
   /** Identifies the end of this dialog. It is the same if `ended` runs again, so it can serve as an idempotency key. */
   readonly id: string;
-  /** The Unix time in ms at which the dialog ended. Bill by this time, because `ended` can run much later. */
+  /** The Unix time in ms at which a party or the module hung up. Bill by this time, because `ended` can run much later. */
   readonly at: number;
   /** Returns the first value of an end-to-end header of the BYE, such as `Reason` (RFC 3326) or `User-to-User`. */
   header(name: string): string | undefined;

@@ -323,13 +323,14 @@ export class DialogClient {
    */
   hangUp(dialog: StoredDialog, ending: Ending, isSure = false): Promise<void> {
     const { sending } = dialog;
+    const end = storedEnding({ atUnixMs: this.#options.unixMs(), ...ending });
     dialog.ending ??= new Promise((resolve) => {
       const whenSure = (done: (isHeld: boolean) => void): void =>
         isSure ? done(true) : this.#options.dialogs.whenSure(dialog, done);
       whenSure((isHeld) => {
         if (!isHeld) return resolve();
         const { dialogs } = this.#options;
-        dialogs.change(dialog, { isEnding: true, end: storedEnding(ending) });
+        dialogs.change(dialog, { isEnding: true, end });
         const send = (): void =>
           this.#afterTransfers(dialog, ending, () =>
             this.#sendTermination(dialog, ending, resolve),

@@ -5,6 +5,8 @@ import { applicationLimits } from '../limits.ts';
 
 /** The cause of a hang-up. It is stored in the dialog, so that a new primary sends the same BYE and reports the same end. */
 export interface Ending extends Pick<DialogEnd, 'by' | 'cause'> {
+  /** When the hang-up began. The response to its BYE can take 32 s more, which is no part of the call. */
+  readonly atUnixMs?: number;
   /** The end-to-end headers of the BYE that arrived, or the headers that the module passed to `end`. */
   readonly headers?: readonly Field[];
   /** The headers and the base64 body of the BYE to send, if they differ from `headers`. */
@@ -24,5 +26,6 @@ export function dialogEndOf(
 /** Returns the part of an ending that is replicated. A large BYE must not keep its dialog from being stored. */
 export function storedEnding(ending: Ending): Ending {
   const isSmall = JSON.stringify(ending).length <= applicationLimits.storedEndingCharactersMax;
-  return isSmall ? ending : { by: ending.by, cause: ending.cause };
+  const { headers: _headers, relayed: _relayed, ...essentials } = ending;
+  return isSmall ? ending : essentials;
 }
