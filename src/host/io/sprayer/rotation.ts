@@ -3,11 +3,19 @@ export interface Candidate {
   readonly isAlive: boolean;
   /** Whether it has only just returned, and may still reject requests. */
   readonly mayBeJoining?: boolean;
+  /** Whether its host refuses connections. A stopping peer does that, and still serves its calls and web sessions. */
+  readonly isRefusing?: boolean;
+}
+
+/** Returns a lower number for a candidate that is more likely to serve a request. */
+function rankOf({ isAlive, mayBeJoining, isRefusing }: Candidate): number {
+  if (isAlive) return mayBeJoining === true ? 1 : 0;
+  return isRefusing === true ? 2 : 3;
 }
 
 /**
- * Round-robin selection that skips dead candidates. If all candidates appear dead, the rotation continues over all of
- * them, because one may have restarted since it was last checked.
+ * Round-robin selection that skips dead candidates. If all candidates appear dead, the rotation continues over those
+ * whose host responds, or else over all, because one may have restarted since it was last checked.
  */
 export class Rotation<T extends Candidate> {
   readonly #all: readonly [T, ...T[]];
@@ -24,16 +32,11 @@ export class Rotation<T extends Candidate> {
     return this.order()[0];
   }
 
-  /** Advances the rotation and returns every candidate once: the live ones first, and among them those that have joined. */
+  /** Advances the rotation and returns every candidate once, the most promising ones first. */
   order(): [T, ...T[]] {
     const count = this.#all.length;
     const turn = this.#all.map((_, at) => this.#all[(this.#next + at) % count]!);
-    const living = turn.filter((candidate) => candidate.isAlive);
-    const [first = turn[0]!, ...others] = [
-      ...living.filter((candidate) => candidate.mayBeJoining !== true),
-      ...living.filter((candidate) => candidate.mayBeJoining === true),
-      ...turn.filter((candidate) => !candidate.isAlive),
-    ];
+    const [first = turn[0]!, ...others] = turn.toSorted((a, b) => rankOf(a) - rankOf(b));
     this.#next = (this.#all.indexOf(first) + 1) % count;
     return [first, ...others];
   }

@@ -37,6 +37,7 @@ export class Target implements Candidate {
   readonly sip: Endpoint;
   readonly http: Endpoint;
   #isAlive = true;
+  #isRefusing = false;
   #returnedAtMs = -Infinity;
   #watch: Socket | undefined;
   #retry: NodeJS.Timeout | undefined;
@@ -50,6 +51,10 @@ export class Target implements Candidate {
   /** Whether the peer is alive: false after a connection attempt fails, and true again when one succeeds. */
   get isAlive(): boolean {
     return this.#isAlive;
+  }
+
+  get isRefusing(): boolean {
+    return this.#isRefusing;
   }
 
   get mayBeJoining(): boolean {
@@ -72,6 +77,7 @@ export class Target implements Candidate {
     const startedAtMs = performance.now();
     const socket = connect({ host: this.sip.host, port: this.sip.port });
     let isConnected = false;
+    let isRefused = false;
     this.#watch = socket;
     socket.setTimeout(sprayerLimits.connectTimeoutMs, () => socket.destroy());
     socket.on('connect', () => {
@@ -82,12 +88,14 @@ export class Target implements Candidate {
       socket.setTimeout(sprayerLimits.recheckMs);
     });
     socket.resume();
-    socket.on('error', () => {
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => {
       // The 'close' event follows and handles the failure.
+      isRefused = code === 'ECONNREFUSED';
     });
     socket.on('close', () => {
       if (this.#isStopped) return;
       if (!isConnected) this.#isAlive = false;
+      this.#isRefusing = isRefused;
       // Reconnect at once, so that a dead peer is detected within a millisecond. After two short-lived connections in a
       // row, wait first, to avoid a busy loop against a peer that accepts and immediately closes.
       const isShort = performance.now() - startedAtMs < sprayerLimits.watchIntervalMs;

@@ -35,6 +35,14 @@ describe('the rotation', () => {
     assert.deepEqual(names(new Rotation(peers(false, false)), 3), [0, 1, 0]);
   });
 
+  it('prefers one that refuses connections to one that is gone, because it may be draining', () => {
+    const all = [...peers(false, false), { name: 2, isAlive: false, isRefusing: true }];
+    const rotation = new Rotation(all);
+    assert.deepEqual(names(rotation, 3), [2, 2, 2]);
+    all[0]!.isAlive = true;
+    assert.deepEqual(names(rotation, 2), [0, 0]);
+  });
+
   it('orders the living first, each once', () => {
     const rotation = new Rotation(peers(false, true, true));
     assert.deepEqual(

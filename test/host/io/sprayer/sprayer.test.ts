@@ -34,7 +34,7 @@ it('A target is down once it refuses new connections', async (t) => {
   target.start();
   await once(server, 'connection');
   server.close();
-  await asked(() => !target.isAlive);
+  await asked(() => !target.isAlive && target.isRefusing);
 });
 
 interface Setup {
