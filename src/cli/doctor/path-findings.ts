@@ -61,7 +61,7 @@ function untestedReason(hosts: number, running: Settings | undefined, isOwn: boo
   if (hosts < 2) return 'the cluster has only one host';
   const probePaths = running?.cluster.probePaths;
   if (isOwn && probePaths === false) return 'cluster.probePaths is false';
-  const causes = 'the peer is starting or stopping, or the hosts share an address';
+  const causes = 'the peer has just started or is stopping, or the hosts share an address';
   return isOwn ? causes : `cluster.probePaths is false there, ${causes}`;
 }
 

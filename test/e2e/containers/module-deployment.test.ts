@@ -127,7 +127,12 @@ it('Compose deploys a module and rules without losing a call', async (t) => {
     assert.equal(await container.exited, 0);
     return running.set(name, run(name));
   });
-  const deploy = (): Promise<string> => shell(t, folder, docker + page.commands('npm ci'));
+  const deploy = (): Promise<string> =>
+    shell(
+      t,
+      folder,
+      `${docker}npm ci --omit=dev --prefix app && ${page.commands('sailring check')}`,
+    );
 
   await writeVersion(t, folder, 2, `import 'forgotten'; ${source}`);
   await assert.rejects(deploy(), /Cannot find package 'forgotten'/u);

@@ -94,10 +94,11 @@ it("Compose keeps a module's values in PostgreSQL, and restores their backup", a
     await container.started();
     return container;
   };
-  const [backup, restore] = page
-    .commands('pg_dump')
-    .replaceAll('docker compose exec -T postgres', `PGHOST=${server.folder} PGPORT=${server.port}`)
-    .split('\n');
+  const [backup, restore] = ['pg_dump', 'pg_restore'].map((program) =>
+    page
+      .commands(program)
+      .replace('docker compose exec -T postgres', `PGHOST=${server.folder} PGPORT=${server.port}`),
+  );
   const running = await Promise.all(peers.slice(0, 2).map(start));
   await running[0]!.linkedTo(1);
   assert.equal(await count(running[0]!), '1');
