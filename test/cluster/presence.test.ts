@@ -74,6 +74,7 @@ function presenceWith(evidence: Evidence): Presence {
     // The server listens on 127.0.0.1, so its sessions wait for as long as its peer is awaited.
     upstreams: {
       isExpected: (name) => presence.absent.isAwaited(name),
+      probesHttp: () => false,
       awaitsHttp: (name) => presence.absent.isAwaited(name),
       servesHttp: () => false,
     },

@@ -76,6 +76,29 @@ for (const [name, isLoopback, path] of [
     assert.deepEqual(new Set(pages.map(({ instance }) => instance)), new Set(['p2']));
   });
 
+describe('a room without calls or connections', () => {
+  for (const sentAfterMs of [-5, 0, 5, 50])
+    it(`stays at its server if a request is sent ${sentAfterMs} ms after the crash of its peer`, () => {
+      const { site, cluster } = webSite(false);
+      const target = `/page?room=${site.roomAt('p2')}`;
+      const inFlight = sentAfterMs < 0 ? site.send('p1', target) : undefined;
+      site.run(Math.max(-sentAfterMs, 0));
+      cluster.kill('p2', 'process', noticedMs);
+      site.run(Math.max(sentAfterMs, 0));
+      const page = inFlight ?? site.send('p1', target);
+      site.run(10_000);
+      assert.deepEqual([page.instance, site.fetch('p3', target).instance], ['p2', 'p2']);
+    });
+
+  it('does not wait for a server that has crashed with its peer', () => {
+    const { site, cluster } = webSite(false);
+    const target = `/page?room=${site.roomAt('p2')}`;
+    site.stop('p2');
+    cluster.kill('p2', 'process', noticedMs);
+    assert.equal(site.fetch('p1', target).status, 200);
+  });
+});
+
 describe('a web session fails over', () => {
   it('after health.pauseMs without its peer, while new sessions do not wait', () => {
     const { site, cluster, cookie } = webSite(true);

@@ -56,6 +56,7 @@ export interface PresenceFacts {
     unreachedSinceMs(instance: string): number | undefined;
     awaitsSip(instance: string): boolean;
     awaitsHttp(instance: string): boolean;
+    probesHttp(instance: string): boolean;
     servesHttp(instance: string): boolean;
   };
 }

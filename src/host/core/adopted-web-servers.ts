@@ -37,6 +37,12 @@ export class AdoptedWebServers {
     return this.#parts.http().adoptedPoolOf(instance)?.isDown !== true;
   }
 
+  /** Whether the first probe of a web server has no result yet. */
+  isUndecided(instance: string): boolean {
+    const probe = this.#probes.get(instance);
+    return probe !== undefined && probe.result === undefined;
+  }
+
   /** Whether a web server has been tried in vain, so that its sessions need not wait for its peer. */
   hasFailed(instance: string): boolean {
     const result = this.#probes.get(instance)?.result;

@@ -30,7 +30,7 @@ export interface DirectUpstreamsOptions {
         'setServers' | 'healthOf' | 'closedPortOf' | 'localAddress' | 'acceptsSentBy'
       >
     | undefined;
-  readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached' | 'hasFailed'>;
+  readonly web?: Pick<AdoptedWebServers, 'follow' | 'isReached' | 'isUndecided' | 'hasFailed'>;
   readonly absent?: Pick<AbsentPeers, 'isAwaited'> | undefined;
   readonly longWaitMsOf: (pool: string | undefined) => number;
   /** Returns monotonic time in ms. */
@@ -118,6 +118,11 @@ export class DirectUpstreams {
   servesHttp(instance: string): boolean {
     const isReached = this.#options.web?.isReached(instance) === true;
     return isReached && this.#adopted.some(({ name }) => name === instance);
+  }
+
+  /** Whether this peer is finding out if it can deliver to the web server of another sidecar peer. */
+  probesHttp(instance: string): boolean {
+    return this.#options.web?.isUndecided(instance) === true;
   }
 
   /** Whether SIP requests should wait, because an instance's peer is absent and this peer cannot take its place. */

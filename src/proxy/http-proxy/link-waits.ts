@@ -26,7 +26,7 @@ export interface LinkWaitsParts {
   readonly view: () => ClusterView;
   readonly presence: Pick<
     Presence,
-    'ofWebServer' | 'hasAdoptedWebServer' | 'waitsForHttp' | 'doubtLinks'
+    'ofWebServer' | 'mayAdoptWebServer' | 'waitsForHttp' | 'doubtLinks'
   >;
   /** Returns the instance at which a route's routing key is known to be in use. */
   readonly heldAt: (route: HttpRoute) => string | undefined;
@@ -128,6 +128,8 @@ export class LinkWaits {
   #isKept(route: HttpRoute, instance: string): boolean {
     const { presence, heldAt } = this.#parts;
     if (!presence.waitsForHttp(instance)) return false;
+    // Only its instance knows whether a routing key without calls or connections is in use, so any may be.
+    if (presence.mayAdoptWebServer(instance)) return true;
     return route.home?.instance === instance || heldAt(route) === instance;
   }
 
