@@ -29,7 +29,13 @@ export class ModuleLegs implements SipFeature, LegOutlet {
       epoch: world.epoch,
       ended: this.ended,
       presence: node.presence,
+      reportMissed: (leg) => {
+        if (node.membership.failedPeers().length === 0) return;
+        for (const peer of node.membership.peers)
+          node.messenger.notify(peer, { kind: 'cancel-missed', leg });
+      },
     });
+    node.dispatcher.on('cancel-missed', ({ leg }) => this.#ringing.endMissed(() => leg));
     const sentBy = (instance: string, message: SipMessage): void => {
       if (instance === node.instance) this.#ringing.sent(message);
     };

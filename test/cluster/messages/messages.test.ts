@@ -154,7 +154,9 @@ describe('The messenger', () => {
 
   it('sends each released kind to the previous release, and no other', () => {
     const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
-    const released = kinds.filter((kind) => kind !== 'page-closed' && kind !== 'history-row');
+    const released = kinds.filter(
+      (kind) => !['page-closed', 'cancel-missed', 'history-row'].includes(kind),
+    );
     assert.deepEqual(sentAt(oldestLevel), [...new Set(released)]);
     assert.deepEqual(sentAt(oldestLevel + 1), [...new Set(kinds)]);
   });

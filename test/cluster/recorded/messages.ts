@@ -37,6 +37,7 @@ export const notifications: readonly (readonly [Notification, hex: string])[] = 
     '0a1c521a0a0b68327a363077302c6e2c61120b0a01621206312c392c3273',
   ],
   [{ kind: 'page-closed', peer: 'b', flow: 'w1-42' }, '0a0f520d0a067077312d343212030a0162'],
+  [{ kind: 'cancel-missed', leg: 'iaujth1sb9ta8' }, '0a1252100a0e6d6961756a7468317362397461381200'],
   [{ kind: 'server-adopted', instance }, '0a0b52090a026f6112030a0162'],
   [
     { kind: 'gateway-health', trunk: hash64('carrier'), address: '203.0.113.5:5060', isUp: true },

@@ -35,6 +35,8 @@ export interface RingingLegsParts {
   readonly counters: Counters;
   readonly ended: EndedLegs;
   readonly presence: Pick<Presence, 'ofProcess' | 'absent'>;
+  /** Passes the key of a CANCEL that the local module does not know to the other peers, which may keep its leg. */
+  readonly reportMissed: (key: string) => void;
 }
 
 /** Another process with ringing legs. */
@@ -78,11 +80,13 @@ export class RingingLegs {
   sent(message: SipMessage): void {
     const { method, cseqMethod, status, isRequest } = message;
     if (method === 'ACK') {
-      this.#endMissed(() => outgoingKey(message));
+      this.endMissed(() => outgoingKey(message));
       return this.responded(message);
     }
-    if (cseqMethod === 'CANCEL' && status === 481)
-      return this.#endMissed(() => incomingKey(message));
+    if (cseqMethod === 'CANCEL' && status === 481) {
+      this.#parts.reportMissed(incomingKey(message));
+      return this.endMissed(() => incomingKey(message));
+    }
     if (cseqMethod !== 'INVITE') return;
     const { self, epoch, counters } = this.#parts;
     if (status >= 200) return this.#delete(() => incomingKey(message));
@@ -101,8 +105,8 @@ export class RingingLegs {
     this.#delete(() => outgoingKey(message));
   }
 
-  /** Ends a leg whose CANCEL or answer has failed over to this module, because its process would ring on after a pause. */
-  #endMissed(keyOf: () => string): void {
+  /** Ends a leg whose CANCEL or answer has failed over to another module, because its process would ring on after a pause. */
+  endMissed(keyOf: () => string): void {
     if (this.#watches.size === 0) return;
     const key = keyOf();
     for (const { peer, epoch } of this.#watches.values()) {
