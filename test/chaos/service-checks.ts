@@ -123,11 +123,13 @@ function* missedConferences(
   { workload, rig, nemesis }: Evidence,
   calls: readonly TrackedCall[],
 ): Iterable<Violation> {
-  // A caller who has cancelled or hung up is no member, even if a paused server learns of that much later.
+  // A caller who has cancelled, hung up or been hung up is no member, even if a paused server learns of that much later.
   const leftAtMs = ({ callId, from }: TrackedCall): number =>
     rig.journal.exchanges.find(
       (it) =>
-        it.callId === callId && ['CANCEL', 'BYE'].includes(it.method) && it.sent?.party === from,
+        it.callId === callId &&
+        ['CANCEL', 'BYE'].includes(it.method) &&
+        (it.sent?.party === from || it.copies.some(({ party }) => party === from)),
     )?.atMs ?? Infinity;
   const members = calls
     .filter(({ key }) => key !== undefined)
