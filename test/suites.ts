@@ -14,7 +14,7 @@ const longComputations = [
   'index',
   'cluster/acme/year-of-faults',
   'bench/growth',
-  'chaos/{chaos,database,installed,scorecard,single-faults}',
+  'chaos/{chaos,database,installed,known-defects,scorecard,single-faults}',
   'cluster/recorded/complete',
   'protocol/dcr/released-pairs',
   'protocol/gossip/swim',
@@ -85,6 +85,8 @@ const beforeRelease = [
   'e2e/registrar',
   // The scenarios have sidecar servers, and `e2e/sip-servers` and `e2e/sessions` still run real ones.
   'e2e/upstream',
+  // These histories record the harm that a release has. `chaos/chaos` plays those that must show none.
+  'chaos/known-defects',
   // `chaos/chaos` plays histories with the same faults, and judges them by the same checks.
   'chaos/real-processes',
   // `scenarios/scenarios` plays the same scenarios, and `e2e/generated-site` runs the files of `sailring init`.

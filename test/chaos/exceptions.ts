@@ -9,7 +9,7 @@ import { onlyCopy } from './reasons/only-copy.ts';
 import type { Excused } from './verdicts.ts';
 
 /*
- * The five physical reasons for which a loss is excused, as docs/reference/guarantees.md states them. Any other loss is a
+ * The five physical reasons for which a loss is excused, which docs/reference/guarantees.md states as unavoidable. Any other loss is a
  * defect. Each consequence of a reason is tied to the fault that causes it, and to the call or routing key that suffers it.
  */
 
