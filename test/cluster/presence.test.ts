@@ -13,6 +13,7 @@ interface Evidence {
   /** The result of a connection to the link port. By default the host is silent. */
   readonly port?: 'open' | 'closed';
   readonly isSearching?: true;
+  readonly webProbe?: 'running' | 'reached';
   readonly isCatchingUp?: true;
   readonly resumingUntilMs?: number;
   readonly afterMs?: number;
@@ -74,9 +75,9 @@ function presenceWith(evidence: Evidence): Presence {
     // The server listens on 127.0.0.1, so its sessions wait for as long as its peer is awaited.
     upstreams: {
       isExpected: (name) => presence.absent.isAwaited(name),
-      probesHttp: () => false,
+      probesHttp: () => evidence.webProbe === 'running',
       awaitsHttp: (name) => presence.absent.isAwaited(name),
-      servesHttp: () => false,
+      servesHttp: () => evidence.webProbe === 'reached',
     },
   };
   const presence: Presence = new Presence(
@@ -90,6 +91,13 @@ function presenceWith(evidence: Evidence): Presence {
   for (const [atMs, callback] of timers) if (atMs <= nowMs) callback();
   return presence;
 }
+
+it('A web server may be adopted from the start of its probe until the view has it', () => {
+  const results = (['running', 'reached', undefined] as const).map((webProbe) =>
+    presenceWith({ link: 'refused', ...(webProbe && { webProbe }) }).mayAdoptWebServer('b'),
+  );
+  assert.deepEqual(results, [true, true, false]);
+});
 
 describe('The state of another peer', () => {
   const dead = { link: 'down', gossip: 'dead' } as const;
