@@ -225,6 +225,20 @@ describe('The BYE of a phone that has logged in across a bridge', () => {
     assert.deepEqual([end.ended.length, failedByes(end)], [2, 1]);
   });
 
+  it('ends the call at its own time, however late the carrier responds', async () => {
+    const times: number[][] = [];
+    for (const delayMs of [0, 5_000, applicationLimits.relayedByeMs]) {
+      const { end, toTag } = await established();
+      await end.send('BYE', { toTag, cseq: 3 });
+      const bye = end.request('BYE');
+      await end.advance(delayMs);
+      await end.answer(bye, 200);
+      await end.advance(60_000);
+      times.push(end.endedAtUnixMs);
+    }
+    assert.deepEqual(times, Array(3).fill([times[0]![0], times[0]![0]]));
+  });
+
   it("ends each leg once if it crosses the carrier's BYE", async () => {
     const { end, toTag, invite } = await established();
     await end.send('BYE', { toTag, cseq: 3 });

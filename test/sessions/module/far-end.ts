@@ -24,6 +24,7 @@ export interface AnswerParts {
 export class FarEnd {
   readonly bench: HostBench;
   readonly ended: Dialog[] = [];
+  readonly endedAtUnixMs: number[] = [];
   readonly resumed: Session[] = [];
   context!: ApplicationContext;
 
@@ -33,7 +34,10 @@ export class FarEnd {
       this.context = context;
       if (typeof application === 'function') return application(context);
       return {
-        ended: (dialog) => void this.ended.push(dialog),
+        ended: (dialog, { at }) => {
+          this.ended.push(dialog);
+          this.endedAtUnixMs.push(at);
+        },
         resumed: (session) => void this.resumed.push(session),
         ...application,
       };

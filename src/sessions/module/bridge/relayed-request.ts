@@ -20,15 +20,20 @@ import { rememberRefer, withTranslatedEvent } from './transfer.ts';
 export function takeBye(calls: EmbeddedCalls, request: IncomingRequest, from: StoredDialog): void {
   const { client, dialogs, relay } = calls;
   const { message } = request;
-  const ending = endingOf(calls, from, message);
   const to = client.partnerOf(from);
+  const isRelayed = to !== undefined && needsRelayedBye(to);
+  // A relayed BYE ends the call now, although its response can take seconds.
+  const ending = {
+    ...endingOf(calls, from, message),
+    ...(isRelayed && { atUnixMs: calls.unixMs() }),
+  };
   const accept = (): void => {
     if (!from.isOver) client.terminated(from, ending);
     // The sender stops retransmitting its BYE once it has our 200. Replicate the session before responding, so that
     // after a failover the new primary still hangs up the bridged call.
     dialogs.whenReplicated(from.session.key, () => request.answer({ status: 200 }));
   };
-  if (to === undefined || !needsRelayedBye(to)) return accept();
+  if (!isRelayed) return accept();
   const stopTimer = calls.after(applicationLimits.relayedByeMs, () =>
     dialogs.whenSure(from, (isHeld) => {
       if (!isHeld) return;

@@ -350,7 +350,7 @@ export class StoredDialogs implements SessionOwner {
   #reportEnd(dialog: StoredDialog, ending: Ending, held: HeldSession | undefined): void {
     const { store, stored, application, guard } = this.#options;
     const { session } = dialog;
-    const atUnixMs = dialog.record.end?.atUnixMs ?? this.#options.unixMs();
+    const atUnixMs = (dialog.record.end ?? ending).atUnixMs ?? this.#options.unixMs();
     if (application.ended !== undefined && stored?.for(session.key) !== undefined)
       return this.#receipts?.owe(dialog, ending, atUnixMs, held);
     const report = (): void => {
