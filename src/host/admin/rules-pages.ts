@@ -1,5 +1,5 @@
+import { hash } from 'node:crypto';
 import type { ClusterRules, PreviousRules } from '../../cluster/state/index.ts';
-import { revisionOf } from './dashboard/rules-in-force.ts';
 import type { ApiBody } from './openapi/shapes.ts';
 import { json, type Answer, type AuditLog, type Route } from './route.ts';
 import { changeAnswer, type ChangeOutcome, type StateVersion } from './state-change.ts';
@@ -48,7 +48,7 @@ export function rulesPages(
   audit: AuditLog,
   cluster: RulesInCluster,
 ): readonly Route[] {
-  const fileRevision = (): string => revisionOf(running.configuredText ?? '');
+  const fileRevision = (): string => hash('sha256', running.configuredText ?? '', 'base64url');
 
   /** An edit of the rule file is then the latest change, and a rollback would revive rules that were discarded before it. */
   const hasFileChanged = (): boolean => {
@@ -117,7 +117,7 @@ const noPreviousRules =
   'the cluster has stored no previous rules; apply a file with "sailring rules set", or return to the rule files with "sailring rules clear"';
 
 const fileHasChanged =
-  'the latest change is an edit of the rule file, of which the cluster has no copy; restore that file and run "sailring reload" on each peer';
+  'the rule file of this peer differs from the one to which the cluster returned, and a rollback cannot undo an edit; restore that file and run "sailring reload" on each peer';
 
 /** Returns the rule file's name as the client gave it, or `rules` if that name is missing or unsafe to print. */
 function fileName(requested: string | undefined): string {
