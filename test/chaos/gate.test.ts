@@ -16,11 +16,11 @@ function outcome(parts: Partial<Outcome>) {
 }
 
 /** Whether 1,000 seeds pass if some of them have this violation. */
-function passes(allowance: Allowance, count: number, kind: ViolationKind, history = {}) {
+function passes(allowance: Allowance, count: number, kind: ViolationKind) {
   const series = new Series(allowance);
   for (let seed = 0; seed < 1_000; seed++) {
     const violations = seed < count ? [{ kind, text: '' }] : [];
-    series.add(outcome({ history: { seed, ...history } as Outcome['history'], violations }));
+    series.add(outcome({ violations }));
   }
   return series.passes;
 }
@@ -30,6 +30,7 @@ describe('a series of the release gate', () => {
     ['oneFault', 'left-ringing', 3],
     ['overlappingFaults', 'left-ringing', 20],
     ['overlappingFaults', 'live-call-hung-up', 2],
+    ['none', 'write-lost', 0],
     ['any', 'password-leaks', 0],
     ['any', 'tables-differ', 0],
   ] as const)
@@ -40,12 +41,6 @@ describe('a series of the release gate', () => {
 
   it('allows what no caller notices', () => {
     assert.equal(passes(allowances.none, 1_000, 'count-too-high'), true);
-  });
-
-  it('prohibits a lost write only with a database', () => {
-    const database = { delayMs: 1 };
-    assert.equal(passes(allowances.overlappingFaults, 1, 'write-lost'), true);
-    assert.equal(passes(allowances.overlappingFaults, 1, 'write-lost', { database }), false);
   });
 
   it('fails without a seed, as after a mistyped SAILRING_CHAOS_SEEDS', () => {

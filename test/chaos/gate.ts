@@ -10,16 +10,14 @@ export interface Allowance {
 }
 
 export const allowances = {
-  oneFault: { anyHarm: 0.003, harmToLiveCalls: 0.003 },
+  oneFault: { anyHarm: 0.003, harmToLiveCalls: 0.002 },
   overlappingFaults: { anyHarm: 0.02, harmToLiveCalls: 0.002 },
   none: { anyHarm: 0, harmToLiveCalls: 0 },
   any: { anyHarm: 1, harmToLiveCalls: 1 },
 } as const satisfies Record<string, Allowance>;
 
-type Prohibitions = Readonly<Record<string, readonly ViolationKind[]>>;
-
 /** What no overlap of faults may cause. */
-const prohibitions: Prohibitions = {
+const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
   'a peer leaks a secret': ['password-leaks', 'topology-leaks', 'point-leaks'],
   "a request opens another's session": ['write-in-other-session'],
   'a peer throws': ['defect'],
@@ -31,18 +29,6 @@ const prohibitions: Prohibitions = {
     'drain-never-ends',
     'new-call-fails',
   ],
-};
-
-const prohibitionsWithDatabase: Prohibitions = {
-  ...prohibitions,
-  'a write or alarm is lost': [
-    'write-lost',
-    'write-without-cause',
-    'read-stale',
-    'alarm-missed',
-    'charge-missed',
-  ],
-  'a write counts twice': ['write-repeated', 'alarm-repeated', 'charged-twice'],
 };
 
 const harmsToLiveCalls: readonly ViolationKind[] = [
@@ -90,8 +76,7 @@ export class Series {
     const { history, violations, excused } = outcome;
     const hasAny = (kinds: readonly ViolationKind[]): boolean =>
       violations.some(({ kind }) => kinds.includes(kind));
-    const rules = history.database === undefined ? prohibitions : prohibitionsWithDatabase;
-    const broken = Object.keys(rules).filter((name) => hasAny(rules[name]!));
+    const broken = Object.keys(prohibitions).filter((name) => hasAny(prohibitions[name]!));
     this.#seedCount++;
     if (harmsOf(outcome).length > 0) this.#failedCount++;
     if (hasAny(harmsToLiveCalls)) this.#liveCallCount++;

@@ -57,10 +57,10 @@ const histories = (options.seed === undefined ? seedsOf(200) : [Number(options.s
 const series = new Series(allowance());
 
 function allowance(): Allowance {
-  if (options.seed !== undefined) return allowances.none;
-  if (options.single || isSingle) return allowances.oneFault;
-  const hasDefaults = options.core || options.overlapping || options.database;
-  return hasDefaults ? allowances.overlappingFaults : allowances.any;
+  if (options.database || options.seed !== undefined) return allowances.none;
+  if (options.single) return allowances.oneFault;
+  const isLimited = options.core || options.embedded || options.overlapping;
+  return isLimited ? allowances.overlappingFaults : allowances.any;
 }
 
 function historyOfSeed(seed: number): History {
