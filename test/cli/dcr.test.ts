@@ -198,7 +198,7 @@ describe('dcr explain', () => {
     for (const [message, part] of [
       ['SIP/2.0 200 OK\nCall-ID: 1\n', /a response has no routing key/],
       ['INVITE sip:a@b SIP/2.0\nCall-ID: 1\n\nX-Room: 7\n', /line 4 looks like a header/],
-      ['nonsense', /cannot parse the HTTP request/],
+      ['nonsense', /neither an address with a scheme nor a request line/],
       ['', /cannot parse the HTTP request/],
     ] as const) {
       const { code, errors } = await explain(rules, message);
