@@ -9,9 +9,15 @@ import { outcomeOf, report, seedsOf, shrink } from './play.ts';
 
 /** In this seed, an alarm comes due while its session is away, and the session later begins again at that instance. */
 const returningAlarmSeed = 50_324;
+/** In this seed, one of two peers restarts, and then has no link for 80 s. */
+const unlinkedStartSeed = 270_108_318;
 
 describe('a module with a database loses nothing in overlapping faults', () => {
-  for (const seed of [...seedsOf(bySuite({ full: 15, release: 60 })), returningAlarmSeed]) {
+  for (const seed of [
+    ...seedsOf(bySuite({ full: 15, release: 60 })),
+    returningAlarmSeed,
+    unlinkedStartSeed,
+  ]) {
     const history = databaseHistory(seed);
     it(describeSite(history), async () => {
       const outcome = await outcomeOf(history);

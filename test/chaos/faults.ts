@@ -84,6 +84,7 @@ async function cut(stage: Stage, isOneWay: boolean): Promise<void> {
     if (isOneWay) links.block(to, from);
     else links.cut(from, to);
   }
+  simulated(stage).linksReturnAtMs.push(stage.deployment.nowMs + stage.forMs);
   await stage.rig.pass(stage.forMs);
   for (const pair of pairs) links.join(...pair);
 }

@@ -85,6 +85,8 @@ export class SimulatedDeployment implements Deployment {
   readonly #modules = new Map<string, ModuleAgent>();
   readonly #legs: Legs = new Map();
   readonly #deadServers = new Set<string>();
+  /** The times at which the faults end that have cut a link. */
+  readonly linksReturnAtMs: number[] = [];
   /** The hosts without power, by the name of their peer or remote server. */
   readonly #offHosts = new Set<string>();
   readonly #moduleErrors: string[] = [];
@@ -245,7 +247,9 @@ export class SimulatedDeployment implements Deployment {
     const processes = site.processesOf(peer).map((name) => site.cluster.peer(name));
     for (const process of processes) this.#startMonitors(process);
     const hasJoined = (): boolean => processes.every(({ core }) => core.life.hasJoined);
-    assert.ok(await this.until(hasJoined, 60_000), `${peer} did not become ready`);
+    // A starting peer waits for a working link.
+    const withoutLinksMs = Math.max(this.nowMs, ...this.linksReturnAtMs) - this.nowMs;
+    assert.ok(await this.until(hasJoined, withoutLinksMs + 60_000), `${peer} did not become ready`);
     site.checkHealth();
   }
 
