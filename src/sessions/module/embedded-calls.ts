@@ -457,10 +457,6 @@ export class EmbeddedCalls implements DialogActions {
     this.#options.count(reason);
   }
 
-  unixMs(): number {
-    return this.#options.unixMs();
-  }
-
   /** Starts a one-shot timer and returns a function that cancels it. */
   after(delayMs: number, callback: () => void): () => void {
     const { schedule, now } = this.#options;
