@@ -1,7 +1,7 @@
 /** Forced garbage collection of HTTP body buffers. */
 export const memoryLimits = {
   /** The number of body bytes after which a minor garbage collection frees their buffers. */
-  bytesPerCollection: 12_582_912,
+  bytesPerCollection: 10_485_760,
 } as const;
 
 /** The buffers that all HTTP/1.1 sockets share. */
