@@ -30,7 +30,7 @@ export interface OverloadQueuePool<Request> {
   readonly queueMax: number;
   readonly waitMsMax: number;
   /** Sends a request to the server. Its outcome must be reported to the queue. */
-  send(request: Request): void;
+  send(request: Request, nowMs: number): void;
   reject(request: Request, reason: 'queue-full' | 'queue-timeout'): void;
   changed(change: 'began' | 'calm' | 'useless'): void;
 }
@@ -66,7 +66,7 @@ export class OverloadQueue<Request extends LimitedRequest> {
 
   /** Sends a request, or lets it wait. A request that is cancelled must leave the queue through its `waiting`. */
   admit(request: Request, nowMs: number): void {
-    if (this.#limit === undefined) return this.#send(request);
+    if (this.#limit === undefined) return this.#send(request, nowMs);
     this.#recent.push(request, nowMs);
     this.#fill(nowMs);
     if (this.waiting > this.#pool.queueMax)
@@ -80,11 +80,12 @@ export class OverloadQueue<Request extends LimitedRequest> {
   /** Records the outcome of a request. */
   ended(request: Request, outcome: Outcome, nowMs: number): void {
     if (outcome === 'abandoned') return this.#abandoned(request, nowMs);
-    if (outcome === 'served') {
-      const isFront = this.#growth.served(kindOf(request.request), request.sentAtMs, nowMs);
-      if (isFront) this.#limit?.served(request.sentAtMs, nowMs);
-      this.#free(this.#places.get(request) ?? request.sentAtMs);
-    }
+    const isServed = outcome === 'served';
+    const isFront =
+      isServed && this.#growth.served(kindOf(request.request), request.sentAtMs, nowMs);
+    if (this.#limit === undefined) return;
+    if (isFront) this.#limit.served(request.sentAtMs, nowMs);
+    if (isServed) this.#free(this.#places.get(request) ?? request.sentAtMs);
     this.#places.delete(request);
     this.#fill(nowMs);
   }
@@ -109,9 +110,9 @@ export class OverloadQueue<Request extends LimitedRequest> {
     return [...this.#overdue.items(), ...this.#recent.items()];
   }
 
-  #send(request: Request): void {
+  #send(request: Request, nowMs: number): void {
     this.#growth.sent();
-    this.#pool.send(request);
+    this.#pool.send(request, nowMs);
   }
 
   #abandoned({ request, sentAtMs }: Request, nowMs: number): void {
@@ -122,13 +123,13 @@ export class OverloadQueue<Request extends LimitedRequest> {
     this.#pool.changed('began');
   }
 
-  #lift(cause: 'calm' | 'useless'): void {
+  #lift(cause: 'calm' | 'useless', nowMs: number): void {
     this.#limit = undefined;
     this.#growth = new QueueGrowth();
     this.#places.clear();
     this.#pool.changed(cause);
     for (let next; (next = this.#recent.pop() ?? this.#overdue.pop()) !== undefined;)
-      this.#send(next);
+      this.#send(next, nowMs);
   }
 
   /** Frees the places of the requests that were sent before a time. */
@@ -152,14 +153,14 @@ export class OverloadQueue<Request extends LimitedRequest> {
         const oldest = isOldestDue ? this.#overdue.shiftOlder(nowMs - oldMs) : undefined;
         const next = oldest ?? this.#takeLikeliest(nowMs - limit.patienceMs * limits.freshShare);
         this.#places.set(next, nowMs);
-        this.#send(next);
+        this.#send(next, nowMs);
       }
     } finally {
       this.#isFilling = false;
     }
     if (this.waiting > 0) limit.reached(nowMs);
     const end = limit.end(nowMs);
-    if (end !== undefined) this.#lift(end);
+    if (end !== undefined) this.#lift(end, nowMs);
   }
 
   /** Removes the request whose client is the most likely to stay for its response. */

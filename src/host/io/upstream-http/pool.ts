@@ -704,8 +704,8 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
       get waitMsMax(): number {
         return Math.max(timeouts.queueMs, timeouts.responseMs * concurrencyLimits.waitShare);
       },
-      send: (exchange) => {
-        exchange.sentAtMs = performance.now();
+      send: (exchange, nowMs) => {
+        exchange.sentAtMs = nowMs;
         if (this.isStopped) exchange.giveUp('refused');
         else this.dispatch(exchange);
       },
