@@ -1,3 +1,4 @@
+import { hashedShardOf } from '../../cluster/tables/index.ts';
 import { EndedLegs } from '../../sessions/recovery/legs/ended-legs.ts';
 import { RingingLegs } from '../../sessions/recovery/legs/ringing-legs.ts';
 import type { SipEvents } from '../../proxy/sip-proxy/events.ts';
@@ -30,9 +31,9 @@ export class ModuleLegs implements SipFeature, LegOutlet {
       ended: this.ended,
       presence: node.presence,
       reportMissed: (leg) => {
-        if (node.membership.failedPeers().length === 0) return;
-        for (const peer of node.membership.peers)
-          node.messenger.notify(peer, { kind: 'cancel-missed', leg });
+        const shards = node.membership.failedPeers().map(hashedShardOf);
+        for (const peer of new Set(shards.flatMap((shard) => tables.keepersOf(shard))))
+          if (peer !== config.name) node.messenger.notify(peer, { kind: 'cancel-missed', leg });
       },
     });
     node.dispatcher.on('cancel-missed', ({ leg }) => this.#ringing.endMissed(() => leg));

@@ -35,7 +35,7 @@ export interface RingingLegsParts {
   readonly counters: Counters;
   readonly ended: EndedLegs;
   readonly presence: Pick<Presence, 'ofProcess' | 'absent'>;
-  /** Passes the key of a CANCEL that the local module does not know to the other peers, which may keep its leg. */
+  /** Passes the key of a CANCEL that the local module does not know to the peers that keep the legs of the failed peers. */
   readonly reportMissed: (key: string) => void;
 }
 
