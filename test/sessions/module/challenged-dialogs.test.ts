@@ -239,6 +239,33 @@ describe('The BYE of a phone that has logged in across a bridge', () => {
     assert.deepEqual(times, Array(3).fill([times[0]![0], times[0]![0]]));
   });
 
+  const afterChallenge = {
+    'the phone repeats it late': async (end, { toTag }) => {
+      await end.send('BYE', { toTag, cseq: 4, headers: headers('n2') });
+      await end.answer(end.request('BYE'), 200);
+      return end;
+    },
+    'the carrier hangs up too': async (end, { invite }) => {
+      await end.sendBack(invite, 'BYE');
+      return end;
+    },
+    'the primary fails, and the phone does not repeat it': (end) => end.failOver(),
+  } satisfies Record<
+    string,
+    (end: FarEnd, call: Awaited<ReturnType<typeof established>>) => Promise<FarEnd>
+  >;
+  for (const [name, goOn] of Object.entries(afterChallenge))
+    it(`ends the call at its own time if ${name}`, async () => {
+      const call = await established();
+      const hungUpAtUnixMs = call.end.bench.unixMs();
+      await call.end.send('BYE', { toTag: call.toTag, cseq: 3 });
+      await challenge(call.end, call.end.request('BYE'));
+      await call.end.advance(5_000);
+      const end = await goOn(call.end, call);
+      await end.advance(60_000);
+      assert.deepEqual(end.endedAtUnixMs, [hungUpAtUnixMs, hungUpAtUnixMs]);
+    });
+
   it("ends each leg once if it crosses the carrier's BYE", async () => {
     const { end, toTag, invite } = await established();
     await end.send('BYE', { toTag, cseq: 3 });

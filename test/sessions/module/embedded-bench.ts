@@ -201,13 +201,17 @@ export class HostBench {
       newTag: () => `host${++tags}`,
       sessions: this.sessions,
       stamper: new Stamper([{ id: 'k1', secret: Buffer.alloc(16) }]),
-      unixMs: () => 1_700_000_000_000 + this.time.now(),
+      unixMs: () => this.unixMs(),
       outlet: {
         sipResponse: (message) => this.bytes.push(message),
         sipRequest: (message) => this.sent.push(message),
         publicAddress: () => 'cluster.example.com:5060',
       },
     });
+  }
+
+  unixMs(): number {
+    return 1_700_000_000_000 + this.time.now();
   }
 
   deliver(message: Buffer): boolean {

@@ -21,19 +21,18 @@ export function takeBye(calls: EmbeddedCalls, request: IncomingRequest, from: St
   const { client, dialogs, relay } = calls;
   const { message } = request;
   const to = client.partnerOf(from);
-  const isRelayed = to !== undefined && needsRelayedBye(to);
-  // A relayed BYE ends the call now, although its response can take seconds.
-  const ending = {
-    ...endingOf(calls, from, message),
-    ...(isRelayed && { atUnixMs: calls.unixMs() }),
-  };
+  const ending = endingOf(calls, from, message);
   const accept = (): void => {
     if (!from.isOver) client.terminated(from, ending);
     // The sender stops retransmitting its BYE once it has our 200. Replicate the session before responding, so that
     // after a failover the new primary still hangs up the bridged call.
     dialogs.whenReplicated(from.session.key, () => request.answer({ status: 200 }));
   };
-  if (!isRelayed) return accept();
+  if (to === undefined || !needsRelayedBye(to)) return accept();
+  // The call ends with its first BYE, although challenges and the response can take seconds.
+  const pendingEnd = { by: ending.by, cause: ending.cause, atUnixMs: calls.unixMs() };
+  for (const leg of [from, to])
+    if (leg.record.pendingEnd === undefined) dialogs.change(leg, { pendingEnd });
   const stopTimer = calls.after(applicationLimits.relayedByeMs, () =>
     dialogs.whenSure(from, (isHeld) => {
       if (!isHeld) return;

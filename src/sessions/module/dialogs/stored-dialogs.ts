@@ -349,8 +349,8 @@ export class StoredDialogs implements SessionOwner {
 
   #reportEnd(dialog: StoredDialog, ending: Ending, held: HeldSession | undefined): void {
     const { store, stored, application, guard } = this.#options;
-    const { session } = dialog;
-    const atUnixMs = (dialog.record.end ?? ending).atUnixMs ?? this.#options.unixMs();
+    const { session, record } = dialog;
+    const atUnixMs = (record.pendingEnd ?? record.end ?? ending).atUnixMs ?? this.#options.unixMs();
     if (application.ended !== undefined && stored?.for(session.key) !== undefined)
       return this.#receipts?.owe(dialog, ending, atUnixMs, held);
     const report = (): void => {
@@ -453,10 +453,16 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /** Sends the BYE of a hang-up that another primary began just before it lost the session. */
-  #completeHangUp(dialog: StoredDialog, { isEnding, end }: DialogRecord): void {
-    if (isEnding !== true || dialog.ending !== undefined) return;
+  #completeHangUp(dialog: StoredDialog, { isEnding, end, pendingEnd }: DialogRecord): void {
+    const { actions, now, schedule } = this.#options;
+    const terminate = (ending: Ending): void => {
+      if (!dialog.isOver && dialog.ending === undefined) actions.terminate(dialog, ending);
+    };
     // A stored dialog may lack the cause.
-    this.#options.actions.terminate(dialog, end ?? { by: 'peer', cause: 'hangup' });
+    if (isEnding === true) terminate(end ?? { by: 'peer', cause: 'hangup' });
+    // Only the party can authenticate its BYE, so it first gets time to send that again.
+    else if (pendingEnd !== undefined)
+      schedule(now() + applicationLimits.relayedByeMs, () => terminate(pendingEnd));
   }
 
   /** Hangs up a leg from another primary whose partner has ended, or was never bridged to it. */
