@@ -83,6 +83,23 @@ const portEach = ['-t', 'un', '-max_socket', '1000'];
 const concurrentCalls = 20;
 
 describe('Two processes of one peer', () => {
+  it('do not leave the cluster if their supervisor is killed, so that their server keeps its sessions', async (t) => {
+    const serverPort = await new CallServer().start(t);
+    const peer = await startBeside(t, 'peer-1', serverPort, { processes: 2 });
+    const [gossip = 0] = await freeSipPorts(1);
+    const other = await startBeside(t, 'peer-2', await new CallServer().start(t), {
+      gossip: { listen: { address: host, port: gossip }, seeds: [peer.gossip] },
+    });
+    const states = async (): Promise<string[]> => {
+      const { members } = await statusOf(other.admin);
+      return members.filter(({ name }) => name !== other.name).map(({ state }) => state);
+    };
+    await asked(async () => (await states()).join() === 'alive,alive');
+    process.kill(peer.pid, 'SIGKILL');
+    await asked(async () => (await states()).every((it) => it !== 'alive' && it !== 'suspect'));
+    assert.deepEqual(await states(), ['dead', 'dead']);
+  });
+
   it('lose no call of their server when one is killed, when they restart in turn, and when they drain', async (t) => {
     if (!requireTool('sipp', t)) return;
     const [server, otherServer] = [new CallServer(), new CallServer()];

@@ -241,12 +241,10 @@ async function runOne(
     ...records.notices(),
   ];
   const read = readAgain(source, whole, asProcess, out);
-  const parentGone = options.exitWithParent === true ? standardInputEnd() : undefined;
-  // If the parent process exits, this process exits after `stopTimeoutMs` even if it is still starting or stopping.
-  void parentGone?.then(() =>
-    setTimeout(() => void exitProcess(0), cliLimits.stopTimeoutMs).unref(),
-  );
-  const stopRequest = Promise.race([signal, ...(parentGone === undefined ? [] : [parentGone])]);
+  const stopRequest =
+    options.exitWithParent === true
+      ? Promise.race([signal, stopWithParent(options.process !== undefined)])
+      : signal;
   let peer: RunningPeer | undefined;
   try {
     peer = await startUnless(stopRequest, config, log, read, {
@@ -346,12 +344,18 @@ async function startUnless(
   }
 }
 
-function standardInputEnd(): Promise<'parent gone'> {
-  return new Promise((resolve) => {
-    for (const event of ['end', 'close', 'error'])
-      process.stdin.once(event, () => resolve('parent gone'));
+/**
+ * Requests a stop when the parent process has exited, and ends this process if that stop takes too long. A worker process
+ * exits at once instead, because its peer has crashed. If it left the cluster, its server would lose its sessions.
+ */
+async function stopWithParent(isWorker: boolean): Promise<'parent gone'> {
+  await new Promise((resolve) => {
+    for (const event of ['end', 'close', 'error']) process.stdin.once(event, resolve);
     process.stdin.resume();
   });
+  if (isWorker) return exitProcess(1);
+  setTimeout(() => void exitProcess(0), cliLimits.stopTimeoutMs).unref();
+  return 'parent gone';
 }
 
 function asJson(peer: RunningPeer): string {
