@@ -99,6 +99,18 @@ describe('a room without calls or connections', () => {
   });
 });
 
+it('retries all requests that were on their way to a dead host, whatever the retry budget', () => {
+  const site = new WebSite();
+  const targets = [`/page?room=${site.roomAt('p2')}`, '/page'];
+  // Gossip declares the peer dead before its link times out.
+  site.cluster.kill('p2', 'host', 1_000);
+  const pages = targets.flatMap((target) =>
+    Array.from({ length: 100 }, () => site.send('p1', target)),
+  );
+  site.run(10_000);
+  assert.deepEqual(new Set(pages.map(({ status }) => status)), new Set([200]));
+});
+
 describe('a web session fails over', () => {
   it('after health.pauseMs without its peer, while new sessions do not wait', () => {
     const { site, cluster, cookie } = webSite(true);

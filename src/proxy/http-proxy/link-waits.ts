@@ -98,9 +98,10 @@ export class LinkWaits {
     return isHealthy ? lastVerdict(request.route, instance) : 'fail-over';
   }
 
-  /** Whether the loss of a link explains a reset, so that sending the request again adds no load to a failing server. */
-  blamesLink({ isBound }: HttpRoute, instance: string): boolean {
-    return isBound && this.#parts.presence.doubtLinks(instance);
+  /** Whether the loss of a link or of the instance explains a reset, so that a retry adds no load to a failing server. */
+  explainsReset({ isBound }: HttpRoute, instance: string): boolean {
+    const { presence, view } = this.#parts;
+    return (isBound && presence.doubtLinks(instance)) || !view().instances.has(instance);
   }
 
   /** Returns what would happen to a request with affinity that could not be sent now. */

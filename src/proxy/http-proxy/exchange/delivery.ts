@@ -326,7 +326,7 @@ export class Delivery implements MovableRequest {
     if (framing.kind === 'tunnel' || !this.attempts.hasNext) return false;
     const { retries, nowMs, counters, pipeline } = this.#host.context;
     const { route, instance } = this.attempts;
-    if (pipeline.linkWaits?.blamesLink(route, instance) === true || retries.take(nowMs))
+    if (pipeline.linkWaits?.explainsReset(route, instance) === true || retries.take(nowMs))
       return true;
     counters.count('http_retry_budget', 'exhausted');
     return false;
