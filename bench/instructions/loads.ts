@@ -33,6 +33,7 @@ export interface Load {
   readonly peers: readonly PeerFile[];
   readonly warmupBatches: number;
   readonly countedBatches: number;
+  /** The mean over the counted batches. */
   readonly messagesPerBatch: number;
   playBatch(): Promise<void>;
   close(): void;
@@ -85,9 +86,15 @@ export class Inbox<Arrival extends { readonly label: string }> {
   }
 }
 
+/**
+ * The SIP batches cycle through this many sizes around {@link batchSize}. A batch allocates about as much as the young
+ * generation holds. With equal batches, all scavenges would fall into the same step, and that step would decide their cost.
+ */
+const sipBatchSizes = 33;
+
 /** Each dialog is INVITE, 200, ACK, BYE, 200 over UDP. */
 export async function sipLoad(cluster: LockstepCluster, layout: ProxyLayout): Promise<Load> {
-  const [warmupBatches, countedBatches] = [100, 30];
+  const [warmupBatches, countedBatches] = [3 * sipBatchSizes, sipBatchSizes];
   const own = sipPorts(1);
   const calleePort = own.callees[1];
   const ownerPort = portsOf(own.peers, layout === 'relayed' ? 1 : 0).internal;
@@ -126,6 +133,7 @@ export async function sipLoad(cluster: LockstepCluster, layout: ProxyLayout): Pr
     return (await inbox.expect(labels)).map(({ text }) => text);
   }
 
+  let played = 0;
   return {
     peers: {
       local: [sipPeer('owner', 0, own, 1)],
@@ -138,7 +146,8 @@ export async function sipLoad(cluster: LockstepCluster, layout: ProxyLayout): Pr
     countedBatches,
     messagesPerBatch: 5 * batchSize,
     playBatch: async () => {
-      const dialogs = identities.splice(0, batchSize).map((line, index): Dialog => {
+      const size = batchSize - (sipBatchSizes - 1) / 2 + (played++ % sipBatchSizes);
+      const dialogs = identities.splice(0, size).map((line, index): Dialog => {
         const [callId = '', fromTag = ''] = line.split(' ');
         return {
           callId,
