@@ -101,6 +101,12 @@ describe('the audit of a trace', () => {
       /no client sent/,
     ],
     ['a changed CSeq', isDelivered('BYE'), withText(/CSeq: \d+/, 'CSeq: 77'), /no client sent/],
+    [
+      'an ACK of a 2xx that no client sent',
+      isDelivered('ACK'),
+      withText(/CSeq: 1 /, 'CSeq: 2 '),
+      /no client sent/,
+    ],
     ['a changed From', isDelivered('BYE'), withText(/From: </, 'From: "x" <'), /From/],
     [
       'Max-Forwards as it came',

@@ -40,6 +40,8 @@ class Audit {
   readonly #faults: AuditFault[] = [];
   /** Requests as their clients sent them, by transaction and method. */
   readonly #sources = new Map<string, SipMessage>();
+  /** The failure responses to INVITEs that a peer has received, by transaction. */
+  readonly #failures = new Map<string, SipMessage>();
   readonly #arrivals = new Map<string, number>();
   /** Requests as we passed them on, by transaction and method. */
   readonly #passed = new Map<string, SipMessage[]>();
@@ -92,11 +94,22 @@ class Audit {
   #onPassed(hop: Hop, message: SipMessage, direction: Direction): void {
     const name = requestName(message, 1);
     const source = this.#sources.get(name);
-    if (source === undefined) return this.#fault(hop, 'a request that no client sent');
+    if (source === undefined) return this.#onOwnRequest(hop, message, direction);
     this.#passed.set(name, [...(this.#passed.get(name) ?? []), message]);
     this.#compare(hop, message, source);
     this.#checkBranch(hop, message, direction);
     this.#checkBytes(hop, message, name);
+    if (direction === 'inward') this.#checkInstance(hop, message);
+  }
+
+  /** A peer that has failed an INVITE over keeps its transaction, and acknowledges a failure (RFC 3261 section 17.1.1.3). */
+  #onOwnRequest(hop: Hop, message: SipMessage, direction: Direction): void {
+    const failure = this.#failures.get(transactionAt(message, 1));
+    if (message.method !== 'ACK' || failure === undefined)
+      return this.#fault(hop, 'a request that no client sent');
+    this.#same(hop, 'the Vias', viasOf(message), viasOf(failure));
+    for (const name of ['From', 'To'])
+      this.#same(hop, name, message.headers(name), failure.headers(name));
     if (direction === 'inward') this.#checkInstance(hop, message);
   }
 
@@ -200,6 +213,8 @@ class Audit {
     }
     if (isPeerSending) return this.#onAnswered(hop, message);
     this.#responses.set(name, (this.#responses.get(name) ?? 0) + 1);
+    if (message.cseqMethod === 'INVITE' && message.status >= 300)
+      this.#failures.set(transactionAt(message, 1), message);
     this.#onResponseSource(hop, message);
   }
 

@@ -6,6 +6,10 @@ import { runRandom } from './random.ts';
 const seeds = seedsBySuite({ full: 20, release: 240 });
 const perTest = 20;
 
+it('a peer acknowledges the 487 of a call that it has failed over', () => {
+  assert.deepEqual(runRandom(102).faults, []);
+});
+
 describe('random runs: calls in bad weather while peers come and go', () => {
   for (let from = 0; from < seeds.length; from += perTest) {
     const some = seeds.slice(from, from + perTest);
