@@ -10,7 +10,7 @@ import { after, before, describe, it, type TestContext } from 'node:test';
 import { stringify } from 'yaml';
 import type { ClusterAddresses } from '../src/cli/local-cluster/cluster-text.ts';
 import { packageVersion } from '../src/host/package.ts';
-import { freeBasePort } from './cli/free-base-port.ts';
+import { freeBasePort } from './support/free-port.ts';
 import {
   copyTree,
   createRepository,

@@ -9,11 +9,10 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { describe, it, type TestContext } from 'node:test';
 import { outputLimits } from '../../src/cli/limits.ts';
-import { freeTcpPort } from '../support/free-port.ts';
+import { freeBasePort, freeSipPorts, freeTcpPort } from '../support/free-port.ts';
 import { main } from '../support/program.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
-import { freeBasePort } from './free-base-port.ts';
 
 const linux = { skip: process.platform !== 'linux' && 'needs Linux' };
 const floodLines = (2 * outputLimits.bufferBytesMax) / 1_024;
@@ -242,12 +241,11 @@ describe('a supervisor whose output is blocked', () => {
 
   it('does not take the output of a module for the ready line of a worker', linux, async (t) => {
     const { folder, start } = await setUp(t);
-    const base = await freeBasePort(2);
     const file = join(folder, 'peer.yaml');
-    let port = base;
+    const ports = await freeSipPorts(6, 2);
     const text = fs
       .readFileSync(file, 'utf8')
-      .replaceAll(/port: \d+/gu, () => `port: ${(port += 4)}`);
+      .replaceAll(/port: \d+/gu, () => `port: ${ports.pop()}`);
     fs.writeFileSync(file, text);
     const child = run(t, [...start, '--processes', '2'], 'pipe', fullPipe(t, join(folder, 'log')));
     await lineWith(child.stdout!, '"processes"');

@@ -1,25 +1,14 @@
 import assert from 'node:assert/strict';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
-import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { describe, it, type TestContext } from 'node:test';
 import type { KeyDigest } from '../../src/base/key-digest.ts';
 import { digestOfCall } from '../../src/protocol/ring/digest-kind.ts';
-import { clusterPorts, wantedPorts } from '../../src/cli/local-cluster/cluster-ports.ts';
-import { findOccupied } from '../../src/cli/local-cluster/free-ports.ts';
 import { Child } from '../cli/child.ts';
 import { metric, startCluster, type ClusterAddresses } from '../support/cluster.ts';
+import { freeBasePort } from '../support/free-port.ts';
 import { request } from '../support/sip-text.ts';
-
-/** A base port with room for a whole cluster, below the ports that the system gives away. */
-async function freeBasePort(peers: number): Promise<number> {
-  for (;;) {
-    const base = randomInt(27_000, 30_000);
-    const wanted = wantedPorts(clusterPorts(peers, base));
-    if ((await findOccupied(wanted, '127.0.0.1')) === undefined) return base;
-  }
-}
 
 function isRunning(pid: number): boolean {
   try {

@@ -81,7 +81,7 @@ describe('A peer without stamps.keys', () => {
   });
 
   it('shares its key among its worker processes, also without a folder', async (t) => {
-    const [port, gossip] = await freeSipPorts(2);
+    const [port, gossip] = await freeSipPorts(2, 2);
     const { start } = site(t, {
       ...{ processes: 2, http: { listeners: [{ port }] } },
       gossip: { listen: { port: gossip } },

@@ -5,7 +5,7 @@ import { linesOf, startPeerProcess } from '../support/peers.ts';
 import { openUdpCaller } from '../support/sip-caller.ts';
 
 it('the worker processes of a peer write the access log and call records to its standard output', async (t) => {
-  const [gossip, link, admin, internal, udp, web] = (await freeSipPorts(6)).map((port) => ({
+  const [gossip, link, admin, internal, udp, web] = (await freeSipPorts(6, 2)).map((port) => ({
     address: '127.0.0.1',
     port,
   }));

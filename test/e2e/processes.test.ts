@@ -48,7 +48,7 @@ async function startBeside(
   serverPort: number,
   config: object,
 ): Promise<PeerProcess> {
-  const [gossip, link, admin, internal, udp] = (await freeSipPorts(5)).map((port) => ({
+  const [gossip, link, admin, internal, udp] = (await freeSipPorts(5, 2)).map((port) => ({
     address: host,
     port,
   }));

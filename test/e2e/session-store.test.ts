@@ -122,7 +122,7 @@ describe('A single peer without application.store', () => {
   });
 
   it('shares its file among its worker processes', async (t) => {
-    const [port, gossip] = await freeSipPorts(2);
+    const [port, gossip] = await freeSipPorts(2, 2);
     const host = new Host(t);
     const http = { listeners: [{ port }], affinityKeys: ['room'] };
     const more = { processes: 2, http, gossip: { listen: { port: gossip } } };

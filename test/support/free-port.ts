@@ -1,6 +1,8 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { createServer } from 'node:net';
+import { createServer, type Server } from 'node:net';
+import { cliLimits } from '../../src/cli/limits.ts';
+import { processLimits } from '../../src/host/config/limits.ts';
 
 const address = '127.0.0.1';
 
@@ -21,20 +23,45 @@ export function freeTcpPort(): Promise<number> {
   return freePort([isFreeForTcp]);
 }
 
-/** Ports that are free for UDP and TCP, all different. */
-export async function freeSipPorts(wanted: number): Promise<number[]> {
+/** Ports that are free for UDP and TCP, all different. The ports of a peer's further worker processes are reserved too. */
+export async function freeSipPorts(wanted: number, processes = 1): Promise<number[]> {
+  const offsets = Array.from({ length: processes }, (_, at) => at * processLimits.portStep);
   const ports: number[] = [];
-  while (ports.length < wanted) ports.push(await freePort([isFreeForUdp, isFreeForTcp]));
+  while (ports.length < wanted) ports.push(await freePort([isFreeForUdp, isFreeForTcp], offsets));
   return ports;
 }
 
-async function freePort(checks: readonly ((port: number) => Promise<boolean>)[]): Promise<number> {
+/** A port for `sailring cluster --base-port`, with all the ports of that many peers above it. */
+export function freeBasePort(peers: number): Promise<number> {
+  const offsets = Array.from({ length: (peers + 1) * cliLimits.clusterPortsEach }, (_, at) => at);
+  return freePort([isFreeForUdp, isFreeForTcp], offsets);
+}
+
+type Check = (port: number) => Promise<boolean>;
+
+/** Finds a port such that the ports at all `offsets` from it are free, and reserves them. */
+async function freePort(checks: readonly Check[], offsets = [0]): Promise<number> {
   for (let tries = 0; tries < count; tries++) {
-    const port = first + (turn++ % count);
-    const answers = await Promise.all([isOurs, ...checks].map((isFree) => isFree(port)));
-    if (answers.every(Boolean)) return port;
+    const base = first + (turn++ % (count - Math.max(...offsets)));
+    const ports = offsets.map((offset) => base + offset);
+    if (await reserveAll(ports, checks)) return base;
   }
   throw new Error('no port is free');
+}
+
+/** Reserves all ports or none. A port is tried only once it is reserved, so that the trial disturbs no other test. */
+async function reserveAll(ports: readonly number[], checks: readonly Check[]): Promise<boolean> {
+  const reservations: Server[] = [];
+  for (const port of ports) {
+    const reservation = await reserve(port);
+    if (reservation !== undefined) {
+      reservations.push(reservation);
+      if ((await Promise.all(checks.map((isFree) => isFree(port)))).every(Boolean)) continue;
+    }
+    for (const each of reservations) each.close();
+    return false;
+  }
+  return true;
 }
 
 /**
@@ -42,15 +69,15 @@ async function freePort(checks: readonly ((port: number) => Promise<boolean>)[])
  * namespace, which goes with its process. Other systems reserve a TCP port in the next range, which lies below the
  * ephemeral ports of macOS.
  */
-async function isOurs(port: number): Promise<boolean> {
+function reserve(port: number): Promise<Server | undefined> {
   const place =
     process.platform === 'linux'
       ? { path: `\0sailring-test-port-${port}` }
       : { host: address, port: port + count };
   const reservation = createServer().listen(place).unref();
   return once(reservation, 'listening').then(
-    () => true,
-    () => false,
+    () => reservation,
+    () => undefined,
   );
 }
 

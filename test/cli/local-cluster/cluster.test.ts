@@ -11,7 +11,7 @@ import type { ClusterAddresses } from '../../../src/cli/local-cluster/cluster-te
 import { clusterPorts, wantedPorts } from '../../../src/cli/local-cluster/cluster-ports.ts';
 import { findOccupied } from '../../../src/cli/local-cluster/free-ports.ts';
 import { Child } from '../child.ts';
-import { freeBasePort } from '../free-base-port.ts';
+import { freeBasePort } from '../../support/free-port.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-test-'));
 after(() => {

@@ -8,7 +8,7 @@ import { temporaryTree } from '../../support/file-tree.ts';
 import { openUdpCaller } from '../../support/sip-caller.ts';
 import { asked } from '../../support/waiting.ts';
 import { Child } from '../child.ts';
-import { freeBasePort } from '../free-base-port.ts';
+import { freeBasePort } from '../../support/free-port.ts';
 
 const files = {
   'main.mjs': `import { version } from './version.mjs';

@@ -10,7 +10,7 @@ import { after, describe, it } from 'node:test';
 import { programFile } from '../../../src/host/package.ts';
 import type { ClusterAddresses } from '../../../src/cli/local-cluster/cluster-text.ts';
 import { Child } from '../child.ts';
-import { freeBasePort } from '../free-base-port.ts';
+import { freeBasePort } from '../../support/free-port.ts';
 import { needs } from '../../support/abilities.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'sailring-test-'));
