@@ -70,7 +70,7 @@ export const health = z.strictObject({
     .boolean()
     .exactOptional()
     .describe(
-      'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. By default, only a server that names itself Asterisk is asked, and only where that cannot disturb the call. `true` asks about all calls, also for `sip.lostCalls`, and suits only Asterisk and FreeSWITCH. Without probes, a call whose BYE is lost counts until its session timer expires, or for 24 hours. It must be the same on all peers.',
+      'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. By default, only a server that names itself Asterisk is asked, and only where that is unlikely to harm the call. `true` asks about all calls, also for `sip.lostCalls`, and suits only Asterisk and FreeSWITCH. Without probes, a call whose BYE is lost counts until its session timer expires, or for 24 hours. It must be the same on all peers.',
     ),
   // Parsing does not fill in this default, because only a path that the file sets allows active checks.
   path: absolutePath
