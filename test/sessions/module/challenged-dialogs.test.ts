@@ -150,9 +150,10 @@ describe('The BYE of a phone that has logged in across a bridge', () => {
   const headers = (nonce: string): string[] => [own, `Proxy-Authorization: ${login(nonce)}`];
 
   async function established(keep?: 'callee') {
+    let callee: Dialog | undefined;
     const end = await FarEnd.with({
       sip: async (request) => {
-        await request.connect({ uri, ...(keep && { keep }) });
+        callee = (await request.connect({ uri, ...(keep && { keep }) })).dialog;
       },
     });
     await end.send('INVITE', { body });
@@ -164,7 +165,7 @@ describe('The BYE of a phone that has logged in across a bridge', () => {
     const { toTag } = end.bench.responses().at(-1)!;
     await end.send('ACK', { toTag, cseq: 2 });
     end.request('ACK');
-    return { end, toTag, invite };
+    return { end, toTag, invite, callee: callee! };
   }
 
   it('gets the challenge, and ends the call at a new primary', async () => {
@@ -264,6 +265,33 @@ describe('The BYE of a phone that has logged in across a bridge', () => {
       const end = await goOn(call.end, call);
       await end.advance(60_000);
       assert.deepEqual(end.endedAtUnixMs, [hungUpAtUnixMs, hungUpAtUnixMs]);
+    });
+
+  for (const failsOver of ['never', 'before', 'after'])
+    it(`spares a leg that is connected anew, if the primary fails ${failsOver}`, async () => {
+      const call = await established();
+      let { end, callee } = call;
+      await end.send('BYE', { toTag: call.toTag, cseq: 3 });
+      await challenge(end, end.request('BYE'));
+      const failOver = async (): Promise<void> => {
+        end = await end.failOver();
+        callee = end.resumed[0]!.dialogs.find(({ id }) => id === callee.id)!;
+      };
+      const answerAll = async (): Promise<void> => {
+        await settled();
+        for (let sent = end.requests(); sent.length > 0; sent = end.requests())
+          for (const it of sent) if (it.method !== 'ACK') await end.answer(it, 200, { body });
+      };
+      if (failsOver === 'before') await failOver();
+      const connected = callee.connect({ uri: 'sip:carol@c.example' });
+      await answerAll();
+      assert.equal((await connected).status, 200);
+      if (failsOver === 'after') await failOver();
+      await end.advance(2 * applicationLimits.relayedByeMs);
+      await answerAll();
+      assert.ok(!end.ended.includes(callee));
+      await end.sendBack(call.invite, 'BYE');
+      assert.equal(end.endedAtUnixMs[end.ended.indexOf(callee)], end.bench.unixMs());
     });
 
   it("ends each leg once if it crosses the carrier's BYE", async () => {

@@ -187,6 +187,7 @@ export class DialogBridge {
       ...this.#parties.caller,
       ...legOf('caller', callee.id, this.#call),
       isSilent: false,
+      pendingEnd: undefined,
     });
     caller.deferredEnd = undefined;
     if (former !== undefined) former.lastPartner = caller;

@@ -62,7 +62,7 @@ export interface DialogRecord extends Party {
   /** While the dialog is being hung up, the cause and the headers of its BYE. */
   readonly end?: Ending;
   /** The hang-up of a party whose BYE is crossing the bridge, or is to be sent again with credentials. */
-  readonly pendingEnd?: Ending;
+  readonly pendingEnd?: Ending | undefined;
   /** For a subscription, the `Event` header of its NOTIFY requests. */
   readonly event?: string;
   /** For a subscription, the time in Unix ms at which it expires unless it is refreshed. */

@@ -455,14 +455,16 @@ export class StoredDialogs implements SessionOwner {
   /** Sends the BYE of a hang-up that another primary began just before it lost the session. */
   #completeHangUp(dialog: StoredDialog, { isEnding, end, pendingEnd }: DialogRecord): void {
     const { actions, now, schedule } = this.#options;
-    const terminate = (ending: Ending): void => {
-      if (!dialog.isOver && dialog.ending === undefined) actions.terminate(dialog, ending);
+    const terminate = (ending: Ending | undefined): void => {
+      if (ending !== undefined && !dialog.isOver && dialog.ending === undefined)
+        actions.terminate(dialog, ending);
     };
     // A stored dialog may lack the cause.
     if (isEnding === true) terminate(end ?? { by: 'peer', cause: 'hangup' });
-    // Only the party can authenticate its BYE, so it first gets time to send that again.
+    // Only the party can authenticate its BYE, so it first gets time to send that again. The module may
+    // meanwhile connect the leg to another party, which withdraws the hang-up.
     else if (pendingEnd !== undefined)
-      schedule(now() + applicationLimits.relayedByeMs, () => terminate(pendingEnd));
+      schedule(now() + applicationLimits.relayedByeMs, () => terminate(dialog.record.pendingEnd));
   }
 
   /** Hangs up a leg from another primary whose partner has ended, or was never bridged to it. */
