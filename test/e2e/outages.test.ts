@@ -77,7 +77,8 @@ const faults: readonly Fault[] = [
   firewall(
     'gossip',
     'meta l4proto { tcp, udp } th dport 7946',
-    (_, address) => `no gossip reaches ${address}:7946`,
+    // The peer may first warn that it gets no UDP. It then shows as down until the others have probed its ports.
+    (peer, address) => `no gossip reaches ${address}:7946: ${peer} is running`,
   ),
   commands(
     'the disk is full',
