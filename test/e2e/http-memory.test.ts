@@ -14,10 +14,14 @@ import { readBody, StreamBody, type BodyReading } from '../support/stream-body.t
 const mib = 2 ** 20;
 const isFull = process.env['SAILRING_FULL'] === '1';
 
-/** Four times what may lie in a peer at the least, so that one which gathers bodies fails. */
+/** Far more than a peer may grow by, so that one which gathers bodies fails. */
 const bodyBytes = isFull ? 2_048 * mib : 128 * mib;
 const readerBytesPerSecond = 20_000_000;
-const growthMiBMax = 32;
+/**
+ * With the short bodies, a peer grows by 20 to 35 MiB, and by over 70 MiB without its `BufferCollector`. With the long
+ * ones, promoted buffers also accumulate until a full collection.
+ */
+const growthMiBMax = isFull ? 96 : 48;
 
 /** What a peer has served before it is measured: its code is compiled, its heap has its usual size. */
 const warmRequests = 500;
