@@ -95,7 +95,7 @@ describe('A peer without stamps.keys', () => {
 
   it('opens the folder that an earlier release has written', async (t) => {
     const { root } = site(t);
-    const fixture = join(import.meta.dirname, '../fixtures/stored/home-0.8.0');
+    const fixture = join(import.meta.dirname, '../fixtures/stored/home-1.0.0');
     cpSync(fixture, join(root, 'state'), { recursive: true });
     const loaded = (await configFromOptions({ httpServer: ['127.0.0.1:3001'] })).load();
     assert.ok(loaded.ok);

@@ -50,7 +50,7 @@ export function fails(work: Promise<unknown>, kind: StoreFaultKind, text: RegExp
   });
 }
 
-/** Checks the content of the stores in `test/fixtures/stored/sessions-0.8.0`, and writes to it. */
+/** Checks the content of the stores in `test/fixtures/stored/sessions-1.0.0`, and writes to it. */
 export async function checkFixture(driver: StoreConnection): Promise<void> {
   const stored = { version: 'v1', name: 'alice', entries: [['balance', '500']] };
   assert.deepEqual(await snapshotOf(driver, 'k'), stored);

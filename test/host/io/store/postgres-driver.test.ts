@@ -65,7 +65,7 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
 
   it('opens a restored dump of format 1', async (t) => {
     const url = await server.database();
-    const dump = join(import.meta.dirname, '../../../fixtures/stored/sessions-0.8.0/sessions.sql');
+    const dump = join(import.meta.dirname, '../../../fixtures/stored/sessions-1.0.0/sessions.sql');
     const file = server.write('dump.sql', readFileSync(dump));
     server.run('psql', ['-vON_ERROR_STOP=1', '-f', file, url]);
     await checkFixture(await opened(t, url, { mustExist: true }));

@@ -41,7 +41,7 @@ describe('The SQLite driver', () => {
   it('opens a restored file of format 1, and keeps other users out of it', async (t) => {
     const file = newFile();
     copyFileSync(
-      join(import.meta.dirname, '../../../fixtures/stored/sessions-0.8.0/sessions.db'),
+      join(import.meta.dirname, '../../../fixtures/stored/sessions-1.0.0/sessions.db'),
       file,
     );
     chmodSync(file, 0o644);
