@@ -16,6 +16,7 @@ const longComputations = [
   'bench/growth',
   'chaos/{chaos,database,installed,known-defects,scorecard,single-faults}',
   'cluster/recorded/complete',
+  'hops/digest',
   'protocol/dcr/released-pairs',
   'protocol/gossip/swim',
   'sessions/recovery/{engines,hang-up,live-calls,recover}',
