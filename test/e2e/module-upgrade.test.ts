@@ -45,8 +45,7 @@ it("A module's calls, cookie sessions and rooms keep their values through an upg
     const seeds = [...peers.values()].map(({ gossip }) => gossip);
     const module = join(import.meta.dirname, '../support/counting-module.ts');
     const config = {
-      // The release does not know the key, and keeps values in memory.
-      application: { kind: 'embedded', module, ...(program === undefined && { store: 'memory' }) },
+      application: { kind: 'embedded', module, store: 'memory' },
       gossip: { listen: anyPort, seeds, profile: 'fast' },
       sip: {
         listeners: [{ transport: 'udp', ...anyPort, advertise: 'sip.example.test:5060' }],

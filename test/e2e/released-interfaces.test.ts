@@ -57,7 +57,7 @@ describe('what was written for a release', () => {
       });
 
       await t.test('the demo as an embedded module', async (context) => {
-        const module = join(folder, 'src/demo/conference.ts');
+        const module = join(folder, 'src/sessions/demo/conference.ts');
         const config = { application: { kind: 'embedded', module, store: 'memory' } };
         const { http: address } = await startPeerProcess(context, 'one', config);
         const page = await fetch(`http://${address}/conference?ConferenceName=42`);

@@ -48,10 +48,7 @@ function useTodaysPackage(folder: string): void {
   for (const file of globSync(join(folder, 'test/testing/*.ts'))) {
     const text = read(file)
       .replaceAll(/'\.\.\/\.\.\/src\/testing\/(?:index|interface)\.ts'/gu, "'sailring/testing'")
-      .replaceAll(
-        /'\.\.\/\.\.\/src\/(?:module\/interface|io\/application\/module)\.ts'/gu,
-        "'sailring'",
-      );
+      .replaceAll("'../../src/sessions/module/interface.ts'", "'sailring'");
     writeFileSync(file, text);
   }
 }

@@ -59,7 +59,7 @@ it('The previous release is upgraded under writes, and its values then reach Pos
   const [file, peerFile] = [join(folder, 'sessions.jsonl'), join(folder, 'peer.yaml')];
   const peers = new Map<string, PeerProcess>();
 
-  const configOf = (name: string, store?: string): Record<string, unknown> => ({
+  const configOf = (name: string, store: string): Record<string, unknown> => ({
     name,
     dataDir: join(folder, name),
     application: { kind: 'embedded', module, store },
@@ -69,7 +69,7 @@ it('The previous release is upgraded under writes, and its values then reach Pos
     drainTimeoutMs: 60_000,
     drainQuietMs: 500,
   });
-  const start = async (name: string, store?: string, program?: string): Promise<void> =>
+  const start = async (name: string, store: string, program?: string): Promise<void> =>
     void peers.set(name, await startPeerProcess(t, name, configOf(name, store), program));
   const stop = (name: string): Promise<void> => {
     const peer = peers.get(name)!;
@@ -97,11 +97,11 @@ it('The previous release is upgraded under writes, and its values then reach Pos
   let turn = 0;
   const anyPeer = (): PeerProcess => [...peers.values()][turn++ % peers.size]!;
 
-  for (const name of names) await start(name, undefined, join(released, 'src/main.ts'));
+  for (const name of names) await start(name, 'memory', join(released, 'src/main.ts'));
   await whenComplete();
   const clients = Array.from({ length: 60 }, (_, at) => new Client(at % 3 ? `/?room=r${at}` : '/'));
   for (const client of clients) assert.ok(await client.write(anyPeer()));
-  // The first sessions get no request after the upgrade, and so have only their digests.
+  // The first sessions get no request during the upgrade, and so move only as replicas.
   const busy = clients.slice(30);
   let isWriting = true;
   t.after(() => void (isWriting = false));
@@ -114,8 +114,6 @@ it('The previous release is upgraded under writes, and its values then reach Pos
       await stop(name);
       await start(name, 'memory');
       await whenComplete();
-      if (name === 'peer-1')
-        assert.match((await run(['sessions', 'list', ...admin()])).err, /finish the upgrade/u);
     }
     await whenAll('level', ownLevel);
     for (const name of names) await sailring('instance', 'drain', name, ...admin());
@@ -142,11 +140,8 @@ it('The previous release is upgraded under writes, and its values then reach Pos
   await whenAll('state', 'ready');
   await whenComplete();
 
-  const listNames = async (): Promise<string[]> =>
-    (await sailring('sessions', 'list', ...admin())).match(/"r\d+"/gu)!;
-  assert.equal((await listNames()).length, 20);
+  assert.equal((await sailring('sessions', 'list', ...admin())).match(/"r\d+"/gu)!.length, 40);
   for (const client of clients) assert.ok(await client.write(anyPeer()));
-  assert.equal((await listNames()).length, 40);
   t.diagnostic(`${clients.reduce((sum, it) => sum + it.acknowledged, 0)} acknowledged writes`);
   for (const peer of peers.values()) await endPeerProcess(peer, 'SIGKILL');
 });

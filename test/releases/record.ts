@@ -38,6 +38,6 @@ if (/^\d+\.\d+\.\d+$/u.test(version) && /^[0-9a-f]{7,40}$/u.test(commit)) {
     recordCard(tree, commit);
   });
 } else {
-  console.error('expected a version and a commit hash: npm run record-release -- 0.7.0 51f89fb1');
+  console.error('expected a version and a commit hash: npm run record-release -- 1.0.0 c3fda0e8');
   process.exitCode = 1;
 }

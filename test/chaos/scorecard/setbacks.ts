@@ -10,12 +10,4 @@ export interface Setback {
 }
 
 /** The cells that may be worse than in the last release. Empty this list after each release. */
-export const setbacks: readonly Setback[] = [
-  {
-    cases: /servers-off brief/u,
-    traffics: ['second-site'],
-    worst: '0/8/16',
-    reason:
-      "While all servers are silent, a carrier's call goes to its second site instead of waiting for them.",
-  },
-];
+export const setbacks: readonly Setback[] = [];

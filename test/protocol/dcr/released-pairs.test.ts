@@ -105,7 +105,7 @@ const texts = fc.oneof(
 async function engineOf(t: TestContext, commit: string): Promise<Engine | undefined> {
   const folder = await sourceOfRelease(t, commit);
   if (folder === undefined) return undefined;
-  return (await import(pathToFileURL(join(folder, 'test/dcr/request.ts')).href)) as Engine;
+  return (await import(pathToFileURL(join(folder, 'test/protocol/dcr/request.ts')).href)) as Engine;
 }
 
 /** Calls `check` with many rule files, each with calls and pages that carry the same texts. */

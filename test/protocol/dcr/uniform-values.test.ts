@@ -114,7 +114,7 @@ describe('values in the previous release', () => {
     it(`give the keys of ${commit}`, async (t) => {
       const folder = await sourceOfRelease(t, commit);
       if (folder === undefined) return;
-      const file = pathToFileURL(join(folder, 'test/dcr/request.ts'));
+      const file = pathToFileURL(join(folder, 'test/protocol/dcr/request.ts'));
       const release = (await import(file.href)) as RequestModule;
       const requests = new Set(rows.flatMap(([, , , ...ofRow]) => ofRow));
       for (const [what, rules, , example = ''] of rows) {
