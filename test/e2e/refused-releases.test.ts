@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { freeSipPorts } from '../support/free-port.ts';
-import { reloadPeerProcess, ringOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
-import { installRelease, releases } from '../support/versions.ts';
+import { ringOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
+import { installRelease } from '../support/versions.ts';
 import { asked } from '../support/waiting.ts';
 
-/** The commit of 0.6.0, which is the newest release that must be refused. */
-const tooOld = '871e8f78';
+/** The commit of 0.7.0, which is the newest release that must be refused. */
+const tooOld = '51f89fb1';
 const anyPort = { address: '127.0.0.1', port: 0 };
 
 function configOf(seed?: PeerProcess, more: object = {}): Record<string, unknown> {
@@ -27,12 +27,12 @@ async function refusalOf(t: TestContext, config: Record<string, unknown>): Promi
 }
 
 describe('A peer of this version', () => {
-  it('does not join a peer of 0.6.0, and keeps one that joins later from serving', async (t) => {
+  it('does not join a peer of 0.7.0, and keeps one that joins later from serving', async (t) => {
     const program = await installRelease(t, tooOld);
     if (program === undefined) return;
     const old = await startPeerProcess(t, 'old', configOf(), program, () => undefined);
     const printed = await refusalOf(t, configOf(old));
-    await asked(() => /peer old is too old.*upgrade to 0\.7\.0 first/u.test(printed()));
+    await asked(() => /peer old is too old.*upgrade to 1\.0\.0 first/u.test(printed()));
 
     const first = await startPeerProcess(t, 'first', configOf(), undefined, () => undefined);
     const [port] = await freeSipPorts(1);
@@ -44,7 +44,7 @@ describe('A peer of this version', () => {
     const problemsAt = async (address: string): Promise<string> =>
       JSON.stringify((await jsonOf<{ problems: unknown }>(address, '/overview')).problems);
     await asked(async () =>
-      /"critical".*peer late is too old.*upgrade to 0\.7\.0 first/u.test(
+      /"critical".*peer late is too old.*upgrade to 1\.0\.0 first/u.test(
         await problemsAt(first.admin),
       ),
     );
@@ -59,25 +59,5 @@ describe('A peer of this version', () => {
     );
     assert.equal((await jsonOf<Status>(`127.0.0.1:${port}`, '/status')).state, 'joining');
     await ringOf([first.admin], 1);
-  });
-
-  it('does not join peers of 0.7.0 that keep the former spelling of a routing key', async (t) => {
-    const program = await installRelease(t, releases.at(-1)!);
-    if (program === undefined) return;
-    const http = { listeners: [anyPort], affinityKeys: ['room'] };
-    const config = { ...configOf(), application: undefined, http };
-    const instances = { list: [{ name: 'a', http: `127.0.0.1:${(await freeSipPorts(1))[0]}` }] };
-    const old = await startPeerProcess(
-      t,
-      'old',
-      { ...config, instances },
-      program,
-      () => undefined,
-    );
-    const rules = { mergeSimilarKeys: true };
-    await reloadPeerProcess(old, { rules });
-    const joining = { ...configOf(old), application: undefined, http, instances, rules };
-    const printed = await refusalOf(t, joining);
-    await asked(() => /former spelling.*stop all peers/u.test(printed()));
   });
 });

@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
-import { announceLevel } from './announce-level.ts';
 import { rulesOf, section } from '../protocol/dcr/request.ts';
 import { Site, type SiteOptions } from './site/site.ts';
 import type { Call, StrictAgent } from './site/strict-agent.ts';
@@ -340,15 +338,6 @@ for (const transport of ['UDP', 'TCP'] as const) {
   describe(`when a server rejects a call with a routing key, over ${transport}`, () => {
     it('without failFast, the caller gets the rejection', () => {
       const { run, home, bob, dial } = scene(transport, withoutFailFast);
-      home.behaviour = () => ({ rejection: 503 });
-      const call = dial(bob, 'ann');
-      run(100);
-      assert.equal(call.status, 503);
-    });
-
-    it('the call stays by default while a peer of an older level runs', () => {
-      const { site, run, home, bob, dial } = scene(transport);
-      announceLevel(site.cluster, 'p3', featureLevels.failFast - 1);
       home.behaviour = () => ({ rejection: 503 });
       const call = dial(bob, 'ann');
       run(100);

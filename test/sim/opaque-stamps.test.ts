@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { serversAt } from '../../src/host/io/discovery/found-servers.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
-import { announceLevel } from './announce-level.ts';
 import { Site } from './site/site.ts';
 import { WebSite } from './web-site.ts';
 
@@ -85,15 +83,11 @@ describe('The sticky cookie', () => {
     assertSticks(site, moved.cookies, moved.instance!);
   });
 
-  it('is readable while an older peer runs, and both forms stay valid at either level', () => {
-    const site = new WebSite({ config: () => byAddress });
-    const hidden = site.sessionAt(second);
-    announceLevel(site.cluster, 'p3', featureLevels.opaqueNames - 1);
-    const readable = site.sessionAt(second);
+  it('stays valid if it shows a name that would now be hidden', () => {
+    const before = new WebSite({ config: () => remote({ name: second, http: 'app:80' }) });
+    const readable = before.sessionAt(second);
     assert.equal(routeIn(readable), second);
-    assertSticks(site, hidden, second);
-    announceLevel(site.cluster, 'p3', featureLevels.opaqueNames);
-    assertSticks(site, readable, second);
+    assertSticks(new WebSite({ config: () => byAddress }), readable, second);
   });
 
   it('stays valid while the peers sign with different keys of a rotation', () => {
@@ -115,10 +109,9 @@ describe('The SIP stamp of a server that is named by its address', () => {
   const realName = /10\.0\.2\.\d_5080/u;
 
   /** Places six calls in each direction, and registers the phone. Returns the headers that the parties got. */
-  function busySite(level: number = featureLevels.opaqueNames) {
+  function busySite() {
     const servers = { remoteServers: 3, namesByAddress: true, serverTransport: 'UDP' } as const;
     const site = new Site({ seed: 1, peers: 3, ...servers, ...spread });
-    announceLevel(site.cluster, 'p3', level);
     const phone = site.client('ann', 'UDP');
     const lines: string[] = [];
     for (const party of [phone, ...site.servers.values()]) {
@@ -161,14 +154,6 @@ describe('The SIP stamp of a server that is named by its address', () => {
         [],
       );
     }
-    assertHangsUp(busy);
-  });
-
-  it('is readable while an older peer runs, and stays valid after the upgrade', () => {
-    const busy = busySite(featureLevels.opaqueNames - 1);
-    const names = busy.stamped.flatMap((line) => /;beroute=([^;]*_[^;]*)/u.exec(line)?.[1] ?? []);
-    assert.ok(names.length > 0 && names.every((name) => realName.test(name)), names.join());
-    announceLevel(busy.site.cluster, 'p3', featureLevels.opaqueNames);
     assertHangsUp(busy);
   });
 });

@@ -4,7 +4,6 @@ import { trunkMetrics } from '../../src/host/admin/metrics/status-metrics.ts';
 import { overviewSource } from '../../src/observability/status/cluster-overview.ts';
 import { explainedText } from '../../src/cli/explain/explained-text.ts';
 import { overviewTables } from '../../src/cli/status/overview-text.ts';
-import { featureLevels } from '../../src/cluster/features.ts';
 import { hashedShardOf } from '../../src/cluster/tables/index.ts';
 import { explainSip } from '../../src/observability/diagnostics/explain/explain-sip.ts';
 import type { Explanation } from '../../src/observability/diagnostics/explain/index.ts';
@@ -12,7 +11,6 @@ import type { SavedRequest } from '../../src/observability/diagnostics/explain/s
 import type { TrunkLimitSettings } from '../../src/proxy/sip-proxy/trunks/limits/settings.ts';
 import { hostModule, moduleConfig } from '../../src/testing/module-host.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
-import { announceLevel } from './announce-level.ts';
 import { peerOf, Site, type SiteOptions } from './site/site.ts';
 import type { Call, RequestOptions, StrictAgent } from './site/strict-agent.ts';
 import { serialize } from './site/text-message.ts';
@@ -598,14 +596,6 @@ describe("incoming calls to the country's emergency numbers", () => {
     assert.deepEqual(tally([...challenged, ...repeated]), { 407: 2, 200: 2 });
     assert.deepEqual(rig.counts('incoming'), [3]);
     assert.deepEqual(tally(rig.place('incoming', 1, 0, '112')), { 486: 1 });
-  });
-
-  it('get two extra channels while a peer does not know them', () => {
-    const rig = inGermany({ callsMax: 1 });
-    announceLevel(rig.site.cluster, rig.coordinator, featureLevels.extraChannels - 1);
-    rig.run(2_000);
-    rig.place('incoming', 1);
-    assert.deepEqual(tally(rig.place('incoming', 10, 500, '112')), { 200: 2, 486: 8 });
   });
 
   it('get two extra channels at a module', async () => {

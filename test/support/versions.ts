@@ -62,7 +62,7 @@ async function unpackRelease(t: TestContext, commit: string): Promise<string | u
 
 /** What a later version may do that this one has never heard of: a place in the source, and what stands there then. */
 const novelties: readonly (readonly [file: string, now: string, later: string])[] = [
-  ['cluster/features.ts', 'export const ownLevel = 9;', 'export const ownLevel = 11;'],
+  ['cluster/features.ts', 'export const ownLevel = 10;', 'export const ownLevel = 12;'],
   ['cluster/view/announcement.ts', 'ver: String(', "novelty: 'yes', ver: String("],
   ['host/io/link/lane.ts', 'protocol: protocolVersion,', 'protocol: 7,'],
   ['host/io/link/frame.ts', 'fallback: 8,', 'fallback: 99,'],

@@ -6,7 +6,7 @@ export const stages = {
   trying: 'a',
   ringing: 'b',
   cancelled: 'c',
-  /** It is unknown whether the call was answered. Only a call table that comes from 0.7.0 can have this stage. */
+  /** It is unknown whether the call was answered. No peer sets this stage, but an entry that has it can outlive several upgrades. */
   presumed: 'd',
   rejected: 'e',
   /** The 2xx has no ACK yet. */

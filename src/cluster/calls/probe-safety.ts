@@ -1,6 +1,5 @@
 import type { Counters } from '../../base/counters.ts';
 import type { SipMessage } from '../../protocol/sip/index.ts';
-import { featureLevels } from '../features.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../tables/index.ts';
 import { callOf } from './call-names.ts';
 import { at, type Call } from './call-state.ts';
@@ -33,7 +32,6 @@ export class ProbeSafety {
   constructor(tables: SharedTables, counters: Counters) {
     this.#facts = tables.define<boolean>({
       name: 'probe-safety',
-      level: featureLevels.probeSafety,
       entriesMax: dialogLimits.historyMax,
       onEvicted: () => counters.count('shared_tables', 'history-full'),
       lifeMs: () => probeLimits.factMs,

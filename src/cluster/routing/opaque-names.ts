@@ -1,5 +1,4 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
-import { featureLevels } from '../features.ts';
 import type { ClusterView } from '../view/index.ts';
 import { stampLimits } from './limits.ts';
 import type { Sealer } from './sealer.ts';
@@ -8,8 +7,7 @@ import type { Sealer } from './sealer.ts';
  * Encrypts an instance's name for a stamp if the name shows an address or a host name, because clients can read stamps.
  *
  * The opaque form is reversible, so a peer that has never seen the instance can still fail its sessions over. It has
- * only the characters of a name, and the signature covers it as written. A peer below `featureLevels.opaqueNames`
- * therefore accepts the stamp, and treats its instance as gone.
+ * only the characters of a name, and the signature covers it as written.
  */
 
 /** Begins every opaque name. A chosen name may begin with it too, and then fails the authentication of the seal. */
@@ -17,8 +15,7 @@ const mark = '_';
 const scope = 'instance';
 
 /** Whether the name of an instance must be opaque. The view no longer says who named an instance that has left. */
-export function isNamePrivate({ level, instances }: ClusterView, name: string): boolean {
-  if (level < featureLevels.opaqueNames) return false;
+export function isNamePrivate({ instances }: ClusterView, name: string): boolean {
   const instance = instances.get(name);
   return instance === undefined ? name !== '' : instance.hasDerivedName === true;
 }

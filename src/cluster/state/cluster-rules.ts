@@ -23,7 +23,7 @@ interface ReplacedRules extends ClusterRules {
 
 /**
  * Reads the member `previous` of the stored rules. It is part of their entry, so that the two cannot be merged from
- * different changes. A change at a peer of 0.7.0 therefore leaves no previous rules, and never wrong ones.
+ * different changes. A stored entry may lack the member.
  */
 export function readPreviousRules(value: unknown): PreviousRules | undefined {
   if (!isRecord(value)) return undefined;

@@ -17,9 +17,6 @@ import { differenceLimits } from './limits.ts';
 /** A process announces this in place of its token while its database fails, because it cannot write the others' tokens. */
 const noToken = '-';
 
-/** Peers announce that they run a module from this cluster protocol level on. */
-const moduleTagLevel = 9;
-
 /** The order in which peers decide which store is right. An excluded peer announces `disabled`. */
 const ranks = { ready: 0, draining: 0, disabled: 1, joining: 2 } as const;
 
@@ -171,10 +168,6 @@ function hasToken({ announced: { storeToken = noToken } }: Peer): boolean {
   return storeToken !== noToken;
 }
 
-/** An older peer runs a module if it serves an instance without a server. Its values are in memory. */
-function runsModule({ announced }: Peer): boolean {
-  const { level, storeToken, sessions, applications, webServer, status } = announced;
-  if (level >= moduleTagLevel) return storeToken !== undefined || sessions === 'module';
-  const hasServer = applications.length > 0 || webServer !== undefined;
-  return !hasServer && announced.isFurtherWorker !== true && ranks[status] === 0;
+function runsModule({ announced: { storeToken, sessions } }: Peer): boolean {
+  return storeToken !== undefined || sessions === 'module';
 }

@@ -137,7 +137,7 @@ function digestTags(announcement: Announcement): Record<string, string> {
   };
 }
 
-/** Encodes the status as 0.7.0 does. If `state` or `in` does not have the real status, `ps` carries it. */
+/** Encodes the status in its released form. If `state` or `in` does not have the real status, `ps` carries it. */
 function statusTags(announcement: Announcement): Record<string, string> {
   const { status, isFurtherWorker } = announcement;
   const masked = maskedStatus(announcement);
@@ -166,7 +166,7 @@ function maskedStatus({ status, pool, selectsPools }: Announcement): InstanceSta
  */
 function instanceTags(announcement: Announcement): Record<string, string> {
   const { applications, webServer: web, jvmRoute, pool, priority, group, heir } = announcement;
-  // An instance of a named pool has tags of its own, as in 0.7.0.
+  // An instance of a named pool has tags of its own, where released peers look for its server.
   const [app, jvm] = pool === undefined ? ['app', 'jvm'] : ['pa', 'pj'];
   return {
     ...(applications.length === 0 ? {} : { [app]: applications.join(',') }),

@@ -261,7 +261,6 @@ export class ClusterNode {
       awayPeers: () => presence.awayPeers(),
       isResuming: presence.own.isResuming,
       onCopied: () => this.membership.checkJoin(),
-      onUnknownTable: (table) => this.membership.unknownTableSeen(table),
     }));
     const isInCluster = (): boolean => hasJoined() && this.membership.minority === undefined;
     this.#unlisted = new UnlistedServers({

@@ -16,7 +16,7 @@ import { hostProbeOf } from './host-probe.ts';
 import type { SipFeature } from './sip-feature.ts';
 
 export interface MediaStatus {
-  /** The admin API and the reports of 0.7.0 declare this member. */
+  /** The admin API promises this member. */
   readonly hasOlderPeers: false;
   readonly engines: readonly EngineStatus[];
 }

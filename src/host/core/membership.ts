@@ -57,12 +57,6 @@ import { quorumLimits } from '../../protocol/ring/limits.ts';
  * running but may report that it is not ready.
  */
 
-/** The table in which peers of 0.7.0 list such routing keys. One digest covers all tables, so it would never match ours. */
-const formerSpellings = {
-  table: 'former-keys',
-  text: 'peers of 0.7.0 still use the former spelling of some routing keys, after an upgrade or a change of rules.mergeSimilarKeys; wait until those keys have been out of use for four hours, or stop all peers and then start them with this release',
-} as const;
-
 export interface MembershipOptions {
   readonly config: Config;
   readonly world: Pick<
@@ -120,7 +114,6 @@ export class Membership {
   #omittedTags = '';
   /** The earliest time at which the next health change of a remote server is applied to a large view. */
   #healthDueMs = -Infinity;
-  #hasSeenFormerSpellings = false;
 
   constructor(options: MembershipOptions) {
     const { config, world, stamper, onView } = options;
@@ -279,14 +272,6 @@ export class Membership {
   /** Re-evaluates the condition that {@link joined} is waiting for. */
   checkJoin(): void {
     this.#checkJoin?.();
-  }
-
-  /** Must be called when another peer has sent an entry of a table that this release does not have. */
-  unknownTableSeen(table: string): void {
-    if (table !== formerSpellings.table || this.#hasSeenFormerSpellings) return;
-    this.#hasSeenFormerSpellings = true;
-    if (this.#status === 'joining') this.checkJoin();
-    else this.#options.world.log.error({}, formerSpellings.text);
   }
 
   /** Receives another peer's cluster state from a full sync. */
@@ -509,7 +494,6 @@ export class Membership {
   /** Returns why this peer must not join. */
   #refusal(): string | undefined {
     if (this.#status !== 'joining') return undefined;
-    if (this.#hasSeenFormerSpellings) return formerSpellings.text;
     const old = oldPeerInCharge(this.members());
     return old && refusalText(old);
   }

@@ -154,7 +154,6 @@ export class Monitor {
       trunkTraffic: this.#trunkTraffic.report(nowMs).traffic,
       calls: this.calls(),
       connections: this.#connections(),
-      oldestCalls: [],
       shards: this.#keptInstances().map((name) => this.#shard(name)),
       unacknowledged: this.#node.tables.unacknowledgedInstances(),
       unavailable: this.#unavailable(),
@@ -167,7 +166,6 @@ export class Monitor {
       trunks: [],
       ...recorded,
       findings: this.#facts.notices(),
-      notices: [],
       ...(hasHistory
         ? {
             history: this.#traffic.history,

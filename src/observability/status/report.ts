@@ -121,9 +121,6 @@ export interface PeerReport {
   readonly missingInbound: readonly (readonly [peer: string, forMs: number])[];
   /** The problems that the other members of the report do not express, such as an expiring certificate. */
   readonly findings: readonly Notice[];
-  /** 0.7.0 declares these two lists as required. They are sent empty and not read. */
-  readonly notices: readonly string[];
-  readonly oldestCalls: readonly ListedCall[];
   readonly history?: readonly HistoryRow[];
   readonly copiedHistory?: readonly CopiedRow[];
   readonly events?: readonly RecordedEvent[];

@@ -80,7 +80,7 @@ export function engineTag(session: Session, side: Side): string {
   return `${sessionName(session)}-${side}`;
 }
 
-/** The fourth field is empty, because 0.7.0 reads the fields by position. The fifth one completes the session for a request without our Route. */
+/** The fourth field is empty, because released peers read the fields by position. The fifth one completes the session for a request without our Route. */
 export function labelText({ party, isFinal, offeredIn }: Label, session: Session): string {
   return `${party}/${isFinal ? 'final' : 'early'}/${offeredIn}//${sessionDetails(session)}`;
 }

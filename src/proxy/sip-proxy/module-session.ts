@@ -17,8 +17,8 @@ export type OpenedSession = Pick<Envelope, 'keyDigest' | 'keyText'>;
  *
  * The digest may come from the directory, a challenge or a failover, none of which keeps the text of a routing key. The
  * rules are therefore evaluated again, and their result counts only if it has that digest. The digest of a Call-ID may
- * also date from a view without a module or with a lower protocol level. It then gets its mark here, because only that
- * mark keeps its session out of the database.
+ * also date from a view without a module. It then gets its mark here, because only that mark keeps its session out of
+ * the database.
  */
 export function sessionAtModule(
   request: SipRequest,

@@ -1,7 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { featureLevels } from '../../cluster/features.ts';
 import { PeerRequest, type RequestLinks } from '../../cluster/messages/index.ts';
 import { poolOfInstance } from '../../cluster/routing/instance-pool.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
@@ -275,11 +274,6 @@ export class SessionCatalog {
     order: Order & { kind: Kind },
   ): Promise<Results[Kind]> {
     const { clock, links, view } = this.#options;
-    if (view().level < featureLevels.sessionCatalog)
-      throw new CatalogError(
-        409,
-        'some peers run an older release, which cannot list or change sessions; finish the upgrade first',
-      );
     const reply = await (peer === view().self
       ? this.serve(order)
       : catalogRequest.ask(links(), clock, peer, order, catalogLimits.replyMs));

@@ -45,8 +45,6 @@ export interface ReplicationItem {
   readonly homes: readonly string[];
   /** The instances that have replicas of the session, starting with the primary's failover target. */
   readonly copies: readonly string[];
-  /** A peer of 0.7.0 needs this list, and ends the session if it has three entries. It is sent empty and not read. */
-  readonly deaths: readonly number[];
   readonly takeover?: Takeover;
   /** Set while no request has come back with the cookie that the session has issued. */
   readonly isUnclaimed?: true;
@@ -74,7 +72,7 @@ export interface ReplicationItem {
 
 /** Returns the item with which a former primary asks for a session back. Its `since` keeps any receiver from storing it. */
 export function recallOf(key: KeyDigest): ReplicationItem {
-  const nothing = { homes: [], copies: [], deaths: [], entries: [] };
+  const nothing = { homes: [], copies: [], entries: [] };
   return {
     key,
     term: 0,

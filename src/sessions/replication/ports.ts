@@ -11,10 +11,8 @@ export interface SeenInstance {
   readonly isServing: boolean;
   /** Whether the link to the instance is up, so that a message would be sent at once. */
   readonly isLinked: boolean;
-  /** Whether the instance is ready for new sessions and understands a handover. */
+  /** Whether the instance is ready for new sessions, so that it can take sessions over. */
   readonly takesOver?: boolean;
-  /** Whether the instance is linked and understands that a former primary asks for a session back. */
-  readonly givesBack?: boolean;
 }
 
 /** The services that the session store needs from the rest of the peer. */

@@ -333,7 +333,6 @@ export class Replicator {
       key,
       term: holder.term,
       homes,
-      deaths: [],
       clock,
       forgottenTo,
       copies: [...new Set([...placement.wanted, ...copies.keys()])],

@@ -87,7 +87,7 @@ export class SessionHandover {
     const check = (): void => {
       const to = primary();
       const isLeaving = ports.now() < (records.get(key)?.primary?.offeredUntilMs ?? -Infinity);
-      const isAway = to !== undefined && ports.seen(to)?.givesBack === true;
+      const isAway = to !== undefined && ports.seen(to)?.isLinked === true;
       if (isAway && to !== asked) ports.send((asked = to), [recallOf(key)], () => undefined);
       if ((isLeaving || isAway) && ports.now() < untilMs)
         return void ports.after(sessionLimits.gatePollMs, check);

@@ -98,8 +98,8 @@ export class SessionRouter {
   readonly #returnedCookies = new BoundedCache<true>(sessionLimits.requestsRemembered);
   #members: ReadonlyMap<string, AnnouncedMember> = new Map();
   /**
-   * The instances that cannot hold this instance's replicas: remote servers, instances with worker processes, instances
-   * that run another kind of application, and peers whose protocol level is too low.
+   * The instances that cannot hold this instance's replicas: remote servers, instances with worker processes, and
+   * instances that run another kind of application.
    */
   #unable: readonly string[] = [];
   /** The other instances that have this instance's gossip address, and therefore fail together with its host. */
@@ -136,19 +136,11 @@ export class SessionRouter {
         const isLinked = instance === self || options.links().isUp(instance);
         const { status } = announced;
         const takesOver = status === 'ready';
-        const givesBack = isLinked;
-        return {
-          epoch: announced.epoch,
-          isServing: status !== 'disabled',
-          isLinked,
-          takesOver,
-          givesBack,
-        };
+        return { epoch: announced.epoch, isServing: status !== 'disabled', isLinked, takesOver };
       },
       detourTo: (instance) => {
         const { detours, isUpstream } = options;
-        const isPossible = !isUpstream;
-        if (!isPossible || !detours.mayBeAlive(instance)) return 'none';
+        if (isUpstream || !detours.mayBeAlive(instance)) return 'none';
         if (detours.viaForHttp(instance) !== undefined) return 'open';
         return detours.isSearching(instance) ? 'searching' : 'none';
       },

@@ -77,7 +77,6 @@ describe('The codec of peer messages', () => {
     const fields = notificationTable.encode(message, ownLevel)!;
     assert.ok(fields.transaction.length <= linkLimits.transactionCharactersMax);
     assert.ok([fields.assignment.keyDigest].join().length <= linkLimits.keyDigestCharactersMax);
-    assert.equal(notificationTable.encode(message, oldestLevel), undefined);
   });
 
   it('withholds a message below the level of its row', () => {
@@ -152,13 +151,9 @@ describe('The messenger', () => {
     return [...sent];
   }
 
-  it('sends each released kind to the previous release, and no other', () => {
+  it('sends each released kind to the previous release', () => {
     const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
-    const released = kinds.filter(
-      (kind) => !['page-closed', 'cancel-missed', 'history-row'].includes(kind),
-    );
-    assert.deepEqual(sentAt(oldestLevel), [...new Set(released)]);
-    assert.deepEqual(sentAt(oldestLevel + 1), [...new Set(kinds)]);
+    assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds)]);
   });
 
   it('sends nothing that the tables withhold, and still completes each query', (t) => {

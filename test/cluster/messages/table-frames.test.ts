@@ -75,7 +75,7 @@ describe('The shared tables', () => {
     const released = [...defined.values()].filter(
       ({ level = oldestLevel }) => level <= oldestLevel,
     );
-    assert.equal(released.length, 48);
+    assert.equal(released.length, 49);
   });
 
   it('keep each recorded value for its recorded time', () => {

@@ -24,6 +24,13 @@ type Coverage = 'each value' | 'each member';
 /** The peer that collects a trace adds the pool to the hops that it has received. */
 const neverSent = ['requests.GET /trace[].reply.hops[].pool'];
 
+/** The previous release sends these members, but does not read them. The recordings keep them to show that they do no harm. */
+const noLongerSent = [
+  'requests.POST /sessions[].content.keeps[].deaths',
+  'requests.POST /report[].reply.notices',
+  'requests.POST /report[].reply.oldestCalls',
+];
+
 const recordings = [
   ['messages.ts', 'notifications', notifications, 'each value'],
   ['messages.ts', 'queries', queries, 'each value'],
@@ -118,6 +125,7 @@ function mismatches(
   values: readonly unknown[],
   coverage: Coverage,
 ): string[] {
+  if (noLongerSent.includes(path)) return [];
   const branches = branchesOf(type);
   const misfits = values
     .filter((value) => !branches.some((branch) => fits(value, branch)))

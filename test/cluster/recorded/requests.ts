@@ -78,7 +78,6 @@ const latestReport: Partial<PeerReport> = {
       text: 'has a fault',
     })),
   ],
-  oldestCalls: [call],
   repairs: outcomes.map((outcome) => ({ instance: 'p2', outcome, calls: 3, ageMs: 2_000 })),
   furtherRepairs: [{ instance: 'p2', outcome: 'cancelled', calls: 3, ageMs: 2_000 }],
   traffic: [failures],
@@ -105,7 +104,7 @@ const moduleReport: Partial<PeerReport> = {
   failedHandshakes: { 'tls-cipher': 20 },
 };
 
-/** The members that reports and replication items have gained since 0.7.0. */
+/** The members of reports and replication items that concern full instances and takeovers. */
 const roomReport: Partial<PeerReport> = {
   sessionRoom: { fill: { sessions: 0.5, characters: 1.125 }, stranded: 3 },
 };
@@ -118,7 +117,7 @@ const guardedItem = {
   isUrgent: true,
 };
 
-/** Adds the members that `requests.json` lacks, and that 0.7.0 sends in every report. */
+/** Adds the members that `requests.json` lacks, and that released peers send in every report. */
 const reports = recorded['POST /report'].map(({ content, reply }) => ({
   content,
   reply: {
@@ -151,7 +150,7 @@ const repairedReport = {
   repairs: outcomes.map((outcome) => ({ ...repair, outcome })),
 };
 
-/** The routes in a report have marked a failover since 0.7.0. */
+/** A route in a report that marks a failover. */
 const failover = { atMs: 1_800_000_000_000, instance: 'p3', reason: 'fallback', isFailover: true };
 
 const sessionData = {

@@ -15,7 +15,7 @@ describe('the previous rules', () => {
     assert.deepEqual([b.rules, b.previousRules], [undefined, xml('A')]);
   });
 
-  it('are unknown after a change at a peer of 0.7.0', () => {
+  it('are unknown if the stored entry lacks them', () => {
     const state = new ClusterState('a');
     state.setRules(xml('A'));
     state.receive(

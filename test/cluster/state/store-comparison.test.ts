@@ -39,10 +39,10 @@ class Site {
       onResult: () => undefined,
     });
     const epoch = Math.floor(this.#clock.nowMs / 1_000);
-    const facts = { level: 9, epoch, sessions: 'module', applications: [], ...more } as const;
+    const facts = { epoch, sessions: 'module', applications: [], ...more } as const;
     this.members.get(name)?.comparison.stop();
     this.members.set(name, { comparison, facts, status: 'joining' });
-    if (facts.level === 9) comparison.start();
+    if (facts.sessions === 'module') comparison.start();
   }
 
   /** Returns the status of each peer afterwards. */
@@ -134,18 +134,9 @@ describe('The comparison of session stores', () => {
     assert.equal(await site.run(60), 'ready ready disabled');
   });
 
-  it('takes a module of the previous release as memory', async () => {
-    const site = new Site();
-    site.add('old', undefined, { level: 8, sessions: undefined });
-    await site.run(1);
-    site.add('a', undefined);
-    site.add('b', new Database());
-    assert.equal(await site.run(30), 'ready ready joining');
-  });
-
   it('ignores other pools, and peers without a module', async () => {
     const site = new Site();
-    site.add('old', undefined, { level: 8, sessions: undefined, applications: ['192.0.2.1:5080'] });
+    site.add('sidecar', undefined, { sessions: undefined, applications: ['192.0.2.1:5080'] });
     site.add('pooled', undefined, { pool: 'other' });
     await site.run(1);
     site.add('a', new Database());

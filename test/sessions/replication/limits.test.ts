@@ -71,7 +71,7 @@ class Alone {
 
 /** A session of another instance, as it tells it. */
 function told(key: string, entries: ReplicationItem['entries'] = []): ReplicationItem {
-  const none = { homes: ['gone'], copies: ['self'], deaths: [] };
+  const none = { homes: ['gone'], copies: ['self'] };
   return { key, term: 1, ...none, since: 0, clock: 1, forgottenTo: 0, entries };
 }
 

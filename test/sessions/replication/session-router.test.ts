@@ -242,7 +242,7 @@ describe('an instance that has joined', () => {
       sides.stillMs += 1_000;
       const clock = Date.now() + sides.stillMs - ageMs;
       const update = { key: digestOf(`room ${clock}`), term: 1, since: 0, clock, forgottenTo: 0 };
-      const keeps = [{ ...update, homes: ['a'], copies: ['b'], deaths: [], entries: [] }];
+      const keeps = [{ ...update, homes: ['a'], copies: ['b'], entries: [] }];
       side.receive({ from: 'a', epoch: 1, keeps });
     }
     sides.stillMs += quietMs;

@@ -186,7 +186,7 @@ describe('what a server keeps in its session', () => {
     assert.deepEqual(keeper.peek(key), ['k:a', 'k:c']);
     assert.equal(counters.get('sessions', 'field-full'), 3);
     const entries = ['a', 'b', 'c'].map((name) => [`k:${name}`, 1, half] as const);
-    const none = { homes: [], copies: [], deaths: [], since: 0, clock: 1, forgottenTo: 0 };
+    const none = { homes: [], copies: [], since: 0, clock: 1, forgottenTo: 0 };
     const keep = { key: 'other', term: 1, ...none, entries };
     keeper.receive({ from: 'gone', epoch: 1, keeps: [keep] });
     assert.equal(servers.at(first!).tell('other'), `proxy-keep: a=${half}, b=${half}\r\n`);

@@ -210,7 +210,7 @@ it('a call survives that its session leaves memory on the other side of a partit
   primary!.keeper.open(key)!.set('d:call', '{}');
   cluster.clock.run(50);
   const clock = Number.MAX_SAFE_INTEGER;
-  const lists = { homes: [], deaths: [], copies: [], entries: [] };
+  const lists = { homes: [], copies: [], entries: [] };
   const end = { key, term: 5, order: 'over', since: 0, clock, forgottenTo: 0, ...lists } as const;
   replica!.keeper.receive({ from: 'c', epoch: 9, keeps: [end] });
   assert.deepEqual(replica!.keeper.peek(key), ['d:call']);

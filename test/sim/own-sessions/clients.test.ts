@@ -14,9 +14,9 @@ const proxy = { ...direct, address: '10.0.0.9', isTrusted: true };
 
 /**
  * Returns a function that sends a request through one peer to every instance, and resolves with their common response.
- * @param isPrevious whether the envelopes lack the client's address, as those of the previous release do
+ * @param lacksAddress whether the envelopes lack the client's address, as they do if the ingress peer knows of no module
  */
-async function site(module: CreateApplication, isPrevious = false) {
+async function site(module: CreateApplication, lacksAddress = false) {
   const served = new Set<string>();
   const host = hostModule(module, () => undefined);
   const http = { affinityKeys: ['key'], trustedProxies: ['10.0.0.0/24'] };
@@ -28,8 +28,8 @@ async function site(module: CreateApplication, isPrevious = false) {
         ...hosted,
         http: (request, envelope, ...rest) => {
           served.add(peer.name);
-          const { clientAddress: _unknown, ...previous } = envelope;
-          return hosted.http!(request, isPrevious ? previous : envelope, ...rest);
+          const { clientAddress: _unknown, ...bare } = envelope;
+          return hosted.http!(request, lacksAddress ? bare : envelope, ...rest);
         },
       };
     },
@@ -76,9 +76,9 @@ describe("The client's address", () => {
   const modules = handlers(({ clientAddress }) => clientAddress);
 
   for (const [name, module] of Object.entries(modules)) {
-    for (const isPrevious of [false, true]) {
-      it(`reaches ${name} from a peer of ${isPrevious ? 'the previous' : 'this'} release`, async () => {
-        const ask = await site(module, isPrevious);
+    for (const lacksAddress of [false, true]) {
+      it(`reaches ${name} from ${lacksAddress ? 'X-Forwarded-For' : 'the envelope'}`, async () => {
+        const ask = await site(module, lacksAddress);
         for (const [remote, lines, address] of cases)
           assert.equal(await ask(remote, ['Host: a', ...lines]), address);
       });

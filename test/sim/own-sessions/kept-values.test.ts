@@ -8,7 +8,6 @@ import type { Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { WebEntry } from '../../../src/testing/web-entry.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
-import { announceLevel } from '../announce-level.ts';
 import { Clients, copyStamps, roomRules, type Jar } from './site.ts';
 
 /** A sidecar server that stores what a request's `X-Keep` says, and reports the values that the request has brought. */
@@ -161,43 +160,17 @@ describe('the values that a server stores with proxyKeep', () => {
     assert.equal(held(), before + 1);
   });
 
-  it('still follow a sticky cookie from before the upgrade', async () => {
-    const { cluster, clients } = start();
-    announceLevel(cluster, 'p1', 8);
-    const jar: Jar = new Map();
-    const { fields } = await clients.http(jar, '/login', login('ann'));
-    announceLevel(cluster, 'p1', 9);
+  it('follow a released sticky cookie that names no visitor', async () => {
+    const { clients } = start();
+    const jar: Jar = new Map([
+      ['sid', 'ann'],
+      ['BEKEY', 'lIgGsjlDa4OjXeoO3UnwUg.X.k1.m1SU3OJOTxH1BDx5-HyyUg'],
+      ['BEROUTE', 'p1.k1.r6Gm1tlInGJsDGyjNKW9ag'],
+    ]);
+    const { fields } = await clients.http(jar, '/me', 'X-Keep: ann=MQ\r\n');
     await clients.http(jar, '/me', 'X-Keep: later=MQ\r\nX-Set: sid=ann; Max-Age=60\r\n');
+    assert.match(jar.get('BEKEY')!, /^lIgGsjlDa4OjXeoO3UnwUg\.[^~]/u);
     await clients.crash(fields.get('x-instance')!);
     assert.equal((await clients.http(jar, '/me')).fields.get('x-told'), 'ann=MQ, later=MQ');
   });
-});
-
-describe('the servers that requests reach', () => {
-  for (const proxyKeep of [false, true]) {
-    it(`are the same at both cluster protocol levels, with proxyKeep: ${proxyKeep}`, async () => {
-      const placesAt = async (level: number) => {
-        const { cluster, clients } = start(proxyKeep);
-        announceLevel(cluster, 'p1', level);
-        const names = Array.from({ length: 8 }, (_, at) => `n${at}`);
-        const jars = names.map((): Jar => new Map());
-        const places: unknown[] = [];
-        const visit = async (...request: Parameters<Clients['http']>) =>
-          places.push((await clients.http(...request)).fields.get('x-instance'));
-        for (const [at, name] of names.entries()) {
-          places.push(
-            (await clients.sip({ method: 'MESSAGE', callId: name })).header('x-instance'),
-          );
-          await visit(new Map(), `/me?jsessionid=${name}`);
-          await visit(jars[at]!, `/rooms/${name}`, login(name));
-        }
-        await clients.crash('p2');
-        for (const jar of jars) await visit(jar, '/me');
-        return places;
-      };
-      const places = await placesAt(9);
-      assert.deepEqual(places, await placesAt(8));
-      assert.equal(new Set(places).size, 3);
-    });
-  }
 });

@@ -9,7 +9,6 @@ import type {
 import { publicAddress } from '../../../src/testing/configs.ts';
 import { hostModule, moduleConfig } from '../../../src/testing/module-host.ts';
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
-import { announceLevel } from '../announce-level.ts';
 import { rulesOf } from '../tenants.ts';
 import { Clients, copyStamps, roomRules, type Jar } from './site.ts';
 
@@ -242,26 +241,6 @@ describe('the session of a request to a module', () => {
     assert.deepEqual(await owners('one'), ['one']);
     assert.deepEqual(await owners('two'), ['two']);
     assert.deepEqual(await owners('three', 'Room: board'), ['room board', 'three']);
-  });
-
-  it('stays that of a call and of a cookie when the last older peer is upgraded', async () => {
-    const { cluster, clients } = await start();
-    announceLevel(cluster, 'p1', 8);
-    const jar: Jar = new Map();
-    const { dialog } = await clients.call('c1', [as('call')]);
-    const page = await clients.http(jar, '/me', `${as('ann')}\r\n`);
-    announceLevel(cluster, 'p1', 9);
-    await clients.crash(page.fields.get('x-instance')!);
-    const info = await clients.sip({
-      ...dialog,
-      method: 'INFO',
-      headers: [...dialog.headers, as('call')],
-    });
-    assert.deepEqual(ownersIn(info.header('x-owners')), ['call', 'call']);
-    assert.deepEqual(ownersIn((await clients.http(jar, '/me', `${as('ann')}\r\n`)).text), [
-      'ann',
-      'ann',
-    ]);
   });
 });
 

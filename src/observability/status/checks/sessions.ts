@@ -5,7 +5,7 @@ import type { Problem } from '../shape.ts';
 
 declare module '../report.ts' {
   interface PeerReport {
-    /** Peers of 0.7.0 omit this, and so do peers that store no sessions. */
+    /** Peers that store no sessions omit this. */
     readonly sessionRoom?: SessionRoom;
   }
 }

@@ -31,7 +31,7 @@ interface Listed {
   readonly failures: number;
   /** The hashes of the account's phones that keep working. */
   readonly spared: readonly string[];
-  /** The entries of 0.7.0 have this member, which no peer reads. */
+  /** No peer reads this member, but the values of a released table keep their form. */
   readonly isOwn: boolean;
   readonly isEnforced: boolean;
   readonly hasLogins: boolean;

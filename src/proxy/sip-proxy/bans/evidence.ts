@@ -25,7 +25,7 @@ interface Failure extends Pick<Attempt, 'account' | 'phone' | 'isRegister'> {
   readonly isAnswer: boolean;
   /** The nonces of a UDP request that its ingress peer did not send. The failure counts only if another peer has sent one. */
   readonly nonces?: readonly string[];
-  /** The entries of 0.7.0 have this member, which no peer reads. */
+  /** No peer reads this member, but the values of a released table keep their form. */
   readonly kind: string;
 }
 

@@ -33,7 +33,7 @@ export function watchLink(
   const end = target.isServer === true || instance === view().instance ? 'server' : 'peer';
   const isReInvite = message.method === 'INVITE' && message.toTag !== undefined;
   const mayBypassPeer = (): boolean =>
-    failsFast({ config, view }) ||
+    failsFast({ config }) ||
     message.method !== 'INVITE' ||
     isReInvite ||
     presence.hiddenPeers().every((peer) => hostOf(peer) !== instance);
@@ -50,6 +50,6 @@ export function watchLink(
     }
     const isAdopted = end === 'peer' && view().instances.get(instance)?.isServer === true;
     if (isAdopted) return silence === 'none' && mayBypassPeer();
-    return silence === 'down' && isReInvite && failsFast({ config, view });
+    return silence === 'down' && isReInvite && failsFast({ config });
   };
 }

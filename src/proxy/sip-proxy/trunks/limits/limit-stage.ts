@@ -2,7 +2,6 @@ import { isUtf8 } from 'node:buffer';
 import { callName, inviteOf } from '../../../../cluster/calls/call-names.ts';
 import { isNewCall } from '../../../../cluster/calls/trunk-calls.ts';
 import type { TrunkDirection } from '../../../../cluster/calls/trunk-legs.ts';
-import { featureLevels } from '../../../../cluster/features.ts';
 import { hash64, type Rejection, type SipMessage } from '../../../../protocol/sip/index.ts';
 import { dialsEmergency, hasEmergencyMark } from '../../emergency-call.ts';
 import { trunkCallLimits } from '../../limits.ts';
@@ -124,8 +123,7 @@ function urgencyOf(
   options: PipelineOptions,
 ): Urgency | undefined {
   if (isExempt(request, direction, options)) return 'exempt';
-  if (isLocalEmergency(request, options))
-    return options.view().level >= featureLevels.extraChannels ? 'extra' : 'marked';
+  if (isLocalEmergency(request, options)) return 'extra';
   return hasEmergencyMark(request.message) ? 'marked' : undefined;
 }
 
