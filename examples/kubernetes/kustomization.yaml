@@ -3,7 +3,7 @@ kind: Kustomization
 resources: [../../deploy]
 namespace: telephony
 images:
-  - { name: sailring, newName: registry.example.com/sailring, newTag: 1.0.0 }
+  - { name: sailring, newName: registry.example.com/sailring, newTag: 1.1.0 }
 configMapGenerator:
   - { name: sailring, behavior: merge, files: [peer.yaml, rules.xml, kamailio.cfg, nginx.conf] }
 patches:
