@@ -52,6 +52,8 @@ export function hostModule(
       idleMs: idleMsIn(core.config),
       listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,
+      level: () => core.view().level,
+      keys: () => core.world.rules.keys,
       http: core.http.memoryContext(),
       outlet: {
         legs: core.sip.legs,

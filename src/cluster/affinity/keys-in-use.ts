@@ -185,7 +185,7 @@ export function ruleKeyOf(
 ): KeyDigest {
   if (reason === 'fallback' || isFreeChoice(reason) || isDigestOfCall(keyDigest)) return noDigest;
   if (reason === 'rule' || reason === 'plugin' || reason === 'claim') return keyDigest;
-  // Below `featureLevels.sessionKinds`, a stamp or a directory entry does not show that it has the fallback key.
+  // In a cluster without sessions, a stamp or a directory entry does not show that it has the fallback key.
   const isSource = (key: string): boolean =>
     keyDigest === digestWithTag(digestOf(key), tagOfDigest(keyDigest));
   return possibleFallbackKeys(request).some(isSource) ? noDigest : keyDigest;

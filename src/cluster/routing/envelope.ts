@@ -45,6 +45,8 @@ export interface Envelope {
    * stores it as the session's name. It is never a fallback key (`key-text.ts` has further exceptions), and must not be logged.
    */
   readonly keyText?: string;
+  /** The plain hash of a routing key that has no `keyText`. It tells the key from others with the same digest in a named pool. */
+  readonly keyHash?: string;
   /** The name of the instance that serves the message. */
   readonly instance: string;
   readonly reason: RoutingReason;

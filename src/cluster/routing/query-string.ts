@@ -10,6 +10,13 @@ export function queryParameter(target: string, name: string): string | undefined
     : decodedValue(target, from, name);
 }
 
+/** Returns all values of a query parameter, decoded like that of {@link queryParameter}. */
+export function queryParameters(target: string, name: string): string[] {
+  const from = target.indexOf('?') + 1;
+  const pairs = from === 0 ? [] : target.slice(from).split('&');
+  return pairs.flatMap((pair) => queryParameter(`?${pair}`, name) ?? []);
+}
+
 /** Matches encoded characters. A target from the network never has a fragment, so that case takes the slow path too. */
 const special = /[%+#]/g;
 

@@ -11,7 +11,6 @@ import type {
   SipSubject,
 } from '../../protocol/dcr/index.ts';
 import type { SipMessage } from '../../protocol/sip/index.ts';
-import { featureLevels } from '../features.ts';
 import { sessionKeeperIn, type ClusterView } from '../view/index.ts';
 import { digestOfCall } from '../../protocol/ring/index.ts';
 import { moduleCookie } from './limits.ts';
@@ -58,8 +57,7 @@ export function digestOfCookie(secret: string): KeyDigest {
  * @param plain the {@link digestOf} its Call-ID or its {@link fallbackKey}
  */
 export function callDigest(plain: KeyDigest, view: ClusterView): KeyDigest {
-  const isMarked = view.level >= featureLevels.sessionKinds && sessionKeeperIn(view) !== 'none';
-  return isMarked ? digestOfCall(plain) : plain;
+  return sessionKeeperIn(view) === 'none' ? plain : digestOfCall(plain);
 }
 
 /**
@@ -135,23 +133,24 @@ export class KeyDeriver {
     if (result !== null) return this.#key(result);
     // An HTTP request may use the Call-ID as its routing key to reach the call's instance. Such routing keys are
     // normalized, so the SIP fallback key must be normalized too.
-    const key = this.#normalized(fallback);
+    const key = this.normalized(fallback);
     if (typeof key !== 'string') return this.#key(key);
     return { kind: 'key', digest: this.fallbackDigest(key), reason: 'fallback' };
   }
 
   /** Returns the routing key for the value of an `http.affinityKeys` parameter, normalized like the keys of the rules. */
   affinity(value: string): Key | PendingKey {
-    return this.#key(this.#normalized(value));
+    return this.#key(this.normalized(value));
   }
 
   /** Returns the routing key for a text that an operator has typed, or the text itself while an ENUM lookup is pending. */
   spellingOf(text: string): string {
-    const key = this.#normalized(text);
+    const key = this.normalized(text);
     return typeof key === 'string' ? key : text;
   }
 
-  #normalized(key: string): Exclude<KeyResult, null> {
+  /** Normalizes a text as the rules do with their routing keys. */
+  normalized(key: string): Exclude<KeyResult, null> {
     return this.rules?.normalizedKey?.(key) ?? key;
   }
 

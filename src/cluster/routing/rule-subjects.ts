@@ -67,22 +67,22 @@ class ReceivedHttp implements HttpSubject {
   }
 
   headers(name: string): readonly string[] {
-    return this.#headers.all(name.toLowerCase()).map(textOf);
+    return this.#headers.all(name.toLowerCase()).map(headerText);
   }
 }
 
 function headerOf(headers: HeaderBlock, name: string): string | undefined {
   const value = headers.get(name.toLowerCase());
-  return value === undefined ? undefined : textOf(value);
+  return value === undefined ? undefined : headerText(value);
 }
 
 /** Decodes a header value, stored as one character per byte, as UTF-8, so that rules can compare it with SIP text. */
-function textOf(value: string): string {
+export function headerText(value: string): string {
   return Buffer.from(value, 'latin1').toString('utf8');
 }
 
 /** Returns the raw value of a cookie without its quotes. Malformed pairs are skipped. */
-function cookieIn(headers: HeaderBlock, name: string): string | undefined {
+export function cookieIn(headers: HeaderBlock, name: string): string | undefined {
   for (const line of headers.all('cookie')) {
     for (const pair of line.split(';')) {
       const equals = pair.indexOf('=');

@@ -3,7 +3,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { isPoolKnown, poolOfInstance } from '../../cluster/routing/instance-pool.ts';
 import type { KeyDeriver } from '../../cluster/routing/routing-key.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
-import { digestInPool, isDigestOfCall, isKeyDigest } from '../../protocol/ring/index.ts';
+import { digestInPool, isDigestOfCall, isSessionDigest } from '../../protocol/ring/index.ts';
 import type { SessionCatalog } from '../../sessions/catalog/catalog.ts';
 import { catalogLimits } from '../../sessions/catalog/limits.ts';
 import { CatalogError } from '../../sessions/catalog/listings.ts';
@@ -125,7 +125,7 @@ function sessionAt(
     if (
       pool === undefined &&
       digest !== undefined &&
-      isKeyDigest(digest) &&
+      isSessionDigest(digest) &&
       !isDigestOfCall(digest)
     )
       return { digest };

@@ -57,6 +57,8 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       idleMs: application.idleMs,
       listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,
+      level: () => core.view().level,
+      keys: () => core.world.rules.keys,
       http: core.http.memoryContext(),
       counters,
       log: (level, message) => moduleLog[level](message),

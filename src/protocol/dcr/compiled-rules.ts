@@ -2,6 +2,12 @@ import { uniformAddresses } from './address-reader.ts';
 import type { ElseNode, ElementPosition, RuleDocument, RuleNode } from './rule-document.ts';
 import { compileVariable, type MatchScope } from './compiled-variable.ts';
 import { createKeyNormalizer, type KeyNormalizer } from './key-normalizer.ts';
+import {
+  compileReadings,
+  readingsInTarget,
+  type LeafTools,
+  type ReadKeys,
+} from './key-readings.ts';
 import { unresolvedNumbers } from './number.ts';
 import { Resolution } from './resolution.ts';
 import type {
@@ -49,6 +55,14 @@ export function compileRules(
     kind: 'rule',
     sipKey: (subject, trace) => keyOf(sipKey(subject, trace)),
     httpKey: (subject, trace) => keyOf(httpKey(subject, trace)),
+    sipReadings: lazyReadings(sip, sipSources, resolution, {
+      inUri: (it) => [it],
+      hasRivals: false,
+    }),
+    httpReadings: lazyReadings(http, uniformHttpSources, resolution, {
+      inUri: readingsInTarget,
+      hasRivals: true,
+    }),
     normalizedKey,
     offlineKey: (key) => normalizeOffline(key) ?? key,
     inScheme: (other) => compileRules(document, tools, other),
@@ -76,6 +90,19 @@ function compileSection<Subject>(
       tracer.flush(trace);
     }
   };
+}
+
+/** Compiles the readings of a section when a module first needs them. */
+function lazyReadings<Subject>(
+  nodes: readonly RuleNode[],
+  sources: Sources<Subject>,
+  resolution: Resolution,
+  tools: Omit<LeafTools<Subject>, 'compile'>,
+): ReadKeys<Subject> {
+  const compile = (node: RuleNode): Read<Subject> =>
+    new Compiler(sources, resolution, undefined).firstOf([node], 0);
+  let read: ReadKeys<Subject> | undefined;
+  return (subject) => (read ??= compileReadings(nodes, { ...tools, compile }))(subject);
 }
 
 /** A pool name is only folded to lower case. The normalization of routing keys would turn `10-2` into `102`. */

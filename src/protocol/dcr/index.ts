@@ -20,7 +20,7 @@ export { compileRules } from './compiled-rules.ts';
 export { constantPools } from './constant-pools.ts';
 export { Coverage, type Branch } from './coverage.ts';
 export { sipHeaderReads } from './header-reads.ts';
-export { unresolvedNumbers } from './number.ts';
+export { canonicalNumber, unresolvedNumbers } from './number.ts';
 export {
   createPluginRules,
   isRulePlugin,
@@ -39,4 +39,11 @@ export * from './rules.ts';
 export * from './subject.ts';
 export { hostOf } from './http-target.ts';
 export { normalSpelling } from './key-normalizer.ts';
-export { uniformTarget } from './uniform-text.ts';
+export {
+  namesKey,
+  respelledText,
+  unnamedPath,
+  type RequestItem,
+  type Respelling,
+} from './key-readings.ts';
+export { uniformCookie, uniformParameter, uniformTarget } from './uniform-text.ts';

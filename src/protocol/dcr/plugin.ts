@@ -1,3 +1,4 @@
+import { pluginReadings, type KeyReading } from './key-readings.ts';
 import type {
   KeyResult,
   NumberResolver,
@@ -85,6 +86,7 @@ class WatchedResolver implements NumberResolver {
 
 class PluginRules implements Rules {
   readonly kind = 'plugin';
+  readonly sipReadings = undefined;
   readonly sipPool: Rules['sipPool'];
   readonly httpPool: Rules['httpPool'];
   readonly selectsOnlyPools: boolean;
@@ -124,6 +126,13 @@ class PluginRules implements Rules {
       trace,
     );
   }
+
+  /** A failure is not reported here, because the search for the routing key follows and meets it too. */
+  readonly httpReadings = (subject: HttpSubject): KeyReading[] =>
+    pluginReadings((it) => {
+      const result = this.#call(it, () => this.#plugin.httpKey?.(it, this.#tools) ?? null);
+      return 'number' in result ? undefined : result.value;
+    }, subject);
 
   #evaluate(
     protocol: 'sip' | 'http',

@@ -32,6 +32,8 @@ export function comparedDigits(number: string): string {
 
 const noRules: Rules = {
   kind: 'rule',
+  sipReadings: undefined,
+  httpReadings: undefined,
   sipKey: () => null,
   httpKey: () => null,
   selectsOnlyPools: true,
@@ -44,11 +46,13 @@ export function withPrefixTable(
   uris: UriReader,
 ): Rules {
   const rules = given ?? noRules;
-  const { kind, sipPool, httpPool, selectsOnlyPools } = rules;
+  const { kind, sipPool, httpPool, selectsOnlyPools, sipReadings, httpReadings } = rules;
   return {
     kind,
     httpPool,
     selectsOnlyPools,
+    sipReadings,
+    httpReadings,
     sipKey: rules.sipKey.bind(rules),
     httpKey: rules.httpKey.bind(rules),
     sipPool: (subject, trace) => sipPool?.(subject, trace) ?? poolOf(table, subject, uris, trace),

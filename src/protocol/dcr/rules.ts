@@ -1,3 +1,4 @@
+import type { ReadKeys } from './key-readings.ts';
 import type { HttpSubject, SipSubject, UriReader } from './subject.ts';
 
 /**
@@ -67,6 +68,9 @@ export interface Rules {
   readonly kind: 'rule' | 'plugin';
   sipKey(subject: SipSubject, trace?: Trace): KeyResult;
   httpKey(subject: HttpSubject, trace?: Trace): KeyResult;
+  /** These list what the rules can find in a request for a module. A plug-in shows nothing of a SIP request. */
+  readonly sipReadings: ReadKeys<SipSubject> | undefined;
+  readonly httpReadings: ReadKeys<HttpSubject> | undefined;
   /** Selects the pool of a request. Each function is undefined if the rules select no pools for its protocol. */
   readonly sipPool?: ((subject: SipSubject, trace?: Trace) => PoolResult) | undefined;
   readonly httpPool?: ((subject: HttpSubject, trace?: Trace) => PoolResult) | undefined;

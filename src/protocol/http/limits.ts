@@ -54,8 +54,10 @@ export const httpLimits = {
   retryWindowSeconds: 10,
   /** The maximum number of cookies with the same name that are examined. */
   stampCookiesMax: 4,
-  /** The maximum number of segments of a module's path that are checked for being another spelling of its routing key. */
-  respelledSegmentsMax: 8,
+  /** The number of segments in a module's path that may be another spelling of its routing key. More get 400. */
+  respelledSegmentsMax: 32,
+  /** The number of different values that a parameter or header with a module's routing key may have. More get 400. */
+  keyValuesMax: 8,
   /** The length of the longest stamp cookie that is examined. */
   stampCookieBytesMax: 512,
   /** The maximum number of session IDs (`jsessionid`) examined in one request. */

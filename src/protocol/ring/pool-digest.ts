@@ -14,7 +14,7 @@ import { ringLimits } from './limits.ts';
 
 /** The start of every tag. A plain hash starts with it once in 2^36 routing keys. */
 export const poolMarker = 'pool__';
-const poolTagLength = poolMarker.length + 7;
+export const poolTagLength: number = poolMarker.length + 7;
 const tags = new BoundedCache<string>(ringLimits.poolTagsMax);
 const digestPattern = /^[\w-]{22}$/;
 
@@ -31,6 +31,11 @@ export function tagOfPool(pool: string): string {
   const tag = `${poolMarker}${hash('sha256', pool, 'base64url')}`.slice(0, poolTagLength);
   tags.set(pool, tag);
   return tag;
+}
+
+/** Returns the part of a tag that tells its pool from others. The names of that pool's cookies end in it. */
+export function poolSuffix(tag: string): string {
+  return tag.slice(poolMarker.length);
 }
 
 /** Returns a digest that names a pool but no routing key. It consists of the pool's tag alone. */

@@ -26,6 +26,11 @@ export const denials = {
     cause:
       'servers read this path in different ways; avoid .. segments, and spell its prefix as it is configured',
   },
+  'routing-key': {
+    status: 400,
+    cause:
+      'the request can be read as two routing keys; name one in its path, parameters, headers and body, and write a JSON member once, as a string or an integer outside any array',
+  },
 } as const;
 
 export interface HttpDenial {

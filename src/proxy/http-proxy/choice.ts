@@ -4,6 +4,7 @@ import type { Counters } from '../../base/counters.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { KeyOverrides } from '../../cluster/affinity/key-overrides.ts';
 import type { RoutingReason } from '../../cluster/routing/envelope.ts';
+import type { KeyName } from '../../cluster/routing/key-text.ts';
 import type { KeyDeriver } from '../../cluster/routing/routing-key.ts';
 import type { Turn } from '../../cluster/routing/candidates.ts';
 import type { ContextRoot } from './context-root.ts';
@@ -100,8 +101,8 @@ export interface HttpChoice {
   readonly basis: HttpBasis;
   /** The digest of the routing key; empty if the request needed none. */
   readonly keyDigest: KeyDigest;
-  /** The routing key itself, if the pool has a module; see `Envelope.keyText`. */
-  readonly keyText?: string | undefined;
+  /** The routing key itself, if the pool has a module. */
+  readonly keyName?: KeyName | undefined;
   /** Names the client, if the request has no routing key of its own and its server may store values for it. */
   readonly visitor?: string | undefined;
   /** The instances to try, the chosen one first. The list may be empty. */
@@ -136,6 +137,6 @@ export interface HttpChooserParts {
   readonly keyOverrides: KeyOverrides;
   readonly keyLookups?: Pick<KeyLookups, 'dueFor'> | undefined;
   readonly issuedIds: IssuedIds;
-  /** Returns a name that no other client has, or undefined while the sticky cookies cannot carry one. */
-  readonly newVisitor: () => string | undefined;
+  /** Returns a name that no other client has. */
+  readonly newVisitor: () => string;
 }

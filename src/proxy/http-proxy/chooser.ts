@@ -3,7 +3,7 @@ import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import type { ReceivedRequest } from '../../protocol/http/index.ts';
 import { acceptsNewSessions, sessionKeeperIn, type ClusterView } from '../../cluster/view/index.ts';
 import { type KeyOverrides, ownerOf } from '../../cluster/affinity/key-overrides.ts';
-import { keyTextOf } from '../../cluster/routing/key-text.ts';
+import { keyNameOf } from '../../cluster/routing/key-text.ts';
 import type { PendingKey } from '../../cluster/routing/routing-key.ts';
 import { Candidates, servesItsSessions, type Turn } from '../../cluster/routing/candidates.ts';
 import type { ContextRoot } from './context-root.ts';
@@ -20,7 +20,12 @@ import type {
   PendingIssuer,
   SessionHome,
 } from './choice.ts';
-import { moduleSecretIn, moduleSecretsIn, moduleSessionOf } from './module-cookie.ts';
+import {
+  moduleCookieName,
+  moduleCookiesIn,
+  moduleSecretIn,
+  moduleSessionOf,
+} from './module-cookie.ts';
 import { stampsForCookie, visitorFor, withModuleSession } from './session-selection.ts';
 import { RequestKeys, type OwnKey } from './request-keys.ts';
 import {
@@ -102,7 +107,9 @@ export class HttpChooser {
     const own = this.keys.bindingKeyOf(request, remote, root);
     if (own !== undefined && 'kind' in own) return own;
     const secret =
-      keeper === 'module' && own === undefined ? moduleSecretIn(brought.cookies) : undefined;
+      keeper === 'module' && own === undefined
+        ? moduleSecretIn(brought.cookies, moduleCookieName(this.#pool, view.level))
+        : undefined;
     const ofCookie = moduleSessionOf(secret, this.#pool);
     const held = stampsForCookie(brought.held, ofCookie);
     const choice = this.#chooseInstance(
@@ -135,8 +142,12 @@ export class HttpChooser {
     { digest, text = '' }: OwnKey,
     cookies: readonly string[],
   ): HttpChoice {
-    const keyText = keyTextOf(text, this.#counters, moduleSecretsIn(cookies));
-    return { ...choice, keyDigest: digest, keyText };
+    const secrets = moduleCookiesIn(cookies).map(({ secret }) => secret);
+    return {
+      ...choice,
+      keyDigest: digest,
+      keyName: keyNameOf(text, digest, this.#counters, secrets),
+    };
   }
 
   #chooseInstance(

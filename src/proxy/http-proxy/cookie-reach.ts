@@ -1,5 +1,5 @@
 import { applicationCookies } from './limits.ts';
-import type { SameSite, SetCookie } from '../../protocol/http/index.ts';
+import type { HeaderBlock, SameSite, SetCookie } from '../../protocol/http/index.ts';
 
 /** The attributes that decide with which requests, and for how long, a browser sends a cookie. */
 export interface CookieReach {
@@ -11,6 +11,12 @@ export interface CookieReach {
   readonly until: number | undefined;
   readonly isSecure: boolean;
   readonly isPartitioned: boolean;
+}
+
+/** Whether the client uses HTTPS, according to the X-Forwarded-Proto header that the application receives. */
+export function speaksHttps(forwarded: HeaderBlock): boolean {
+  const scheme = forwarded.get('x-forwarded-proto');
+  return scheme === 'https' || scheme === 'wss';
 }
 
 /**

@@ -1,5 +1,3 @@
-import { moduleCookie } from '../../cluster/routing/limits.ts';
-
 /** The defaults of sticky HTTP sessions. */
 export const httpStickiness = {
   bekeyCookie: 'BEKEY',
@@ -31,7 +29,6 @@ export const applicationCookies = {
 
 /** Cookies with these names count as session cookies regardless of their value. */
 export const httpSessionCookies: readonly string[] = [
-  moduleCookie,
   'JSESSIONID',
   'connect.sid',
   'PHPSESSID',

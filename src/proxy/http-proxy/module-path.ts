@@ -1,13 +1,13 @@
-import type { KeyDigest } from '../../base/key-digest.ts';
 import { percentDecoded } from '../../base/unicode.ts';
-import { normalSpelling, uniformTarget } from '../../protocol/dcr/index.ts';
+import { uniformTarget } from '../../protocol/dcr/index.ts';
 import { httpLimits } from '../../protocol/http/limits.ts';
-import type { PendingKey } from '../../cluster/routing/routing-key.ts';
+import type { KeyedRequest } from './exchange/body-key-search.ts';
+import type { ReadKey } from './module-keys.ts';
 import { withUnnamedPath } from './request-path.ts';
 
 /*
  * The rules give many spellings of a path one routing key, whereas a module's guard may know only one of them. If the
- * path selects the session, the module therefore gets the path as the rules have read it.
+ * path names the routing key, the module therefore gets the path as the rules have read it.
  */
 
 /** The characters that a URL parser escapes in a path (WHATWG URL Standard, section 1.3), and the backslash. */
@@ -21,74 +21,75 @@ export function hasAmbiguousPath(target: string): boolean {
   return /^[^?]*(?:\\|\/(?:\.|%2e){1,2}(?:[/?#]|$))/iu.test(target);
 }
 
-/** Matches a path that may contain a number, an address or a domain name that has another spelling. */
-const normalizable = /^[^?]*?[+@:.]/;
-
-interface Targeted {
-  readonly target: string;
+/** Returns a request with the path that a module must get, or undefined if its path is ambiguous and must be rejected. */
+export function withPathAsRead(request: KeyedRequest, key: ReadKey): KeyedRequest | undefined {
+  const uniform = unusual.test(request.target) ? withUniformPath(request, key) : request;
+  return uniform && withSegmentsAsRead(uniform, key);
 }
 
-/** Returns the digest of a request's own routing key. */
-type DigestOf<Request> = (request: Request) => KeyDigest | PendingKey;
-
-/** Returns a request as a module must get it, or undefined if its path is ambiguous and must be rejected. */
-export function withPathOfSession<Request extends Targeted>(
-  request: Request,
-  digestOf: DigestOf<Request>,
-): Request | undefined {
-  const uniform = unusual.test(request.target) ? withUniformPath(request, digestOf) : request;
-  return uniform && normalizable.test(uniform.target) ? withNormalKey(uniform, digestOf) : uniform;
+/** Whether two variants of a request name the same routing keys. */
+export function isReadAlike(one: KeyedRequest, other: KeyedRequest, { keysIn }: ReadKey): boolean {
+  return keysIn(one).join('\n') === keysIn(other).join('\n');
 }
 
-function withUniformPath<Request extends Targeted>(
-  request: Request,
-  digestOf: DigestOf<Request>,
-): Request | undefined {
-  const digest = digestOf(request);
-  if (typeof digest !== 'string' || digest === '' || digest === digestOf(withUnnamedPath(request)))
-    return request;
+/**
+ * Puts the spelling that the peer has read in the place of a text, if that text is part of the routing key.
+ * @param withText returns the request with another text in that place
+ */
+export function respelled(
+  written: string,
+  withText: (text: string) => KeyedRequest,
+  key: ReadKey,
+): string {
+  const isRead = (text: string): boolean =>
+    isReadAlike(withText(text), withText(written), key) &&
+    !isReadAlike(withText(text), withText(otherName(text, written)), key);
+  return key.spellingsOf(written).find(isRead) ?? written;
+}
+
+/**
+ * Changes one letter or digit of a spelling, so that a rule which merely tests a file extension still matches. It is the
+ * first one from the place at which the spelling differs from the written text, or else the last one.
+ */
+function otherName(text: string, written: string): string {
+  const letters = [...text.matchAll(/[\p{L}\p{N}]/gu)];
+  const isBeyond = ({ index }: RegExpExecArray): boolean =>
+    !written.startsWith(text.slice(0, index + 1));
+  const { 0: letter = '', index = 0 } = letters.find(isBeyond) ?? letters.at(-1) ?? {};
+  return text.slice(0, index) + (letter === '1' ? '2' : '1') + text.slice(index + letter.length);
+}
+
+function withUniformPath(request: KeyedRequest, key: ReadKey): KeyedRequest | undefined {
+  if (isReadAlike(request, withUnnamedPath(request), key)) return request;
   const uniformPath = (path: string): string =>
     uniformTarget(path).replace(escaped, encodeURIComponent);
   const uniform = { ...request, target: request.target.replace(/^[^?]*/, uniformPath) };
   if (hasAmbiguousPath(request.target) || hasAmbiguousPath(uniform.target)) return undefined;
   // A plug-in reads the path as it is written, and may give each spelling a session of its own.
-  return digestOf(uniform) === digest ? uniform : request;
+  return isReadAlike(uniform, request, key) ? uniform : request;
 }
 
-/** Respells each segment that is part of the routing key, if both spellings give the same key, as `+49-30` and `+4930` can. */
-function withNormalKey<Request extends Targeted>(
-  request: Request,
-  digestOf: DigestOf<Request>,
-): Request {
+/** Respells each segment that is part of the routing key, such as `+49-30` for `+4930`, or `Lobby` under `lower`. */
+function withSegmentsAsRead(request: KeyedRequest, key: ReadKey): KeyedRequest | undefined {
   const [path = ''] = request.target.split('?', 1);
-  const query = request.target.slice(path.length);
   const segments = path.split('/');
-  const withSegments = (all: readonly string[]): Request => ({
+  const texts = segments.map(percentDecoded);
+  const candidates = [...texts.entries()].filter(([, text]) => key.spellingsOf(text).length > 0);
+  if (candidates.length === 0) return request;
+  // Each candidate costs several evaluations of the rules, so their number is limited.
+  if (candidates.length > httpLimits.respelledSegmentsMax)
+    return isReadAlike(request, withUnnamedPath(request), key) ? request : undefined;
+  const withSegments = (all: readonly string[]): KeyedRequest => ({
     ...request,
-    target: all.join('/') + query,
+    target: all.join('/') + request.target.slice(path.length),
   });
-  // Each candidate costs three evaluations of the rules, so their number is limited.
-  const candidates = [...segments.map(normalSegment).entries()].filter(
-    ([at, it]) => it !== segments[at],
-  );
-  for (const [at, normal] of candidates.slice(0, httpLimits.respelledSegmentsMax)) {
-    const [digest, respelled, other] = [segments[at]!, normal, otherName(normal)].map((segment) =>
-      digestOf(withSegments(segments.with(at, segment))),
-    );
-    if (digest !== '' && digest === respelled && digest !== other) segments[at] = normal;
+  for (const [at, written] of candidates) {
+    const encoded = (text: string): string =>
+      text === written
+        ? segments[at]!
+        : text.replace(/[%/]/gu, encodeURIComponent).replace(escaped, encodeURIComponent);
+    const withText = (text: string): KeyedRequest => withSegments(segments.with(at, encoded(text)));
+    segments[at] = encoded(respelled(written, withText, key));
   }
   return withSegments(segments);
-}
-
-function normalSegment(segment: string): string {
-  const text = percentDecoded(segment);
-  const normal = normalSpelling(text);
-  return normal === text
-    ? segment
-    : normal.replace(/[%/]/gu, encodeURIComponent).replace(escaped, encodeURIComponent);
-}
-
-/** Changes only the first letter or digit, so that a rule which merely tests a file extension still matches. */
-function otherName(segment: string): string {
-  return segment.replace(/[a-z\d]/iu, (first) => (first === '1' ? '2' : '1'));
 }

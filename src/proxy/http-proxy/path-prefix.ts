@@ -9,7 +9,7 @@ import {
   withHeadersOnly,
 } from './context-root.ts';
 import { hasPrefix, replacePrefix, RequestPath, withoutFinalSlash } from './request-path.ts';
-import { moduleCookie } from '../../cluster/routing/limits.ts';
+import { isModuleCookie } from './module-cookie.ts';
 
 /** A rule that was applied to a request. */
 export interface ReplacedPrefix extends PrefixRule {
@@ -127,7 +127,7 @@ function publicCookie(cookie: string, prefix: ReplacedPrefix): string {
   // Browsers reject such a cookie unless its path is `/` (RFC 6265bis section 4.1.3.2).
   if (/^__host-/i.test(cookie)) return cookie;
   // A module's visitor has one session on all paths.
-  if (cookie.startsWith(`${moduleCookie}=`)) return cookie;
+  if (isModuleCookie(cookie.split('=', 1)[0]!)) return cookie;
   return cookie.replace(
     /(;[ \t]*path[ \t]*=[ \t]*)(\/[^;\s]*)/gi,
     (_, name: string, path: string) => {

@@ -1,7 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { HttpAccessLog } from '../../observability/diagnostics/logs/http-access-log.ts';
 import { defaultPool } from '../../base/pool.ts';
-import { featureLevels } from '../../cluster/features.ts';
 import { httpDefaults } from '../../protocol/http/limits.ts';
 import {
   HeaderBlock,
@@ -29,7 +28,6 @@ import type { LinkWaits } from './link-waits.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
 import type { PendingKey } from '../../cluster/routing/routing-key.ts';
 import { sha256Of16 } from '../../cluster/routing/sha256.ts';
-import { withPathOfSession } from './module-path.ts';
 import { type HttpChoice, type PendingIssuer, routingReasonOf, startsSession } from './choice.ts';
 import {
   endsHere,
@@ -148,9 +146,8 @@ export class HttpPipeline {
   #visitors = 0;
 
   /** A visitor's name is signed with its cookie, so it must be unique but need not be secret. */
-  readonly #newVisitor = (): string | undefined => {
-    const { self, level } = this.#parts.view();
-    if (level < featureLevels.sessionKinds) return undefined;
+  readonly #newVisitor = (): string => {
+    const { self } = this.#parts.view();
     const unique = `${self} ${this.#parts.epochSeconds()} ${this.#visitors++}`;
     return sha256Of16(unique).slice(0, visitorCharacters);
   };
@@ -253,7 +250,9 @@ export class HttpPipeline {
     const view = viewOfPool(this.#parts.view(), pool);
     if (view === undefined) return { kind: 'unknown-pool', pool };
     const search =
-      request.framing.kind === 'none' ? undefined : this.#bodySearch(request, remote, root);
+      request.framing.kind === 'none'
+        ? undefined
+        : this.#bodySearch(request, remote, root, pool, view);
     return search ?? this.#decideIn(pool, view, request, remote, root, hasAsked);
   }
 
@@ -273,15 +272,24 @@ export class HttpPipeline {
     request: KeyedRequest,
     remote: HttpRemote,
     root: ResolvedRoot,
+    pool: string,
+    view: ClusterView,
   ): BodyKeySearch | undefined {
-    const { chooser } = this.#routers.of(defaultPool);
+    const { chooser } = this.#routers.of(pool);
     const { jsonKey: member = '' } = root;
     if (member === '' || request.bodyKey !== undefined) return undefined;
     // A WebSocket or gRPC client may wait for the response before it sends anything.
     if (request.framing.kind === 'tunnel' || isGrpc(request)) return undefined;
     const client = chooser.keys.clientOf(request, remote);
+    const opensSession =
+      sessionKeeperIn(view) === 'module' &&
+      chooser.keys.factorOf(root) === 0 &&
+      !this.#isSessionId(member);
     return new BodyKeySearch(request, {
       member,
+      spellingOf: opensSession
+        ? (it) => this.#parts.keys().rules?.offlineKey?.(it) ?? it
+        : undefined,
       client,
       memory: this.#searchedBodies,
       counters: this.#parts.counters,
@@ -303,10 +311,11 @@ export class HttpPipeline {
     const { chooser, paths } = this.#routers.of(pool);
     const request =
       sessionKeeperIn(view) === 'module'
-        ? withPathOfSession(received, (it) => chooser.keys.bindingDigestOf(it, remote, root))
+        ? chooser.keys.forModule(received, remote, root)
         : received;
-    if (request === undefined || this.#isAmbiguous(received, remote, root, pool))
-      return { kind: 'denied', reason: 'path' };
+    if (typeof request === 'string') return { kind: 'denied', reason: request };
+    if (request.kind === 'pending') return request;
+    if (this.#isAmbiguous(received, remote, root, pool)) return { kind: 'denied', reason: 'path' };
     const routed =
       request.bodyKey === undefined ? request : this.#withKeyAsParameter(request, root);
     const choice = chooser.choose(routed, remote, root, { cookies, held }, view, hasAsked);
@@ -321,14 +330,18 @@ export class HttpPipeline {
   /** Lets a JSON member such as `sid` lead to the issuer of that session ID, as the URL parameter of its name does. */
   #withKeyAsParameter(request: KeyedRequest, { jsonKey = '' }: ResolvedRoot): KeyedRequest {
     const { target, bodyKey = '' } = request;
-    const name = jsonKey.split('.').at(-1)!;
-    if (!isSessionName(name) || !this.#parts.routing.affinityKeys.includes(name)) return request;
-    const parameter = new URLSearchParams({ [name]: bodyKey }).toString();
+    if (!this.#isSessionId(jsonKey)) return request;
+    const parameter = new URLSearchParams({ [jsonKey.split('.').at(-1)!]: bodyKey }).toString();
     return {
       ...request,
       bodyKey: '',
       target: target + (target.includes('?') ? '&' : '?') + parameter,
     };
+  }
+
+  #isSessionId(jsonKey: string): boolean {
+    const name = jsonKey.split('.').at(-1)!;
+    return isSessionName(name) && this.#parts.routing.affinityKeys.includes(name);
   }
 
   /** Returns the name of the pool that the rules select, whatever the kind of the request's context root is. */
@@ -382,7 +395,7 @@ export class HttpPipeline {
     pool: string,
   ): HttpDecision {
     const { routing, counters } = this.#parts;
-    const { basis, candidates, keyDigest, keyText, visitor, isRestamped, home } = choice;
+    const { basis, candidates, keyDigest, keyName, visitor, isRestamped, home } = choice;
     if (remote.internal === undefined && this.#sheds(choice))
       return { kind: 'unavailable', retryAfterSeconds: this.retryAfterSeconds };
     const isMovable = this.#routers.of(pool).chooser.isMovable(basis, root);
@@ -396,7 +409,7 @@ export class HttpPipeline {
       reason: routingReasonOf(basis),
       isBound: !isMovable,
       keyDigest,
-      keyText,
+      keyName,
       visitor,
       clientAddress:
         sessionKeeperIn(view) === 'module'
@@ -444,11 +457,11 @@ export class HttpPipeline {
         (this.#parts.routing.unavailableHost === undefined ||
           isOptionalPool(route.view, route.pool)),
     };
-    const { remote, visitor, keyText } = route;
+    const { remote, visitor, keyName } = route;
     if (visitor !== undefined) return this.#withOptionalMembers({ ...envelope, visitor }, route);
     const isNamed =
-      keyText !== undefined && route.view.instances.get(instance)?.sessions === 'module';
-    const named = isNamed ? { ...envelope, keyText } : envelope;
+      keyName !== undefined && route.view.instances.get(instance)?.sessions === 'module';
+    const named = isNamed ? { ...envelope, ...keyName } : envelope;
     const isInternal = remote.internal !== undefined;
     return this.#withOptionalMembers(isInternal ? { ...named, isInternal } : named, route);
   }

@@ -13,6 +13,7 @@ import { bodyKeyLimits } from './limits.ts';
 import { hopOf, type HttpRemote } from './forward.ts';
 import { isSessionName } from './issuers/id-rules.ts';
 import type { ConnectionPlace } from './long-connection.ts';
+import { requestForModule, type Ambiguity } from './module-keys.ts';
 import type { HttpBalancing, HttpChoice, HttpChooserParts } from './choice.ts';
 
 /** A routing key derived from the request itself instead of from a stamp. */
@@ -72,14 +73,20 @@ export class RequestKeys {
     return key === undefined || 'kind' in key || key.basis !== 'fallback' ? key : undefined;
   }
 
-  /** Returns the digest of the {@link bindingKeyOf} a request, or an empty string if it has none. */
-  bindingDigestOf(
+  /** Returns a request as a module must get it, so that its handler finds the same routing key; see `module-keys.ts`. */
+  forModule(
     request: KeyedRequest,
     remote: HttpRemote,
     root: ContextRoot,
-  ): KeyDigest | PendingKey {
-    const key = this.bindingKeyOf(request, remote, root);
-    return key !== undefined && 'kind' in key ? key : (key?.digest ?? noDigest);
+  ): KeyedRequest | PendingKey | Ambiguity {
+    if (this.factorOf(root) !== 0) return request;
+    const keys = this.#keys();
+    const hasRules = root.kind === 'converged' && keys.hasRules;
+    return requestForModule(request, {
+      keys,
+      affinityKeys: this.#affinityKeys,
+      subjectOf: (it) => (hasRules ? this.subjectOf(it, remote) : undefined),
+    });
   }
 
   /** Returns the routing key for a text, normalized as the rules would. */

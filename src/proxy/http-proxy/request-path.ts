@@ -1,3 +1,5 @@
+import { unnamedPath } from '../../protocol/dcr/index.ts';
+
 /*
  * Reads the path of a request for everything that guards a path: access lists, pools, prefixes and header rules.
  *
@@ -78,5 +80,5 @@ export function replacePrefix(target: string, from: string, to: string): string 
 export function withUnnamedPath<Request extends { readonly target: string }>(
   request: Request,
 ): Request {
-  return { ...request, target: request.target.replace(/^[^?]*/, '/~-/-~') };
+  return { ...request, target: request.target.replace(/^[^?]*/, unnamedPath) };
 }

@@ -2,7 +2,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import type { RequestHead } from '../../protocol/http/index.ts';
 import type { RoutingReason } from '../../cluster/routing/envelope.ts';
-import type { SessionHome } from './choice.ts';
+import type { HttpChoice, SessionHome } from './choice.ts';
 import type { ResolvedRoot } from './context-root.ts';
 import type { HttpRemote } from './forward.ts';
 import type { ReplacedPrefix } from './path-prefix.ts';
@@ -22,8 +22,8 @@ export interface HttpRoute {
   readonly spilledFrom: string | undefined;
   /** The digest of the request's routing key; empty if the request was routed without a routing key. */
   readonly keyDigest: KeyDigest;
-  /** See {@link HttpChoice.keyText}. */
-  readonly keyText?: string | undefined;
+  /** See {@link HttpChoice.keyName}. */
+  readonly keyName?: HttpChoice['keyName'];
   /** See {@link HttpChoice.visitor}. */
   readonly visitor: string | undefined;
   /** The client's IP address, if the pool runs a module. */

@@ -1,5 +1,5 @@
 import { applicationCookies, httpSessionCookies } from './limits.ts';
-import { moduleCookie } from '../../cluster/routing/limits.ts';
+import { isModuleCookie } from './module-cookie.ts';
 import { type HeaderBlock, parseSetCookie, type SetCookie } from '../../protocol/http/index.ts';
 
 /** The names of the stamp cookies and of the application's session cookies. */
@@ -31,8 +31,7 @@ export class SessionCookies {
 
   constructor({ bekeyCookie, berouteCookie, sessionCookies }: SessionCookieNames) {
     this.#stamps = new Set([bekeyCookie, berouteCookie]);
-    this.#names =
-      sessionCookies === undefined ? undefined : new Set([moduleCookie, ...sessionCookies]);
+    this.#names = sessionCookies && new Set(sessionCookies);
   }
 
   /**
@@ -50,11 +49,12 @@ export class SessionCookies {
   }
 
   #mayBe(name: string): boolean {
+    if (isModuleCookie(name)) return true;
     return this.#names === undefined ? !this.#stamps.has(name) : this.#names.has(name);
   }
 
   #likenessOf({ name, value, isHttpOnly }: SetCookie): Likeness {
-    if (this.#names !== undefined || known.has(name)) return 'named';
+    if (this.#names !== undefined || known.has(name) || isModuleCookie(name)) return 'named';
     if (value.length >= applicationCookies.secretCharactersMin) return 'secret';
     return isHttpOnly ? 'hidden' : 'any';
   }

@@ -34,7 +34,7 @@ export function withModuleSession(choice: HttpChoice, session: KeyDigest): HttpC
 export function visitorFor(
   digest: KeyDigest,
   held: HeldStamps,
-  newVisitor: () => string | undefined,
+  newVisitor: () => string,
 ): string | undefined {
   return held.visitor ?? (held.bekey === digest ? undefined : newVisitor());
 }

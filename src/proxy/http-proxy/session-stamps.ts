@@ -1,7 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { HeaderBlock, type ResponseHead } from '../../protocol/http/index.ts';
 import { digestInPool } from '../../protocol/ring/index.ts';
-import { moduleCookie } from '../../cluster/routing/limits.ts';
 import { digestOf } from '../../cluster/routing/routing-key.ts';
 import {
   type CookieReach,
@@ -9,9 +8,15 @@ import {
   parseReach,
   reachOf,
   reachText,
+  speaksHttps,
   widerReach,
 } from './cookie-reach.ts';
-import { moduleSecretIn, moduleSessionOf } from './module-cookie.ts';
+import {
+  isModuleCookie,
+  moduleCookieOf,
+  moduleSessionOf,
+  type ModuleCookie,
+} from './module-cookie.ts';
 import { hostOf } from './redirect.ts';
 import type { HttpRouting } from './routing.ts';
 import { type CandidateCookie, SessionCookies } from './session-cookies.ts';
@@ -26,8 +31,8 @@ interface ResponseSession {
   /** The cookies that the response sets, the most likely session cookie first. */
   readonly cookies: readonly CandidateCookie[];
   readonly sessionId: SessionId | undefined;
-  /** The secret of the session that an embedded module has started with this response. */
-  readonly moduleSecret: string | undefined;
+  /** The cookie of the session that an embedded module has started with this response. */
+  readonly moduleCookie: ModuleCookie | undefined;
   /**
    * The instance that has the session after this response. It is the instance named by the session ID that the response
    * sets. If no such ID names an instance, it is the instance that responded.
@@ -43,9 +48,9 @@ export class SessionStamps {
   readonly #isAlways: boolean;
   readonly #stamps: StampCookies;
   readonly #cookies: SessionCookies;
-  readonly #newVisitor: () => string | undefined;
+  readonly #newVisitor: () => string;
 
-  constructor(routing: HttpRouting, stamps: StampCookies, newVisitor: () => string | undefined) {
+  constructor(routing: HttpRouting, stamps: StampCookies, newVisitor: () => string) {
     this.#newVisitor = newVisitor;
     this.#routing = routing;
     this.#isAlways = routing.stampMode === 'always';
@@ -71,7 +76,7 @@ export class SessionStamps {
     const isDueAnyway = this.#isDueAnyway(route, answering);
     if (!isDueAnyway && !headers.has('set-cookie'))
       return this.#isHintDue(route, answering, returned)
-        ? this.#stamps.writeHint(answering, speaksHttps(route), epochSeconds())
+        ? this.#stamps.writeHint(answering, speaksHttps(route.head.headers), epochSeconds())
         : HeaderBlock.empty;
     const now = epochSeconds();
     const session = sessionIn(this.#cookies.setBy(headers, now), answering, route);
@@ -94,18 +99,18 @@ export class SessionStamps {
    */
   #written(session: ResponseSession, isRight: boolean, route: HttpRoute, now: number): HeaderBlock {
     const { held, keyDigest, pool } = route;
-    const isHttps = speaksHttps(route);
+    const isHttps = speaksHttps(route.head.headers);
     const reach = reachFor(session.cookies, route, isHttps, now);
     if (isRight && reachText(reach) === held.reach) return HeaderBlock.empty;
     const bekey = isRight
       ? held.bekey!
-      : moduleSessionOf(session.moduleSecret, pool) ||
+      : moduleSessionOf(session.moduleCookie?.secret, pool) ||
         digestInPool(keyDigest || digestFor(session, route), pool);
     const visitor = visitorFor(bekey, held, () => route.visitor ?? this.#newVisitor());
-    const secret = session.moduleSecret ?? moduleSecretIn(route.head.headers.all('cookie'));
-    const moduleSecret = moduleSessionOf(secret, pool) === bekey ? secret : undefined;
+    const moduleCookie =
+      session.moduleCookie ?? moduleCookieOf(bekey, route.head.headers.all('cookie'), pool);
     return this.#stamps.write(
-      { bekey, beroute: session.instance, visitor, moduleSecret, reach },
+      { bekey, beroute: session.instance, visitor, moduleCookie, isHttps, reach },
       held,
       now,
     );
@@ -128,12 +133,6 @@ export class SessionStamps {
   }
 }
 
-/** Whether the client uses HTTPS, according to the X-Forwarded-Proto header that the application receives. */
-function speaksHttps({ head }: HttpRoute): boolean {
-  const scheme = head.headers.get('x-forwarded-proto');
-  return scheme === 'https' || scheme === 'wss';
-}
-
 function sessionIn(
   cookies: readonly CandidateCookie[],
   answering: string,
@@ -141,8 +140,9 @@ function sessionIn(
 ): ResponseSession {
   const sessionId = idAmong(cookies);
   const named = sessionId && view.jvmRoutes.get(sessionId.route);
-  const moduleSecret = cookies.find(({ name }) => name === moduleCookie)?.value;
-  return { cookies, sessionId, moduleSecret, instance: named ?? answering };
+  const issued = cookies.find(({ name }) => isModuleCookie(name));
+  const moduleCookie = issued && { name: issued.name, secret: issued.value };
+  return { cookies, sessionId, moduleCookie, instance: named ?? answering };
 }
 
 function idAmong(cookies: readonly CandidateCookie[]): SessionId | undefined {
@@ -173,11 +173,11 @@ function isLeftAlone(
 
 /** Whether the client already has both stamps with the correct values. */
 function holdsRight(
-  { instance, moduleSecret }: ResponseSession,
+  { instance, moduleCookie }: ResponseSession,
   answering: string,
   { held, keyDigest }: HttpRoute,
 ): boolean {
-  if (held.beroute !== instance || held.bekey === undefined || moduleSecret !== undefined)
+  if (held.beroute !== instance || held.bekey === undefined || moduleCookie !== undefined)
     return false;
   // If the session ID names an instance other than the one that responded, `BEKEY` must contain the request's routing
   // key. Otherwise that key would keep routing the client to the responding instance.

@@ -19,7 +19,10 @@ const filePath = /^[^?]*\.(?!(?:php|as[hmp]x?|js[fp]|xhtml|do|action|cgi)\b)[a-z
  * RFC 9111 section 3 lets a cache store almost any response to a GET. If the headers give no lifetime, caches estimate
  * one from Last-Modified (section 4.2.2), and CDNs assign one to static files.
  */
-export function suitsSharedCache(request: RequestHead, { status, headers }: ResponseHead): boolean {
+export function suitsSharedCache(
+  request: RequestHead,
+  { status, headers }: Pick<ResponseHead, 'status' | 'headers'>,
+): boolean {
   // A cache copies the headers of a 304 response into its stored response (RFC 9111 section 4.3.4).
   if (status === 304 || targetedHeaders.some((name) => headers.has(name))) return true;
   const control = headers.all('cache-control').join();

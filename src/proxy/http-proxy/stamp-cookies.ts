@@ -4,11 +4,11 @@ import { defaultPool } from '../../base/pool.ts';
 import { strictlyPercentDecoded } from '../../base/unicode.ts';
 import { httpLimits } from '../../protocol/http/limits.ts';
 import { cookieValues, HeaderBlock, type SameSite } from '../../protocol/http/index.ts';
-import { tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
+import { poolSuffix, tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
 import type { Stamper } from '../../cluster/routing/stamp.ts';
 import { type CookieReach, isSameCookie, ownReach, parseReach, reachText } from './cookie-reach.ts';
 import { poolCookieLimits } from './limits.ts';
-import { moduleCookieAttributes, moduleCookieField } from './module-cookie.ts';
+import { moduleCookieAttributes, moduleCookieField, type ModuleCookie } from './module-cookie.ts';
 
 /** The configured attributes of the stamp cookies. An omitted attribute follows the application's session cookie. */
 export interface StampCookieSettings {
@@ -93,7 +93,7 @@ const suffixLength = 7;
 
 /** Returns the names of a pool's stamp cookies. They end in a hash, because a pool name can be long. */
 export function cookieNamesOf(names: StampCookieNames, pool: string): StampCookieNames {
-  return pool === defaultPool ? names : withSuffix(names, tagOfPool(pool).slice(-suffixLength));
+  return pool === defaultPool ? names : withSuffix(names, poolSuffix(tagOfPool(pool)));
 }
 
 function withSuffix(names: StampCookieNames, suffix: string): StampCookieNames {
@@ -110,8 +110,9 @@ export interface NewStamps {
   readonly bekey: KeyDigest;
   readonly beroute: string;
   readonly visitor: string | undefined;
-  /** The secret of the cookie `SAILRING`, if `bekey` is its digest. That cookie must reach as far as the stamps. */
-  readonly moduleSecret: string | undefined;
+  /** The cookie `SAILRING`, if `bekey` is its digest. It must reach as far as the stamps, but never loses `Secure` over HTTPS. */
+  readonly moduleCookie: ModuleCookie | undefined;
+  readonly isHttps: boolean;
   readonly reach: CookieReach;
 }
 
@@ -192,18 +193,23 @@ export class StampCookies {
    */
   write(stamps: NewStamps, held: HeldStamps, now: number): HeaderBlock {
     const { bekeyCookie, berouteCookie, stampCookies } = this.#names;
-    const { visitor, moduleSecret } = stamps;
+    const { visitor, moduleCookie, isHttps } = stamps;
     const { bekey, beroute } = this.#stamper.concealed(stamps);
     const isFixed = this.#isOfOneHost || stampCookies.domain !== undefined;
     const reach = isFixed ? { ...stamps.reach, domain: undefined } : stamps.reach;
     const attributes = cookieAttributes(stampCookies, reach, now);
     const named = visitor === undefined ? bekey : `${bekey}.~${visitor}`;
     const key = `${named}.${reachText(reach)}`;
-    const isWidened = moduleSecret !== undefined && attributes !== moduleCookieAttributes;
+    const widened = cookieAttributes(
+      stampCookies,
+      { ...reach, isSecure: reach.isSecure || isHttps },
+      now,
+    );
+    const isWidened = moduleCookie !== undefined && widened !== moduleCookieAttributes(isHttps);
     return HeaderBlock.of([
       ...this.#removal(held, reach),
       ...this.#eviction(held),
-      ...(isWidened ? [moduleCookieField(moduleSecret, attributes)] : []),
+      ...(isWidened ? [moduleCookieField(moduleCookie, widened)] : []),
       ['Set-Cookie', `${bekeyCookie}=${this.#signed('bekey', key)}; ${attributes}`],
       ['Set-Cookie', `${berouteCookie}=${this.#signed('beroute', beroute)}; ${attributes}`],
     ]);
@@ -239,10 +245,7 @@ export class StampCookies {
       const reach = parseReach(scope);
       if (reach === undefined) return [];
       this.#counters.count('http_overlooked', 'pool-stamps');
-      return deletion(
-        withSuffix(this.#configured, tagOfDigest(digest).slice(-suffixLength)),
-        reach,
-      );
+      return deletion(withSuffix(this.#configured, poolSuffix(tagOfDigest(digest))), reach);
     });
   }
 

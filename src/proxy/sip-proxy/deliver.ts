@@ -190,9 +190,9 @@ function deliverBy(
 function withRareFields(
   envelope: Envelope,
   { movedTo }: SipRequest,
-  { keyText }: OpenedSession,
+  { keyName }: OpenedSession,
 ): Envelope {
-  const named = keyText === undefined ? envelope : { ...envelope, keyText };
+  const named = keyName === undefined ? envelope : { ...envelope, ...keyName };
   return movedTo === undefined ? named : { ...named, flow: movedTo };
 }
 

@@ -1,7 +1,6 @@
-import { noDigest } from '../../base/key-digest.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { ruleKeyOf } from '../../cluster/affinity/keys-in-use.ts';
-import type { Envelope } from '../../cluster/routing/envelope.ts';
-import { keyTextOf } from '../../cluster/routing/key-text.ts';
+import { keyNameOf, type KeyName } from '../../cluster/routing/key-text.ts';
 import type { Located } from '../../cluster/routing/locate.ts';
 import { callDigest } from '../../cluster/routing/routing-key.ts';
 import { digestWithTag, isDigestOfCall, tagOfDigest } from '../../protocol/ring/index.ts';
@@ -10,7 +9,10 @@ import type { PipelineOptions } from './ports.ts';
 import type { SipRequest } from './request.ts';
 import { RuleSubject } from './rule-subject.ts';
 
-export type OpenedSession = Pick<Envelope, 'keyDigest' | 'keyText'>;
+export interface OpenedSession {
+  readonly keyDigest: KeyDigest;
+  readonly keyName?: KeyName | undefined;
+}
 
 /**
  * Returns the digest and the name of the session that a request opens at a module.
@@ -31,10 +33,8 @@ export function sessionAtModule(
   if (
     typeof key === 'string' &&
     digestWithTag(keys().digest(key), tagOfDigest(keyDigest)) === keyDigest
-  ) {
-    const keyText = keyTextOf(key, counters);
-    return keyText === undefined ? { keyDigest } : { keyDigest, keyText };
-  }
+  )
+    return { keyDigest, keyName: keyNameOf(key, keyDigest, counters) };
   const isOfCall = ruleKeyOf(located, request.message) === noDigest;
   return { keyDigest: isOfCall ? callDigest(keyDigest, view()) : keyDigest };
 }

@@ -4,7 +4,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { PeerRequest, type RequestLinks } from '../../cluster/messages/index.ts';
 import { poolOfInstance } from '../../cluster/routing/instance-pool.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
-import { isDigestOfCall, tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
+import { isDigestOfCall, shortDigest, tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
 import type { SessionAccess } from '../module/session-access.ts';
 import type { SessionLabel } from '../module/session-entries.ts';
 import type { SessionRouter } from '../replication/session-router.ts';
@@ -122,7 +122,7 @@ export class SessionCatalog {
   ): Promise<SessionData | Outcome> {
     return this.#whenStill(async () => {
       const peer = await new Promise<string | undefined>((resolve) =>
-        this.#options.router.locate(key, resolve),
+        this.#options.router.locate(shortDigest(key), resolve),
       );
       if (peer === undefined)
         throw new CatalogError(
@@ -189,7 +189,7 @@ export class SessionCatalog {
     if (order.kind === 'page')
       return this.listings.read(order.cursor, () => inPages(this.#held(order.selection)));
     if (order.kind === 'edit')
-      return access === undefined || store.holderOf(order.key) !== undefined
+      return access === undefined || store.holderOf(shortDigest(order.key)) !== undefined
         ? 'moved'
         : this.#editHere(access, order);
     const moves = `${epoch}.${counters.get('sessions', 'resumed')}`;

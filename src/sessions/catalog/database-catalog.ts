@@ -1,4 +1,22 @@
-import { idleMsOf, lastUseEntry, wakeTimeOf, type LastUse } from '../module/session-entries.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
+import {
+  hashInDigest,
+  isShortenedDigest,
+  longDigest,
+  shortDigest,
+} from '../../protocol/ring/index.ts';
+import {
+  ageOfRow,
+  entryPrefixes,
+  guestMarkerOf,
+  hashOf,
+  idleMsOf,
+  lastUseEntry,
+  ownsDigest,
+  storedLabelOf,
+  wakeTimeOf,
+  type LastUse,
+} from '../module/session-entries.ts';
 import {
   noVersion,
   type Commit,
@@ -53,22 +71,59 @@ export class DatabaseCatalog {
 
   /** Returns the outcome for each session. */
   async import(sessions: Page, mayOverwrite: boolean): Promise<readonly Outcome[]> {
-    const outcomes = sessions.map((): Outcome => 'conflict');
+    const isLong = ({ digest }: SessionData): boolean => hashInDigest(digest) !== undefined;
+    const outcomes = await this.#write(
+      sessions.filter((it) => !isLong(it)),
+      mayOverwrite,
+    );
+    const all: Outcome[] = [];
+    for (const data of sessions)
+      all.push(outcomes.get(data) ?? (await this.#writeColliding(data, mayOverwrite)));
+    return all;
+  }
+
+  /** Imports a session whose digest several routing keys may have; see `module/collisions/session-keys.ts`. */
+  async #writeColliding(data: SessionData, mayOverwrite: boolean): Promise<Outcome> {
+    const { driver } = this.#options;
+    const key = shortDigest(data.digest);
+    for (let round = 0; round < commitsPerSessionMax; round++) {
+      const [{ snapshot: stored = absent } = {}] = await driver.load([
+        { key, known: undefined, receipts: [] },
+      ]);
+      const digest = rowOf(data, stored);
+      if (digest === key || stored.entries.some(([name]) => name === guestMarkerOf(digest))) {
+        const placed = { ...data, digest };
+        return (await this.#write([placed], mayOverwrite)).get(placed) ?? 'conflict';
+      }
+      const entries = new DetachedEntries(key, [...stored.entries, [guestMarkerOf(digest), '1']]);
+      await driver.commit([this.#commitOf(entries, stored, undefined)]);
+    }
+    return 'conflict';
+  }
+
+  /** Returns the outcome for each session, except those whose rows belong to other routing keys. */
+  async #write(sessions: Page, mayOverwrite: boolean): Promise<ReadonlyMap<SessionData, Outcome>> {
+    const outcomes = new Map(sessions.map((data): [SessionData, Outcome] => [data, 'conflict']));
     let open = sessions
-      .map((data, at) => ({ data, at, stored: absent }))
+      .map((data) => ({ data, stored: absent }))
       .sort((one, next) => (one.data.digest < next.data.digest ? -1 : 1));
     for (let round = 0; round < commitsPerSessionMax && open.length > 0; round++) {
       const changed = open.flatMap((each) => {
-        const commit = this.#commitOf(each.data, each.stored, mayOverwrite);
+        const { data, stored } = each;
+        if (isShortenedDigest(data.digest) && rowOf(data, stored) !== data.digest) {
+          outcomes.delete(data);
+          return [];
+        }
+        const commit = this.#importOf(data, stored, mayOverwrite);
         if (typeof commit !== 'string') return [{ ...each, commit }];
-        outcomes[each.at] = commit;
+        outcomes.set(data, commit);
         return [];
       });
       if (changed.length === 0) break;
       const found = await this.#options.driver.commit(changed.map(({ commit }) => commit));
       open = changed.flatMap((each, at) => {
         const stored = found[at];
-        if (stored === undefined) outcomes[each.at] = 'changed';
+        if (stored === undefined) outcomes.set(each.data, 'changed');
         return stored === undefined ? [] : [{ ...each, stored }];
       });
     }
@@ -88,20 +143,26 @@ export class DatabaseCatalog {
       .filter(hasData);
   }
 
-  #commitOf(data: SessionData, stored: Snapshot, mayOverwrite: boolean): Commit | Outcome {
+  #importOf(data: SessionData, stored: Snapshot, mayOverwrite: boolean): Commit | Outcome {
     const { idleMs } = this.#options;
     const atUnixMs = Math.floor(this.#options.unixMs());
     const { digest: key, name, isCookie = false, usedUnixMs = atUnixMs } = data;
     const entries = new DetachedEntries(key, stored.entries);
     const outcome = importData(entries, data, mayOverwrite, atUnixMs);
     if (outcome !== 'changed') return outcome;
-    const isEmpty = entries.all.names().every((entry) => entry === lastUseEntry);
+    const { value, alarm } = entryPrefixes;
+    const isEmpty = entries.namesWith(value).size + entries.namesWith(alarm).size === 0;
     const lastUse: LastUse = [usedUnixMs, isCookie];
     const expires = !isEmpty && idleMsOf(isCookie, idleMs) !== undefined;
     entries.all.set(lastUseEntry, expires ? JSON.stringify(lastUse) : undefined, 0);
+    return this.#commitOf(entries, stored, name);
+  }
+
+  #commitOf(entries: DetachedEntries, stored: Snapshot, name: string | undefined): Commit {
+    const { idleMs, unixMs } = this.#options;
     const names = new Set([...stored.entries.map(([entry]) => entry), ...entries.all.names()]);
     return {
-      ...{ key, name, isEmpty, atUnixMs, receipts: [] },
+      ...{ key: entries.key, name, receipts: [], ...ageOfRow(entries.all, unixMs()) },
       from: stored.version,
       to: this.#newVersion(),
       changes: Array.from(names, (entry) => [entry, entries.get(entry) ?? null]),
@@ -113,4 +174,17 @@ export class DatabaseCatalog {
     const word = (): string => Math.floor(this.#options.random() * 2 ** 48).toString(36);
     return `${word()}.${word()}`;
   }
+}
+
+/** Returns the key of the row that a session belongs in, given the row of its short digest. */
+function rowOf({ digest, name, isCookie }: SessionData, stored: Snapshot): KeyDigest {
+  const key = shortDigest(digest);
+  const label = { name, isCookie, hash: hashInDigest(digest), wasGuest: key !== digest };
+  if (stored === absent && !label.wasGuest) return key;
+  const hash = hashOf(label);
+  if (hash === undefined) return key;
+  const entries = new DetachedEntries(key, stored.entries);
+  const long = longDigest(key, hash);
+  const isGuest = (): boolean => entries.get(guestMarkerOf(long)) !== undefined;
+  return ownsDigest(storedLabelOf(stored.name, entries), label, isGuest) ? key : long;
 }

@@ -1,12 +1,12 @@
 import type { z } from 'zod';
 import type { DeepReadonly } from '../../base/deep-readonly.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { digestOf } from '../../cluster/routing/routing-key.ts';
-import { endOfDigest, isDigestOfCall } from '../../protocol/ring/index.ts';
+import { endOfDigest, hashInDigest, isDigestOfCall } from '../../protocol/ring/index.ts';
 import { alarmNames, readAlarm, writeAlarm } from '../module/alarms/stored-alarm.ts';
 import { applicationLimits } from '../module/limits.ts';
 import {
   entryPrefixes,
+  hashOf,
   lastUseOf,
   type SessionEntries,
   type SessionLabel,
@@ -119,7 +119,10 @@ export function importErrorOf(data: SessionData): string | undefined {
   const { digest, name, values = [], alarms = [] } = data;
   const { alarmsPerSessionMax } = applicationLimits;
   if (isDigestOfCall(digest)) return `${digest} is the digest of a Call-ID, which is never stored`;
-  if (name !== undefined && endOfDigest(digestOf(name)) !== endOfDigest(digest))
+  if (
+    name !== undefined &&
+    !hashOf({ name })!.endsWith(hashInDigest(digest) ?? endOfDigest(digest))
+  )
     return `${digest} is not the digest of ${JSON.stringify(name)}; "sailring locate" shows that digest`;
   if ([values, alarms].some((all) => new Set(all.map((it) => it.name)).size < all.length))
     return 'two values or two alarms have the same name; remove one';

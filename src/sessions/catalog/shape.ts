@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { isKeyDigest } from '../../protocol/ring/index.ts';
+import { isSessionDigest } from '../../protocol/ring/index.ts';
 
 const unixMs = z.int().min(0);
 
@@ -7,7 +7,7 @@ const unixMs = z.int().min(0);
 export const sessionShape = z.strictObject({
   digest: z
     .string()
-    .refine(isKeyDigest, 'a digest has 22 letters, digits, hyphens and underscores')
+    .refine(isSessionDigest, 'this is not a digest as "sailring sessions list" shows it')
     .describe('the digest of the routing key'),
   name: z.string().exactOptional().describe('the routing key, if it is known'),
   isCookie: z.boolean().exactOptional().describe("whether the peer's cookie selects the session"),

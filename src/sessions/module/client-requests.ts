@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { shortDigest } from '../../protocol/ring/index.ts';
 import {
   buildRequest,
   ClientTransactions,
@@ -181,7 +182,7 @@ export class ClientRequests {
     const { sentBy, newToken } = this.#options;
     return {
       ...parts,
-      sentBy: `${sentBy};${sessionParameter}=${key}`,
+      sentBy: `${sentBy};${sessionParameter}=${shortDigest(key)}`,
       branch: `z9hG4bK${newToken()}${mark}`,
     };
   }

@@ -23,6 +23,7 @@ import { applicationLimits } from './limits.ts';
 import type { ModuleErrorLog } from './module-error-log.ts';
 import type { ApplicationContext, EmbeddedApplication } from './interface.ts';
 import type { ClosedFlows } from './supervision/call-supervisor.ts';
+import type { KeyDeriver } from '../../cluster/routing/routing-key.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Timer } from '../../base/timer.ts';
 
@@ -34,6 +35,7 @@ export interface EmbeddedSipOptions {
   readonly authenticator: DigestAuthenticator;
   readonly calls: Pick<EmbeddedCalls, 'dialogs' | 'early' | 'supervisor'>;
   readonly gates: Gates;
+  readonly keys: () => KeyDeriver;
   readonly counters: Counters;
   readonly log: ApplicationContext['log'];
   readonly errors: ModuleErrorLog;
@@ -56,13 +58,14 @@ export class EmbeddedSip {
    * released.
    */
   readonly #dialogs = new WeakMap<ServerTransaction, string>();
-  readonly #unknownDialogs = new UnknownDialogs();
+  readonly #unknownDialogs: UnknownDialogs;
   readonly #timer: Timer;
   #isStopped = false;
 
   constructor(options: EmbeddedSipOptions) {
     this.#options = options;
     const { newTag, application } = options;
+    this.#unknownDialogs = new UnknownDialogs(options.keys, options.counters);
     const headers = application.sipHeaders ?? [];
     checkFields(headers, responseFields);
     this.#transactions = new ServerTransactions({ newTag, headers, isBehindPeers: true });
@@ -195,6 +198,7 @@ export class EmbeddedSip {
       ownHeaders: application.sipHeaders ?? [],
       actions: dialogs,
       authenticator: this.#options.authenticator,
+      keys: this.#options.keys,
     });
     if (transaction !== undefined) this.#unanswered.set(transaction, request);
     const disposition = gates.run(visit, () => dialogs.take(request));
@@ -204,6 +208,7 @@ export class EmbeddedSip {
       return this.#handle(request, intercept, () => dialogs.relay(request));
     }
     if (disposition !== 'for-module') return request.handled();
+    if (request.isDialogUnknown) gates.move(visit, ...this.#unknownDialogs.sessionOf(request));
     if (application.sip === undefined) {
       this.#answerForModule(request, { status: 405, headers: [['Allow', '']] });
       return request.handled();

@@ -4,6 +4,7 @@ import type { SessionStore } from '../replication/store.ts';
 import type { Copy } from '../store/copy.ts';
 import type { Confirmation, Outcome } from '../store/round.ts';
 import { SessionStoreError } from '../store/store-error.ts';
+import type { SessionKeys } from './collisions/session-keys.ts';
 import { ReplicaConfirmation } from './replica-confirmation.ts';
 import type { SessionLabel } from './session-entries.ts';
 import type { StoredSessions } from './stored-sessions.ts';
@@ -27,6 +28,7 @@ export interface GatesOptions {
   readonly store: SessionStore;
   /** Undefined if all values are in replicated memory. */
   readonly stored: StoredSessions | undefined;
+  readonly keys: SessionKeys;
   readonly now: () => number;
 }
 
@@ -70,6 +72,17 @@ export class Gates {
     return visit;
   }
 
+  /** Gives a visit another session than the one of the digest with which it has begun. */
+  move(visit: Visit, key: KeyDigest, label: SessionLabel = noLabel): void {
+    visit.label = label;
+    if (visit.key === key) return;
+    visit.key = key;
+    visit.session = this.#options.store.find(key);
+    visit.copy = undefined;
+    visit.isChecked = false;
+    visit.writeCount = 0;
+  }
+
   /** Runs code of the module as part of a visit. */
   run<Result>(visit: Visit, call: () => Result): Result {
     const { stored } = this.#options;
@@ -82,8 +95,23 @@ export class Gates {
    */
   whenLoaded(visit: Visit, proceed: () => void): void {
     const stored = this.#options.stored?.for(visit.key);
-    if (stored === undefined) this.run(visit, proceed);
-    else stored.enter(visit, () => this.run(visit, proceed));
+    const loaded = (): void => {
+      const key = this.#options.keys.select(visit);
+      if (key !== visit.key) {
+        this.move(visit, key, visit.label);
+        return this.whenLoaded(visit, proceed);
+      }
+      stored?.label(visit);
+      this.run(visit, proceed);
+    };
+    if (stored === undefined) loaded();
+    else stored.enter(visit, loaded);
+  }
+
+  /** @throws {SessionStoreError} if another routing key with the same digest has taken the session of a visit */
+  checkOwner(visit: Visit | undefined): void {
+    if (visit !== undefined && this.#options.keys.isTaken(visit))
+      throw this.refuse('conflict', visit);
   }
 
   /**

@@ -20,6 +20,8 @@ import type {
   Session,
 } from './interface.ts';
 import { addressesIn, soleAddress, uriAddress } from './messages/parsed-address.ts';
+import { KeySpelling } from './messages/key-spelling.ts';
+import type { KeyDeriver } from '../../cluster/routing/routing-key.ts';
 import type { Ending } from './dialogs/ending.ts';
 import type { Outcome } from '../store/round.ts';
 import type { Gates } from './gates.ts';
@@ -50,6 +52,7 @@ export interface IncomingRequestParts {
   readonly ownHeaders: readonly Field[];
   readonly actions: RequestActions;
   readonly authenticator: DigestAuthenticator;
+  readonly keys: () => KeyDeriver;
 }
 
 /**
@@ -69,7 +72,6 @@ const noBody = Buffer.alloc(0);
 /** The implementation of {@link EmbeddedSipRequest}. It tracks whether the request has been answered or cancelled. */
 export class IncomingRequest implements EmbeddedSipRequest {
   readonly message: SipMessage;
-  readonly key: KeyDigest;
   readonly visit: Visit;
   /** The stored dialog that the request belongs to. */
   dialog: Dialog | undefined;
@@ -82,6 +84,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** Called when the request gets its final response or is abandoned. */
   closed: (() => void) | undefined;
   readonly #parts: IncomingRequestParts;
+  readonly #spelling: KeySpelling;
   #cancelListeners: (() => void)[] = [];
   #state: 'open' | 'answered' | 'abandoned' = 'open';
   /** The number of outgoing calls from `connect` that are still ringing. */
@@ -97,10 +100,14 @@ export class IncomingRequest implements EmbeddedSipRequest {
   constructor(parts: IncomingRequestParts) {
     this.#parts = parts;
     this.message = parts.message;
-    this.key = parts.visit.key;
     this.visit = parts.visit;
+    this.#spelling = new KeySpelling(this, parts.keys);
     this.visit.hasClient = parts.message.method !== 'ACK';
     this.visit.awaitsAnswer = parts.message.method === 'INVITE';
+  }
+
+  get key(): KeyDigest {
+    return this.visit.key;
   }
 
   get method(): string {
@@ -112,19 +119,19 @@ export class IncomingRequest implements EmbeddedSipRequest {
   }
 
   get user(): string {
-    return parseUri(this.message.requestUri)?.user ?? '';
+    return this.#spelling.of('request-uri', parseUri(this.message.requestUri)?.user ?? '');
   }
 
   get target(): Address {
-    return uriAddress(this.message.requestUri);
+    return this.#spelling.ofAddress('request-uri', uriAddress(this.message.requestUri));
   }
 
   get from(): Address {
-    return soleAddress(this.header('From'));
+    return this.#spelling.ofAddress('header from', soleAddress(this.message.header('From')));
   }
 
   get to(): Address {
-    return soleAddress(this.header('To'));
+    return this.#spelling.ofAddress('header to', soleAddress(this.message.header('To')));
   }
 
   get source(): SipSource | undefined {
@@ -182,15 +189,17 @@ export class IncomingRequest implements EmbeddedSipRequest {
   }
 
   header(name: string): string | undefined {
-    return this.message.header(name);
+    const value = this.message.header(name);
+    return value && this.#spelling.ofHeader(name, value);
   }
 
   headers(name: string): readonly string[] {
-    return this.message.headers(name);
+    return this.message.headers(name).map((value) => this.#spelling.ofHeader(name, value));
   }
 
   addresses(name: string): readonly Address[] {
-    return addressesIn(this.headers(name));
+    const item = `header ${name.toLowerCase()}` as const;
+    return addressesIn(this.message.headers(name)).map((it) => this.#spelling.ofAddress(item, it));
   }
 
   async authenticate(settings: Authentication): Promise<string | undefined> {

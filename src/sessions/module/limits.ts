@@ -28,6 +28,8 @@ export const applicationLimits = {
   pageReturnMs: 10_000,
   /** The time in which a callback of the module can still respond to a request of an unknown dialog, before it gets 481. */
   unknownDialogMs: 2_000,
+  /** The number of dialogs from `respond` whose sessions are remembered. Above it, the oldest one needs a rule to open its session. */
+  ownDialogsMax: 131_072,
   /** The longest duration of a subscription, and the default when a SUBSCRIBE has no Expires header. */
   subscriptionSecondsMax: 3_600,
   /**

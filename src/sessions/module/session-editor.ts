@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { hashInDigest, shortDigest } from '../../protocol/ring/index.ts';
 import type { StoredDialogs } from './dialogs/stored-dialogs.ts';
 import type { SessionAccess } from './session-access.ts';
 import type { SessionEntries, SessionLabel } from './session-entries.ts';
@@ -22,17 +23,22 @@ export class SessionEditor implements SessionAccess {
   }
 
   async edit<Result>(
-    key: KeyDigest,
+    digest: KeyDigest,
     label: SessionLabel,
     use: (entries: SessionEntries) => Result,
   ): Promise<Result> {
     const { store, stored, gates, alarms } = this.#parts;
-    store.admitted(key);
-    const visit = gates.visit(key, label);
+    const [short, hash] = [shortDigest(digest), hashInDigest(digest)];
+    store.admitted(short);
+    const visit = gates.visit(
+      short,
+      hash === undefined ? label : { ...label, hash, wasGuest: true },
+    );
     visit.hasClient = true;
     // An import may have changed the row behind a loaded copy.
-    stored?.for(key)?.doubt(key);
+    stored?.for(short)?.doubt(short);
     await new Promise<void>((resolve) => gates.whenLoaded(visit, resolve));
+    const { key } = visit;
     const view = new SessionView(key, 'other', this.#parts, this.#dialogs, visit);
     const entries = SessionView.entriesOf(view);
     try {

@@ -11,10 +11,12 @@ export function readLabel(held: HeldSession | undefined): SessionLabel {
 
 /** Stores a label that says more than the stored one, if there is room for it. */
 export function writeLabel(held: HeldSession, label: SessionLabel, use?: SessionUse): void {
-  const { name, isCookie } = label;
-  if ((name === undefined && isCookie !== true) || (held.get(labelEntry) ?? '{}') !== '{}') return;
-  const text = JSON.stringify(name === undefined ? { isCookie } : { name });
-  hasRoom(() => held.set(labelEntry, text, use));
+  if ((held.get(labelEntry) ?? '{}') !== '{}') return;
+  const { name, isCookie, hash } = label;
+  const text = JSON.stringify(
+    name === undefined ? { isCookie: isCookie === true || undefined, hash } : { name },
+  );
+  if (text !== '{}') hasRoom(() => held.set(labelEntry, text, use));
 }
 
 export function hasOnlyLabel(held: HeldSession): boolean {

@@ -10,6 +10,16 @@ const { value: valuePrefix, expiry: expiryPrefix } = entryPrefixes;
 /** The value in which the peer keeps the registered contacts of a session; see `bridge/registered-contacts.ts`. */
 export const contactsValue = 'sailring:contacts';
 
+/** The value that keeps a cookie valid until the module first stores a value in its session; see `web/cookie-session.ts`. */
+export const blankValue = 'sailring:blank';
+
+/** Whether a session has a value that has not expired, including those of the peer. */
+export function hasValues(held: SessionEntries | undefined, unixMs: number): boolean {
+  for (const entry of held?.namesWith(valuePrefix) ?? [])
+    if (!(Number(held!.get(expiryPrefix + entry.slice(valuePrefix.length))) <= unixMs)) return true;
+  return false;
+}
+
 /** Returns a value, or undefined if it does not exist or has expired. */
 export function readValue(held: SessionEntries | undefined, name: string, unixMs: number): unknown {
   const text = held?.get(valuePrefix + name);
@@ -20,7 +30,10 @@ export function readValue(held: SessionEntries | undefined, name: string, unixMs
 /** Returns the names of the module's values that have not expired. */
 export function valueNames(held: SessionEntries, unixMs: number): string[] {
   return Array.from(held.namesWith(valuePrefix), (entry) => entry.slice(valuePrefix.length)).filter(
-    (name) => name !== contactsValue && !(Number(held.get(expiryPrefix + name)) <= unixMs),
+    (name) =>
+      name !== contactsValue &&
+      name !== blankValue &&
+      !(Number(held.get(expiryPrefix + name)) <= unixMs),
   );
 }
 

@@ -12,7 +12,7 @@ import type { Gates } from './gates.ts';
 import type { Dialog, EmbeddedWebSocket, Session } from './interface.ts';
 import type { SessionEntries } from './session-entries.ts';
 import { readLabel, writeLabel } from './session-label.ts';
-import { readValue, valueNames, writeValue } from './session-values.ts';
+import { blankValue, readValue, valueNames, writeValue } from './session-values.ts';
 import type { StoredSessions } from './stored-sessions.ts';
 import type { Visit } from './visit.ts';
 import type { SessionSockets } from './web/session-sockets.ts';
@@ -78,19 +78,21 @@ export class SessionView implements Session {
   }
 
   get name(): string | undefined {
-    const known = this.#visit?.label.name ?? this.#copy?.name;
+    const known = this.#visit?.label.name ?? this.#copy?.label.name;
     return known ?? readLabel(this.#parts.store.find(this.key)).name;
   }
 
   get dialogs(): readonly Dialog[] {
     const { store, gates } = this.#parts;
+    gates.checkOwner(this.#visit);
     if (this.#copy === undefined) gates.usesMemory(this.key, this.#visit, false);
     const held = store.findUnlessLeft(this.key);
     return held === undefined ? [] : this.#dialogs.liveDialogs(held);
   }
 
   get webSockets(): readonly EmbeddedWebSocket[] {
-    const { store, sockets } = this.#parts;
+    const { store, sockets, gates } = this.#parts;
+    gates.checkOwner(this.#visit);
     return store.hasLeft(this.key) ? [] : sockets.of(this.key);
   }
 
@@ -110,13 +112,15 @@ export class SessionView implements Session {
     if (value !== undefined && text === undefined)
       throw new TypeError(`The session value "${name}" cannot be serialised as JSON`);
     this.#change(text === undefined, (entries, use, held) => {
+      const wasBlank = text !== undefined && readValue(entries, blankValue, 0) !== undefined;
       writeValue(entries, name, text, untilMs, use);
+      if (wasBlank) writeValue(entries, blankValue, undefined);
       if (held !== undefined) this.#extendLife(held, untilMs);
     });
   }
 
   clear(): void {
-    const names = this.list();
+    const names = [...this.list(), blankValue];
     this.#change(true, (entries) => {
       for (const name of names) writeValue(entries, name, undefined);
     });
@@ -160,8 +164,9 @@ export class SessionView implements Session {
   }
 
   #readable(): SessionEntries | undefined {
-    if (this.#copy !== undefined) return this.#usableCopy(false);
     const { store, gates } = this.#parts;
+    gates.checkOwner(this.#visit);
+    if (this.#copy !== undefined) return this.#usableCopy(false);
     gates.usesMemory(this.key, this.#visit, false);
     return store.hasLeft(this.key) ? this.#visit?.session : store.find(this.key);
   }
@@ -169,6 +174,7 @@ export class SessionView implements Session {
   /** Applies a write, unless the session has left. */
   #change(isDeletion: boolean, write: Write): void {
     const { stored, gates } = this.#parts;
+    gates.checkOwner(this.#visit);
     if (this.#copy === undefined)
       return gates.writeMemory(this.key, this.#visit, () => this.#apply(isDeletion, write));
     const copy = this.#usableCopy(true);

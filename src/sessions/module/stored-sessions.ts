@@ -10,6 +10,7 @@ import type { Round } from '../store/round.ts';
 import type { CopyOwner, SessionDatabase } from '../store/session-database.ts';
 import { applicationLimits } from './limits.ts';
 import {
+  completedLabel,
   entryPrefixes,
   idleMsOf,
   lastUseEntry,
@@ -101,7 +102,7 @@ export class StoredSessions implements CopyOwner {
       if (lastWrite?.isCommit === true && lastWrite.outcome === undefined) yield key;
   }
 
-  /** Calls back once a visit may use its session's copy, or cannot get it. */
+  /** Calls back once a visit may use its session's copy, or cannot get it. {@link label} must follow. */
   enter(visit: Visit, proceed: () => void): void {
     const copy = this.#copyFor(visit);
     if (!this.#database.isReady(copy) && this.#database.admitsLoad(copy))
@@ -113,6 +114,16 @@ export class StoredSessions implements CopyOwner {
   /** Gives a visit the session of a cookie that it has just issued. */
   enterNew(visit: Visit): void {
     this.#copyFor(visit).beginEmpty();
+    this.label(visit);
+  }
+
+  /** Gives a session the name of a visit that has been found to belong to it. */
+  label({ copy, label }: Visit): void {
+    if (copy === undefined) return;
+    const isNamed = copy.label.name === undefined && label.name !== undefined;
+    const name = isNamed ? own(label.name) : undefined;
+    copy.label = completedLabel(copy.label, { ...label, name });
+    if (isNamed && copy.size > 0 && !this.isDown) copy.commit();
   }
 
   /**
@@ -187,7 +198,7 @@ export class StoredSessions implements CopyOwner {
     const { store } = this.#options;
     const held = store.holderOf(copy.key) === undefined ? store.open(copy.key) : undefined;
     if (held === undefined || held.get(labelEntry) !== undefined) return;
-    writeLabel(held, copy);
+    writeLabel(held, copy.label);
     if (held.get(labelEntry) === undefined) hasRoom(() => held.set(labelEntry, '{}'));
   }
 
@@ -213,7 +224,6 @@ export class StoredSessions implements CopyOwner {
   // --- The callbacks of the database
 
   loaded(copy: Copy, hasChanged: boolean): void {
-    copy.isCookie ||= lastUseOf(copy)?.[1] === true;
     if (copy.size > 0) this.mark(copy);
     this.#options.loaded(copy);
     if (hasChanged) this.#options.changedElsewhere(copy.key);
@@ -248,16 +258,10 @@ export class StoredSessions implements CopyOwner {
     unloaded(key);
   }
 
-  // --- Names and expiry
+  // --- Visits and expiry
 
   #copyFor(visit: Visit): Copy {
-    const { name, isCookie = false } = visit.label;
-    const copy = (visit.copy = this.copyOf(visit.key));
-    copy.isCookie ||= isCookie;
-    if (name === undefined || copy.name !== undefined) return copy;
-    copy.name = own(name);
-    if (copy.size > 0 && !this.isDown) copy.commit();
-    return copy;
+    return (visit.copy = this.copyOf(visit.key));
   }
 
   #begin(visit: Visit, copy: Copy): void {
@@ -284,13 +288,15 @@ export class StoredSessions implements CopyOwner {
   }
 
   #recordUse(copy: Copy): void {
-    const idleMs = idleMsOf(copy.isCookie, this.#database.idleMs);
-    if (idleMs === undefined || !hasAny(copy, entryPrefixes.value, entryPrefixes.alarm))
+    const { isCookie = false, hash } = copy.label;
+    const idleMs = idleMsOf(isCookie, this.#database.idleMs);
+    if ((idleMs ?? hash) === undefined || !hasAny(copy, entryPrefixes.value, entryPrefixes.alarm))
       return copy.set(lastUseEntry, undefined);
     const unixMs = this.#database.clock.unixMs();
     if ((lastUseOf(copy)?.[0] ?? 0) >= unixMs) return;
-    const stepMs = Math.min(storeLimits.lastUseStepMs, idleMs / 10);
-    const lastUse: LastUse = [Math.ceil(unixMs + stepMs), copy.isCookie];
+    const stepMs = Math.min(storeLimits.lastUseStepMs, (idleMs ?? Infinity) / 10);
+    const atUnixMs = Math.ceil(unixMs + stepMs);
+    const lastUse: LastUse = hash === undefined ? [atUnixMs, isCookie] : [atUnixMs, isCookie, hash];
     hasRoom(() => copy.set(lastUseEntry, JSON.stringify(lastUse)));
   }
 }

@@ -2,6 +2,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import type { HeldSession } from '../replication/store.ts';
 import type { Copy } from '../store/copy.ts';
 import type { Confirmation, Outcome } from '../store/round.ts';
+import type { Claims } from './collisions/session-keys.ts';
 import { applicationLimits } from './limits.ts';
 import type { SessionLabel } from './session-entries.ts';
 
@@ -19,9 +20,11 @@ interface Seen {
  * the handler has seen. Code that outlasts its handler, such as a timer, goes on with the ended visit.
  */
 export class Visit {
-  /** The digest of the handler's session. An HTTP request without a routing key gets one with its cookie. */
+  /** The digest of the handler's session. `Gates.move` changes it. */
   key: KeyDigest;
   label: SessionLabel;
+  /** Keeps the visit's claim to its digest from being collected. */
+  claims: Claims | undefined;
   isRunning = true;
   /** The position in the writes of replicated memory, and in those of `copy`, up to which the output gate has looked. */
   mark: number;

@@ -10,8 +10,12 @@ import {
   type RequestReceiver,
   type ResponseReceiver,
 } from '../../protocol/http/index.ts';
-import { moduleSecretIn, moduleSessionOf } from '../../proxy/http-proxy/module-cookie.ts';
-import { tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
+import {
+  moduleCookieName,
+  moduleSecretIn,
+  moduleSessionOf,
+} from '../../proxy/http-proxy/module-cookie.ts';
+import { shortDigest, tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
 import { ownerOf, type KeyOverrides } from '../../cluster/affinity/key-overrides.ts';
 import type { Dialogs } from '../../cluster/calls/dialogs.ts';
 import type { Detours, RelayLinks } from '../../cluster/routing/detours.ts';
@@ -224,7 +228,8 @@ export class SessionRouter {
   }
 
   /** Finds the instance that has a session, and asks the other peers if the session is unknown here. */
-  find(key: KeyDigest, done: (instance: string | undefined) => void): void {
+  find(session: KeyDigest, done: (instance: string | undefined) => void): void {
+    const key = shortDigest(session);
     const known = this.store.whereIs(key);
     if (known !== undefined) return done(known);
     const found = (instance: string): boolean => {
@@ -249,7 +254,8 @@ export class SessionRouter {
   }
 
   /** See `SessionPlaces.claimTo`. */
-  claimTo(key: KeyDigest): 'here' | 'owner' | 'stand-in' | 'none' {
+  claimTo(session: KeyDigest): 'here' | 'owner' | 'stand-in' | 'none' {
+    const key = shortDigest(session);
     const { self, instances } = this.#options.cluster.view;
     const known = this.store.whereIs(key);
     if (known !== undefined) return known === self ? 'here' : 'none';
@@ -262,7 +268,7 @@ export class SessionRouter {
   withKeyOfDialog(envelope: Envelope, request: SipMessage): Envelope {
     const keyDigest = request.toTag && this.store.activity?.sessionOfDialog(request);
     if (!keyDigest || keyDigest === envelope.keyDigest) return envelope;
-    const { keyText: _ofOtherSession, ...unnamed } = envelope;
+    const { keyText: _text, keyHash: _hash, ...unnamed } = envelope;
     return { ...unnamed, keyDigest };
   }
 
@@ -397,7 +403,8 @@ export class SessionRouter {
     { headers }: RequestHead,
     { keyDigest, pool = defaultPool }: Envelope,
   ): void {
-    const secret = moduleSecretIn(headers.all('cookie'));
+    const name = moduleCookieName(pool, this.#options.cluster.view.level);
+    const secret = moduleSecretIn(headers.all('cookie'), name);
     if (secret === undefined || this.#returnedCookies.get(secret)) return;
     this.#returnedCookies.set(secret, true);
     const digest = moduleSessionOf(secret, pool);

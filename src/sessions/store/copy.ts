@@ -1,5 +1,14 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { entryPrefixes, wakeTimeOf, type SessionEntries } from '../module/session-entries.ts';
+import {
+  ageOfRow,
+  completedLabel,
+  entryPrefixes,
+  mayBeSameOwner,
+  storedLabelOf,
+  wakeTimeOf,
+  type SessionEntries,
+  type SessionLabel,
+} from '../module/session-entries.ts';
 import { Entries } from '../replication/entries.ts';
 import {
   noVersion,
@@ -62,8 +71,7 @@ interface Sent {
 
 export class Copy implements SessionEntries {
   readonly key: KeyDigest;
-  name: string | undefined;
-  isCookie = false;
+  label: SessionLabel = {};
   /** The round to which a read or a write belongs now. */
   next: Round = this.#newRound();
   /** The round of the latest write. */
@@ -261,18 +269,16 @@ export class Copy implements SessionEntries {
     changed.clear();
     if (changes.some(([name]) => !name.startsWith(entryPrefixes.value)))
       this.wakeUnixMs = wakeTimeOf(this, idleMs);
-    const { key, name, wakeUnixMs } = this;
+    const { key, label, wakeUnixMs } = this;
     const versions = { from: this.#version!, to: newVersion() };
-    const atUnixMs = Math.floor(unixMs());
     return {
       key,
-      name,
+      name: label.name,
       ...versions,
       changes,
       receipts,
       wakeUnixMs,
-      isEmpty: this.size === 0,
-      atUnixMs,
+      ...ageOfRow(this, unixMs()),
     };
   }
 
@@ -306,8 +312,9 @@ export class Copy implements SessionEntries {
     this.#entries = new Entries();
     this.#entries.merge(entries.map(([entry, text]) => [entry, 1, text]));
     this.wakeUnixMs = wakeTimeOf(this, this.#parts.idleMs);
-    if (name === undefined && this.name !== undefined && this.size > 0) this.commit();
-    this.name ??= name;
+    const stored = storedLabelOf(name, this);
+    this.label = mayBeSameOwner(stored, this.label) ? completedLabel(stored, this.label) : stored;
+    if (this.label.name !== name && this.size > 0) this.commit();
   }
 
   #rejected(fault: StoreFault): void {

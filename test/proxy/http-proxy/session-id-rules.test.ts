@@ -6,7 +6,7 @@ import * as fc from 'fast-check';
 import { sessionIdErrors } from '../../../src/host/config/sections/http-session-ids.ts';
 import { HeaderBlock, type HeaderList } from '../../../src/protocol/http/index.ts';
 import { httpLimits } from '../../../src/protocol/http/limits.ts';
-import { JsonScanner } from '../../../src/proxy/http-proxy/issuers/body-scanner.ts';
+import { JsonScanner } from '../../../src/proxy/http-proxy/issuers/json-scanner.ts';
 import { pathRedactor } from '../../../src/proxy/http-proxy/issuers/id-rules.ts';
 import { IssuerTable } from '../../../src/proxy/http-proxy/issuers/issuer-table.ts';
 import { digestOf } from '../../../src/cluster/routing/routing-key.ts';

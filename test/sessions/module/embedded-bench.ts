@@ -12,6 +12,8 @@ import {
 import { EmbeddedApplicationHost } from '../../../src/host/io/application/embedded.ts';
 import type { CreateApplication } from '../../../src/sessions/module/interface.ts';
 import type { Envelope } from '../../../src/cluster/routing/envelope.ts';
+import { ownLevel } from '../../../src/cluster/features.ts';
+import { KeyDeriver } from '../../../src/cluster/routing/routing-key.ts';
 import { Stamper } from '../../../src/cluster/routing/stamp.ts';
 import { parseSipMessage, type SipMessage } from '../../../src/protocol/sip/index.ts';
 import { LocalSessions } from '../../support/local-sessions.ts';
@@ -200,6 +202,8 @@ export class HostBench {
       schedule: (at, callback) => this.time.schedule(at, callback),
       newTag: () => `host${++tags}`,
       sessions: this.sessions,
+      level: () => ownLevel,
+      keys: () => new KeyDeriver(undefined),
       stamper: new Stamper([{ id: 'k1', secret: Buffer.alloc(16) }]),
       unixMs: () => this.unixMs(),
       outlet: {

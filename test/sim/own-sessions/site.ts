@@ -14,12 +14,23 @@ export const roomRules = rulesOf(`<user-centric-rules>
   <http-rules><request-uri><match>^/rooms/([^/?]+)</match></request-uri></http-rules>
 </user-centric-rules>`);
 
+/** Each pair has one digest in a named pool. They were found by counting up. */
+export const collidingKeys = [
+  ['user-14875136', 'user-20304664'],
+  ['4915113393653', '4915150745239'],
+] as const;
+
+/** The sections of a rule file that send all requests to the pool `accounts`. */
+export const toAccounts = `<sip-pools><request-uri return="constant.accounts"><match>.</match></request-uri></sip-pools>
+  <http-pools><request-uri return="constant.accounts"><match>^/</match></request-uri></http-pools>`;
+
 export type Jar = Map<string, string>;
 
 export interface SipText {
   readonly method: string;
   readonly callId: string;
   readonly uri?: string;
+  readonly to?: string;
   readonly toTag?: string | undefined;
   readonly headers?: readonly string[];
 }
@@ -49,14 +60,16 @@ export class Clients {
     });
   }
 
-  /** Sends a request through the next peer, and keeps the cookies of its response in the jar. */
-  async http(jar: Jar, target: string, headers = '') {
+  /** Sends a request through the next peer, and keeps the cookies of its response in the jar. One with a body is a POST. */
+  async http(jar: Jar, target: string, headers = '', body: string | Buffer = '') {
     const { running } = this.#cluster;
     const peer = running[this.#sent++ % running.length]!;
     const cookies = [...jar].map((pair) => pair.join('=')).join('; ');
-    const request = httpRequest(target, headers + (cookies && `Cookie: ${cookies}\r\n`));
+    const length = body === '' ? '' : `Content-Length: ${Buffer.byteLength(body)}\r\n`;
+    const lines = headers + length + (cookies && `Cookie: ${cookies}\r\n`);
+    const request = httpRequest(target, lines, body === '' ? 'GET' : 'POST');
     const pages: (Page | undefined)[] = [];
-    const visit = { request, remote: httpClient, body: Buffer.alloc(0) };
+    const visit = { request, remote: httpClient, body: Buffer.from(body) };
     peer.run(() => peer.application.web.enter({ ...visit, answered: (it) => pages.push(it) }));
     await this.time.until(() => pages.length > 0, 20_000);
     const page = pages[0] ?? assert.fail(`no response to ${target}`);
@@ -83,7 +96,7 @@ export class Clients {
       `Via: SIP/2.0/UDP ${phoneAddress};branch=z9hG4bK${method}${sequence}`,
       'Max-Forwards: 70',
       'From: <sip:phone@example.com>;tag=phone',
-      `To: <sip:service@example.com>${toTag === undefined ? '' : `;tag=${toTag}`}`,
+      `To: <${text.to ?? 'sip:service@example.com'}>${toTag === undefined ? '' : `;tag=${toTag}`}`,
       `Call-ID: ${callId}`,
       `CSeq: ${sequence} ${method}`,
       `Contact: <sip:phone@${phoneAddress}>`,
@@ -100,8 +113,8 @@ export class Clients {
   }
 
   /** Places a call, and returns what a request in its dialog must have. */
-  async call(callId: string, headers: readonly string[] = []) {
-    const answer = await this.sip({ method: 'INVITE', callId, headers });
+  async call(callId: string, headers: readonly string[] = [], more: Partial<SipText> = {}) {
+    const answer = await this.sip({ method: 'INVITE', callId, headers, ...more });
     assert.equal(answer.status, 200);
     const routes = answer.headers('record-route').map((it) => `Route: ${it}`);
     const dialog = { callId, toTag: answer.toTag, headers: routes.toReversed() };

@@ -118,7 +118,7 @@ export const clusterCounters: CounterTexts = {
     full`,
   sessions: `Session replication events and errors of the embedded application. A full instance rejects writes (full, characters-full) and replicas (copies-full), and drops sessions whose cookie never came back (unclaimed) or that a call has left in its reserve (ended).
     resumed handed-over lost merged ended unclaimed postponed passed-on looked-for passed-over late unsure full characters-full copies-full forgotten too-large
-    set-late gated gate-full keyless key-too-long unreadable field-full unwaited listing-dropped`,
+    set-late gated gate-full keyless key-too-long digest-collision unreadable field-full unwaited listing-dropped`,
   session_store: `Operations and events of the session store: loads, version checks, commits, their failures, and sessions that were woken, expired or unloaded.
     load check commit conflict rejected down failed-operation loads-full unloaded-for-room woken expired too-large`,
   state_files: `Writes and errors of the cluster state file and the login file in dataDir.

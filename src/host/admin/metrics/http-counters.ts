@@ -44,8 +44,8 @@ export const httpCounters: CounterTexts = {
     all-full owner-full`,
   http_overlooked: `Session ids, session lookups, response bodies, forwarded addresses, rooms of long-polling clients and stamps of pools that were dropped because of a limit.
     forwarded-address issuer polled-room pool-stamps response-body session-id`,
-  http_denied: `HTTP requests that were rejected for their client's address, its request rate, the size of their body or an ambiguous path.
-    address rate body-size path`,
+  http_denied: `HTTP requests that were rejected for their client's address, its request rate, the size of their body, or an ambiguous path or routing key.
+    address rate body-size path routing-key`,
   http_body_keys: `Searches for a routing key in a JSON request body: the member was found or missing, or the search reached the limit on size or on memory.
     found missing size memory`,
   http_redirects: `Redirects to HTTPS, by a context root, or to http.unavailableHost because no instance was available.

@@ -12,7 +12,14 @@ import type { EmbeddedCalls } from '../../../sessions/module/embedded-calls.ts';
 import type { EmbeddedApplication } from '../../../sessions/module/interface.ts';
 import type { Gates } from '../../../sessions/module/gates.ts';
 import type { StoredSessions } from '../../../sessions/module/stored-sessions.ts';
-import { moduleSecretIn, moduleSessionOf } from '../../../proxy/http-proxy/module-cookie.ts';
+import { featureLevels } from '../../../cluster/features.ts';
+import { speaksHttps } from '../../../proxy/http-proxy/cookie-reach.ts';
+import {
+  moduleCookieName,
+  moduleCookieOf,
+  withoutOtherCookies,
+} from '../../../proxy/http-proxy/module-cookie.ts';
+import { cookieLabel, type CookieTerms } from '../../../sessions/module/web/cookie-session.ts';
 import { SessionStoreError } from '../../../sessions/store/store-error.ts';
 import { applicationLimits } from '../../../sessions/module/limits.ts';
 import type { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
@@ -33,7 +40,7 @@ import { LeavingSockets } from './leaving-sockets.ts';
 
 export type HttpEnvelope = Pick<
   Envelope,
-  'keyDigest' | 'keyText' | 'reason' | 'pool' | 'isInternal' | 'clientAddress'
+  'keyDigest' | 'keyText' | 'keyHash' | 'reason' | 'pool' | 'isInternal' | 'clientAddress'
 >;
 
 export interface EmbeddedWebOptions extends Clock {
@@ -43,6 +50,8 @@ export interface EmbeddedWebOptions extends Clock {
   readonly gates: Gates;
   readonly stored: StoredSessions | undefined;
   readonly clientAddressIn: (headers: HeaderBlock) => string;
+  /** Returns the cluster protocol level. */
+  readonly level: () => number;
   readonly errors: ModuleErrorLog;
   readonly pacer: BodyPacer;
   readonly count: (reason: string) => void;
@@ -72,10 +81,16 @@ export class EmbeddedWeb {
     return this.#exchanges.size;
   }
 
-  serve(request: RequestHead, envelope: HttpEnvelope, response: ResponseReceiver): RequestReceiver {
-    const { count, errors, now, clientAddressIn } = this.#options;
-    const { clientAddress = clientAddressIn(request.headers) } = envelope;
-    const scope = this.#scopeOf(request, envelope, clientAddress);
+  serve(
+    received: RequestHead,
+    envelope: HttpEnvelope,
+    response: ResponseReceiver,
+  ): RequestReceiver {
+    const { count, errors, now, level, clientAddressIn } = this.#options;
+    const { clientAddress = clientAddressIn(received.headers), pool = defaultPool } = envelope;
+    const scope = this.#scopeOf(received, envelope, clientAddress);
+    const headers = withoutOtherCookies(received.headers, moduleCookieName(pool, level()));
+    const request = headers === received.headers ? received : { ...received, headers };
     const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
     const spare = isCrowded ? this.#spareExchanges.reserve(clientAddress) : undefined;
     const events: EmbeddedExchangeEvents = {
@@ -161,14 +176,26 @@ export class EmbeddedWeb {
   ): HttpSessionScope | undefined {
     const calls = this.#options.calls();
     if (calls === undefined) return undefined;
-    const { pool = defaultPool, isInternal = false, keyText: name } = envelope;
+    const { pool = defaultPool, isInternal = false, keyText: name, keyHash: hash } = envelope;
     const key = lastingKey(envelope);
-    const isCookie =
-      key !== '' &&
-      name === undefined &&
-      moduleSessionOf(moduleSecretIn(headers.all('cookie')), pool) === key;
-    const routing = { key, label: { name, isCookie }, pool, isInternal, clientAddress };
-    return new HttpSessionScope(routing, this.#options, calls.dialogs, () => calls.newTag());
+    const brought =
+      (name ?? hash) === undefined ? moduleCookieOf(key, headers.all('cookie'), pool) : undefined;
+    const level = this.#options.level();
+    const cookie: CookieTerms | undefined =
+      key !== '' && brought === undefined
+        ? undefined
+        : {
+            brought,
+            pool,
+            name: moduleCookieName(pool, level),
+            isHttps: speaksHttps(headers),
+            mayReplace: level >= featureLevels.ownCookies,
+            newSecret: () => calls.newTag() + calls.newTag(),
+            retired: (former) => this.sessionMoved(former),
+          };
+    const label = brought === undefined ? { name, hash } : cookieLabel(brought.secret, pool);
+    const routing = { key, label, cookie, isInternal, clientAddress };
+    return new HttpSessionScope(routing, this.#options, calls.dialogs);
   }
 
   #rejection(): HttpHandler {

@@ -13,6 +13,7 @@ import { dialogNameOf, parseSipMessage } from '../../../protocol/sip/index.ts';
 import type { Application, ApplicationOutlet } from '../../core/application.ts';
 import { DialogRequests } from '../../../sessions/module/dialogs/dialog-requests.ts';
 import { DigestAuthenticator } from '../../../sessions/module/authentication/digest-authenticator.ts';
+import type { KeyDeriver } from '../../../cluster/routing/routing-key.ts';
 import type { Stamper } from '../../../cluster/routing/stamp.ts';
 import {
   EmbeddedCalls,
@@ -20,6 +21,8 @@ import {
 } from '../../../sessions/module/embedded-calls.ts';
 import { MemoryListener } from '../../../proxy/http-proxy/exchange/memory-listener.ts';
 import type { ExchangeContext } from '../../../proxy/http-proxy/exchange/ports.ts';
+import { SessionKeys } from '../../../sessions/module/collisions/session-keys.ts';
+import { SharedRecords } from '../../../sessions/module/collisions/shared-records.ts';
 import { Gates } from '../../../sessions/module/gates.ts';
 import type { SessionAccess } from '../../../sessions/module/session-access.ts';
 import { SessionEditor } from '../../../sessions/module/session-editor.ts';
@@ -56,6 +59,10 @@ export interface EmbeddedApplicationHostOptions {
   readonly outlet: ApplicationOutlet;
   /** The HTTP proxy, which routes the module's requests to other sessions. */
   readonly http: ExchangeContext;
+  /** Returns the cluster protocol level. */
+  readonly level: () => number;
+  /** Returns the present rules. */
+  readonly keys: () => KeyDeriver;
   /** The replicated store for the state that must survive this instance. */
   readonly sessions: SessionStore;
   /** The database of the values and alarms, and the places of its sessions; undefined if they are in `sessions` too. */
@@ -127,7 +134,13 @@ export class EmbeddedApplicationHost implements Application {
   #network: PromiseWithResolvers<void> | undefined;
   #isStopped = false;
 
-  constructor(options: EmbeddedApplicationHostOptions) {
+  constructor(given: EmbeddedApplicationHostOptions) {
+    const sessions = new SharedRecords(given.sessions, (short) => keys.guestsOf(short));
+    const keys: SessionKeys = new SessionKeys({
+      store: sessions,
+      count: (reason) => given.counters.count('sessions', reason),
+    });
+    const options = { ...given, sessions };
     const { counters, schedule, pool = defaultPool } = options;
     const clock = { schedule, now: () => options.clock.now() };
     const count = (reason: string): void => counters.count('application_http', reason);
@@ -137,13 +150,14 @@ export class EmbeddedApplicationHost implements Application {
     this.#options = options;
     this.#errors = errors;
     const stored = (this.#stored = options.durable && this.#store(options.durable.database));
-    const gates = (this.#gates = new Gates({ store: options.sessions, stored, now: clock.now }));
+    const gates = (this.#gates = new Gates({ store: sessions, stored, keys, now: clock.now }));
     this.#web = new EmbeddedWeb({
       ...clock,
       gates,
       stored,
       application,
       calls: () => this.#calls,
+      level: options.level,
       clientAddressIn: (headers) => options.http.pipeline.clientAddressIn(headers),
       errors,
       count,
@@ -307,6 +321,7 @@ export class EmbeddedApplicationHost implements Application {
       dialogs,
       calls,
       gates,
+      keys: this.#options.keys,
       counters,
       log,
       newTag,
@@ -350,11 +365,17 @@ export class EmbeddedApplicationHost implements Application {
     });
   }
 
-  deliverSip(message: Buffer, envelope: Pick<Envelope, 'keyDigest' | 'keyText'>): boolean {
+  deliverSip(
+    message: Buffer,
+    envelope: Pick<Envelope, 'keyDigest' | 'keyText' | 'keyHash'>,
+  ): boolean {
     if (this.#sip === undefined) {
       return false;
     }
-    this.#sip.deliver(message, envelope.keyDigest, { name: envelope.keyText });
+    this.#sip.deliver(message, envelope.keyDigest, {
+      name: envelope.keyText,
+      hash: envelope.keyHash,
+    });
     return true;
   }
 

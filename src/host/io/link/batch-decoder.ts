@@ -429,6 +429,7 @@ type RareFields = Pick<
   | 'isInternal'
   | 'visitor'
   | 'keyText'
+  | 'keyHash'
   | 'clientAddress'
 >;
 const noRareFields: RareFields = {};
@@ -450,6 +451,8 @@ function readRareField(
   if (tag === 0x6a)
     return { ...rareFields, keyText: reader.shortUtf16(end, keyLimits.keyTextCharactersMax) };
   if (tag === 0x72) return { ...rareFields, clientAddress: reader.latin1(end) };
+  if (tag === 0x7a)
+    return { ...rareFields, keyHash: reader.shortLatin1(end, linkLimits.keyDigestCharactersMax) };
   reader.skip(tag, end);
   return rareFields;
 }

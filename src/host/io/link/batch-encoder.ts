@@ -312,6 +312,7 @@ export class BatchEncoder {
       bytesSize(envelope.client?.length ?? 0) +
       bytesSize(envelope.flow?.length ?? 0) +
       (envelope.keyText === undefined ? 0 : bytesSize(2 * envelope.keyText.length)) +
+      optionalSize(envelope.keyHash) +
       optionalSize(envelope.visitor) +
       optionalSize(envelope.pool) +
       optionalSize(envelope.contextRoot) +
@@ -335,6 +336,7 @@ export class BatchEncoder {
     if (envelope.visitor !== undefined) this.#out.ascii(0x62, envelope.visitor);
     if (envelope.keyText !== undefined) this.#out.utf16(0x6a, envelope.keyText);
     if (envelope.clientAddress !== undefined) this.#out.ascii(0x72, envelope.clientAddress);
+    if (envelope.keyHash !== undefined) this.#out.ascii(0x7a, envelope.keyHash);
   }
 
   #assignment(fieldTag: number, assignment: Assignment | undefined, size: number): void {

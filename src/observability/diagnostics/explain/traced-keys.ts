@@ -86,7 +86,10 @@ function traced(rules: Rules, steps: TraceStep[], pool: PoolTrace): Rules {
     sipPool: rules.sipPool && tracedPool(rules.sipPool, pool),
     httpPool: rules.httpPool && tracedPool(rules.httpPool, pool),
     selectsOnlyPools: rules.selectsOnlyPools,
+    sipReadings: rules.sipReadings,
+    httpReadings: rules.httpReadings,
     normalizedKey: (key) => rules.normalizedKey?.(key) ?? key,
+    offlineKey: (key) => rules.offlineKey?.(key) ?? key,
     sipKey: (subject) => {
       steps.length = 0;
       return rules.sipKey(subject, trace);

@@ -1,10 +1,10 @@
 import type { PinTable } from '../../../cluster/affinity/key-overrides.ts';
-import type { KeyResult, Rules } from '../../../protocol/dcr/index.ts';
+import type { Rules } from '../../../protocol/dcr/index.ts';
 import { KeyDeriver } from '../../../cluster/routing/routing-key.ts';
 import type { KnownPeer } from '../explain/index.ts';
 
 /** Runs one evaluation of rules. */
-export type Evaluator = <Result extends KeyResult>(evaluate: () => Result) => Result;
+export type Evaluator = <Result>(evaluate: () => Result) => Result;
 
 /** Returns the state that `explain` would read if the peer had other rules. Every evaluation goes through `run`. */
 export function peerWithRules(
@@ -23,7 +23,7 @@ export function peerWithRules(
 }
 
 function evaluatedBy(run: Evaluator, rules: Rules): Rules {
-  const { kind, selectsOnlyPools, sipPool, httpPool } = rules;
+  const { kind, selectsOnlyPools, sipPool, httpPool, httpReadings } = rules;
   return {
     kind,
     selectsOnlyPools,
@@ -31,6 +31,9 @@ function evaluatedBy(run: Evaluator, rules: Rules): Rules {
     httpKey: (subject, trace) => run(() => rules.httpKey(subject, trace)),
     sipPool: sipPool && ((subject, trace) => run(() => sipPool(subject, trace))),
     httpPool: httpPool && ((subject, trace) => run(() => httpPool(subject, trace))),
+    sipReadings: undefined,
+    httpReadings: httpReadings && ((subject) => run(() => httpReadings(subject))),
+    offlineKey: (key) => rules.offlineKey?.(key) ?? key,
     normalizedKey: (key) => run(() => rules.normalizedKey?.(key) ?? key),
   };
 }

@@ -4,18 +4,23 @@ import type { Reservation, SourceQuota } from '../../../base/source-quota.ts';
 import type { ReceivedRequest } from '../../../protocol/http/index.ts';
 import { httpLimits } from '../../../protocol/http/limits.ts';
 import { type BodyReader, bodyReader } from '../issuers/body-reader.ts';
-import { JsonScanner } from '../issuers/body-scanner.ts';
+import { JsonScanner } from '../issuers/json-scanner.ts';
 import { bodyKeyLimits } from '../limits.ts';
+import { BodyKeyCheck } from './body-key-check.ts';
 
 /** A request with the result of a {@link BodyKeySearch}. */
 export interface KeyedRequest extends ReceivedRequest {
   /** The routing key in the body. It is empty if none was found, and undefined if the body was not searched. */
   readonly bodyKey?: string;
+  /** Set if that key would select a module's session. */
+  readonly bodyCheck?: BodyKeyCheck | undefined;
 }
 
 export interface BodyKeyParts {
   /** The path of the JSON member, such as `user.id`. */
   readonly member: string;
+  /** Normalizes a routing key. It is set only if the key would select a module's session. */
+  readonly spellingOf: ((key: string) => string) | undefined;
   /** The memory that the searches of a peer share, and the address whose share this one uses. */
   readonly memory: SourceQuota;
   readonly client: string;
@@ -25,6 +30,7 @@ export interface BodyKeyParts {
 /** Buffers the start of a request body until the routing key in it is known. The request is routed only then. */
 export class BodyKeySearch {
   readonly kind = 'reading';
+  readonly check: BodyKeyCheck | undefined;
   readonly #request: ReceivedRequest;
   readonly #parts: BodyKeyParts;
   #reader: BodyReader | undefined;
@@ -41,9 +47,11 @@ export class BodyKeySearch {
     const found = (value: string): void => {
       this.#key ||= value;
     };
-    const newScanner = (): JsonScanner => new JsonScanner(parts.member, found, 'shorten');
+    const newScanner = (): JsonScanner =>
+      new JsonScanner(parts.member, found, { shortensValues: true });
     const search = { bytesMax: bodyKeyLimits.bytesMax, needsWholeBody: true, newScanner };
     this.#reader = bodyReader(search, request, () => (this.#limit = 'size'));
+    this.check = parts.spellingOf && new BodyKeyCheck(request, parts.member, parts.spellingOf);
   }
 
   /** Adds a chunk of the body, and returns whether the search needs more. */
@@ -53,6 +61,7 @@ export class BodyKeySearch {
     this.#buffer.set(chunk, this.#bytes);
     this.#bytes = bytes;
     this.#reader?.piece(chunk);
+    this.check?.piece(chunk);
     return this.#key === '' && this.#limit === undefined && this.#reader?.isDone === false;
   }
 
@@ -62,11 +71,18 @@ export class BodyKeySearch {
     const limit = this.#key === '' ? this.#limit : undefined;
     this.#parts.counters.count('http_body_keys', limit ?? (this.#key === '' ? 'missing' : 'found'));
     const body = this.#buffer.subarray(0, this.#bytes);
+    this.check?.respell(body);
     this.#buffer = Buffer.alloc(0);
     this.#reader = undefined;
     // The peer has sent 100 Continue itself, so the backend gets no Expect header.
     const expectation = this.#request.expectation === 'none' ? 'none' : 'vain';
-    return { request: { ...this.#request, expectation, bodyKey: this.#key }, body, limit };
+    const request: KeyedRequest = {
+      ...this.#request,
+      expectation,
+      bodyKey: this.#key,
+      bodyCheck: this.check,
+    };
+    return { request, body, limit };
   }
 
   /** Returns the memory to the quota, once no retry needs the body. */

@@ -63,6 +63,8 @@ const tunnelEnds = {
   idle: 'idle',
 };
 
+const twoKeys: HttpDenial = { kind: 'denied', reason: 'routing-key' };
+
 /** One request and its response, from the routing decision to the last byte. */
 export class ClientExchange implements DeliveryOwner, RoutingOwner {
   request: KeyedRequest;
@@ -198,6 +200,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     if (this.#bodyBytesLeft !== undefined && (this.#bodyBytesLeft -= chunk.length) < 0)
       return this.#deny({ kind: 'denied', reason: 'body-size' });
     if (this.#deferred?.isSearching === true) this.#deferred.searchChunk(chunk);
+    else if (this.request.bodyCheck?.piece(chunk) === false) return this.#deny(twoKeys);
     else this.#delivery.requestData(chunk);
     this.#host.context.passed(chunk.length);
   }
@@ -205,6 +208,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   /** Forwards the end of the request body. */
   requestEnd(trailers: HeaderList): void {
     if (this.isOver) return;
+    if (this.request.bodyCheck?.end() === false) return this.#deny(twoKeys);
     this.#delivery.requestEnd(endToEndTrailers(trailers));
     if (this.#deferred?.isSearching === true) return this.#deferred.endSearch();
     if (this.#hasResponseEnded) this.#tunnelEnded();

@@ -58,7 +58,7 @@ export function bodyReader(
   return undefined;
 }
 
-class PlainReader implements BodyReader {
+export class PlainReader implements BodyReader {
   readonly #search: BodySearch;
   readonly #onLimit: () => void;
   #scanner: BodyScanner | undefined;

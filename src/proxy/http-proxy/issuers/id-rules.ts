@@ -7,7 +7,8 @@ import { queryParameter } from '../../../cluster/routing/query-string.ts';
 import { digestOf } from '../../../cluster/routing/routing-key.ts';
 import { parseSessionId } from '../session-id.ts';
 import type { BodySearch } from './body-reader.ts';
-import { findParameters, type FoundId, JsonScanner, ParameterScanner } from './body-scanner.ts';
+import { findParameters, type FoundId, ParameterScanner } from './body-scanner.ts';
+import { JsonScanner } from './json-scanner.ts';
 
 /** One entry of `http.sessionIds`. The configuration guarantees that each side names exactly one place. */
 export interface SessionIdSetting {

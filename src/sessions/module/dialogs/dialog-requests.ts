@@ -218,7 +218,11 @@ export class DialogRequests implements RequestActions {
       return method === 'INVITE' ? this.#answerAgain(request) : 'for-module';
     }
     const name = dialogNameOf(message);
-    return this.#calls.early.take(request, name) ?? this.#takeConfirmed(request, name);
+    const { dialogs, early, gates } = this.#calls;
+    // A stamp is valid for all dialogs with its Call-ID, so it only leads here, and the dialog selects the session.
+    const key = dialogs.find(request.key, name)?.session.key ?? early.keyOf(name);
+    if (key !== undefined) gates.move(request.visit, key);
+    return early.take(request, name) ?? this.#takeConfirmed(request, name);
   }
 
   #takeConfirmed(request: IncomingRequest, name: string): Disposition {

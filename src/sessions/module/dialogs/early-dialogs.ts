@@ -1,4 +1,4 @@
-import { noDigest } from '../../../base/key-digest.ts';
+import { noDigest, type KeyDigest } from '../../../base/key-digest.ts';
 import {
   dialogOfRequest,
   requestIn,
@@ -76,8 +76,8 @@ export class EarlyDialogs {
   readonly #ringing = new Map<IncomingRequest, Ringing>();
   /** The INVITEs of incoming early dialogs, by dialog id. */
   readonly #incoming = new Map<string, Ringing>();
-  /** The ids of outgoing early dialogs. */
-  readonly #outgoing = new Set<string>();
+  /** The session keys of outgoing early dialogs, by dialog id. */
+  readonly #outgoing = new Map<string, KeyDigest>();
   /** The bridges, by the dialog id of each leg. */
   readonly #bridges = new Map<string, EarlyBridge>();
 
@@ -156,7 +156,7 @@ export class EarlyDialogs {
   }
 
   opened(callee: OutgoingEarlyDialog): void {
-    this.#outgoing.add(nameOf(callee.state));
+    this.#outgoing.set(nameOf(callee.state), callee.key);
   }
 
   closed(callee: OutgoingEarlyDialog): void {
@@ -174,6 +174,11 @@ export class EarlyDialogs {
     const bridge = { invite, caller, callee, cross, awaitsAnswer: invite.body.length === 0 };
     this.#bridges.set(id, bridge);
     if (this.#outgoing.has(calleeId)) this.#bridges.set(calleeId, bridge);
+  }
+
+  /** Returns the key of the session that has an early dialog. */
+  keyOf(id: string): KeyDigest | undefined {
+    return this.#incoming.get(id)?.invite.key ?? this.#outgoing.get(id);
   }
 
   /**

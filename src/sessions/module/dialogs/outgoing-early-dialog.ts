@@ -23,8 +23,8 @@ const noBody: Body = { headers: [], body: Buffer.alloc(0) };
  */
 export class OutgoingEarlyDialog {
   state: DialogState;
+  readonly key: KeyDigest;
   readonly #requests: ClientRequests;
-  readonly #key: KeyDigest;
   readonly #inviteHasOffer: boolean;
   readonly #login: Login;
   #rseq: number | undefined;
@@ -45,7 +45,7 @@ export class OutgoingEarlyDialog {
   ) {
     this.state = state;
     this.#requests = requests;
-    this.#key = key;
+    this.key = key;
     this.#login = login;
     this.#inviteHasOffer = inviteHasOffer;
   }
@@ -100,7 +100,7 @@ export class OutgoingEarlyDialog {
     };
     const parts = { ...next(), headers, body };
     this.#requests.send({
-      key: this.#key,
+      key: this.key,
       parts,
       login: this.#login,
       nextSequence: () => next().sequence,

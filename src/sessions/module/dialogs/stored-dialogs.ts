@@ -30,7 +30,7 @@ import { readAnswer, writeAnswer } from './stored-answer.ts';
 import { writeLabel } from '../session-label.ts';
 import type { Visit } from '../visit.ts';
 import { SessionExpiry } from '../session-expiry.ts';
-import { readValue } from '../session-values.ts';
+import { hasValues, readValue } from '../session-values.ts';
 import { SessionView, type SessionParts, type SessionUser } from '../session-view.ts';
 import { Timer } from '../../../base/timer.ts';
 
@@ -137,10 +137,13 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /** Returns the values of a session as far as they are in memory, for reads of the peer itself, which pass no gate. */
-  peek(key: KeyDigest): Pick<Session, 'get'> {
+  peek(key: KeyDigest): Pick<Session, 'get'> & { readonly hasValues: () => boolean } {
     const { store, stored, unixMs } = this.#options;
     const entries = store.hasLeft(key) ? undefined : (stored?.for(key) ?? store).find(key);
-    return { get: (name) => readValue(entries, name, unixMs()) };
+    return {
+      get: (name) => readValue(entries, name, unixMs()),
+      hasValues: () => hasValues(entries, unixMs()),
+    };
   }
 
   /** Records that a client has come back to a session, which is therefore never dropped for room. */

@@ -1,7 +1,10 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { moduleCookieField, moduleSessionOf } from '../../../proxy/http-proxy/module-cookie.ts';
+import { HeaderBlock } from '../../../protocol/http/index.ts';
+import { suitsSharedCache } from '../../../proxy/http-proxy/shared-cache.ts';
 import { InstanceFullError } from '../../replication/store.ts';
+import type { KeyedSession } from '../dialogs/stored-dialog.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
+import { CookieSession, type CookieTerms } from './cookie-session.ts';
 import { closeUnread } from './embedded-body.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from '../interface.ts';
 import type { Outcome } from '../../store/round.ts';
@@ -51,7 +54,8 @@ interface Routing extends Omit<RequestScope, 'session'> {
   /** The digest of the request's routing key, or an empty string if it has none. */
   readonly key: KeyDigest;
   readonly label: SessionLabel;
-  readonly pool: string;
+  /** Undefined if the request has a routing key. */
+  readonly cookie: CookieTerms | undefined;
 }
 
 /** Gives one HTTP request access to its session, which is opened only if the handler uses it. */
@@ -60,28 +64,24 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
   readonly clientAddress: string;
   readonly #parts: Pick<SessionParts, 'gates' | 'stored'>;
   readonly #dialogs: StoredDialogs;
-  readonly #newToken: () => string;
-  readonly #pool: string;
+  readonly #cookieTerms: CookieTerms | undefined;
   readonly #visit: Visit;
-  /** The secret of the new session cookie, if the request had no routing key and the handler used the session. */
-  #cookie: string | undefined;
-  #session: Session | undefined;
+  #session: KeyedSession | undefined;
+  #hasResponse = false;
 
   constructor(
-    { key, label, pool, isInternal, clientAddress }: Routing,
+    { key, label, cookie, isInternal, clientAddress }: Routing,
     parts: Pick<SessionParts, 'gates' | 'stored'>,
     dialogs: StoredDialogs,
-    newToken: () => string,
   ) {
     this.isInternal = isInternal;
     this.clientAddress = clientAddress;
-    this.#pool = pool;
+    this.#cookieTerms = cookie;
     this.#parts = parts;
     this.#visit = parts.gates.visit(key, label);
     this.#visit.hasClient = true;
     dialogs.claim(key);
     this.#dialogs = dialogs;
-    this.#newToken = newToken;
   }
 
   /** The digest of the request's routing key, or an empty string if it has none yet. */
@@ -95,10 +95,10 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
 
   /** Returns the key under which the request's WebSocket is listed. Clients without a routing key must not share one. */
   socketKey(): KeyDigest {
-    this.#opened();
+    const { key } = this.#opened();
     const { copy } = this.#visit;
     if (copy !== undefined) this.#parts.stored?.mark(copy);
-    return this.key;
+    return key;
   }
 
   /** Runs the handler between the two gates. */
@@ -138,18 +138,22 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
     const visit = this.#visit;
     try {
       const response = await this.#unlessRefused(request, handler);
+      this.#hasResponse = true;
+      const ofCookie = this.#session instanceof CookieSession ? this.#session : undefined;
+      const cookie = ofCookie?.settle(() => isCacheable(request, response));
       // The client of a connection has no reason to come back with its cookie while that is open.
-      if (this.#cookie !== undefined && opensConnection(response)) this.#dialogs.claim(this.key);
+      if (cookie !== undefined && opensConnection(response)) this.#dialogs.claim(this.key);
       if (this.#session !== undefined) this.#dialogs.expiry.settle(this.key);
       visit.session = undefined;
       const outcome = await new Promise<Outcome>((resolve) =>
         this.#parts.gates.whenSessionCommitted(visit, resolve),
       );
       if (outcome !== 'kept') return await closeUnread(response.body).then(() => refusals[outcome]);
-      const cookie = this.#cookie;
-      const isIssued = cookie !== undefined && this.#dialogs.hasSession(this.key);
-      return isIssued ? withCookie(response, cookie) : response;
+      ofCookie?.committed();
+      // Our cookie goes first, because the proxy takes the first session cookie of a response as the routing key.
+      return cookie ? { ...response, headers: [cookie, ...(response.headers ?? [])] } : response;
     } finally {
+      this.#hasResponse = true;
       visit.end();
     }
   }
@@ -169,20 +173,18 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
     return refusals[visit.refusal];
   }
 
-  /**
-   * Opens the session. Without a routing key it creates a cookie, which the HTTP proxy uses as the client's routing key
-   * (see `module-cookie.ts`).
-   */
-  #opened(): Session {
+  #opened(): KeyedSession {
     const visit = this.#visit;
-    if (visit.key === '') {
-      this.#cookie = this.#newToken() + this.#newToken();
-      visit.key = moduleSessionOf(this.#cookie, this.#pool);
-      visit.label = { isCookie: true };
-      this.#parts.stored?.enterNew(visit);
-    }
-    const user = this.#cookie === undefined ? 'other' : 'new-cookie';
-    return (this.#session ??= this.#dialogs.session(visit.key, user, visit));
+    return (this.#session ??=
+      this.#cookieTerms === undefined
+        ? this.#dialogs.session(visit.key, 'other', visit)
+        : new CookieSession(
+            visit,
+            this.#cookieTerms,
+            this.#parts,
+            this.#dialogs,
+            () => this.#hasResponse,
+          ));
   }
 }
 
@@ -193,7 +195,9 @@ function opensConnection({ status, headers = [] }: EmbeddedHttpResponse): boolea
   );
 }
 
-function withCookie(response: EmbeddedHttpResponse, secret: string): EmbeddedHttpResponse {
-  // Our cookie goes first, because the proxy takes the first session cookie of a response as the routing key.
-  return { ...response, headers: [moduleCookieField(secret), ...(response.headers ?? [])] };
+function isCacheable(
+  { head }: RequestParts,
+  { status, headers = [] }: EmbeddedHttpResponse,
+): boolean {
+  return suitsSharedCache(head, { status, headers: HeaderBlock.of(headers) });
 }

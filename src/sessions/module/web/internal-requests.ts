@@ -6,7 +6,7 @@ import type { KeyDigest } from '../../../base/key-digest.ts';
 import type { Outcome } from '../../store/round.ts';
 import type { Gates } from '../gates.ts';
 import type { Failure } from '../visit.ts';
-import { isKeyDigest } from '../../../protocol/ring/index.ts';
+import { isSessionDigest } from '../../../protocol/ring/index.ts';
 import type { InternalRequestInit, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 import type { Pace, Paces } from './embedded-body.ts';
@@ -130,7 +130,7 @@ export class InternalRequests {
 }
 
 function keyOf({ key }: Session): KeyDigest {
-  if (isKeyDigest(key)) return key;
+  if (isSessionDigest(key)) return key;
   throw new TypeError('The session for context.fetch must be one that a handler has received');
 }
 

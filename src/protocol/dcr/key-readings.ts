@@ -1,0 +1,255 @@
+import type { RuleNode } from './rule-document.ts';
+import type { HttpSubject } from './subject.ts';
+import { valueOf, type Read } from './value.ts';
+import type { Source } from './variable.ts';
+
+/*
+ * The rules stop at their first value, and give many spellings one routing key. A module's handler reads the request on
+ * its own, and may find another name there. This file lists what all rules can find in a request, so that the proxy can
+ * reject a request with two routing keys, and can show the handler the spelling that the rules have produced.
+ */
+
+/** A part of a request. `query` is the query as an expression searches it. */
+export type RequestItem =
+  | 'path'
+  | 'query'
+  | 'request-uri'
+  | `${'header' | 'parameter' | 'cookie'} ${string}`;
+
+/** A text that a rule has taken from a request, and the spelling that `lower`, `upper` and `replace` have given it. */
+export interface Respelling {
+  readonly item: RequestItem | undefined;
+  readonly written: string;
+  readonly read: string;
+}
+
+/** A routing key that one rule finds, before it is normalized. */
+export interface KeyReading {
+  readonly value: string;
+  /** The `prefix` of the rule's `match`. */
+  readonly prefix: string;
+  /** Returns the items from which the value is taken. It is a function, because that can take further evaluations. */
+  readonly items: () => readonly RequestItem[];
+  readonly respellings: readonly Respelling[];
+}
+
+/** Returns the reading that yields the routing key, followed by those that the request names beside it. */
+export type ReadKeys<Subject> = (subject: Subject) => readonly KeyReading[];
+
+/** A path that no rule names. If a rule has the same value for it, the rule does not depend on the path. */
+export const unnamedPath = '/~-/-~';
+
+/** Matches the headers that browsers and proxies add to all requests, whatever a request is about. */
+const ambientHeader =
+  /^header (?::method|host|cookie|authorization|origin|referer|user-agent|accept-language|forwarded|x-forwarded-.*|x-real-ip)$/;
+
+/** Whether a client names a routing key by an item. A rule on any other item is a fallback for all its requests. */
+export function namesKey(item: RequestItem): boolean {
+  return !item.startsWith('cookie ') && !ambientHeader.test(item);
+}
+
+/** Reads what one protocol's rules cannot show by their structure. */
+export interface LeafTools<Subject> {
+  readonly compile: (node: RuleNode) => Read<Subject>;
+  /** Lists the readings of a rule that has found a value in the Request-URI or the target. */
+  readonly inUri: (first: KeyReading, read: Read<Subject>, subject: Subject) => KeyReading[];
+  /** Whether later rules are read too. A SIP request always has several addresses, so only its first value counts. */
+  readonly hasRivals: boolean;
+}
+
+export function compileReadings<Subject>(
+  nodes: readonly RuleNode[],
+  tools: LeafTools<Subject>,
+): ReadKeys<Subject> {
+  const reads = nodes.map((node) => compileNode(node, tools));
+  return (subject) => {
+    const readings: KeyReading[] = [];
+    for (const read of reads) {
+      const [first] = readings;
+      if (first !== undefined && !tools.hasRivals) break;
+      readings.push(...read(subject).filter((it) => first === undefined || isRival(it, first)));
+    }
+    return readings;
+  };
+}
+
+/**
+ * Whether a later rule has found its value in a part of the request that the first one has not used. A request whose path
+ * has the routing key may well have a header or a prefixed key for another purpose, such as its user.
+ */
+function isRival(later: KeyReading, first: KeyReading): boolean {
+  const used = first.items();
+  const isByPath = used.includes('path');
+  if (used.length === 0 || (isByPath && later.prefix !== first.prefix)) return false;
+  return later
+    .items()
+    .some((it) => namesKey(it) && !used.includes(it) && !(isByPath && it.startsWith('header ')));
+}
+
+function compileNode<Subject>(node: RuleNode, tools: LeafTools<Subject>): ReadKeys<Subject> {
+  if (!('children' in node))
+    return compileLeaf(node, sourceItem(node.value?.source ?? { kind: 'match' }, node), tools);
+  if (node.kind === 'and') {
+    const reads = node.children.map((child) => compileNode(child, tools));
+    return (subject) => combined(reads, subject, node.separator);
+  }
+  const children = compileReadings(node.children, tools);
+  if (node.kind === 'change')
+    return (subject) => children(subject).flatMap((it) => changed(it, node.change));
+  if (node.kind === 'or') return children;
+  // The value of the whole element shows whether its session case matches, or else is that of `else`.
+  const otherwise = node.kind === 'if' ? node.otherwise?.value.source : undefined;
+  const whole = compileLeaf(node, otherwise && sourceItem(otherwise, node), tools);
+  return (subject) => {
+    const found = children(subject);
+    if (node.kind === 'session-case') return whole(subject).length > 0 ? found : [];
+    return found.length > 0 || otherwise === undefined ? found : whole(subject);
+  };
+}
+
+function compileLeaf<Subject>(
+  node: RuleNode,
+  item: RequestItem | undefined,
+  tools: LeafTools<Subject>,
+): ReadKeys<Subject> {
+  const read = tools.compile(node);
+  const prefix = node.kind === 'match' ? node.pattern.prefix : '';
+  const items = item === undefined ? [] : [item];
+  return (subject) => {
+    const value = read(subject);
+    if (typeof value !== 'string') return [];
+    const written = value.startsWith(prefix) ? value.slice(prefix.length) : value;
+    const respellings = [{ item, written, read: written }];
+    const reading = { value, prefix, items: () => items, respellings };
+    return item === 'request-uri' ? tools.inUri(reading, read, subject) : [reading];
+  };
+}
+
+function sourceItem(source: Source, node: RuleNode): RequestItem | undefined {
+  switch (source.kind) {
+    case 'header':
+      return source.name === ':path' ? 'request-uri' : `header ${source.name.toLowerCase()}`;
+    case 'parameter':
+    case 'cookie':
+      return `${source.kind} ${source.name}`;
+    case 'target':
+      return source.part === 'host' ? 'header host' : 'request-uri';
+    case 'request-uri':
+      return 'request-uri';
+    case 'match': {
+      const searched = node.kind === 'match' ? node.item : undefined;
+      if (searched === undefined) return 'request-uri';
+      return searched.kind === 'body' ? undefined : sourceItem(searched, node);
+    }
+    default:
+      return undefined;
+  }
+}
+
+/** Lists the value of an `and`, and its values if one child at a time takes another of its readings. */
+function combined<Subject>(
+  reads: readonly ReadKeys<Subject>[],
+  subject: Subject,
+  separator: string | undefined,
+): readonly KeyReading[] {
+  const parts: (readonly KeyReading[])[] = [];
+  for (const read of reads) {
+    parts.push(read(subject));
+    if (parts.at(-1)!.length === 0) return [];
+  }
+  if (separator === undefined) return parts.at(-1) ?? [];
+  const firsts = parts.map(([first]) => first!);
+  const others = parts.flatMap(([, ...rest], at) => rest.map((it) => firsts.with(at, it)));
+  return [firsts, ...others].map((all) => ({
+    value: all.map(({ value }) => value).join(separator),
+    prefix: all[0]!.prefix,
+    items: () => all.flatMap(({ items }) => items()),
+    respellings: all.flatMap(({ respellings }) => respellings),
+  }));
+}
+
+/** Applies a respelling to a text that contains it, or to a part of it if only the case has changed. */
+export function respelledText(text: string, { written, read }: Respelling): string {
+  if (written === read || text === '') return text;
+  if (text.includes(written)) return text.replace(written, () => read);
+  const at = written.indexOf(text);
+  const part = read.slice(at, at + text.length);
+  return at >= 0 && part.toLowerCase() === text.toLowerCase() ? part : text;
+}
+
+function changed(reading: KeyReading, change: (text: string) => string): KeyReading[] {
+  const value = valueOf(change(reading.value));
+  if (value === null) return [];
+  if (value === reading.value) return [reading];
+  const respellings = reading.respellings.map((it) =>
+    isSpelling(it.read, change) ? { ...it, read: change(it.read) } : it,
+  );
+  return [{ ...reading, value, respellings }];
+}
+
+/**
+ * Whether a change only respells a text. One that drops a part whatever that is, such as the extension after a tenant's
+ * number, groups several names under one routing key, and the handler needs the whole name.
+ */
+function isSpelling(text: string, change: (text: string) => string): boolean {
+  const result = change(text);
+  if (result === '') return false;
+  if (result.toLowerCase() === text.toLowerCase()) return true;
+  return [...text.matchAll(/[\p{L}\p{N}](?![\p{L}\p{N}])/gu)].every(({ 0: last, index }) => {
+    const [one, other] = /\d/.test(last) ? ['1', '2'] : ['x', 'y'];
+    const altered = last.toLowerCase() === one ? other : one;
+    return change(text.slice(0, index) + altered + text.slice(index + last.length)) !== result;
+  });
+}
+
+/** Finds out whether a rule has read the path or the query, and what it finds in each parameter of that query alone. */
+export function readingsInTarget(
+  first: KeyReading,
+  read: Read<HttpSubject>,
+  subject: HttpSubject,
+): KeyReading[] {
+  const queryAt = subject.target.indexOf('?');
+  if (queryAt < 0) return [{ ...first, items: () => ['path'] }];
+  const [path, query] = [subject.target.slice(0, queryAt), subject.target.slice(queryAt + 1)];
+  const valueAt = (target: string): ReturnType<typeof read> => read(withTarget(subject, target));
+  const ofPath = valueAt(path);
+  if (ofPath === first.value) return [{ ...first, items: () => ['path'] }];
+  const isOfPath = valueAt(`${unnamedPath}?${query}`) !== first.value;
+  const items = (): RequestItem[] => (isOfPath ? ['path', 'query'] : ['query']);
+  // A rule that returns the whole query has only one reading.
+  const pairs = query.includes('&') && !first.value.includes('&') ? query.split('&') : [];
+  const others = pairs.map((pair) => valueAt(`${path}?${pair}`));
+  return [...new Set([first.value, ...others])]
+    .filter((value) => typeof value === 'string' && value !== ofPath)
+    .map((value) => ({ ...first, value: value!, items }));
+}
+
+/** Returns a request with another target. Its `parameter` stays that of the original one. */
+function withTarget(subject: HttpSubject, target: string): HttpSubject {
+  return {
+    target,
+    method: subject.method,
+    clientHost: subject.clientHost,
+    header: (name) => subject.header(name),
+    headers: (name) => subject.headers(name),
+    parameter: (name) => subject.parameter(name),
+    cookie: (name) => subject.cookie(name),
+  };
+}
+
+/** Returns the only reading of a plug-in. It names a routing key unless the plug-in finds it in any request of that client. */
+export function pluginReadings(read: Read<HttpSubject>, subject: HttpSubject): KeyReading[] {
+  const value = read(subject);
+  if (typeof value !== 'string') return [];
+  const isNamed = (name: string): boolean => namesKey(`header ${name.toLowerCase()}`);
+  const items = (): RequestItem[] => {
+    const ambient: HttpSubject = {
+      ...withTarget(subject, unnamedPath),
+      header: (name) => (isNamed(name) ? undefined : subject.header(name)),
+      headers: (name) => (isNamed(name) ? [] : subject.headers(name)),
+      parameter: () => undefined,
+    };
+    return read(ambient) === value ? [] : ['query'];
+  };
+  return [{ value, prefix: '', items, respellings: [] }];
+}

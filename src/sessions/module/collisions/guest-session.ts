@@ -1,0 +1,56 @@
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import { restLength, restOfDigest, tagOfDigest } from '../../../protocol/ring/index.ts';
+import type { HeldSession, SessionUse } from '../../replication/store.ts';
+
+/** The name of a guest's entry in a shared record is this prefix, the rest of the guest's digest, and the entry's own name. */
+export const guestPrefix = 'g:';
+
+/** A session with a long digest, whose entries are part of the record of its short digest. */
+export class GuestSession implements HeldSession {
+  readonly key: KeyDigest;
+  readonly record: HeldSession;
+  readonly #prefix: string;
+
+  constructor(record: HeldSession, key: KeyDigest) {
+    this.key = key;
+    this.record = record;
+    this.#prefix = guestPrefix + restOfDigest(key);
+  }
+
+  get isHeld(): boolean {
+    return this.record.isHeld;
+  }
+
+  get size(): number {
+    return this.names().length;
+  }
+
+  get(name: string): string | undefined {
+    return this.record.get(this.#prefix + name);
+  }
+
+  names(): readonly string[] {
+    return namesOfGuest(this.record.namesWith(guestPrefix), this.key);
+  }
+
+  namesWith(prefix: string): ReadonlySet<string> {
+    return new Set(this.names().filter((name) => name.startsWith(prefix)));
+  }
+
+  set(name: string, value: string | undefined, use?: SessionUse): void {
+    this.record.set(this.#prefix + name, value, use);
+  }
+}
+
+/** Selects a guest's entries among those of a record, and returns their own names. */
+export function namesOfGuest(names: Iterable<string>, key: KeyDigest): string[] {
+  const prefix = guestPrefix + restOfDigest(key);
+  return [...names].flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : []));
+}
+
+/** Returns the rest of the digest of each guest that has an entry in a record. */
+export function guestsAmong(record: HeldSession): readonly string[] {
+  if (tagOfDigest(record.key) === '') return [];
+  const restIn = (name: string): string => name.slice(guestPrefix.length).slice(0, restLength);
+  return [...new Set(Array.from(record.namesWith(guestPrefix), restIn))];
+}

@@ -1,0 +1,188 @@
+import type { KeyDigest } from '../../../base/key-digest.ts';
+import { defaultPool } from '../../../base/pool.ts';
+import { digestOfCookie } from '../../../cluster/routing/routing-key.ts';
+import {
+  moduleCookieAttributes,
+  moduleCookieField,
+  moduleSessionOf,
+  type ModuleCookie,
+} from '../../../proxy/http-proxy/module-cookie.ts';
+import { hasRoom } from '../../replication/store.ts';
+import type { KeyedSession } from '../dialogs/stored-dialog.ts';
+import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
+import type { Session } from '../interface.ts';
+import type { SessionLabel } from '../session-entries.ts';
+import { blankValue } from '../session-values.ts';
+import type { SessionParts } from '../session-view.ts';
+import type { Visit } from '../visit.ts';
+
+/*
+ * The cookie `SAILRING` is a password, so it must not outlive the login for which it stands. Otherwise anybody who has
+ * copied or planted it would get the next login of that browser (session fixation).
+ *
+ * - A cookie is valid while its session has a value. A request with any other cookie is served like one without.
+ * - After `clear()`, the handler's next write begins a new session with a new cookie.
+ * - A request that leaves its session without values replaces the cookie, so that a late write cannot revive it.
+ *
+ * A cookie that was issued for only an alarm or a call stays valid through the peer's own `blankValue`.
+ */
+
+/** What the session of a request without a routing key needs to know. */
+export interface CookieTerms {
+  /** The cookie that has selected the session, if the request has one. */
+  readonly brought: ModuleCookie | undefined;
+  readonly pool: string;
+  /** The name of a new cookie. */
+  readonly name: string;
+  readonly isHttps: boolean;
+  /** Whether a cookie that the client has brought may be replaced; see `featureLevels.ownCookies`. */
+  readonly mayReplace: boolean;
+  readonly newSecret: () => string;
+  /** Called with the key of the session whose cookie the response replaces. Its connections must end. */
+  readonly retired: (key: KeyDigest) => void;
+}
+
+export function cookieLabel(secret: string, pool: string): SessionLabel {
+  return { isCookie: true, hash: pool === defaultPool ? undefined : digestOfCookie(secret) };
+}
+
+/** The session of an HTTP request without a routing key. It stands for a new session once its cookie is renewed. */
+export class CookieSession implements KeyedSession {
+  readonly name = undefined;
+  readonly #visit: Visit;
+  readonly #terms: CookieTerms;
+  readonly #parts: Pick<SessionParts, 'gates' | 'stored'>;
+  readonly #dialogs: StoredDialogs;
+  /** Whether the handler has ended, so that no response can carry a new cookie. */
+  readonly #hasResponse: () => boolean;
+  #view: KeyedSession;
+  /** The state of the cookie that the client has brought. It is `final` if this request will not replace it any more. */
+  #state: 'unchecked' | 'valid' | 'cleared' | 'final';
+  #newSecret: string | undefined;
+  #hasDeleted = false;
+  /** The key of the valid session that this request has left. */
+  #retiredKey: KeyDigest | undefined;
+
+  constructor(
+    visit: Visit,
+    terms: CookieTerms,
+    parts: Pick<SessionParts, 'gates' | 'stored'>,
+    dialogs: StoredDialogs,
+    hasResponse: () => boolean,
+  ) {
+    this.#hasResponse = hasResponse;
+    this.#visit = visit;
+    this.#terms = terms;
+    this.#parts = parts;
+    this.#dialogs = dialogs;
+    this.#state = terms.mayReplace ? 'unchecked' : 'final';
+    this.#view =
+      terms.brought === undefined ? this.#renew() : dialogs.session(visit.key, 'other', visit);
+  }
+
+  get key(): KeyDigest {
+    return this.#checked().key;
+  }
+
+  get dialogs(): Session['dialogs'] {
+    return this.#checked().dialogs;
+  }
+
+  get webSockets(): Session['webSockets'] {
+    return this.#checked().webSockets;
+  }
+
+  get(name: string): unknown {
+    return this.#checked().get(name);
+  }
+
+  list(prefix?: string): string[] {
+    return this.#checked().list(prefix);
+  }
+
+  getAlarm(name: string): number | undefined {
+    return this.#checked().getAlarm(name);
+  }
+
+  set(...[name, value, options]: Parameters<Session['set']>): void {
+    this.#forWriting(value).set(name, value, options);
+    this.#hasDeleted ||= value === undefined;
+  }
+
+  setAlarm(name: string, at: number | Date | undefined): void {
+    this.#forWriting(at).setAlarm(name, at);
+  }
+
+  clear(): void {
+    this.#checked().clear();
+    if (this.#state === 'valid') this.#state = 'cleared';
+  }
+
+  sync(): Promise<void> {
+    return this.#checked().sync();
+  }
+
+  /**
+   * Must be called when the handler has returned its response. Returns the Set-Cookie header, if one is due.
+   * @param isCacheable whether a shared cache may store the response, which must then not repeat a valid secret
+   */
+  settle(isCacheable: () => boolean): readonly [name: string, value: string] | undefined {
+    const { brought, name, isHttps } = this.#terms;
+    const wasValid = this.#state === 'valid' || this.#state === 'cleared';
+    if (this.#state === 'cleared' || (wasValid && this.#isEmptied())) this.#retire();
+    else if (wasValid && brought!.name !== name && !isCacheable())
+      this.#newSecret = brought!.secret;
+    const secret = this.#newSecret;
+    if (secret === undefined) return undefined;
+    const { key } = this.#visit;
+    const isUsed = this.#dialogs.hasSession(key);
+    if (isUsed && !this.#dialogs.peek(key).hasValues())
+      hasRoom(() => this.#view.set(blankValue, true));
+    return isUsed || this.#retiredKey !== undefined
+      ? moduleCookieField({ name, secret }, moduleCookieAttributes(isHttps))
+      : undefined;
+  }
+
+  /** Must be called when the response may leave. */
+  committed(): void {
+    if (this.#retiredKey !== undefined) this.#terms.retired(this.#retiredKey);
+  }
+
+  /** Returns the session after checking the cookie. That must wait while the database is down, and the values fail meanwhile. */
+  #checked(): KeyedSession {
+    const { key, copy } = this.#visit;
+    if (this.#state !== 'unchecked' || copy?.isLoaded === false) return this.#view;
+    // The response needs to wait for a confirmation only if the peer has found no value.
+    if (this.#dialogs.peek(key).hasValues() || this.#view.list().length > 0) this.#state = 'valid';
+    else this.#view = this.#renew();
+    return this.#view;
+  }
+
+  #forWriting(content: unknown): KeyedSession {
+    this.#checked();
+    if (this.#state === 'cleared' && content !== undefined && !this.#hasResponse()) this.#retire();
+    return this.#view;
+  }
+
+  /** A session that has moved away shows no values either, so only this request's own deletion counts. */
+  #isEmptied(): boolean {
+    return this.#hasDeleted && !this.#dialogs.peek(this.#visit.key).hasValues();
+  }
+
+  #retire(): void {
+    this.#retiredKey = this.#visit.key;
+    this.#view = this.#renew();
+  }
+
+  /** Begins a session with a new cookie, which the HTTP proxy uses as the client's routing key. */
+  #renew(): KeyedSession {
+    const { pool, newSecret } = this.#terms;
+    const { gates, stored } = this.#parts;
+    const visit = this.#visit;
+    const secret = (this.#newSecret = newSecret());
+    this.#state = 'final';
+    gates.move(visit, moduleSessionOf(secret, pool), cookieLabel(secret, pool));
+    stored?.enterNew(visit);
+    return this.#dialogs.session(visit.key, 'new-cookie', visit);
+  }
+}
