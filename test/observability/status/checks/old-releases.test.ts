@@ -33,7 +33,7 @@ describe('A peer of an older release', () => {
     const { cluster, look, logged } = given();
     announceLevel(cluster, 'p2', oldestLevel - 1);
     const { severity, problems } = await look();
-    const text = /^the release of peer p2 is too old .*; upgrade to 0\.7\.0 first/u;
+    const text = /^the release of peer p2 is too old .*; upgrade to 1\.0\.0 first/u;
     assert.equal(severity, 'critical');
     assert.match(problems.find(({ subject }) => subject === 'p2')!.text, text);
     assert.equal(logged().length, 1);
