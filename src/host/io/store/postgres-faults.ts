@@ -64,11 +64,15 @@ function connectionFault(message: string, syscall: string | undefined): StoreFau
   return new StoreFault('unreachable', isSilent ? 'the server does not respond' : message);
 }
 
-/** Returns the ways in which a server's settings can lose a commit that it has confirmed. */
+/** Returns the ways in which a server's settings can lose or hide a commit that it has confirmed. */
 export function risksOf(facts: ServerFacts): string[] {
-  const { commitMode, fsync, synchronousStandbys, standbys } = facts;
+  const { commitMode, fsync, synchronousStandbys, standbys, schema, hiddenStores } = facts;
   const waitsForStandby = synchronousStandbys !== '' && !['off', 'local'].includes(commitMode);
   return [
+    ...hiddenStores.map(
+      (hidden) =>
+        `this cluster uses the store in the schema ${schema}, and not the one in ${hidden}; if ${hidden} has this cluster's values, set search_path to ${hidden}, and otherwise remove ${hidden} from search_path`,
+    ),
     commitMode === 'off' &&
       'synchronous_commit is off, so a crash of PostgreSQL loses acknowledged writes; set it to on for this user',
     fsync === 'off' && 'fsync is off, so a power failure loses acknowledged writes; set it to on',

@@ -63,6 +63,32 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
     assert.deepEqual(names, [{ relname: 'sessions' }]);
   });
 
+  it('gives a cluster that names its schema a store there, and warns of the store behind it', async (t) => {
+    const url = await server.database();
+    const production = await opened(t, url);
+    await production.commit([commitOf('k', '', 'production')]);
+    await server.query('CREATE SCHEMA staging AUTHORIZATION app', url);
+    const withPath = (path: string): string => `${url}?options=-c%20search_path%3D${path}`;
+    const staging = await opened(t, withPath('staging,public'));
+    assert.deepEqual(await staging.commit([commitOf('k', '', 'staging')]), [undefined]);
+    assert.deepEqual(await production.commit([commitOf('k', 'production', 'v')]), [undefined]);
+    assert.match((await staging.check()).join(), /in the schema staging, and not .* in public/u);
+    assert.deepEqual(await (await opened(t, withPath('staging'))).check(), []);
+  });
+
+  it("keeps a user's store when a schema is created in front of it, and gives another user its own", async (t) => {
+    const url = await server.database();
+    await (await opened(t, url)).commit([commitOf('k', '', 'old')]);
+    await server.query("CREATE USER other PASSWORD 'other'");
+    await server.query('CREATE SCHEMA AUTHORIZATION app; CREATE SCHEMA AUTHORIZATION other', url);
+    const otherUrl = url.replace(/app:[^@]*/u, 'other:other');
+    for (const [address, from] of [[url, 'old'] as const, [otherUrl, ''] as const]) {
+      const driver = await opened(t, address);
+      assert.deepEqual(await driver.commit([commitOf('k', from, 'new')]), [undefined]);
+      assert.deepEqual(await driver.check(), []);
+    }
+  });
+
   it('opens a restored dump of format 1', async (t) => {
     const url = await server.database();
     const dump = join(import.meta.dirname, '../../../fixtures/stored/sessions-1.0.0/sessions.sql');
