@@ -12,6 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { parse } from 'yaml';
 import { type Config, loadConfig } from '../../src/host/config/index.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { shippedFile } from '../support/namespace-site.ts';
@@ -195,6 +196,71 @@ describe('Listeners in the --settings of sailring init', () => {
     await site.init('--overwrite', settings.replace('udp', 'udp, name: carriers'));
     assert.ok(site.config().sip.listeners[0]!.trunksOnly);
   });
+});
+
+describe('Restricted listeners in the --settings of sailring init', () => {
+  const tls = '{ certificate: cert.pem, key: key.pem }';
+  const mutual =
+    '{ certificate: cert.pem, key: key.pem, clientCa: ca.pem, clientCertificates: required }';
+  const carriers = '{ transport: udp, trunksOnly: true }';
+  const stamps = `stamps: { keys: [{ id: k, secret: ${'s'.repeat(32)} }] }`;
+
+  for (const [list, open, line = sprayed] of [
+    [carriers, []],
+    ['{ transport: tcp, trunksOnly: true }', []],
+    ['{ transport: udp, type: internal }', []],
+    ["{ transport: udp, type: internal, advertise: '192.0.2.10:5060' }", [], floating],
+    [`${carriers}, { transport: udp, port: 5080 }`, ['udp 5080', 'tls 5061', 'wss 443']],
+    [`${carriers}, { transport: tcp, trunksOnly: false }`, ['tcp 5060', 'tls 5061', 'wss 443']],
+    [`{ transport: tls, trunksOnly: true, tls: ${tls} }`, ['udp 5060', 'tcp 5060', 'wss 443']],
+  ] as const)
+    it(`leave open [${open.join(', ')}] with ${list}`, async () => {
+      const site = await siteOf(line);
+      const files = `--tls-certificate ${site.path('a/link.pem')} --tls-key ${site.path('a/link.key')}`;
+      await site.init(`--overwrite ${files}`, `sip: { listeners: [${list}] }`);
+      const found = site
+        .config()
+        .sip.listeners.filter((it) => !it.trunksOnly && it.type !== 'internal');
+      assert.deepEqual(new Set(found.map((it) => `${it.transport} ${it.port}`)), new Set(open));
+    });
+
+  it('keep serving their trunk on the other transport, and say what they close', async () => {
+    const site = new Site();
+    const settings = 'sip: { listeners: [{ name: carriers, transport: udp, trunksOnly: true }] }';
+    assert.match(await site.init(sprayed, settings), /note: .*restrictions.* 5060\/tcp/u);
+    assert.equal(site.config().sip.listeners[1]!.name, 'carriers');
+  });
+
+  it('leave the usual port to the phones if carriers have another one', async () => {
+    const site = new Site();
+    const settings = 'sip: { listeners: [{ transport: udp, port: 5080, trunksOnly: true }] }';
+    assert.match(await site.init(sprayed, settings), /note: .*5060\/udp, 5060\/tcp .*everybody/u);
+    assert.ok(!site.config().sip.listeners[0]!.trunksOnly);
+  });
+
+  it('restrict a new site even if their list is ignored', async () => {
+    const site = await siteOf(sprayed, `sip: { listeners: [${carriers}] }\n${stamps}`);
+    await site.init('c=192.0.2.13');
+    assert.deepEqual(
+      site.config('c').sip.listeners.map((it) => it.trunksOnly),
+      [true, true],
+    );
+  });
+
+  const access = { allow: ['10.0.0.0/8'] };
+  const limited = `access: ${JSON.stringify(access)}`;
+  for (const [list, expected] of [
+    [`{ port: 80, ${limited} }`, access],
+    [`{ port: 80, redirectToHttpsPort: 443 }, { port: 443, tls: ${tls}, ${limited} }`, access],
+    [`{ tls: ${mutual} }`, { deny: ['all'] }],
+    [`{ port: 80 }, { port: 443, tls: ${tls}, ${limited} }`, undefined],
+    [`{ port: 9090, ${limited} }`, undefined],
+  ] as const)
+    it(`give port 8080 the access ${JSON.stringify(expected)} with ${list}`, async () => {
+      const site = await siteOf(sprayed, `http: { listeners: [${list}] }`);
+      const { http } = parse(site.read('b/peer.yaml')) as Config;
+      assert.deepEqual(http.listeners[0]!.access, expected);
+    });
 });
 
 describe('Other generated keys in the --settings of sailring init', () => {

@@ -4,7 +4,15 @@ import { isRecord } from '../../base/is-record.ts';
 import { isLoopback } from '../../host/config/address.ts';
 import { YamlSource } from '../../host/config/index.ts';
 import { type Host, type SetUp, isRemote } from './set-up.ts';
-import { listenerKeys, mergedListeners, namesHost } from './settings-listeners.ts';
+import {
+  isRestricted,
+  listenerKeys,
+  mergedListeners,
+  namesHost,
+  socketOf,
+  withRestrictions,
+  type Listener,
+} from './settings-listeners.ts';
 
 /*
  * Decides which generated lists `--settings` changes, and changes them. A site may run with settings whose lists are
@@ -38,8 +46,49 @@ export function appliedKeys(
   // A file that arrives with its own stamp keys is the configuration of another peer, as from `sailring import`.
   const isOfOtherPeer = changed.includes(stampKeys) && (known === undefined || changed.length > 1);
   const wanted = changed.filter((key) => !hosts.some(isRemote) || !isTrial(valueIn(settings, key)));
-  if (isOfOtherPeer || wanted.length === 0) return known?.appliedSettings;
-  return [...new Set([...(known?.appliedSettings ?? []), ...wanted])];
+  const applied = isOfOtherPeer ? [] : wanted;
+  // A new site has no clients to lock out, so it takes the restrictions even of a list that it ignores.
+  const restricting = (known === undefined ? listenerKeys : [])
+    .filter((key) => !applied.includes(key) && listenersIn(settings, key).some(isRestricted))
+    .map(restrictionsOf);
+  const all = new Set([...(known?.appliedSettings ?? []), ...applied, ...restricting]);
+  return all.size === 0 ? undefined : [...all];
+}
+
+const restrictionsOf = (key: string): string => `${key}.restrictions`;
+
+function listenersIn(yaml: string | undefined, key: string): Listener[] {
+  return [valueIn(yaml, key)].flat().filter(isRecord);
+}
+
+/** Says which generated listeners of a host have taken on restrictions of the settings, and which stay open beside them. */
+export function restrictionNotes(
+  configuration: string,
+  settings: string | undefined,
+  { appliedSettings = [] }: SetUp,
+): string[] {
+  return listenerKeys.flatMap((key) => {
+    const wanted = listenersIn(settings, key);
+    const listed = appliedSettings.includes(key) ? wanted.map(socketOf) : [];
+    const added = listenersIn(configuration, key).filter((it) => !listed.includes(socketOf(it)));
+    const closed = added.filter(isRestricted).map(socketOf).join(', ');
+    const open = added
+      .filter((it) => !isRestricted(it))
+      .map(socketOf)
+      .join(', ');
+    const [opening, closing] =
+      key === 'sip.listeners'
+        ? ['with trunksOnly: false', 'trunksOnly: true']
+        : ['without access', 'access'];
+    return [
+      closed !== '' &&
+        `the restrictions in ${key} also apply to the generated listeners on ${closed}; to open one, list it there ${opening}`,
+      open !== '' &&
+        wanted.length > 0 &&
+        wanted.every(isRestricted) &&
+        `all your ${key} are restricted, but the generated ones on ${open} serve everybody; to close one, list it there with ${closing}`,
+    ].filter((note) => note !== false);
+  });
 }
 
 /**
@@ -54,7 +103,7 @@ export function rejectDepartingAddresses(
 ): void {
   const departing = known?.hosts.filter((old) => !hosts.some((it) => it.address === old.address));
   for (const key of listenerKeys.filter((each) => appliedSettings.includes(each))) {
-    const listeners = [valueIn(settings, key)].flat().filter(isRecord);
+    const listeners = listenersIn(settings, key);
     const named = departing?.find((host) => listeners.some((it) => namesHost(it, host)));
     if (named !== undefined)
       throw new Error(
@@ -83,13 +132,20 @@ export function withAppliedSettings(
   const allListeners = listenerKeys.flatMap(wantedOf);
   for (const key of applicableKeys) {
     const [generated, wanted] = [valueIn(configuration, key), wantedOf(key)];
-    if (!Array.isArray(generated) || wanted === undefined) continue;
+    if (!Array.isArray(generated)) continue;
+    const set = (value: unknown): void =>
+      document.setIn(key.split('.'), document.createNode(value, { aliasDuplicateObjects: false }));
+    if (wanted === undefined) {
+      if (setUp.appliedSettings?.includes(restrictionsOf(key)))
+        set(withRestrictions(generated.filter(isRecord), listenersIn(settings, key)));
+      continue;
+    }
     // An invalid value is written as it is, and reported when the whole configuration is validated.
     const isMergeable = key !== stampKeys && Array.isArray(wanted) && wanted.every(isRecord);
     const value = isMergeable
       ? mergedListeners(generated.filter(isRecord), wanted, { host, setUp, allListeners })
       : wanted;
-    document.setIn(key.split('.'), document.createNode(value, { aliasDuplicateObjects: false }));
+    set(value);
   }
   return document.toString({ lineWidth: 0 });
 }

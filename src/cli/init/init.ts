@@ -1,7 +1,7 @@
 import { dirname, join, relative } from 'node:path';
 import { formatWarning } from '../../host/config/index.ts';
 import { printError, type CliOutput } from '../output.ts';
-import { appliedKeys, rejectDepartingAddresses } from './applied-settings.ts';
+import { appliedKeys, rejectDepartingAddresses, restrictionNotes } from './applied-settings.ts';
 import { openAuthorityFolder } from './authority-folder.ts';
 import { readText, removeFiles, writeFiles } from './files.ts';
 import { generatedNames } from './host-folder.ts';
@@ -198,7 +198,12 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
   const steps = [stepsToOpenPorts, stepsToInstall, stepsToConnect].flatMap((each) => each(outcome));
   const ofSettings = newSettingsWarnings(change, options, printed, copies.length > 0);
   const ofServers = missingServerWarnings(after).filter((text) => printed.add(text));
-  const advice = layoutAdvice(after).filter((text) => printed.add(text));
+  const ofListeners = after.hosts.flatMap(({ generatedText }) =>
+    restrictionNotes(generatedText, after.inputs.settings, after.setUp),
+  );
+  const advice = [...new Set(ofListeners), ...layoutAdvice(after)].filter((text) =>
+    printed.add(text),
+  );
   writeFiles([
     ...copies,
     ...saved.files(after.setUp),

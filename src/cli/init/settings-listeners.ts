@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { isRecord } from '../../base/is-record.ts';
 import { formatHostPort } from '../../base/network.ts';
-import { canonicalHost, parseHostPort } from '../../host/config/address.ts';
+import { canonicalHost, isWildcard, parseHostPort } from '../../host/config/address.ts';
 import { defaultPorts } from '../../host/config/ports.ts';
 import { transportPorts } from '../../host/config/sections/sip.ts';
 import { type Host, type SetUp, floatingAddresses, withoutLength } from './set-up.ts';
@@ -11,9 +11,9 @@ import { type Host, type SetUp, floatingAddresses, withoutLength } from './set-u
 export const listenerKeys: readonly string[] = ['sip.listeners', 'http.listeners'];
 
 /** A listener that has not been validated yet. Only a SIP listener has a transport. */
-type Listener = Readonly<
-  Partial<Record<'transport' | 'address' | 'port' | 'advertise' | 'tls', unknown>>
->;
+export type Listener = Readonly<Partial<Record<ListenerKey | RestrictionKey, unknown>>>;
+type ListenerKey = 'name' | 'transport' | 'address' | 'port' | 'advertise' | 'tls';
+type RestrictionKey = 'trunksOnly' | 'type' | 'access' | 'proxyProtocol' | 'redirectToHttpsPort';
 
 interface Context {
   readonly host: Host;
@@ -37,10 +37,66 @@ export function mergedListeners(
     address: addressOf(listener, generated[0]!.address, successors.includes(listener), context),
     advertise: advertiseOf(listener, context),
   });
+  const kept = withRestrictions(generated, wanted.map(fitted));
   return [
-    ...successors.map((successor, at) => (successor ? fitted(successor) : generated[at]!)),
+    ...successors.map((successor, at) => (successor ? fitted(successor) : kept[at]!)),
     ...wanted.filter((listener) => !successors.includes(listener)).map(fitted),
   ];
+}
+
+/** Restricts the generated listeners that would be a way around the restrictions of the wanted ones. */
+export function withRestrictions(
+  generated: readonly Listener[],
+  wanted: readonly Listener[],
+): Listener[] {
+  return generated.map((own) => {
+    const models = modelsOf(own, wanted, portOf(generated[0]!));
+    if (models.length === 0 || !models.every(isRestricted)) return own;
+    const { name, type, trunksOnly = false, access, proxyProtocol } = models[0]!;
+    // Without the PROXY protocol, every client would have the sprayer's address, which may be allowed.
+    if (own.transport === undefined)
+      return {
+        ...own,
+        proxyProtocol,
+        access: needsCertificate(models[0]!) ? { deny: ['all'] } : access,
+      };
+    // An internal listener on the wildcard address would need an `advertise` of its own.
+    if (type === 'internal' && own.tls === undefined && !isWildcard(String(own.address)))
+      return { ...own, type };
+    // A trunk that selects its listener by name is recognised only under that name.
+    return { name, ...own, trunksOnly: trunksOnly === false || trunksOnly };
+  });
+}
+
+/**
+ * Returns the wanted listeners that serve the same clients as a generated one. A restricted listener on a further port
+ * is not among them, because sites add one for carriers or operators beside the public one.
+ */
+function modelsOf(own: Listener, wanted: readonly Listener[], mainPort: number): Listener[] {
+  const on = (port: number): Listener[] => wanted.filter((it) => portOf(it) === port);
+  if (own.transport === undefined)
+    return wanted
+      .filter((it) => it.tls !== undefined || [80, 443, mainPort].includes(portOf(it)))
+      .filter((it) => it.redirectToHttpsPort === undefined);
+  const onPort = on(portOf(own));
+  const onAddress = onPort.filter(({ address }) => address === own.address);
+  if (onPort.length > 0) return onAddress.length > 0 ? onAddress : onPort;
+  return on(mainPort).length > 0 ? [...on(mainPort), ...wanted] : [];
+}
+
+export function isRestricted(listener: Listener): boolean {
+  const { trunksOnly = false, type, access } = listener;
+  return (
+    trunksOnly !== false || type === 'internal' || isRecord(access) || needsCertificate(listener)
+  );
+}
+
+function needsCertificate({ tls }: Listener): boolean {
+  return isRecord(tls) && tls['clientCertificates'] === 'required';
+}
+
+function portOf(listener: Listener): number {
+  return Number.parseInt(socketOf(listener), 10);
 }
 
 /** If the other protocol takes a port, as HTTPS does that of WSS, the listener moves to a wanted one of its transport. */
@@ -54,7 +110,7 @@ function successorOf(
   return wanted.find(takesPort) ?? wanted.find(({ transport }) => transport === old.transport);
 }
 
-function socketOf({ transport, port, tls }: Listener): string {
+export function socketOf({ transport, port, tls }: Listener): string {
   const ofSip = Object.entries(transportPorts).find(([name]) => name === transport)?.[1];
   const ofHttp = tls === undefined ? defaultPorts.http : defaultPorts.https;
   return `${Number(port ?? ofSip ?? ofHttp)}/${transport === 'udp' ? 'udp' : 'tcp'}`;

@@ -5,6 +5,7 @@ import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
 import { resolverOf } from './env-file.ts';
 import { acmeWarnings } from './sections/acme.ts';
+import { sipWarnings } from './sections/sip.ts';
 import { missingNumberKeys } from './missing-number-keys.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigError, Problem } from './problem.ts';
@@ -112,7 +113,12 @@ export function parseConfig(
   const config = resolveSettings(shape.settings, resolver);
   const errors = [...checkRelations({ ...shape.settings, name: config.name }), ...resolver.errors];
   if (errors.length > 0) return rejected(locate(errors));
-  const warnings = [...values.warnings, ...acmeWarnings(config), ...missingNumberKeys(config)];
+  const warnings = [
+    ...values.warnings,
+    ...acmeWarnings(config),
+    ...sipWarnings(config.sip),
+    ...missingNumberKeys(config),
+  ];
   return { ok: true, config, warnings: source.problems(warnings), locate };
 }
 

@@ -147,3 +147,21 @@ describe('a key that numbers may need', () => {
     assert.equal(ofKeys({ prefix: '99901', incomingPrefix: '' }), '');
   });
 });
+
+describe('a SIP port that is restricted on one transport', () => {
+  for (const [open, isWarned] of [
+    [{}, true],
+    [{ name: 'carriers' }, true],
+    [{ trunksOnly: true }, false],
+    [{ trunksOnly: false }, false],
+    [{ name: 'phones' }, false],
+    [{ port: 5080 }, false],
+    [{ address: '127.0.0.2' }, false],
+    [{ transport: 'ws', port: 5060 }, false],
+  ] as const)
+    it(`is ${isWarned ? '' : 'not '}reported beside ${JSON.stringify(open)}`, () => {
+      const closed = { name: 'carriers', transport: 'udp', trunksOnly: true };
+      const lines = warningsOf({ sip: { listeners: [closed, { transport: 'tcp', ...open }] } });
+      assert.equal(/port 5060 is restricted over udp, .* over tcp/u.test(lines), isWarned);
+    });
+});

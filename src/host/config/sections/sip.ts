@@ -11,6 +11,7 @@ import {
   canonicalHost,
   isReachedBy,
   isWildcard,
+  overlaps,
   parseAdvertised,
   parseHostPort,
   type ListenAddress,
@@ -378,6 +379,30 @@ export function sipErrors(sip: SipConfig, hasServers: boolean): ConfigError[] {
     ];
   });
   return [...ofListeners, ...internalErrors(sip), ...floatingErrors(sip), ...viaErrors(sip)];
+}
+
+/** Warns of a listener that lets everybody in on a port whose other transport is restricted. */
+export function sipWarnings({ listeners }: SipConfig): ConfigError[] {
+  const isRestricted = ({ trunksOnly, type, tls }: SipListenerConfig): boolean =>
+    trunksOnly === true || type === 'internal' || tls?.clientCertificates === 'required';
+  return listeners.flatMap((open, at) => {
+    const { transport, port } = open;
+    const isForBrowsers = transport === 'ws' || transport === 'wss';
+    if (isRestricted(open) || open.trunksOnly === false || isForBrowsers) return [];
+    const closed = listeners.find(
+      (other) =>
+        isRestricted(other) &&
+        overlaps(open, other) &&
+        // A name of its own shows that the listener is meant for other clients.
+        (open.name ?? other.name) === other.name,
+    );
+    if (closed === undefined) return [];
+    return valueError(
+      ['sip', 'listeners', at, 'transport'],
+      `port ${port} is restricted over ${closed.transport}, but serves everybody over ${transport}`,
+      'add trunksOnly: true to this listener, or trunksOnly: false if it is meant to be open',
+    );
+  });
 }
 
 function typeErrors(
