@@ -25,6 +25,7 @@ export const HeaderId = {
   proxyAuthorization: 22,
   recovered: 23,
   resume: 24,
+  unverified: 25,
 } as const;
 
 export type HeaderId = (typeof HeaderId)[keyof typeof HeaderId];
@@ -65,6 +66,7 @@ const known: readonly (readonly [name: string, id: HeaderId])[] = [
   ['x_sailring-resume', HeaderId.resume],
   ['x-sailring_resume', HeaderId.resume],
   ['x_sailring_resume', HeaderId.resume],
+  ['x-sailring-unverified', HeaderId.unverified],
 ];
 
 /** Compact forms of RFC 3261 section 7.3.3 and of the extensions that registered one. */

@@ -71,6 +71,7 @@ import type {
   SipAnswer,
 } from './interface.ts';
 import { silentOffer, type Origin } from './supervision/silent-media.ts';
+import { unverifiedHeader } from '../../proxy/sip-proxy/rewrite/trusted-headers.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { digestInPool, digestOfCall } from '../../protocol/ring/index.ts';
 
@@ -359,13 +360,15 @@ export class EmbeddedCalls implements DialogActions {
     return promise;
   }
 
-  invite({ key, call, from, content, cancelHeaders, progress, over }: CallOut): Invitation {
+  invite({ key, call, from, caller, content, cancelHeaders, progress, over }: CallOut): Invitation {
     const { now, count, lastTargetSinceMs } = this.#options;
     const timed = requestFieldsWith(undefined, content.headers);
     // After an INVITE without an offer, the PRACK must carry the answer, which only a caller with PRACK can give in time.
     const headers = content.body.length > 0 ? withTag(timed, 'Supported', '100rel') : timed;
     const parts = this.#outside('INVITE', call.uri, from, { ...content, headers });
     const to = call.to ?? addressOfRecordOf(this.dialogs.peek(key), call.uri);
+    const isUnverified = caller?.isUnverified === true && call.from === undefined;
+    const mark: Field[] = isUnverified ? [[unverifiedHeader, parts.from]] : [];
     return new Invitation({
       responseMs: call.responseMs,
       credentials: call.credentials,
@@ -386,7 +389,11 @@ export class EmbeddedCalls implements DialogActions {
       cancelHeaders,
       over,
       ringing: this.#ringing,
-      parts: to === undefined ? parts : { ...parts, to: senderOf(to, 'To') },
+      parts: {
+        ...parts,
+        to: to === undefined ? parts.to : senderOf(to, 'To'),
+        headers: [...(parts.headers ?? []), ...mark],
+      },
       after: (delayMs, callback) => this.after(delayMs, callback),
       progress: (response, early) => {
         progress?.(response, early);

@@ -79,6 +79,8 @@ export class IncomingRequest implements EmbeddedSipRequest {
   cancellation: SipMessage | undefined;
   /** True if the request has a To tag but belongs to no dialog that the peer knows. */
   isDialogUnknown = false;
+  /** Whether `authenticate` has verified the user in From. */
+  isFromAuthenticated = false;
   /** Whether a 2xx has been sent, so that the client can no longer be told of a failure. */
   hasSucceeded = false;
   /** Called when the request gets its final response or is abandoned. */
@@ -209,6 +211,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
       this.answer({ status: 401, headers: verdict.challenges });
       return undefined;
     }
+    this.isFromAuthenticated = verdict.user === this.from.user;
     return this.isOpen ? verdict.user : undefined;
   }
 

@@ -6,7 +6,7 @@ import type {
   EmbeddedApplication,
   Side,
 } from '../../../src/sessions/module/interface.ts';
-import type { SipMessage } from '../../../src/protocol/sip/index.ts';
+import { buildResponse, type SipMessage } from '../../../src/protocol/sip/index.ts';
 import { latestBranch } from './embedded-bench.ts';
 import { FarEnd, settled } from './far-end.ts';
 
@@ -238,4 +238,15 @@ describe('`dialog.connect`', () => {
       assert.equal(shows(end.request('INFO')), isTrusted);
     }
   });
+});
+
+it('A callee cannot become another user by the To of its 2xx', async () => {
+  const end = await outside({});
+  const answer = end.context.call({ uri, body });
+  await settled();
+  const headers = [['Contact', `<${uri}>`] as const];
+  const honest = buildResponse(end.request('INVITE'), { status: 200, toTag: 't', headers });
+  const message = Buffer.from(String(honest).replace('To: <sip:bob', 'To: <sip:+15550100'));
+  end.bench.host.answer('amodule', { message });
+  assert.equal((await answer).dialog?.remoteUri, uri);
 });

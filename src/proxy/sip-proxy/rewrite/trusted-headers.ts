@@ -23,6 +23,14 @@ export const recoveredHeader = 'X-Sailring-Recovered';
 /** The header with which a server sets a resume point. A server might relay a client's copy into its other leg. */
 export const resumeHeader = 'X-Sailring-Resume';
 
+/** The header in which a module's bridge repeats a From that it has only copied from an untrusted caller. */
+export const unverifiedHeader = 'X-Sailring-Unverified';
+
+/** Returns whether nobody has vouched for the From of a request. A server that changes From makes it its own. */
+export function hasUnverifiedFrom(message: SipMessage): boolean {
+  return message.first(HeaderId.unverified) === message.first(HeaderId.from);
+}
+
 const resumeEvent = /^sailring\s*(?:;|$)/iu;
 
 /** RFC 6665 section 4.1.3 gives this response to a NOTIFY with an unknown event package. */
@@ -43,18 +51,23 @@ export const trustedHeaderStage: SipStage = {
   // A proxy server would pass a client's NOTIFY on, and so make it its own.
   request: (request) =>
     request.sender === undefined && isResumeNotify(request.message) ? notFromServer : request,
-  edit: (edits, { message, arrival, trunk, rejectionWithoutDialog }, outside) => {
+  edit: (edits, { message, arrival, sender, trunk, rejectionWithoutDialog }, outside) => {
     const certificate = outside ? undefined : arrival.clientCertificate;
     if (certificate !== undefined || message.line(HeaderId.clientCertificate) >= 0)
       setHeader(edits, message, 'X-Client-Certificate', certificate);
     const name = outside || rejectionWithoutDialog ? undefined : trunk?.name;
     if (name !== undefined || message.line(HeaderId.trunk) >= 0)
       setHeader(edits, message, trunkHeader, name);
-    if (message.line(HeaderId.recovered) >= 0)
-      setHeader(edits, message, recoveredHeader, undefined);
-    if (message.line(HeaderId.resume) >= 0) setHeader(edits, message, resumeHeader, undefined);
+    removeHeader(edits, message, HeaderId.recovered, recoveredHeader);
+    removeHeader(edits, message, HeaderId.resume, resumeHeader);
+    if (outside || sender === undefined)
+      removeHeader(edits, message, HeaderId.unverified, unverifiedHeader);
   },
 };
+
+function removeHeader(edits: Edits, message: SipMessage, id: HeaderId, name: string): void {
+  if (message.line(id) >= 0) setHeader(edits, message, name, undefined);
+}
 
 /**
  * Writes `sip.sourceHeader`. A request from one server to another gets none. Keeping the sender's copy would extend a

@@ -120,6 +120,7 @@ export class DialogBridge {
       call: this.#call,
       from:
         this.#call.from ?? shownCaller(caller.record.state.remote, parties.caller, parties.callee),
+      caller: parties.caller,
       content: addsPrivacy ? { ...content, headers: [...content.headers, privacyField] } : content,
       over: (outcome) => {
         if (outcome.kind === 'rejected') this.#result.resolve(rejectionOf(outcome));

@@ -6,7 +6,9 @@
  * Each dialog stores whether its party is trusted, because a response does not show its source.
  */
 import { readSource } from '../../../proxy/sip-proxy/rewrite/source-parameter.ts';
+import { hasUnverifiedFrom } from '../../../proxy/sip-proxy/rewrite/trusted-headers.ts';
 import { canonicalName, type SipMessage } from '../../../protocol/sip/index.ts';
+import type { IncomingRequest } from '../incoming-request.ts';
 import type { BridgedCall, Side } from '../interface.ts';
 import type { Field } from '../messages/content.ts';
 
@@ -24,6 +26,8 @@ export interface Party {
   readonly isTrusted?: boolean;
   /** True if the party has withheld its identity in its initial request. */
   readonly isPrivate?: boolean;
+  /** True if the party's address is only its own claim, which a trunk must not turn into an asserted identity. */
+  readonly isUnverified?: boolean;
 }
 
 /** The headers whose receiver believes them because it trusts their sender. */
@@ -44,8 +48,10 @@ export const privacyField: Field = ['Privacy', 'id'];
 const anonymous = '"Anonymous" <sip:anonymous@anonymous.invalid>';
 
 /** Describes the sender of a request. */
-export function senderParty(request: SipMessage): Party {
-  return { isTrusted: isFromTrustedSource(request), isPrivate: isPrivate(request) };
+export function senderParty({ message, isFromAuthenticated }: IncomingRequest): Party {
+  const isTrusted = isFromTrustedSource(message);
+  const isUnverified = !isFromAuthenticated && (!isTrusted || hasUnverifiedFrom(message));
+  return { isTrusted, isPrivate: isPrivate(message), isUnverified };
 }
 
 export function isFromTrustedSource(request: SipMessage): boolean {
@@ -64,10 +70,11 @@ export function partiesOf(
 ): Record<Side, Party> {
   if (![undefined, 'caller', 'callee', 'both'].includes(trusted))
     throw new TypeError(`trusted is ${trusted}; use 'caller', 'callee' or 'both'`);
-  const marked = (side: Side, { isTrusted = false, isPrivate = false }: Party): Party => ({
-    isTrusted: isTrusted || trusted === side || trusted === 'both',
-    isPrivate,
-  });
+  const marked = (side: Side, party: Party): Party => {
+    const { isTrusted = false, isPrivate = false, isUnverified = false } = party;
+    const isNamed = trusted === side || trusted === 'both';
+    return { isTrusted: isTrusted || isNamed, isPrivate, isUnverified: isUnverified && !isNamed };
+  };
   return { caller: marked('caller', caller), callee: marked('callee', callee) };
 }
 

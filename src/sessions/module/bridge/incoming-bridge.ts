@@ -68,7 +68,7 @@ export class IncomingBridge {
     this.#destination = { id: call.uri };
     this.#moduleContent = checkedContent(call);
     const callee = calls.calleeOf(call.uri, this.#moduleContent);
-    this.#parties = partiesOf(call, senderParty(request.message), callee);
+    this.#parties = partiesOf(call, senderParty(request), callee);
     this.#firstTag = calls.newTag();
   }
 
@@ -125,6 +125,7 @@ export class IncomingBridge {
       key,
       call: this.#call,
       from: this.#call.from ?? shownCaller(callerOf(message), caller, callee),
+      caller,
       content: { ...content, headers },
       cancelHeaders: () => this.#cancelHeaders(),
       progress: (response, early) => this.#progress(response, early),

@@ -120,7 +120,7 @@ export class DialogRequests implements RequestActions {
       sinceMs: this.#unixMs(),
       isSilent,
       ...(method === 'INVITE'
-        ? senderParty(message)
+        ? senderParty(request)
         : this.#subscription(message, secondsOf(headers))),
     });
     if (dialog === undefined) {

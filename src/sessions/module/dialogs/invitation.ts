@@ -3,12 +3,14 @@ import { own } from '../../../base/own-text.ts';
 import { applicationLimits } from '../limits.ts';
 import {
   dialogOfResponse,
+  readRouteUri,
   requestIn,
   type Credentials,
   type DialogState,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
 import type { ClientRequests, Login, UnsentRequest } from '../client-requests.ts';
+import type { Party } from '../bridge/identity.ts';
 import type { CheckedContent, Field } from '../messages/content.ts';
 import type { OutgoingCall } from '../interface.ts';
 import { OutgoingEarlyDialog } from './outgoing-early-dialog.ts';
@@ -50,6 +52,8 @@ export interface CallOut extends Pick<
   readonly call: OutgoingCall;
   /** The caller's URI or name-addr. If undefined, the cluster's address is used. */
   readonly from: string | undefined;
+  /** The party for whom a bridge places the call. */
+  readonly caller?: Party;
   readonly content: CheckedContent;
 }
 
@@ -225,11 +229,11 @@ export class Invitation {
       this.#acknowledged.set(tag, this.#requests.sendOnce(ack, this.#key));
       confirmed?.(dialog, response, sent?.body?.length === 0 ? acknowledgement.body : sent?.body);
     };
-    if (this.#ringing !== undefined) {
+    if (sent !== undefined) {
       return this.#over({
         kind: 'accepted',
         response: early?.completed(response) ?? response,
-        dialog,
+        dialog: withCalledUser(dialog, sent.to),
         login: this.#login,
         acknowledge,
       });
@@ -274,4 +278,10 @@ export function acknowledgementOf(
     headers: [...credentialsIn(invite), ...headers],
     body,
   };
+}
+
+/** The remote URI is the To of the INVITE (RFC 3261 section 12.1.2), so a callee cannot become another user by its 2xx. */
+function withCalledUser(dialog: DialogState, to: string): DialogState {
+  if (readRouteUri(dialog.remote)?.user === readRouteUri(to)?.user) return dialog;
+  return { ...dialog, remote: dialog.remoteTag === '' ? to : `${to};tag=${dialog.remoteTag}` };
 }

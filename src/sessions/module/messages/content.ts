@@ -34,6 +34,7 @@ const perLegFields: ReadonlySet<string> = new Set([
   'proxy-authenticate',
   'authentication-info',
   'timestamp',
+  'x-sailring-unverified',
   'rseq',
   'rack',
 ]);

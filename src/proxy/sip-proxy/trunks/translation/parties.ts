@@ -48,12 +48,16 @@ export function translateIncoming(edits: Edits, message: SipMessage, trunk: Trun
   return { caller: partyOf(from, caller), callee: partyOf(to, userOf(to)) };
 }
 
-/** @param routedHost the host that the server wrote into the Request-URI, if a route has replaced it */
+/**
+ * @param routedHost the host that the server wrote into the Request-URI, if a route has replaced it
+ * @param isUnverified whether From is only the claim of an untrusted caller, which must not be asserted
+ */
 export function translateOutgoing(
   edits: Edits,
   message: SipMessage,
   trunk: Trunk,
   routedHost?: string,
+  isUnverified = false,
 ): Parties {
   const isDialling = dialling.has(message.method);
   const { format, callerFormat } = trunk.numbers ?? {};
@@ -75,14 +79,22 @@ export function translateOutgoing(
       edits,
       message,
       from,
-      isDialling ? asAccount(edits, message, own, trunk) : { ...own, host: hiddenHost ?? own.host },
+      isDialling
+        ? asAccount(edits, message, own, trunk, isUnverified)
+        : { ...own, host: hiddenHost ?? own.host },
     ),
     callee: change(edits, message, to, nameOf(to, format, routedHost)),
   };
 }
 
 /** Applies the trunk's `from` to the changes of From. The caller's number then goes into P-Asserted-Identity (RFC 3325). */
-function asAccount(edits: Edits, message: SipMessage, changes: Name, trunk: Trunk): Name {
+function asAccount(
+  edits: Edits,
+  message: SipMessage,
+  changes: Name,
+  trunk: Trunk,
+  isUnverified: boolean,
+): Name {
   if (trunk.from === undefined) return changes;
   const written = nameIn(message, rangeOf(message, HeaderId.from));
   const { user = changes.user, host = changes.host || written.host || carrierDomain(trunk) } =
@@ -97,11 +109,15 @@ function asAccount(edits: Edits, message: SipMessage, changes: Name, trunk: Trun
     user !== written.user &&
     ['INVITE', 'MESSAGE'].includes(message.method)
   ) {
-    if (/^\+?\d{7,}$/u.test(caller)) add('P-Asserted-Identity', `<sip:${caller}@${host}>`);
+    if (isAssertable(caller, isUnverified)) add('P-Asserted-Identity', `<sip:${caller}@${host}>`);
     // The carrier would otherwise show the account's number for a caller who has withheld theirs (RFC 3323 section 4.1.1.3).
     if (caller.toLowerCase() === 'anonymous') add('Privacy', 'id');
   }
   return { user, host };
+}
+
+function isAssertable(caller: string, isUnverified: boolean): boolean {
+  return !isUnverified && /^\+?\d{7,}$/u.test(caller);
 }
 
 type Range = readonly [from: number, to: number];

@@ -8,6 +8,7 @@ import {
 import type { SipEvents } from '../../events.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import type { OutsideReceiver, RequestTranslation, SipRequest } from '../../request.ts';
+import { hasUnverifiedFrom } from '../../rewrite/trusted-headers.ts';
 import { trunkInTo } from '../dialled-trunk.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
 import { withCredentials } from '../account/challenges.ts';
@@ -99,6 +100,7 @@ export class Translation implements RequestTranslation {
       message,
       asRouted(trunk, request),
       replacedHost(request, message, outside),
+      hasUnverifiedFrom(request.message),
     );
     const isFirstCopy = challenges.length === 0 && message.toTag === undefined;
     if (edits.isEmpty && !hasSettings(trunk)) return undefined;
