@@ -26,8 +26,11 @@ const sessionCookie = 'CONFSESSION';
 
 const sessionPattern = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
-/** The page has no authentication, so it may call only phones on loopback addresses. */
-const phonePattern = /^sip:(?:[\w.+-]+@)?(?:127\.0\.0\.1|\[::1\])(?::([1-9]\d{0,4}))?$/;
+/**
+ * The page has no authentication, so it may call only phones on loopback addresses. A number is no phone, because at the
+ * peer's own address it would take an outbound route to a carrier.
+ */
+const phonePattern = /^sip:(?:[A-Za-z][\w.+-]*@)?(?:127\.0\.0\.1|\[::1\])(?::([1-9]\d{0,4}))?$/;
 
 /** The allowed HTTP methods of each page. */
 const pages: ReadonlyMap<string, readonly string[]> = new Map([
@@ -195,7 +198,10 @@ export class Website {
   async #call(uri: string, { session, signal }: EmbeddedHttpRequest): Promise<Problem | undefined> {
     const phone = phonePattern.exec(uri);
     if (phone === null || Number(phone[1] ?? 0) > 65_535)
-      return { status: 403, text: 'The demo can call only sip: URIs at 127.0.0.1 or [::1]' };
+      return {
+        status: 403,
+        text: 'The demo can call only sip: URIs at 127.0.0.1 or [::1] whose user begins with a letter',
+      };
     const { context, participants } = this.#parts;
     const answer = await context.call({ uri, session, signal, ringMs: demoLimits.phoneRingMs });
     if (answer.dialog === undefined)

@@ -253,6 +253,7 @@ describe('a form of the page', () => {
     for (const uri of [
       'sip:bob@192.0.2.9',
       'sip:bob@localhost',
+      'sip:112@127.0.0.1:5060',
       'sip:127.0.0.1@192.0.2.9',
       'sip:bob@127.0.0.1.example.com',
       'sip:bob@127.0.0.1;maddr=192.0.2.9',
