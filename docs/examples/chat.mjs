@@ -5,7 +5,9 @@ import { createInterface } from 'node:readline';
 
 async function serve(port) {
   const { WebSocketServer } = await import('ws');
-  const server = new WebSocketServer({ host: '127.0.0.1', port });
+  // Browsers let the pages of any site open a WebSocket, so the server must check the origin.
+  const verifyClient = ({ origin, req }) => !origin || URL.parse(origin)?.host === req.headers.host;
+  const server = new WebSocketServer({ host: '127.0.0.1', port, verifyClient });
   const rooms = new Map();
   server.on('listening', () => console.log(`listening on ${server.address().port}`));
   server.on('connection', (socket, request) => {

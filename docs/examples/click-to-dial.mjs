@@ -1,19 +1,26 @@
 /**
  * Click-to-dial: POST /?from=sip:ann@…&to=sip:bob@… calls both phones in that order and bridges them.
- * DELETE hangs up.
+ * DELETE hangs up. The page has no login.
  */
 
-/** The URIs that a visitor may call: only phones on this machine. Put your own domain here. */
-const allowed = /^sip:[\w.+-]+@(localhost|127\.0\.0\.1)(:\d+)?$/;
+/**
+ * The URIs that a visitor may call: only named phones on this machine. Put your own domain here. A number at the address
+ * of a peer or a PBX could reach a carrier.
+ */
+const allowed = /^sip:[a-z][\w.-]*@(localhost|127\.0\.0\.1)(:\d+)?$/;
 
 /** @type {import('sailring').CreateApplication} */
 export const createApplication = ({ call }) => ({
-  async http({ method, target, session, signal }) {
+  async http(request) {
+    const { method, session, signal } = request;
+    const { host, searchParams } = new URL(request.url);
+    // Browsers let the pages of any site send a POST, so the module must check the origin.
+    const origin = request.header('Origin');
+    if (origin !== undefined && URL.parse(origin)?.host !== host) return { status: 403 };
     if (method === 'DELETE') {
       await Promise.all(session.dialogs.map((dialog) => dialog.end()));
       return { status: 204 };
     }
-    const { searchParams } = new URL(target, 'http://page.invalid');
     const [from, to] = [searchParams.get('from') ?? '', searchParams.get('to') ?? ''];
     if (method !== 'POST') return { status: 405, headers: [['Allow', 'POST, DELETE']] };
     if (!allowed.test(from) || !allowed.test(to)) {

@@ -110,18 +110,22 @@ export const createApplication = (context) => {
 
   return {
     sip(request) {
-      const { method, session, user, from } = request;
+      const { method, session, from } = request;
       if (method === 'ACK') return;
       if (method !== 'INVITE')
         return request.respond({ status: 405, headers: [['Allow', 'INVITE']] });
       if (request.dialog) return void request.accept();
-      if (!queues.has(user)) return request.respond({ status: 404 });
+      if (!queues.has(queueOf(session))) return request.respond({ status: 404 });
       if (waiting(session).length >= waitingMax) return request.respond({ status: 486 });
       const { id } = request.accept();
       const name = (from.displayName ?? from.user).slice(0, nameLengthMax);
       session.set(`caller ${id}`, { name, sinceMs: Date.now() });
       session.setAlarm(`overflow ${id}`, Date.now() + overflowMs);
       dispatch(session);
+    },
+    // A transfer would make the agent's phone call any number that the caller names.
+    intercept(request) {
+      if (request.method === 'REFER' && request.dialog.isCaller) request.respond({ status: 403 });
     },
     ended(dialog) {
       const { session, id } = dialog;
@@ -145,8 +149,8 @@ export const createApplication = (context) => {
       if (pathname === '/live') return upgrade((socket) => socket.send(wallboard(session)));
       if (pathname === '/') return new Response(page, { headers: { 'Content-Type': 'text/html' } });
 
-      const [, queue, agent] = /^\/queues\/([^/]+)\/breaks\/([^/]+)$/.exec(pathname) ?? [];
-      if (!queues.get(queue)?.includes(agent) || !['PUT', 'DELETE'].includes(method))
+      const [, agent] = /^\/queues\/[^/]+\/breaks\/([^/]+)$/.exec(pathname) ?? [];
+      if (!agentsOf(session).includes(agent) || !['PUT', 'DELETE'].includes(method))
         return empty(404);
       session.setAlarm(
         `break ${uriOf(agent)}`,

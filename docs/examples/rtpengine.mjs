@@ -5,6 +5,7 @@
  *
  * PBX is the SIP address (host:port) of the PBX, and RTPENGINE the address of rtpengine's ng control protocol. All peers
  * use the same rtpengine. The module keeps no state, so any peer can continue a call after a failover.
+ * The module has no login, so the PBX must authenticate each caller, and not trust the address of a peer.
  */
 import { randomUUID } from 'node:crypto';
 import { createSocket } from 'node:dgram';

@@ -17,14 +17,19 @@ export const createApplication = ({ log }) => ({
       return request.respond({ status: 405, headers: [['Allow', 'INVITE']] });
     await request.connect({
       uri: AGENT,
-      // The agent's phone shows the number that the caller dialled.
-      to: request.header('To'),
+      // The agent's phone shows the number that the caller dialled. A copied host could name a trunk, and get its password.
+      to: AGENT.replace(
+        /:.*@/,
+        `:${encodeURIComponent(request.to.user || 'unknown').replaceAll('%2B', '+')}@`,
+      ),
       keep: 'caller',
       progress: ({ status }) => log('debug', `call ${request.callId}: the agent sent ${status}`),
     });
   },
   async intercept(request) {
     const { method, dialog, body } = request;
+    // A transfer would make the agent's phone call any number that the caller names.
+    if (method === 'REFER' && dialog.isCaller) return request.respond({ status: 403 });
     const isHash = method === 'INFO' && /^Signal=\s*#/im.test(Buffer.from(body).toString());
     if (!isHash || dialog.isCaller) return;
     request.respond({ status: 200 });

@@ -1,6 +1,7 @@
 /**
  * Rings the callee's phone for 20 seconds, then forwards the call to a mailbox. Mailbox calls end after three minutes.
- * PHONES and BOXES are the SIP addresses (host:port) of the phones and the mailboxes.
+ * PHONES and BOXES are the SIP addresses (host:port) of the phones and the mailboxes. Any caller chooses the user
+ * there, so neither may pass calls on to a carrier.
  */
 const { PHONES = '127.0.0.1:5091', BOXES = '127.0.0.1:5092' } = process.env;
 const lastsMs = 180_000;

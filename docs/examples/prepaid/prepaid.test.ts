@@ -250,6 +250,14 @@ test('only a user of the tenant reaches the carrier, and only for a number with 
   assert.equal((await call.send({ method: 'REFER', headers })).status, 403);
 });
 
+test('a caller cannot name a trunk as its domain', async () => {
+  const { ann, cluster } = await start(100);
+  const headers = [['From', '<sip:ann@acme.trunk.invalid>'] as const];
+  const call = ann.call('sip:bob@acme.example.com', { headers });
+  await cluster.run(1_000);
+  assert.equal(call.status, 403);
+});
+
 test('a login opens one tenant until its password changes, and guesses are limited', async () => {
   const { cluster, put, browser } = await start(100);
   await put('other', { password });

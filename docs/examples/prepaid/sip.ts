@@ -24,7 +24,8 @@ async function authenticate(request: Request): Promise<string | undefined> {
     password: (name) =>
       isName(name) ? (session.get(`user:${name}`) as { ha1: string } | undefined) : undefined,
   });
-  if (user === undefined || user === from.user) return user;
+  // The host of From goes into the To of a colleague's call, where it must not name a trunk.
+  if (user === undefined || (user === from.user && !/\.invalid/i.test(from.host))) return user;
   request.respond({ status: 403 });
   return undefined;
 }
