@@ -1,5 +1,8 @@
+import { percentDecoded } from '../../base/unicode.ts';
+import type { Pattern } from './pattern.ts';
 import type { RuleNode } from './rule-document.ts';
 import type { HttpSubject } from './subject.ts';
+import { uniformTarget } from './uniform-text.ts';
 import { valueOf, type Read } from './value.ts';
 import type { Source } from './variable.ts';
 
@@ -48,11 +51,17 @@ export function namesKey(item: RequestItem): boolean {
   return !item.startsWith('cookie ') && !ambientHeader.test(item);
 }
 
+interface UriRule<Subject> {
+  readonly read: Read<Subject>;
+  /** The expression whose group is the rule's value, if it has one. */
+  readonly pattern: Pattern | undefined;
+}
+
 /** Reads what one protocol's rules cannot show by their structure. */
 export interface LeafTools<Subject> {
   readonly compile: (node: RuleNode) => Read<Subject>;
   /** Lists the readings of a rule that has found a value in the Request-URI or the target. */
-  readonly inUri: (first: KeyReading, read: Read<Subject>, subject: Subject) => KeyReading[];
+  readonly inUri: (first: KeyReading, rule: UriRule<Subject>, subject: Subject) => KeyReading[];
   /** Whether later rules are read too. A SIP request always has several addresses, so only its first value counts. */
   readonly hasRivals: boolean;
 }
@@ -115,13 +124,15 @@ function compileLeaf<Subject>(
   const read = tools.compile(node);
   const prefix = node.kind === 'match' ? node.pattern.prefix : '';
   const items = item === undefined ? [] : [item];
+  const isMatch = node.kind === 'match' && (node.value?.source.kind ?? 'match') === 'match';
+  const rule = { read, pattern: isMatch ? node.pattern : undefined };
   return (subject) => {
     const value = read(subject);
     if (typeof value !== 'string') return [];
     const written = value.startsWith(prefix) ? value.slice(prefix.length) : value;
     const respellings = [{ item, written, read: written }];
     const reading = { value, prefix, items: () => items, respellings };
-    return item === 'request-uri' ? tools.inUri(reading, read, subject) : [reading];
+    return item === 'request-uri' ? tools.inUri(reading, rule, subject) : [reading];
   };
 }
 
@@ -202,8 +213,37 @@ function isSpelling(text: string, change: (text: string) => string): boolean {
   });
 }
 
-/** Finds out whether a rule has read the path or the query, and what it finds in each parameter of that query alone. */
 export function readingsInTarget(
+  first: KeyReading,
+  { read, pattern }: UriRule<HttpSubject>,
+  subject: HttpSubject,
+): KeyReading[] {
+  const readings = readingsByPart(first, read, subject);
+  const name = pattern && uncutName(pattern, subject.target, first.respellings[0]!.written);
+  return name === undefined
+    ? readings
+    : [...readings, { ...readings[0]!, value: first.prefix + name }];
+}
+
+/**
+ * Returns the whole segment or parameter if an expression stops in the middle of one, as `^/rooms/([0-9]+)` does in
+ * `/rooms/42x`. A router takes that for the name.
+ */
+function uncutName(pattern: Pattern, target: string, value: string): string | undefined {
+  const text = uniformTarget(target);
+  // Most targets have the value once, as a whole segment, and need no second search.
+  const at = text.indexOf(value);
+  const isSegment = text[at - 1] === '/' && '/?'.includes(text[at + value.length] ?? '/');
+  if (isSegment && !text.includes('?') && text.lastIndexOf(value) === at) return undefined;
+  const [before = '', group = '', after = ''] = pattern.unreadAround(text) ?? [];
+  const isInQuery = text.slice(0, text.length - after.length).includes('?');
+  const start = /^[/?&]/.test(group) ? '' : before.split(isInQuery ? /[?&=]/ : '/').at(-1)!;
+  const end = group.endsWith('/') ? '' : after.split(isInQuery ? '&' : /[/?]/, 1)[0]!;
+  return start + end === '' ? undefined : percentDecoded(start + group + end);
+}
+
+/** Finds out whether a rule has read the path or the query, and what it finds in each parameter of that query alone. */
+function readingsByPart(
   first: KeyReading,
   read: Read<HttpSubject>,
   subject: HttpSubject,

@@ -74,6 +74,21 @@ export class Pattern {
     return group === null ? null : this.prefix + group;
   }
 
+  /**
+   * Returns the text before and after the first group, each only if the match ends there too. The expression then says
+   * nothing about that text.
+   */
+  unreadAround(text: string): readonly [before: string, group: string, after: string] | undefined {
+    const matcher = this.expression.matcher(text);
+    if (!matcher.find()) return undefined;
+    const [start, end] = [matcher.start(this.groupNumber), matcher.end(this.groupNumber)];
+    return [
+      start === matcher.start() ? text.slice(0, start) : '',
+      text.slice(start, end),
+      end === matcher.end() ? text.slice(end) : '',
+    ];
+  }
+
   /** Whether the expression occurs in either text. The parameters are those of {@link value}. */
   occursIn(uniform: string, written: string = uniform): boolean {
     return this.expression.test(uniform) || (uniform !== written && this.expression.test(written));

@@ -29,7 +29,7 @@ export const denials = {
   'routing-key': {
     status: 400,
     cause:
-      'the request can be read as two routing keys; name one in its path, parameters, headers and body, and write a JSON member once, as a string or an integer outside any array',
+      'the request can be read as two routing keys; its path, parameters, headers and body must name the same one, in full, and a JSON member must occur once, as a string or an integer outside any array',
   },
 } as const;
 

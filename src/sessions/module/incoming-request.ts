@@ -211,7 +211,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
       this.answer({ status: 401, headers: verdict.challenges });
       return undefined;
     }
-    this.isFromAuthenticated = verdict.user === this.from.user;
+    this.isFromAuthenticated = verdict.user === soleAddress(this.message.header('From')).user;
     return this.isOpen ? verdict.user : undefined;
   }
 

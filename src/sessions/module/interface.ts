@@ -241,7 +241,7 @@ export interface Session {
    * Call-ID, and for a key of more than 256 characters.
    */
   readonly name: string | undefined;
-  /** A digest of the routing key. SIP and HTTP requests with the same routing key have the same digest. */
+  /** A digest of the routing key, which no other session has. SIP and HTTP requests with one routing key get the same digest. */
   readonly key: string;
   /** The dialogs in this session that `accept`, `call` and `connect` created, except those that are being hung up. */
   readonly dialogs: readonly Dialog[];
@@ -265,7 +265,10 @@ export interface Session {
   set(name: string, value: unknown, options?: { readonly lifeMs?: number }): void;
   /** Returns the sorted names of the values that begin with `prefix`, or of all values. */
   list(prefix?: string): string[];
-  /** Deletes all values. The alarms and dialogs stay. */
+  /**
+   * Deletes all values. The alarms and dialogs stay. In an HTTP handler, this also ends the session of a cookie: later
+   * writes go to a new session with a new cookie. Call it at each login and logout.
+   */
   clear(): void;
   /**
    * Resolves once the values that the running code has read, and all writes to this session, are confirmed by the store.

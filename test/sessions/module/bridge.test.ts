@@ -11,7 +11,7 @@ import type {
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import { continueOrigin, originOf } from '../../../src/sessions/module/messages/sdp-origin.ts';
 import type { SipMessage } from '../../../src/protocol/sip/index.ts';
-import { latestBranch } from './embedded-bench.ts';
+import { latestBranch, sipRequest } from './embedded-bench.ts';
 import { FarEnd, settled, words } from './far-end.ts';
 
 const sdp = (name: string, version = 1, port = 4000): string =>
@@ -292,6 +292,21 @@ describe('A bridge', () => {
       (await ringing(end, [`X-Uri: ${contacts[0]!}`], 'b')).header('To'),
       `<${contacts[0]!}>`,
     );
+  });
+
+  it('calls no contact by an address of record that names a trunk', async () => {
+    const contact = 'sip:phone@192.0.2.9';
+    const end = await FarEnd.with({
+      async sip(request) {
+        if (request.method === 'INVITE') return void (await request.connect({ uri: contact }));
+        request.session.set('binding', contact);
+        request.respond({ status: 200, headers: [['Contact', `<${contact}>`]] });
+      },
+    });
+    const register = sipRequest('REGISTER').toString();
+    end.bench.deliver(Buffer.from(register.replace(/^To: .*/m, 'To: <sip:42@acme.trunk.invalid>')));
+    assert.equal((await end.advance(0))[0]?.status, 200);
+    assert.equal((await ringing(end, [], 'a')).header('To'), `<${contact}>`);
   });
 
   it('translates the ids of only the latest REFER requests', async () => {

@@ -128,6 +128,7 @@ async function start({
   return { cluster, clients, ask };
 }
 
+const searching = (expression: string) => `<request-uri><match>${expression}</match></request-uri>`;
 const lower = (rules: string) => `<lower>${rules}</lower>`;
 const undashed = (rules: string) => `<replace match="_" with="">${rules}</replace>`;
 const namesIn = (response: { header(name: string): string | undefined }) =>
@@ -271,6 +272,9 @@ describe('a request to a module with two routing keys', () => {
       ['X-Room: a'],
     ],
     [{ http: rule.query }, '/?room=board&r%6Fom=lobby'],
+    [{ http: searching('^/rooms/([0-9]+)') }, '/rooms/42x/42'],
+    [{ http: searching('[0-9]+') }, '/rooms/x42'],
+    [{ http: searching('room=(\\w+)') }, '/?room=board-x&a=1'],
     [{ http: rule.search }, '/?room=board&room=lobby'],
     [{ http: rule.header }, '/', ['X-Room: board', 'Connection: x-room']],
     [{ http: plugin }, '/', ['X-Room: board', 'X-Room: lobby']],
@@ -353,6 +357,9 @@ describe('a request to a module with two routing keys', () => {
       'b',
     ],
     [{ http: rule.search }, '/?a=1&room=board&b=2', [], '', 'board'],
+    [{ http: searching('^/rooms/([0-9]+)') }, '/rooms/42/x?a=42b', [], '', '42'],
+    [{ http: searching('^/rooms/([0-9]+)(?:\\.json)?') }, '/rooms/42.json', [], '', '42'],
+    [{ http: searching('^/rooms/') }, '/rooms/42', [], '', '/rooms/'],
     [{}, '/rooms/board?tag=a&tag=b', ['Accept: a', 'Accept: b'], '', 'board'],
     [json, '/rooms/board', [], '{"room":null,"items":[{"room":"a"},{"room":"b"}]}', 'board'],
     [json, '/', [], '{"text":"room","room":42,"rooms":1,"rooms":2}', '42'],
@@ -376,7 +383,7 @@ describe('the request that a module gets', () => {
     ],
     [{ http: `<upper>${rule.path}</upper>` }, '/rooms/k%C3%B6ln', '/rooms/K%C3%96LN'],
     [
-      { http: lower('<request-uri><match>^/Cam-([^_]+)</match></request-uri>') },
+      { http: lower('<request-uri><match>^/Cam-([^_]+)_</match></request-uri>') },
       '/Cam-A_Seg.TS',
       '/Cam-a_Seg.TS',
     ],

@@ -5,7 +5,8 @@
  */
 import { hash } from 'node:crypto';
 import { hasRoom } from '../../replication/store.ts';
-import { canonicalName, type ResponseParts } from '../../../protocol/sip/index.ts';
+import { canonicalName, readUri, type ResponseParts } from '../../../protocol/sip/index.ts';
+import { isTrunkHost } from '../../../proxy/sip-proxy/trunks/dialled-trunk.ts';
 import type { Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 import { nameAddressesIn } from '../messages/parsed-address.ts';
@@ -44,7 +45,9 @@ export function addressOfRecordOf(session: Pick<Session, 'get'>, uri: string): s
   const contacts = contactsIn(session);
   if (contacts.length === 0) return undefined;
   const wanted = digestOf(uri);
-  return contacts.findLast(([digest]) => digest === wanted)?.[1];
+  const found = contacts.findLast(([digest]) => digest === wanted)?.[1];
+  // A To that names a trunk gets that trunk's password, and the phone has chosen this address.
+  return isTrunkHost(readUri(found ?? '')?.hostPort) ? undefined : found;
 }
 
 function contactsIn(session: Pick<Session, 'get'>): readonly Contact[] {
