@@ -20,6 +20,9 @@ for name; do
   [ -f "sailring-cluster/$name/keepalived.conf" ] ||
     fail "$PWD has no sailring-cluster/$name/keepalived.conf; check the folder and the name, and run \"sailring init\" with --floating first"
 done
+published=$(grep -lE '^password *= *secret-of-(alice|bob|carol|dave|erin|cluster)\b' "$site"/asterisk/*.conf | paste -sd' ' -)
+[ -z "$published" ] ||
+  fail "anybody can read the example's passwords, and place calls with them; replace each \"secret-of-\" password in $published"
 all=$(addresses_in sailring-cluster/*/keepalived.conf | paste -sd, -)
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT

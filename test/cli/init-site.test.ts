@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import {
   appendFileSync,
+  cpSync,
   existsSync,
   mkdtempSync,
   readdirSync,
@@ -515,7 +516,16 @@ describe('sailring init on an existing site', () => {
     const ssh = '#!/bin/sh\ncase $2 in *tar*) mkdir "$1" && tar -C "$1" -xf - ;; esac\n';
     writeFileSync(work.path('ssh'), ssh, { mode: 0o755 });
     const env = { PATH: `${work.folder}:${process.env['PATH']}` };
-    execFileSync('sh', [join(root, 'examples/asterisk/deploy.sh')], { cwd: work.folder, env });
+    const deploy = (site: string): unknown =>
+      execFileSync('sh', [join(site, 'deploy.sh')], { cwd: work.folder, env, stdio: 'pipe' });
+    const example = join(root, 'examples/asterisk');
+    assert.throws(() => deploy(example), /replace each .*pjsip-users\.conf/u);
+    cpSync(example, work.path('site'), { recursive: true });
+    for (const name of ['pjsip.conf', 'pjsip-users.conf']) {
+      const file = work.path(`site/asterisk/${name}`);
+      writeFileSync(file, readFileSync(file, 'utf8').replaceAll('secret-of-', 'own-'));
+    }
+    deploy(work.path('site'));
     assert.ok(!existsSync(work.path('root@192.0.2.12')));
     for (const [own, other] of [
       ['192.0.2.11', '192.0.2.13'],

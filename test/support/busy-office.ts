@@ -18,7 +18,7 @@ export class OfficePhone extends Phone {
     const { address } = socket.address();
     const sdp = `v=0\r\no=- 1 1 IN IP4 ${address}\r\ns=-\r\nc=IN IP4 ${address}\r\nt=0 0\r\nm=audio 30000 RTP/AVP 0\r\n`;
     const line = udpLine(socket, '192.0.2.10');
-    super({ user, domain: 'sip.example.com', password: `secret-of-${user}`, line, sdp });
+    super({ user, domain: 'sip.example.com', password: `own-secret-of-${user}`, line, sdp });
     this.number = number;
     socket.on('message', (bytes) => {
       const parsed = parseSipMessage(bytes);

@@ -31,6 +31,8 @@ export async function installOffice(t: TestContext): Promise<Office> {
   await site.run(`cp -R '${join(import.meta.dirname, '../../examples/asterisk')}' site`);
   await newCertificate(site);
   for (const user of addedUsers) addUser(site, user);
+  for (const file of ['pjsip.conf', 'pjsip-users.conf'])
+    edit(site, `site/asterisk/${file}`, (text) => text.replaceAll('secret-of-', 'own-secret-of-'));
   edit(site, 'site/peer.yaml', (text) => `${text}drainQuietMs: 1s\n`);
   // The phones send no audio, so on a busy machine Asterisk would hang up a call that lasts for a whole operation.
   edit(site, 'site/asterisk/pjsip.conf', (text) => text.replace(/^rtp_timeout = 120.*/mu, ''));
