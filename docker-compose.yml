@@ -15,9 +15,9 @@ x-sailring: &sailring
   security_opt: ['no-new-privileges:true']
   restart: unless-stopped
 
-# The secret signs Record-Route headers and sticky cookies. Generate your own: openssl rand -hex 32
-x-environment: &environment
-  SAILRING_STAMP_SECRET: ${SAILRING_STAMP_SECRET:-only-for-trying-it-out-on-one-machine}
+x-environment:
+  &environment # The secret signs Record-Route headers and sticky cookies. If it is not set, the first start generates one.
+  SAILRING_STAMP_SECRET: ${SAILRING_STAMP_SECRET:-}
   # For clients on other machines, set this to host:5060 of the Docker host.
   SAILRING_PUBLIC_ADDRESS: ${SAILRING_PUBLIC_ADDRESS:-127.0.0.1:5060}
   # The database that deploy/compose-store.yml adds for your own module. The Compose network is private, so it needs no TLS.
@@ -26,16 +26,28 @@ x-environment: &environment
 x-peer: &peer
   <<: *sailring
   # Each start generates a new admin token. A web page could use a well-known default token through DNS rebinding.
+  # All peers share the stamp key in the volume. They start together, so `ln` lets only the first one store its key.
   # Only the demo gets a short drain, so that a forgotten test call does not delay `docker compose down`.
   entrypoint:
     - sh
     - -c
     - |
       if grep -qx ' *module: demo[[:space:]]*' /etc/sailring/peer.yaml; then export DEMO_DRAIN_TIMEOUT=20s; fi
+      set -e
+      stored="$$XDG_STATE_HOME/stamp.key"
+      if [ -z "$$SAILRING_STAMP_SECRET" ] && [ ! -s "$$stored" ]; then
+        draft=$$(mktemp "$$stored.XXXXXX")
+        head -c 32 /dev/urandom | base64 >"$$draft"
+        sync "$$draft"
+        ln "$$draft" "$$stored" 2>/dev/null || true
+        rm "$$draft"
+      fi
+      export SAILRING_STAMP_SECRET="$${SAILRING_STAMP_SECRET:-$$(cat "$$stored")}"
+      printf %s "$$SAILRING_STAMP_SECRET" >/dev/shm/stamp.key
       export XDG_STATE_HOME="$$XDG_STATE_HOME/$$PEER_NAME"
       head -c 24 /dev/urandom | base64 >/dev/shm/admin.token && exec sailring start -c /etc/sailring/peer.yaml
   volumes:
-    # Each peer keeps its runtime overrides in a folder of this volume.
+    # This volume has the generated stamp key, and a folder for each peer's runtime overrides.
     - data:/data
     - ./deploy/compose-peer.yaml:/etc/sailring/peer.yaml:ro
     # To use your own XML rule file, set SAILRING_RULES to a path that begins with ./ or /.

@@ -17,9 +17,9 @@ link:
 
 stamps:
   keys:
-    # Must be the same on all peers, because each verifies the stamps of the others.
+    # Must be the same on all peers, because each verifies the stamps of the others. docker-compose.yml writes the file.
     - id: k1
-      secret: { env: SAILRING_STAMP_SECRET }
+      secret: { file: /dev/shm/stamp.key }
 
 sip:
   # Clients send ACK and BYE to this address, so it must be the published port.

@@ -64,7 +64,7 @@ function mountedFiles({ volumes = [] }: Service): Record<string, string> {
   const entries = volumes.flatMap((volume): [string, string][] => {
     const [source = '', target = ''] =
       typeof volume === 'string' ? volume.split(':') : [volume.source, volume.target];
-    // The engine gives each container a folder in place of the volume.
+    // All containers get one folder in place of the volume.
     if (source === 'data') return [];
     const text = readFileSync(source, 'utf8');
     return [[target, target.endsWith('/peer.yaml') ? forBusyMachine(text) : text]];
@@ -86,6 +86,7 @@ it('docker-compose.yml serves a Docker Desktop host', async (t) => {
       entrypoint: services[name]!.entrypoint?.map((word) => word.replaceAll('$$', '$')),
       args: services[name]!.command,
       env: services[name]!.environment ?? {},
+      sharesData: true,
       files: { ...mountedFiles(services[name]!), '/etc/hosts': hosts },
       privateAddress: addressOf(name),
     });
@@ -121,6 +122,14 @@ it('docker-compose.yml serves a Docker Desktop host', async (t) => {
         assert.equal((await browse('/', wrong)).status, 401);
     },
   );
+
+  await t.test('gives all peers one generated stamp key', async () => {
+    const stored = readFileSync(engine.pathIn('volume', 'state/stamp.key'), 'utf8').trim();
+    assert.equal(Buffer.from(stored, 'base64').length, 32);
+    for (const peer of [first, second, third])
+      assert.equal(await peer.exec(['cat', '/dev/shm/stamp.key']), stored);
+    await third.exec(['sailring', 'check', '-c', '/etc/sailring/peer.yaml']);
+  });
 
   await t.test('gives each peer a data folder of its own', async () => {
     assert.match(await second.exec(['sailring', 'config']), /^dataDir: \S+\/state\/peer-2\//mu);

@@ -48,6 +48,8 @@ export interface ContainerSpec {
   readonly env: Readonly<Record<string, string>>;
   /** The content of each mounted file, by its absolute path below /etc. */
   readonly files: Readonly<Record<string, string>>;
+  /** Whether the container shares its data volume with the others. */
+  readonly sharesData?: boolean;
   /** An address of the container to which the test's process has no route. */
   readonly privateAddress?: string;
 }
@@ -128,7 +130,11 @@ export class Engine {
     return join(this.#folder, name, path);
   }
 
-  run({ name, entrypoint, args, env: given, files, privateAddress }: ContainerSpec): Container {
+  run(spec: ContainerSpec): Container {
+    const { name, entrypoint, args, env: given, files, privateAddress, sharesData } = spec;
+    const data = this.pathIn(sharesData === true ? 'volume' : name, 'state');
+    // The image has the folder /data.
+    mkdirSync(data, { recursive: true });
     const station = this.#stationOf(name);
     if (privateAddress !== undefined)
       execFileSync('ip', [
@@ -144,7 +150,7 @@ export class Engine {
         PATH: `${this.#image}/usr/local/bin:${dirname(process.execPath)}:/usr/bin:/bin`,
         NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
         // The container shares the host's file system, so its home folder must not be the user's.
-        XDG_STATE_HOME: this.pathIn(name, 'state'),
+        XDG_STATE_HOME: data,
         ...given,
       },
     };

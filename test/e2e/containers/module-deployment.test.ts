@@ -109,7 +109,10 @@ it('Compose deploys a module and rules without losing a call', async (t) => {
   const run = (name: string): Container => {
     const { entrypoint, command: args, environment: env = {} } = services[name]!;
     mountApp(name);
-    return engine.run({ name, entrypoint, args, env, files, privateAddress: addressOf(name) });
+    return engine.run({
+      ...{ name, args, env, files, privateAddress: addressOf(name), sharesData: true },
+      entrypoint: entrypoint?.map((word) => word.replaceAll('$$', '$')),
+    });
   };
   await writeVersion(t, folder, 1);
   await shell(t, folder, 'npm ci --prefix app');

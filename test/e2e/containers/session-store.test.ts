@@ -87,7 +87,7 @@ it("Compose keeps a module's values in PostgreSQL, and restores their backup", a
     const { entrypoint, environment } = services[name]!;
     const url = environment['STORE_URL']!.replace('@postgres/', `@postgres:${server.port}/`);
     const container = engine.run({
-      ...{ name, files, args: undefined, privateAddress: addressOf(name) },
+      ...{ name, files, args: undefined, privateAddress: addressOf(name), sharesData: true },
       entrypoint: entrypoint.map((word) => word.replaceAll('$$', '$')),
       env: { ...environment, STORE_URL: url },
     });
