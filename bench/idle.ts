@@ -47,7 +47,7 @@ async function startPeer(name: string, seeds: string[] = []): Promise<Started & 
   const listeners = ['udp', 'tcp'].map((transport) => ({ transport, ...listen }));
   const config = {
     name,
-    gossip: { listen, seeds },
+    gossip: { listen, seeds, insecure: true },
     link: { listen },
     admin: { listen },
     stamps: { keys: [{ id: 'a', secret: 'the-secret-of-the-idle-benchmark' }] },

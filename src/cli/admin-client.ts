@@ -1,4 +1,5 @@
 import { Option, type Command } from 'commander';
+import { fetchAdmin } from '../host/admin/generated-token.ts';
 import type { ApiBody } from '../host/admin/index.ts';
 import { cliLimits } from './limits.ts';
 import { defaultPorts } from '../host/config/ports.ts';
@@ -144,7 +145,7 @@ export class AdminClient {
   }
 
   async #fetch(method: string, url: URL, body?: string, token?: string): Promise<AdminAnswer> {
-    const response = await fetch(url, {
+    const response = await fetchAdmin(url, {
       method,
       signal: AbortSignal.timeout(this.#timeoutMs),
       headers: token === undefined ? {} : { authorization: `Bearer ${token}` },

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { it } from 'node:test';
 import { WebSocket } from 'ws';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { ModuleSite } from '../support/module-site.ts';
 
 it('the WebSockets of the conference example open at every peer, and close with 1012 in a drain', async (t) => {
@@ -18,7 +19,7 @@ it('the WebSockets of the conference example open at every peer, and close with 
     closed.push(once(socket, 'close'));
     assert.equal(String((await once(socket, 'message'))[0]), '[]');
   }
-  for (const { admin } of peers) await fetch(`http://${admin}/drain`, { method: 'POST' });
+  for (const { admin } of peers) await fetchAdmin(`http://${admin}/drain`, { method: 'POST' });
   assert.deepEqual(
     (await Promise.all(closed)).map(([code]) => code),
     [1012, 1012, 1012],

@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline';
 import { describe, it, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { parse } from 'yaml';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { ManualPage } from '../support/manual-page.ts';
 import { ringOf, startPeerProcess } from '../support/peers.ts';
 
@@ -41,7 +42,7 @@ describe('The chat example of the guide to web applications', () => {
       return one;
     };
     const first = (await nextLine()).replace('joined standup at ', '');
-    const drain = await fetch(`http://${peer.admin}/instances/${first}`, {
+    const drain = await fetchAdmin(`http://${peer.admin}/instances/${first}`, {
       method: 'PUT',
       headers: { 'content-type': 'application/json' },
       body: '{"status":"draining"}',

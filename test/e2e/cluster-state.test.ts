@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import {
   endPeerProcess,
   startPeerProcess,
@@ -46,7 +47,7 @@ async function ask(
   method = 'GET',
   body?: string,
 ): Promise<{ status: number; body: Record<string, unknown> }> {
-  const answer = await fetch(`http://${admin}${path}`, {
+  const answer = await fetchAdmin(`http://${admin}${path}`, {
     method,
     ...(body === undefined ? {} : { body }),
   });

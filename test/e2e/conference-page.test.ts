@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { openBrowser } from '../support/browser.ts';
 import { startCluster } from '../support/cluster.ts';
 import { startSipp } from '../support/sipp-process.ts';
@@ -33,7 +34,7 @@ it('the conference page follows calls, a drain and a crash in Chromium, and keep
     const instance = await page.locator('.instance').textContent();
     const { admin, pid } = cluster.peers.find(({ name }) => name === instance)!;
     if (failure === 'crash') process.kill(pid, 'SIGKILL');
-    else assert.equal((await fetch(`${admin}/drain`, { method: 'POST' })).status, 202);
+    else assert.equal((await fetchAdmin(`${admin}/drain`, { method: 'POST' })).status, 202);
     await page.locator('.instance', { hasNotText: instance! }).waitFor();
     await page.getByText('3 calls stayed connected').waitFor();
     assert.match(await focused(), /bob/u);

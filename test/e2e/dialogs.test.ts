@@ -3,6 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { ringOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
 import {
@@ -92,7 +93,7 @@ async function startRig(t: TestContext, applications: readonly number[]): Promis
       await start(last);
       await ringOf(admins(), peers.length);
       spray.add(peers[last]!.sip.udp);
-      await fetch(`http://${admins()[0]!}/drain`, { method: 'POST' });
+      await fetchAdmin(`http://${admins()[0]!}/drain`, { method: 'POST' });
       await ringOf(admins(), peers.length - 1);
     },
   };

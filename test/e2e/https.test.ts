@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import { connect } from 'node:tls';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import { metric } from '../support/cluster.ts';
 import { freeTcpPort } from '../support/free-port.ts';
@@ -130,7 +131,7 @@ describe('a peer that drains', () => {
     const before = await get();
     assert.equal(before.statusCode, 200);
     assert.notEqual(before.headers.connection, 'close');
-    assert.ok((await fetch(`http://${peer.admin}/drain`, { method: 'POST' })).ok);
+    assert.ok((await fetchAdmin(`http://${peer.admin}/drain`, { method: 'POST' })).ok);
     for (let at = 0; at < 3; at++) {
       const after = await get();
       assert.equal(after.statusCode, 200);

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { stringify } from 'yaml';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { metric, stop } from '../support/cluster.ts';
 import { freeTcpPort, freeUdpPort } from '../support/free-port.ts';
 import { startPeerProcess } from '../support/peers.ts';
@@ -69,14 +70,14 @@ describe('a peer that waits for others', () => {
     };
     await asked(() => dropsMore(0));
 
-    assert.ok((await fetch(`${admin}/drain`, { method: 'POST' })).ok);
+    assert.ok((await fetchAdmin(`${admin}/drain`, { method: 'POST' })).ok);
     const status = (await (await fetch(`${admin}/status`)).json()) as { state: string };
     assert.equal(status.state, 'draining');
     const before = await drops();
     await asked(() => dropsMore(before));
     // Whatever was decided now would lose against what the cluster knows already.
     const change = { method: 'PUT', body: '{"status":"draining"}' };
-    assert.equal((await fetch(`${admin}/instances/waiting`, change)).status, 503);
+    assert.equal((await fetchAdmin(`${admin}/instances/waiting`, change)).status, 503);
 
     const gone = once(child, 'exit');
     child.kill('SIGTERM');

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { ownLevel } from '../../src/cluster/features.ts';
 import { lockName } from '../../src/host/io/state/folder-lock.ts';
 import { CallServer } from '../support/call-server.ts';
@@ -185,7 +186,7 @@ class MixedCluster {
   /** What an operator decides through one of the peers. */
   async order(name: string, path: string, body: string): Promise<void> {
     const peer = this.peers.get(name)!;
-    const answer = await fetch(`http://${peer.admin}${path}`, { method: 'PUT', body });
+    const answer = await fetchAdmin(`http://${peer.admin}${path}`, { method: 'PUT', body });
     assert.deepEqual([answer.status, answer.ok], [200, true], await answer.text());
   }
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { Child } from '../cli/child.ts';
 import {
   endPeerProcess,
@@ -124,7 +125,7 @@ describe('the commands of an operator', () => {
     await ringOf([one.admin], 1);
     const page = async (path: string, body?: string): Promise<Record<string, unknown>> => {
       const init = body === undefined ? {} : { method: 'POST', body };
-      return (await (await fetch(`http://${one.admin}${path}`, init)).json()) as never;
+      return (await (await fetchAdmin(`http://${one.admin}${path}`, init)).json()) as never;
     };
     const counted = async (): Promise<unknown> => {
       const { counters } = (await page('/status')) as { readonly counters: object };

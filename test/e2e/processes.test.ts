@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { CallServer } from '../support/call-server.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { linesOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
@@ -36,7 +37,7 @@ async function statusOf(admin: string): Promise<Status> {
 
 /** Returns the Call-IDs that a peer counts for its own server. */
 async function callsOf({ admin, name }: PeerProcess): Promise<string[]> {
-  const response = await fetch(`http://${admin}/calls?instance=${name}`);
+  const response = await fetchAdmin(`http://${admin}/calls?instance=${name}`);
   const { calls } = (await response.json()) as { calls: { callId: string }[] };
   return calls.map(({ callId }) => callId);
 }
@@ -156,10 +157,10 @@ describe('Two processes of one peer', () => {
     await backAgain();
     // A drain takes the instance off the ring: from here on keys may move, but no call.
     await asked(async () => (await statusOf(peer.admin)).calls > 0);
-    await fetch(`http://${peer.admin}/drain`, { method: 'POST' });
+    await fetchAdmin(`http://${peer.admin}/drain`, { method: 'POST' });
     await asked(async () => (await statusOf(other.admin)).ring.members.length === 1);
     await asked(async () => (await callsOf(peer)).every((id) => justEnded.includes(id)));
-    await fetch(`http://${peer.admin}/undrain`, { method: 'POST' });
+    await fetchAdmin(`http://${peer.admin}/undrain`, { method: 'POST' });
     await asked(areAll);
     const outcomes = await Promise.all(callers.map((caller) => caller.finish()));
     const sum = (of: 'calls' | 'retransmissions'): number =>

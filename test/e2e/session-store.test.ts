@@ -41,7 +41,8 @@ class Host {
 
   write(name: string, store?: unknown, more: object = {}): string {
     const config = {
-      ...{ gossip: anyPort, link: anyPort, admin: anyPort, drainTimeoutMs: 0 },
+      ...{ link: anyPort, admin: anyPort, drainTimeoutMs: 0 },
+      gossip: { ...anyPort, insecure: true },
       stamps: { keys: [{ id: 'test', secret: 'a secret of the tests alone' }] },
       http: { listeners: [anyPort.listen], affinityKeys: ['room'] },
       ...{ application: { kind: 'embedded', module, store }, ...more },

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { describe, it, type TestContext } from 'node:test';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { freeTcpPort, freeUdpPort } from '../support/free-port.ts';
 import { startPeerProcess, type PeerProcess } from '../support/peers.ts';
 import { asked } from '../support/waiting.ts';
@@ -87,7 +88,7 @@ describe('servers without a peer', () => {
         },
         instances: { list: [{ name: 'listed', sip: `${host}:${listed.port}` }] },
       });
-      const put = await fetch(`http://${peer.admin}/instances/registered`, {
+      const put = await fetchAdmin(`http://${peer.admin}/instances/registered`, {
         method: 'PUT',
         body: JSON.stringify({ sip: `${host}:${registered.port}` }),
       });

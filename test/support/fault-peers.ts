@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { firstLine } from './cluster.ts';
 import { main } from './program.ts';
 import { Waiting } from './waiting.ts';
@@ -229,7 +230,7 @@ export class WatchedPeer {
     const headers = adminToken === undefined ? {} : { authorization: `Bearer ${adminToken}` };
     try {
       const signal = AbortSignal.timeout(timeoutMs);
-      const response = await fetch(`http://${this.#admin}${path}`, { headers, signal });
+      const response = await fetchAdmin(`http://${this.#admin}${path}`, { headers, signal });
       return { status: response.status, text: await response.text() };
     } catch {
       return undefined;

@@ -153,8 +153,15 @@ export class NamespaceSite {
 
   /** Requests a path from a host's admin server. Returns undefined unless the status is 2xx. Needs curl. */
   async admin(host: number, path: string, method = 'GET'): Promise<string | undefined> {
-    const args = ['-fs', '-m', '5', '--noproxy', '*', '-X', method, `http://127.0.0.1:7948${path}`];
-    return this.run(host, 'curl', args).catch(() => undefined);
+    const curl = (...args: string[]): Promise<string | undefined> =>
+      this.run(host, 'curl', [
+        ...['-s', '-m', '5', '--noproxy', '*', '-X', method, ...args],
+        `http://127.0.0.1:7948${path}`,
+      ]).catch(() => undefined);
+    if (method === 'GET' && !/^\/(?:bans|calls|pins|trace)/u.test(path)) return curl('-f');
+    // The rejection names the file with the peer's generated token.
+    const file = /needs the token in ([^;]+);/u.exec((await curl()) ?? '')?.[1];
+    return file && curl('-f', '--oauth2-bearer', readFileSync(file, 'utf8').trim());
   }
 
   /** Waits until the peers of these hosts are ready and have each other on the ring. */

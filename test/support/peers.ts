@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
 import { stringify } from 'yaml';
+import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { Sprayer, type SprayerAddresses } from '../../src/host/io/sprayer/sprayer.ts';
 import { firstLine, stopAfter } from './cluster.ts';
@@ -48,7 +49,6 @@ export async function startPeerProcess(
   const [sipPort] = await freeSipPorts(1);
   const complete = {
     name,
-    gossip: { listen: anyPort },
     link: { listen: anyPort },
     stamps: { keys: [{ id: 'test', secret: 'a secret of the tests alone' }] },
     sip: {
@@ -60,6 +60,8 @@ export async function startPeerProcess(
     drainTimeoutMs: 0,
     log: { level: 'warn' },
     ...config,
+    // Without seeds or keys, a peer would accept no members.
+    gossip: { listen: anyPort, insecure: true, ...(config['gossip'] as object | undefined) },
   };
   await writeFile(file, stringify(complete));
   const child = spawn(node, [program, 'start', '-c', file, '--json'], {
@@ -85,7 +87,11 @@ export async function reloadPeerProcess(
   const { file, complete } = files.get(pid)!;
   await writeFile(file, stringify({ ...complete, ...sections }));
   const headers = { 'content-type': 'application/json' };
-  const response = await fetch(`http://${admin}/reload`, { method: 'POST', headers, body: '{}' });
+  const response = await fetchAdmin(`http://${admin}/reload`, {
+    method: 'POST',
+    headers,
+    body: '{}',
+  });
   return (await response.json()) as never;
 }
 

@@ -23,6 +23,8 @@ export interface ClusterPlan {
   readonly ports: ClusterPorts;
   /** The secret of the stamp key. */
   readonly secret: string;
+  /** The secret that keeps other processes out of the cluster. */
+  readonly memberSecret: string;
   /** The temporary folder that holds the peers' data folders. */
   readonly folder: string;
   readonly settings?: string | undefined;
@@ -57,7 +59,9 @@ export function localConfig(
     ({ ignoredKeys } = site);
     return isRecord(site.usable) ? layered(site.usable, plan, peer, dirname(name)) : content;
   });
-  return { result, ignoredKeys };
+  if (!result.ok) return { result, ignoredKeys };
+  const config = { ...result.config, memberSecret: plan.memberSecret };
+  return { result: { ...result, config }, ignoredKeys };
 }
 
 type Settings = Readonly<Record<string, unknown>>;

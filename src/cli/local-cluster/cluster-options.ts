@@ -38,6 +38,7 @@ export async function planOf(options: ClusterOptions, folder: string): Promise<C
   const plan = {
     ports: clusterPorts(peers, basePort, options.inspect ?? ownInspectorPort),
     secret: randomBytes(32).toString('base64url'),
+    memberSecret: randomBytes(32).toString('base64url'),
     folder,
     settings: existing('--settings', options.settings),
     rules: existing('--dcr', options.dcr) ?? existing('--rules', options.rules),

@@ -16,6 +16,8 @@ export interface ClusterAddresses {
     readonly http: string;
     /** The URL of the peer's admin server. */
     readonly admin: string;
+    /** The same URL with the peer's admin token, so that it opens the whole dashboard. */
+    readonly dashboard: string;
     readonly gossip: string;
     readonly link: string;
     /** The `host:port` of Node's inspector, with `--inspect`. */
@@ -51,8 +53,8 @@ export function clusterText(cluster: ClusterAddresses, facts: ClusterFacts): str
   const { mode, trial } = facts;
   const count = cluster.peers.length;
   const peers = cluster.peers.map(
-    ({ name, pid, sip, http, admin, inspector }) =>
-      `  ${name.padEnd(8)} pid ${String(pid).padEnd(8)} sip ${sip}  http ${http}  admin ${admin}${inspector === undefined ? '' : `  inspector ${inspector}`}`,
+    ({ name, pid, sip, http, dashboard, inspector }) =>
+      `  ${name.padEnd(8)} pid ${String(pid).padEnd(8)} sip ${sip}  http ${http}  admin ${dashboard}${inspector === undefined ? '' : `  inspector ${inspector}`}`,
   );
   // The trial asks the user to kill the peer that has the conference.
   const survivor = cluster.peers.find(({ name }) => name !== trial?.home) ?? cluster.peers[0];
@@ -63,7 +65,7 @@ export function clusterText(cluster: ClusterAddresses, facts: ClusterFacts): str
     `  HTTP     ${cluster.http}`,
     ...peers,
     '',
-    `Each admin URL is also a dashboard. For commands: export SAILRING_ADMIN=${survivor?.admin}`,
+    `Each admin URL opens a dashboard, and contains its password. For commands: export SAILRING_ADMIN=${survivor?.admin}`,
     '',
     ...(trial === undefined ? [] : toTry(cluster, trial)),
     `Ctrl-C stops everything. kill -USR2 ${process.pid} restarts all peers, one after another.`,

@@ -1,5 +1,8 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Counters } from '../../base/counters.ts';
 import { formatHostPort } from '../../base/network.ts';
+import { tokenFileName } from '../../host/admin/generated-token.ts';
 import { Sprayer, type SprayerMode } from '../../host/io/sprayer/sprayer.ts';
 import { cliLimits } from '../limits.ts';
 import type { ClusterPlan } from './cluster-config.ts';
@@ -49,7 +52,10 @@ export class RunningCluster {
   }
 
   get addresses(): ClusterAddresses {
-    const { sip, http, peers } = this.#options.plan.ports;
+    const { ports, folder } = this.#options.plan;
+    const { sip, http, peers } = ports;
+    const tokenOf = ({ name }: PeerPorts): string =>
+      readFileSync(join(folder, name, tokenFileName), 'utf8').trim();
     return {
       sip: { udp: at(sip), tcp: at(sip) },
       http: url(http),
@@ -59,6 +65,7 @@ export class RunningCluster {
         sip: at(peer.sip),
         http: url(peer.http),
         admin: url(peer.admin),
+        dashboard: `${url(peer.admin)}/${tokenOf(peer)}/`,
         gossip: at(peer.gossip),
         link: at(peer.link),
         ...(peer.inspector !== undefined && { inspector: at(peer.inspector) }),

@@ -20,7 +20,7 @@ export function addSessions(program: Command, out: CliOutput, done: Done): void 
     .command('sessions')
     .summary("list, correct, export and import a module's sessions")
     .description(
-      "Reads and changes the values and alarms that an embedded module keeps in its sessions, through any peer that runs the module. These are users' data, so even reading needs admin.token.",
+      "Reads and changes the values and alarms that an embedded module keeps in its sessions, through any peer that runs the module. These are users' data, so even reading needs the admin token.",
     )
     .addHelpText(
       'after',

@@ -226,7 +226,7 @@ async function runOne(
   whole: Config,
   asProcess: (config: Config) => Config,
   options: StartOptions,
-  { source, signal, reload, out, counters, local, stdout, stderr }: PeerRun,
+  { source, signal, reload, out, data, counters, local, stdout, stderr }: PeerRun,
 ): Promise<number> {
   const config = asProcess(whole);
   const log = createLog(
@@ -252,6 +252,7 @@ async function runOne(
       records,
       notices,
       development: local,
+      tokenFolder: whole.dataDir ?? data.defaultFolder,
     });
     if (peer === undefined) {
       log.info({ reason: await stopRequest }, 'stopped before it was ready');

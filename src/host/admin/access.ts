@@ -1,7 +1,8 @@
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { isLoopback } from '../config/address.ts';
 import type { AdminConfig } from '../config/config.ts';
+import type { GeneratedToken } from './generated-token.ts';
 
 /** The status and error message with which a request is rejected. */
 export interface Rejection {
@@ -12,51 +13,58 @@ export interface Rejection {
 /** The error for a request that tries to change state with the read-only token. */
 export const readOnlyError = 'this token is read-only; use admin.token to make changes';
 
+/** What a request needs: a `public` one shows no users' data, a `read` one changes nothing, and `change` allows all. */
+export type Right = 'public' | 'read' | 'change';
+
 /**
- * Authorises requests to the admin server. If no token is configured, the Host header must name a loopback address or
- * the configured address. This defeats DNS rebinding, because a web page whose name resolves to loopback still sends
- * its own name in Host. Cross-origin requests are rejected with or without a token.
+ * Authorises requests to the admin server. If the token is generated, a public request needs none, but its Host header
+ * must name a loopback address or the configured address. This defeats DNS rebinding, because a web page whose name
+ * resolves to loopback still sends its own name in Host. Cross-origin requests are rejected with or without a token.
  */
 export class Access {
-  readonly #address: string;
-  readonly #tokenDigest: Buffer | undefined;
-  readonly #readTokenDigest: Buffer | undefined;
+  readonly #config: AdminConfig;
+  readonly #generated: GeneratedToken | undefined;
 
-  constructor({ listen, token, readToken }: AdminConfig) {
-    this.#address = listen.address;
-    this.#tokenDigest = token === undefined ? undefined : digest(token);
-    this.#readTokenDigest = readToken === undefined ? undefined : digest(readToken);
+  /** @param generated the token that applies if the configuration has none */
+  constructor(config: AdminConfig, generated: GeneratedToken | undefined) {
+    this.#config = config;
+    this.#generated = generated;
   }
 
   /**
-   * Returns undefined if the request may be served.
-   *
-   * @param isReading whether the request is read-only
+   * Moves a generated token from the start of the path to the Authorization header, so that a link can open the
+   * dashboard. A cookie would be sent to every port of the host, and not all browsers accept a password in a URL.
    */
-  check(request: IncomingMessage, isReading: boolean): Rejection | undefined {
+  takeTokenFromPath(request: IncomingMessage): void {
+    const [, token, rest = ''] = /^\/([\w-]{43})(?:\/+(.*))?$/u.exec(request.url ?? '') ?? [];
+    if (this.#generated === undefined || token === undefined) return;
+    request.url = `/${rest}`;
+    request.headers.authorization = `Bearer ${token}`;
+  }
+
+  /** Returns undefined if the request may be served. */
+  check(request: IncomingMessage, right: Right): Rejection | undefined {
     const { host, origin, authorization } = request.headers;
     if (origin !== undefined && !isSameOrigin(origin, host))
       return { status: 403, message: 'cross-origin requests are not allowed' };
-    if (this.#tokenDigest === undefined) {
-      if (this.#isOurs(hostOfHeader(host))) return undefined;
+    const presented = tokenOf(authorization ?? '');
+    if (isSame(presented, this.#generated?.text ?? this.#config.token)) return undefined;
+    if (this.#generated !== undefined) {
+      if (this.#isOurs(hostOfHeader(host)))
+        return right === 'public' ? undefined : { status: 401, message: demand(this.#generated) };
       return {
         status: 403,
-        message: `the Host header must name a loopback address or ${this.#address}; set admin.token to allow other names`,
+        message: `the Host header must name a loopback address or ${this.#config.listen.address}; set admin.token to allow other names`,
       };
     }
-    const presented = tokenOf(authorization ?? '');
     if (presented === undefined) return { status: 401, message: 'a bearer token is required' };
-    if (timingSafeEqual(digest(presented), this.#tokenDigest)) return undefined;
-    const isReader =
-      this.#readTokenDigest !== undefined &&
-      timingSafeEqual(digest(presented), this.#readTokenDigest);
-    if (isReader && isReading) return undefined;
-    if (isReader) return { status: 403, message: readOnlyError };
-    return { status: 401, message: 'the bearer token is not valid' };
+    if (!isSame(presented, this.#config.readToken))
+      return { status: 401, message: 'the bearer token is not valid' };
+    return right === 'change' ? { status: 403, message: readOnlyError } : undefined;
   }
 
   #isOurs(host: string | undefined): boolean {
-    return host !== undefined && (isLoopback(host) || host === this.#address);
+    return host !== undefined && (isLoopback(host) || host === this.#config.listen.address);
   }
 }
 
@@ -68,9 +76,16 @@ function tokenOf(authorization: string): string | undefined {
   return login.includes(':') ? login.slice(login.indexOf(':') + 1) : undefined;
 }
 
-/** Hashes a token to a fixed length, so that the comparison does not leak the token's length. */
-function digest(token: string): Buffer {
-  return createHash('sha256').update(token).digest();
+function demand({ file }: GeneratedToken): string {
+  return file === undefined
+    ? 'this request needs a token, but the peer could not store one; set admin.token or a writable dataDir, and restart the peer'
+    : `this request needs the token in ${file}; run the command as the peer's account or as root, or send the file's content as the bearer token or the browser's password`;
+}
+
+/** Compares hashes of a fixed length, so that the comparison does not leak the token's length. */
+function isSame(presented: string | undefined, token: string | undefined): boolean {
+  if (presented === undefined || token === undefined) return false;
+  return timingSafeEqual(hash('sha256', presented, 'buffer'), hash('sha256', token, 'buffer'));
 }
 
 function hostOfHeader(header: string | undefined): string | undefined {

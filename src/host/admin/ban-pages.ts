@@ -18,7 +18,7 @@ export function banPages(source: BansSource, audit: AuditLog): readonly Route[] 
   const list = (): Answer =>
     json(200, { bans: source.list.all(), isAutomatic: source.isAutomatic() });
   return [
-    { method: 'GET', path, serve: list },
+    { method: 'GET', path, isPrivate: true, serve: list },
     { method: 'PUT', path, serve: (request) => put(source, audit, request) },
     { method: 'DELETE', path, serve: (request) => remove(source, audit, request) },
   ];

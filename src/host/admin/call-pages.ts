@@ -35,7 +35,7 @@ export function callPages(source: CallsSource, audit: AuditLog): readonly Route[
     return json(200, found);
   };
   return [
-    { method: 'GET', path: '/calls', serve: serving('list') },
+    { method: 'GET', path: '/calls', isPrivate: true, serve: serving('list') },
     { method: 'POST', path: '/calls/check', serve: serving('check') },
     { method: 'DELETE', path: '/calls', serve: serving('forget') },
   ];

@@ -42,7 +42,12 @@ export function pinsPages(
 ): readonly Route[] {
   const path = '/pins';
   return [
-    { method: 'GET', path, serve: () => json(200, { pins: sorted(source.pins()) }) },
+    {
+      method: 'GET',
+      path,
+      isPrivate: true,
+      serve: () => json(200, { pins: sorted(source.pins()) }),
+    },
     { method: 'PUT', path, serve: (request) => put(source, view, audit, request) },
     { method: 'DELETE', path, serve: (request) => remove(source, audit, request) },
   ];

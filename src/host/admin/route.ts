@@ -28,6 +28,8 @@ export interface AdminRequest {
    * so its handler must check this flag before it calls another route.
    */
   readonly mayChange: boolean;
+  /** The file with the generated token, if the client has not sent that token. */
+  readonly tokenFile?: string | undefined;
   /** The client address, for the audit log. */
   readonly by: string;
   /** Reads the whole body as text. Rejects with {@link BodyTooLarge} above the size limit. */
@@ -41,6 +43,8 @@ export interface Route {
   readonly path: string;
   /** Whether the route skips the access check. Orchestrator probes send no token and an arbitrary Host header. */
   readonly isOpen?: boolean;
+  /** Whether a GET route shows users' data, such as routing keys or callers, so that it always needs a token. */
+  readonly isPrivate?: boolean;
   /** Whether the route is read-only although its method is not GET. */
   readonly isReading?: boolean;
   /**
@@ -67,7 +71,7 @@ export function json(status: number, body: unknown): Answer {
 export function adminRequest(
   request: IncomingMessage,
   path: string,
-  rights: Pick<AdminRequest, 'maySeeAll' | 'mayChange'>,
+  rights: Pick<AdminRequest, 'maySeeAll' | 'mayChange' | 'tokenFile'>,
 ): AdminRequest {
   const url = new URL(request.url ?? '/', 'http://admin');
   let body: Promise<string> | undefined;

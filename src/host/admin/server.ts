@@ -4,7 +4,8 @@ import type { AddressInfo } from 'node:net';
 import { formatHostPort } from '../../base/network.ts';
 import type { AdminConfig, OtherProcess } from '../config/config.ts';
 import { adminLimits } from './limits.ts';
-import { Access } from './access.ts';
+import { Access, type Rejection, type Right } from './access.ts';
+import { challengeHeader, fetchAdmin, GeneratedToken } from './generated-token.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import {
   adminRequest,
@@ -42,15 +43,20 @@ export class AdminServer {
   readonly #source: AdminSource;
   readonly #audit: AuditLog;
   readonly #access: Access;
+  readonly #generated: GeneratedToken | undefined;
+  readonly #dataFolder: string | undefined;
   readonly #routes: readonly Route[];
   #metrics: Promise<Metrics> | undefined;
   #server: Server | undefined;
 
-  constructor(config: AdminConfig, source: AdminSource, audit: AuditLog) {
+  /** @param dataFolder the folder of the token that is generated if the configuration has none */
+  constructor(config: AdminConfig, source: AdminSource, audit: AuditLog, dataFolder?: string) {
     this.#config = config;
     this.#source = source;
     this.#audit = audit;
-    this.#access = new Access(config);
+    this.#dataFolder = dataFolder;
+    this.#generated = config.token === undefined ? new GeneratedToken() : undefined;
+    this.#access = new Access(config, this.#generated);
     this.#routes = [
       { method: 'GET', path: '/livez', isOpen: true, serve: () => json(200, { live: true }) },
       {
@@ -79,6 +85,7 @@ export class AdminServer {
 
   /** Starts listening and returns `host:port`. Rejects with the system error if the address cannot be bound. */
   async start(): Promise<string> {
+    await this.#generated?.open(this.#dataFolder);
     const server = createServer(
       {
         maxHeaderSize: adminLimits.headerBytesMax,
@@ -106,11 +113,10 @@ export class AdminServer {
   async stop(): Promise<void> {
     const server = this.#server;
     this.#server = undefined;
-    if (server === undefined) return;
-    const closed = once(server, 'close');
-    server.close();
-    server.closeAllConnections();
-    await closed;
+    const closed = server && once(server, 'close');
+    server?.close();
+    server?.closeAllConnections();
+    await Promise.all([closed, this.#generated?.close()]);
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -142,14 +148,12 @@ export class AdminServer {
   }
 
   #route(request: IncomingMessage): Answer | Promise<Answer> {
+    this.#access.takeTokenFromPath(request);
     const path = (request.url ?? '').split('?', 1)[0]!;
     const pages = this.#routes.filter((route) => isAt(route, path));
-    const rejection = this.#access.check(request, isReading(request, pages));
-    if (rejection !== undefined && !pages.some(({ isOpen }) => isOpen === true)) {
-      this.#source.counters.count('admin_requests', `refused_${rejection.status}`);
-      const headers = rejection.status === 401 ? { 'www-authenticate': challengeTo(request) } : {};
-      return { ...json(rejection.status, { error: rejection.message }), headers };
-    }
+    const rejection = this.#access.check(request, rightFor(request, pages));
+    if (rejection !== undefined && !pages.some(({ isOpen }) => isOpen === true))
+      return this.#rejected(request, rejection);
     if (pages.length === 0) {
       const all = new Set(this.#routes.map((route) => route.path));
       return json(404, { error: 'unknown path', pages: [...all] });
@@ -164,14 +168,26 @@ export class AdminServer {
     return { ...json(405, { error: `method not allowed; use ${headers.allow}` }), headers };
   }
 
+  #rejected(request: IncomingMessage, { status, message }: Rejection): Answer {
+    const proof = status === 401 ? this.#generated?.proofFor(request) : undefined;
+    const { [challengeHeader]: challenge, authorization } = request.headers;
+    // A command's first request only asks for the proof, so its rejection is no failure.
+    if (proof === undefined || challenge === undefined || authorization !== undefined)
+      this.#source.counters.count('admin_requests', `refused_${status}`);
+    const headers = status === 401 ? { 'www-authenticate': challengeTo(request), ...proof } : {};
+    return { ...json(status, { error: message }), headers };
+  }
+
   async #serve(page: Route, request: IncomingMessage, maySeeAll: boolean): Promise<Answer> {
-    const mayChange = this.#access.check(request, false) === undefined;
-    const parsed = adminRequest(request, page.path, { maySeeAll, mayChange });
+    const mayChange = this.#access.check(request, 'change') === undefined;
+    const tokenFile = mayChange ? undefined : this.#generated?.file;
+    const parsed = adminRequest(request, page.path, { maySeeAll, mayChange, tokenFile });
     const answer = await page.serve(parsed);
     const { others = [] } = this.#source;
     const isDone = page.isForEach !== true || answer.status >= 300;
     if (isDone || others.length === 0 || !isFromClient(request)) return answer;
-    const failures = await forwardToWorkers(others, page.path, request, await parsed.body());
+    const { token } = this.#config;
+    const failures = await forwardToWorkers(others, page, token, await parsed.body());
     if (failures.length === 0) return answer;
     const error = `applied in this worker process, but failed in ${failures.join(', ')}`;
     this.#audit(`admin: ${page.path}: ${error}`);
@@ -248,9 +264,12 @@ function challengeTo({ headers: { accept = '' } }: IncomingMessage): string {
   return accept.includes('text/html') ? 'Basic realm="Sailring", charset="UTF-8"' : 'Bearer';
 }
 
-function isReading({ method }: IncomingMessage, pages: readonly Route[]): boolean {
-  if (method === 'GET' || method === 'HEAD') return true;
-  return pages.some((page) => page.method === method && isForReaders(page));
+function rightFor({ method, url = '' }: IncomingMessage, pages: readonly Route[]): Right {
+  if (method !== 'GET' && method !== 'HEAD')
+    return pages.some((page) => page.method === method && isForReaders(page)) ? 'read' : 'change';
+  // Only the dashboard's overview is public, so a browser asks for the token when it opens another tab.
+  const isOtherTab = url.startsWith('/?') && url !== '/?part=live';
+  return isOtherTab || pages.some(({ isPrivate }) => isPrivate === true) ? 'read' : 'public';
 }
 
 function isAt(route: Route, path: string): boolean {
@@ -273,18 +292,17 @@ function isFromClient({ headers }: IncomingMessage): boolean {
  */
 async function forwardToWorkers(
   others: readonly OtherProcess[],
-  path: string,
-  { method = 'POST', headers }: IncomingMessage,
+  { method, path }: Route,
+  token: string | undefined,
   body: string,
 ): Promise<readonly string[]> {
-  const { authorization } = headers;
   const forwarded = others.map(async ({ name, admin }) => {
     try {
-      const answer = await fetch(`http://${admin}${path}`, {
+      const answer = await fetchAdmin(`http://${admin}${path}`, {
         method,
         headers: {
           [forwardedHeader]: '1',
-          ...(authorization === undefined ? {} : { authorization }),
+          ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
         },
         ...(body === '' ? {} : { body }),
         signal: AbortSignal.timeout(adminLimits.requestTimeoutMs),

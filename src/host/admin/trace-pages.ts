@@ -27,7 +27,9 @@ export interface TraceSource {
 
 /** Returns the route `GET /trace`. Its query parameters filter the requests. */
 export function tracePages(source: TraceSource): readonly Route[] {
-  return [{ method: 'GET', path: '/trace', serve: ({ query }) => traced(source, query) }];
+  return [
+    { method: 'GET', path: '/trace', isPrivate: true, serve: ({ query }) => traced(source, query) },
+  ];
 }
 
 async function traced(source: TraceSource, query: ReadonlyMap<string, string>): Promise<Answer> {

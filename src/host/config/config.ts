@@ -32,6 +32,11 @@ export interface Config extends ResolvedSettings {
   readonly instance?: string;
   /** The other worker processes of this peer. Absent when the peer has only one process. */
   readonly others?: readonly OtherProcess[];
+  /**
+   * The secret, in base64url, that a member needs for gossip and links. It is set if one parent process starts all
+   * members, as for a peer that is meant to be alone and for `sailring cluster`. No other process can then join.
+   */
+  readonly memberSecret?: string;
 }
 
 /** Another worker process of the same peer. */

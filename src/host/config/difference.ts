@@ -23,7 +23,7 @@ export function differentKeys(one: Config, other: Config): readonly string[] {
   // A sidecar server is added or removed only by a restart, so a reload must not copy its limits alone.
   const hasServer = [before, after].every((values) => values.has('application.http.host'));
   return keys
-    .filter((key) => key !== 'hasDerivedName' && key !== 'hasDefaultDataDir') // They are no keys of the file.
+    .filter((key) => !['hasDerivedName', 'hasDefaultDataDir', 'memberSecret'].includes(key)) // They are no keys of the file.
     .filter((key) => hasServer || !sidecarLimit.test(key))
     .filter((key) => !isDeepStrictEqual(before.get(key), after.get(key)))
     .sort();

@@ -15,6 +15,7 @@ const processMembers: ReadonlySet<string> = new Set([
   'others',
   'isShared',
   'hasDefaultDataDir',
+  'memberSecret',
 ]);
 /** Matches a value that begins with an authentication scheme (RFC 9110 section 11.4), whatever its header is called. */
 const credentials = /^\s*(?:api-?key|basic|bearer|digest|negotiate|token) /iu;

@@ -69,7 +69,10 @@ export interface AdministeredPeer {
 }
 
 /** Creates the admin server, and connects each of its routes to the subsystem that serves it. */
-export function createAdmin(peer: AdministeredPeer): AdminServer {
+export function createAdmin(
+  peer: AdministeredPeer,
+  dataFolder = peer.core.config.dataDir,
+): AdminServer {
   const { core, log, links, rules } = peer;
   const { config, state, life, membership, view } = core;
   const { counters, clock } = core.world;
@@ -140,7 +143,7 @@ export function createAdmin(peer: AdministeredPeer): AdminServer {
       ...configPages(peer.reloader, audit),
     ],
   };
-  return new AdminServer(config.admin, source, audit);
+  return new AdminServer(config.admin, source, audit, dataFolder);
 }
 
 /** A peer has the rules when all its worker processes have them. */

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import type { Logger } from 'pino';
 import type { KeySource } from '../admin/index.ts';
 import { announcedMember } from '../../cluster/view/index.ts';
@@ -55,7 +56,8 @@ export class GossipIo {
     const rotate = (operation: KeyOperation): Promise<KeyAnswers> =>
       this.agent?.rotateKeys(operation) ?? Promise.resolve({ answers: new Map(), of: 0 });
     return {
-      list: () => this.agent?.keys?.list(),
+      // The operator cannot rotate a key that was made from the member secret.
+      list: () => (this.#core.config.gossip.keys.length > 0 ? this.agent?.keys?.list() : undefined),
       secretOf: (id) => this.agent?.keys?.secretOf(id),
       idOf: keyId,
       ask: () => rotate({ kind: 'list' }),
@@ -72,11 +74,14 @@ export class GossipIo {
   /** Binds the gossip port and begins to join the seeds. The process must already hold the lock on `dataDir`. */
   async start(): Promise<void> {
     const { config, world, membership, state } = this.#core;
-    const { name, cluster, gossip } = config;
+    const { name, cluster, gossip, memberSecret } = config;
     const { epoch, counters } = world;
     const [log, keyring] = [this.#log, this.#keyring];
     const advertise = parseHostPort(gossip.advertise ?? '');
-    const keys = await this.#loadKeys();
+    const keys =
+      memberSecret === undefined
+        ? await this.#loadKeys()
+        : [hash('sha256', `gossip ${memberSecret}`, 'buffer')];
     const agent = (this.agent = new GossipAgent({
       name,
       epoch,

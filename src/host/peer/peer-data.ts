@@ -4,12 +4,13 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
 import { defaultStoreName } from '../../base/store-address.ts';
+import { isLoopback } from '../config/address.ts';
 import { storeOf, usesDefaultStore, type Config } from '../config/index.ts';
+import { findsOthers } from '../config/sections/discovery.ts';
 import { generatedStampKeys } from '../config/sections/stamps.ts';
 import { AlreadyRunning, openDefaultFolder, similarFolders } from '../io/state/default-folder.ts';
 import type { DefaultFolder, FolderUser } from '../io/state/default-folder.ts';
-import { stateFolderLimits } from '../io/state/limits.ts';
-import { storedStampSecret } from '../io/state/stamp-key-file.ts';
+import { storedStampSecret, withinTimeout } from '../io/state/secret-file.ts';
 import { stateHome } from '../io/state/state-home.ts';
 
 /**
@@ -21,6 +22,8 @@ export interface PeerData {
   readonly defaultFolder?: string;
   /** The secret of the generated stamp key, in base64url. */
   readonly secret: string;
+  /** The {@link Config.memberSecret} of a peer that was meant to be alone when it started. */
+  readonly memberSecret?: string | undefined;
 }
 
 export interface OpenPeerData extends PeerData, Pick<DefaultFolder, 'release'> {}
@@ -28,11 +31,16 @@ export interface OpenPeerData extends PeerData, Pick<DefaultFolder, 'release'> {
 /** A supervisor passes its data to its worker processes in this variable, so they share one key even without a disk. */
 const variable = 'SAILRING_PEER_DATA';
 
-export function workerEnvironment({ defaultFolder, secret }: PeerData): NodeJS.ProcessEnv {
-  return { [variable]: JSON.stringify({ defaultFolder, secret }) };
+export function workerEnvironment({
+  defaultFolder,
+  secret,
+  memberSecret,
+}: PeerData): NodeJS.ProcessEnv {
+  return { [variable]: JSON.stringify({ defaultFolder, secret, memberSecret }) };
 }
 
-export function withPeerData(config: Config, { defaultFolder, secret }: PeerData): Config {
+export function withPeerData(config: Config, data: PeerData): Config {
+  const { defaultFolder, secret, memberSecret } = data;
   const { dataDir, stamps, application } = config;
   // Further worker processes have no `dataDir`, but share the store in it.
   const store = storeOf({ application, dataDir: dataDir ?? defaultFolder });
@@ -46,7 +54,18 @@ export function withPeerData(config: Config, { defaultFolder, secret }: PeerData
     ...(stamps.isRandom && {
       stamps: { ...stamps, keys: generatedStampKeys(Buffer.from(secret, 'base64url')) },
     }),
+    ...(memberSecret !== undefined && isMeantToBeAlone(config) && { memberSecret }),
   };
+}
+
+/** Returns whether no setting shows that the peer joins others, or that it is the first peer of a cluster. */
+function isMeantToBeAlone({ gossip, link }: Config): boolean {
+  const { seeds, keys, allow, discovery, insecure, label } = gossip;
+  const isLocal = [gossip, link].every(
+    ({ listen, advertise }) => isLoopback(listen.address) && advertise === undefined,
+  );
+  const namesOthers = seeds.length + keys.length + allow.length > 0 || findsOthers(discovery);
+  return isLocal && !namesOthers && !insecure && label && link.tls === undefined;
 }
 
 /**
@@ -95,7 +114,8 @@ export async function openPeerData(
     await release();
     throw error;
   });
-  return { ...(folder && { defaultFolder: folder.path }), secret, release };
+  const memberSecret = isMeantToBeAlone(config) ? randomBytes(32).toString('base64url') : undefined;
+  return { ...(folder && { defaultFolder: folder.path }), secret, memberSecret, release };
 }
 
 /**
@@ -141,16 +161,4 @@ function lossText({ stamps }: Config, hasFolder: boolean, { message }: Error): s
   if (hasFolder)
     return `cannot store the stamp key (${message}), so a restart loses ${sessions}; set stamps.keys, or set dataDir to a writable folder`;
   return `cannot create a data folder (${message}), so a restart of all peers loses runtime overrides and other stored data${stamps.isRandom ? `, and ${sessions}` : ''}; set dataDir to a writable folder`;
-}
-
-/** A home folder on a network disk can hang. The operation itself cannot be cancelled. */
-async function withinTimeout<Result>(operation: Result): Promise<Awaited<Result>> {
-  const { promise, reject } = Promise.withResolvers<never>();
-  const fail = (): void => reject(new Error('the disk does not respond'));
-  const timer = setTimeout(fail, stateFolderLimits.diskTimeoutMs);
-  try {
-    return await Promise.race([operation, promise]);
-  } finally {
-    clearTimeout(timer);
-  }
 }

@@ -64,6 +64,8 @@ export interface PeerOutputs {
   /** Returns the faults of these destinations and of the log. */
   readonly notices?: () => readonly Notice[];
   readonly development?: Development | undefined;
+  /** The folder of the generated admin token. A further worker process has no `dataDir`, but shares that token. */
+  readonly tokenFolder?: string | undefined;
 }
 
 /** How a peer of `sailring cluster` differs from one in production. Its module logs at every level. */
@@ -206,6 +208,7 @@ class Peer implements RunningPeer, World {
       listen: link.listen,
       ...(link.tls && { tls: link.tls }),
       insecure: link.insecure,
+      secret: config.memberSecret,
       handler: core.linkHandler,
       counters,
       log,
@@ -306,7 +309,7 @@ class Peer implements RunningPeer, World {
     this.#hasLinks = true;
     if (!bindsLate) await this.httpServers.start();
     await run(this.certificates);
-    const admin = createAdmin(this);
+    const admin = createAdmin(this, this.#outputs.tokenFolder);
     this.#started.push(admin);
     const adminAddress = await admin.start();
     await run(this.gossipIo);

@@ -211,9 +211,12 @@ export class Reload implements ConfigSource {
     const { config, log, counters, core } = this.#parts;
     const listeners = copyListenerKeys(next, config) ? ['http.listeners'] : [];
     const keys = differentKeys(config, next);
-    // Remote servers need the upstream socket, which is opened only when the peer starts.
     const isLive = (key: string): boolean =>
-      isReloadable(key) && (key !== 'instances.list' || core.world.sipServers !== undefined);
+      isReloadable(key) &&
+      // Remote servers need the upstream socket, which is opened only when the peer starts.
+      (key !== 'instances.list' || core.world.sipServers !== undefined) &&
+      // A peer that has started alone cannot gossip with any seed.
+      (key !== 'gossip.seeds' || config.memberSecret === undefined);
     const changed = new Set(keys.filter(isLive));
     for (const key of changed) copyKey(key, next, config);
     for (const key of [...edited, ...listeners]) changed.add(key);

@@ -9,7 +9,15 @@ const secret = 's'.repeat(43);
 
 function read(settings: string | undefined, options: object = {}) {
   const path = settings === undefined ? undefined : '/site/settings.yaml';
-  const plan = { ports, secret, folder: '/tmp/c', isWatched: false, settings: path, ...options };
+  const plan = {
+    ports,
+    secret,
+    memberSecret: secret,
+    folder: '/tmp/c',
+    isWatched: false,
+    settings: path,
+    ...options,
+  };
   const readFile = (name: string) => Buffer.from(name === path ? settings! : '');
   return localConfig(plan, ports.peers[1]!, { hostname: 'x', env: {}, readFile });
 }

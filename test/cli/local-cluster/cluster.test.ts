@@ -63,6 +63,7 @@ describe('sailring cluster', () => {
         sip: at(10 * number),
         http: `http://${at(10 * number + 2)}`,
         admin: `http://${at(10 * number + 3)}`,
+        dashboard: cluster.peers[number - 1]?.dashboard,
         gossip: at(10 * number + 4),
         link: at(10 * number + 5),
       })),

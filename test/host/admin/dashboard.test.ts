@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { fetchAdmin } from '../../../src/host/admin/generated-token.ts';
 import { banner } from '../../../src/host/admin/dashboard/banner.ts';
 import { markup } from '../../../src/host/admin/dashboard/html.ts';
 import { livePart } from '../../../src/host/admin/dashboard/overview-tab.ts';
@@ -123,7 +124,7 @@ async function start(
   const url = `http://${await server.start()}`;
   t.after(() => server.stop());
   const ask = (init: RequestInit = {}, path = '/'): Promise<Response> =>
-    fetch(url + path, { redirect: 'manual', ...init });
+    fetchAdmin(url + path, { redirect: 'manual', ...init });
   return { url, given, ask, serve: (next) => (overview = next), stop: () => server.stop() };
 }
 
@@ -229,7 +230,7 @@ describe('the dashboard', () => {
     it(`orders once, however often the page is loaded: ${order}`, async (t) => {
       const { ask, given } = await start(t);
       const answer = await ask(form(fields));
-      assert.deepEqual([answer.status, answer.headers.get('location')], [303, '/']);
+      assert.deepEqual([answer.status, answer.headers.get('location')], [303, './']);
       assert.deepEqual(given, [order]);
     });
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import type { Page, Route } from 'playwright-core';
+import { fetchAdmin } from '../../../src/host/admin/generated-token.ts';
 import { revisionOf } from '../../../src/host/admin/dashboard/rules-in-force.ts';
 import type { ApiBody } from '../../../src/host/admin/index.ts';
 import { trialLimits } from '../../../src/host/admin/limits.ts';
@@ -30,7 +31,7 @@ async function send<Body>(
   path: string,
   body?: string | object,
 ): Promise<Body> {
-  const response = await fetch(admin + path, {
+  const response = await fetchAdmin(admin + path, {
     method,
     headers: { authorization: `Bearer ${token}` },
     body: typeof body === 'object' ? JSON.stringify(body) : (body ?? null),

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:http';
 import { createServer, Server } from 'node:net';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, it } from 'node:test';
 import type { TestContext } from 'node:test';
@@ -118,15 +121,18 @@ async function setUp(t: TestContext, token?: string, readToken?: string): Promis
   const audit: string[] = [];
   const listen = { address: '127.0.0.1', port: 0 };
   const config = { listen, ...(token && { token }), ...(readToken && { readToken }) };
-  const server = new AdminServer(config, source, (line) => audit.push(line));
+  const folder = mkdtempSync(join(tmpdir(), 'sailring-admin-'));
+  const server = new AdminServer(config, source, (line) => audit.push(line), folder);
   const address = await server.start();
-  t.after(() => server.stop());
+  t.after(() => server.stop().then(() => rmSync(folder, { recursive: true })));
+  const generated = token ?? readFileSync(join(folder, 'admin-token'), 'utf8').trim();
+  const usual = token === undefined ? { authorization: `Bearer ${generated}` } : {};
   const { port } = parseHostPort(address)!;
   return {
     source,
     address,
     audit,
-    async ask(method, path, headers = {}, body = '') {
+    async ask(method, path, headers = usual, body = '') {
       const client = request({ port, host: '127.0.0.1', method, path, headers, agent: false });
       client.end(body);
       const [answer] = (await once(client, 'response')) as [IncomingMessage];
@@ -195,7 +201,7 @@ describe('the admin server', () => {
 
   it('gives further pages what stands behind their path, the query and the body', async (t) => {
     const { ask } = await setUp(t);
-    const put = await ask('PUT', '/things/a%2Fb?x=1&y=', {}, 'content');
+    const put = await ask('PUT', '/things/a%2Fb?x=1&y=', undefined, 'content');
     assert.deepEqual(JSON.parse(put.body), {
       rest: 'a/b',
       query: [
@@ -212,8 +218,8 @@ describe('the admin server', () => {
   it('refuses a body above the limit', async (t) => {
     const { ask, source } = await setUp(t);
     const most = 'x'.repeat(adminLimits.bodyBytesMax);
-    assert.equal((await ask('PUT', '/things/a', {}, most)).status, 200);
-    assert.equal((await ask('PUT', '/things/a', {}, `${most}x`)).status, 413);
+    assert.equal((await ask('PUT', '/things/a', undefined, most)).status, 200);
+    assert.equal((await ask('PUT', '/things/a', undefined, `${most}x`)).status, 413);
     assert.equal(source.counters.get('admin_requests', 'refused_413'), 1);
   });
 

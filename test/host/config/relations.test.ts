@@ -417,7 +417,7 @@ const relations: readonly (readonly [string, readonly string[], string, string])
   [
     'a token for readers alone',
     [udp, demo, 'admin: { readToken: a-token-of-enough-length }'],
-    '3:21 admin.readToken without admin.token would let any client make changes',
+    '3:21 admin.readToken has no effect without admin.token',
     'admin: { token: another-one-of-enough-length }',
   ],
   [

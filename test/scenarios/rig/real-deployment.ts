@@ -11,6 +11,7 @@ import type { TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { WebSocket, WebSocketServer } from 'ws';
 import { parseDocument, stringify } from 'yaml';
+import { fetchAdmin } from '../../../src/host/admin/generated-token.ts';
 import type { Overview } from '../../../src/observability/status/shape.ts';
 import type { PeerStatus } from '../../../src/host/admin/status.ts';
 import { processLimits } from '../../../src/host/config/limits.ts';
@@ -298,7 +299,7 @@ export class RealDeployment implements Deployment {
 
   async bans(): Promise<Map<string, readonly Ban[]>> {
     const lists = this.#admins.map(async (admin) => {
-      const { bans } = (await (await fetch(`http://${admin}/bans`)).json()) as { bans: Ban[] };
+      const { bans } = (await (await fetchAdmin(`http://${admin}/bans`)).json()) as { bans: Ban[] };
       return [admin, bans] as const;
     });
     return new Map(await Promise.all(lists));

@@ -72,7 +72,7 @@ export class Dashboard {
     const weight = Number(form.get('weight'));
     const body = JSON.stringify(status === undefined ? { weight } : { status });
     const { isOk, errors } = await this.#api.call('PUT', '/instances/', { body, rest });
-    return isOk ? redirectTo('/') : this.#instance(rest, errors);
+    return isOk ? redirectTo('./') : this.#instance(rest, errors);
   }
 
   async #apply(posted: Partial<DraftFields>): Promise<Answer> {
@@ -194,7 +194,8 @@ export class Dashboard {
   }
 
   #page(tab: Frame['tab'], content: Html, errors: readonly string[] = []): Answer {
-    const frame = { tab, peer: this.#source.status().name, mayChange: this.#request.mayChange };
+    const { mayChange, tokenFile } = this.#request;
+    const frame = { tab, peer: this.#source.status().name, mayChange, tokenFile };
     return htmlAnswer(200, page(frame, markup`${alertOf(errors)}${content}`));
   }
 }

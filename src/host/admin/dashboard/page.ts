@@ -23,6 +23,8 @@ export interface Frame {
   /** The name of the peer that serves the page. */
   readonly peer: string;
   readonly mayChange: boolean;
+  /** The file with the password, if the client can log in with a generated token. */
+  readonly tokenFile?: string | undefined;
 }
 
 /** Reads a file of uPlot. Browsers turn CRLF into LF before they hash a script, so this function does the same. */
@@ -64,7 +66,11 @@ export function htmlAnswer(status: number, { text }: Html): Answer {
   return { status, type: 'text/html; charset=utf-8', body: text, headers };
 }
 
-export function page({ tab, peer, mayChange }: Frame, content: Html): Html {
+export function page({ tab, peer, mayChange, tokenFile }: Frame, content: Html): Html {
+  const login =
+    tokenFile === undefined
+      ? undefined
+      : markup`. <a href="?login">Log in</a> with the password in ${tokenFile}`;
   const links = Object.entries(tabs).map(
     ([name, { label, href }]) =>
       markup`<a href="${href}" aria-current="${name === tab ? 'page' : 'false'}">${label}</a>`,
@@ -81,7 +87,7 @@ export function page({ tab, peer, mayChange }: Frame, content: Html): Html {
         <header>
           <span class="brand"><svg viewBox="0 0 24 24" aria-hidden="true"><circle cx="12" cy="12" r="10.5" /><path d="M13 4.5v10.5H6.5zM14.2 8l3.6 7h-3.6zM7 16.2h10.5l-1.8 2H8.8z" /></svg>Sailring</span>
           <nav>${links}</nav>
-          <span class="soft origin">Served by ${peer}${mayChange ? '' : ', read-only'}</span>
+          <span class="soft origin">Served by ${peer}${mayChange ? '' : ', read-only'}${login}</span>
         </header>
         <main>${content}</main>
       </body>

@@ -81,7 +81,7 @@ export const clusterCounters: CounterTexts = {
   link_note_drops: `One-way messages to other peers, such as directory entries, that were dropped.
     not_up congested`,
   link_refusals: `Inbound links from other peers that were rejected.
-    no_hello bad_hello wrong_cluster wrong_protocol not_a_member stale_epoch certificate stopping strangers_max`,
+    no_hello bad_hello wrong_cluster wrong_protocol not_a_member stale_epoch certificate bad_proof stopping strangers_max`,
   link_sip_drops: `SIP messages that were dropped on a link.
     not_up congested too_large bad_flow handler_failed`,
   link_violations: `Links that were closed because the other peer violated the link protocol.

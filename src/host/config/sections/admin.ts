@@ -11,7 +11,7 @@ export const admin = z.strictObject({
   token: secret
     .exactOptional()
     .describe(
-      `Bearer token for full access, of at least ${configLimits.adminTokenCharactersMin} characters. Required on a non-loopback address.`,
+      `Bearer token for full access, of at least ${configLimits.adminTokenCharactersMin} characters. Required on a non-loopback address. Without it, the peer generates one in its data folder.`,
     ),
   readToken: secret
     .exactOptional()
@@ -26,7 +26,7 @@ export function adminErrors(admin: AdminSettings): ConfigError[] {
     return [
       valueError(
         ['admin', 'readToken'],
-        'admin.readToken without admin.token would let any client make changes',
+        'admin.readToken has no effect without admin.token',
         'add admin.token',
       ),
     ];

@@ -49,7 +49,7 @@ export const gossip = z.strictObject({
     .max(gossipLimits.keysMax)
     .default([])
     .describe(
-      'Encryption keys of 16, 24 or 32 bytes in base64, the same on all peers. The first encrypts, and all decrypt. Without keys, gossip is unencrypted.',
+      'Encryption keys of 16, 24 or 32 bytes in base64, the same on all peers. The first encrypts, and all decrypt. Without keys, gossip is unencrypted, and a peer on loopback without seeds accepts no members.',
     ),
   allow: z
     .array(network)

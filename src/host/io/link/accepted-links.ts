@@ -125,7 +125,7 @@ export class AcceptedLinks {
   #greeted(call: Call, lane: Lane, hello: HelloFrame): Greeting | undefined {
     const member = this.#members.get(hello.peer);
     const certificate = call.getAuthContext().sslPeerCertificate;
-    const fault = checkHello(hello, this.#context.cluster, member, (peer) =>
+    const fault = checkHello(hello, this.#context, member, (peer) =>
       this.#trust.names(certificate, peer),
     );
     const kind = hello.lane;
@@ -135,7 +135,7 @@ export class AcceptedLinks {
     }
     const accepted = { call, lane, peer: hello.peer, epoch: hello.epoch, kind };
     this.#replace(accepted);
-    lane.sendHello(kind);
+    lane.sendHello(kind, { name: hello.peer, epoch: hello.epoch });
     if (kind === 'sip') return { kind: 'sip' };
     const { limits, counters, log, handler, onBodyBytes } = this.#context;
     widenWindow(call, limits.connectionWindowBytes);

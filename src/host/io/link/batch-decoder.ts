@@ -278,6 +278,7 @@ export class BatchDecoder {
       else if (tag === 0x28) hello.lane = reader.uint32(end);
       else if (tag === 0x30) hello.windowBytes = reader.uint32(end);
       else if (tag === 0x38) hello.clockMs = reader.varint(end);
+      else if (tag === 0x42) Object.assign(hello, { proof: reader.text(end) });
       else reader.skip(tag, end);
     }
     const lane = laneKinds[hello.lane - 1];

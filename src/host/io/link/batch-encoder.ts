@@ -258,6 +258,7 @@ export class BatchEncoder {
   #hello(frame: HelloFrame): void {
     const cluster = Buffer.from(frame.cluster);
     const peer = Buffer.from(frame.peer);
+    const proof = Buffer.from(frame.proof ?? '');
     const lane = numberOf(laneKinds, frame.lane);
     this.#begin(
       tag.hello,
@@ -267,7 +268,8 @@ export class BatchEncoder {
         uintSize(frame.protocol) +
         uintSize(lane) +
         uintSize(frame.windowBytes) +
-        uintSize(frame.clockMs),
+        uintSize(frame.clockMs) +
+        bytesSize(proof.length),
     );
     this.#out.bytes(0x0a, cluster);
     this.#out.bytes(0x12, peer);
@@ -276,6 +278,7 @@ export class BatchEncoder {
     this.#out.uint(0x28, lane);
     this.#out.uint(0x30, frame.windowBytes);
     this.#out.uint(0x38, frame.clockMs);
+    this.#out.bytes(0x42, proof);
   }
 
   /**

@@ -132,7 +132,7 @@ export class Connection {
     this.#lanes.set(kind, lane);
     call.on('data', (batch: Buffer) => lane.receive(batch));
     this.#watchEnd(call, kind);
-    lane.sendHello(kind);
+    lane.sendHello(kind, this.#peer);
   }
 
   /**
@@ -161,7 +161,7 @@ export class Connection {
   }
 
   #greeted(kind: LaneKind, lane: Lane, hello: HelloFrame): Greeting | undefined {
-    const fault = checkHello(hello, this.#context.cluster, this.#peer, () => true);
+    const fault = checkHello(hello, this.#context, this.#peer, () => true);
     if (fault !== undefined || hello.lane !== kind) {
       this.#context.counters.count('link_refusals', fault ?? 'bad_hello');
       this.#end('wrong_peer', fault);

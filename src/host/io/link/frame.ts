@@ -34,6 +34,8 @@ export interface HelloFrame {
   readonly windowBytes: number;
   /** The sender's clock in Unix ms, or 0 if the sender does not report it. */
   readonly clockMs: number;
+  /** Shows that the sender knows the members' secret, if they have one. */
+  readonly proof?: string;
 }
 
 /** Announces that the sender is leaving the cluster. */

@@ -1,5 +1,7 @@
+import { createHmac, timingSafeEqual } from 'node:crypto';
 import { protocolVersion, type HelloFrame } from './frame.ts';
 import type { LinkPeer } from './link.ts';
+import type { LinkOptions } from './options.ts';
 
 /** The reasons for rejecting a hello. They are used as counter labels. */
 export type HelloError =
@@ -8,6 +10,7 @@ export type HelloError =
   | 'not_a_member'
   | 'stale_epoch'
   | 'certificate'
+  | 'bad_proof'
   | 'bad_hello';
 
 /**
@@ -19,7 +22,7 @@ export type HelloError =
  */
 export function checkHello(
   hello: HelloFrame,
-  cluster: string,
+  { cluster, self, secret }: Pick<LinkOptions, 'cluster' | 'self' | 'secret'>,
   member: LinkPeer | undefined,
   isNamed: (peer: string) => boolean,
 ): HelloError | undefined {
@@ -29,5 +32,24 @@ export function checkHello(
   if (hello.windowBytes === 0) return 'bad_hello';
   if (!isNamed(hello.peer)) return 'certificate';
   if (hello.peer !== member?.name) return 'not_a_member';
-  return hello.epoch < member.epoch ? 'stale_epoch' : undefined;
+  if (hello.epoch < member.epoch) return 'stale_epoch';
+  if (secret === undefined) return undefined;
+  const expected = Buffer.from(helloProof(secret, { name: hello.peer, epoch: hello.epoch }, self));
+  const proof = Buffer.from(hello.proof ?? '');
+  return proof.length === expected.length && timingSafeEqual(proof, expected)
+    ? undefined
+    : 'bad_proof';
+}
+
+/**
+ * Returns the proof that a hello's sender knows the secret. It is valid only for one run of the receiver, so it is of no
+ * use to a program that has taken the port of a dead member.
+ */
+export function helloProof(
+  secret: string,
+  sender: LinkOptions['self'],
+  receiver: LinkOptions['self'],
+): string {
+  const ends = JSON.stringify([sender.name, sender.epoch, receiver.name, receiver.epoch]);
+  return createHmac('sha256', secret).update(ends).digest('base64url');
 }

@@ -6,6 +6,7 @@ import type { Queries } from '../../../cluster/queries.ts';
 import { BatchDecoder } from './batch-decoder.ts';
 import type { OutboundExchanges, InboundExchanges } from './exchanges.ts';
 import type { FrameSink, HelloFrame, LaneKind, ReceivedHttpFrame } from './frame.ts';
+import { helloProof } from './hello.ts';
 import { protocolVersion } from './frame.ts';
 import type { LinkOptions, LinkLimits } from './options.ts';
 import { Outbox, type BatchStream } from './outbox.ts';
@@ -56,8 +57,8 @@ export class Lane implements FrameSink {
   }
 
   /** Sends the hello that identifies this peer. It must be the first frame on the lane. */
-  sendHello(lane: LaneKind): void {
-    const { self, cluster, limits } = this.#context;
+  sendHello(lane: LaneKind, receiver: LinkOptions['self']): void {
+    const { self, cluster, limits, secret } = this.#context;
     this.outbox.post({
       kind: 'hello',
       cluster,
@@ -67,6 +68,7 @@ export class Lane implements FrameSink {
       lane,
       windowBytes: limits.exchangeWindowBytes,
       clockMs: Date.now(),
+      ...(secret !== undefined && { proof: helloProof(secret, self, receiver) }),
     });
     this.outbox.flush();
   }

@@ -33,6 +33,8 @@ export interface LinkOptions {
   readonly tls?: LinkTlsFiles;
   /** Allows plaintext on a non-loopback address. The default is false. */
   readonly insecure?: boolean;
+  /** A secret of all members. With it, both ends of a link must prove that they know it. */
+  readonly secret?: string | undefined;
   readonly handler: LinkHandler;
   readonly counters: Counters;
   readonly log: Log<'info' | 'warn' | 'error'>;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { after, afterEach, before, describe, it } from 'node:test';
+import { checkHello, helloProof } from '../../../../src/host/io/link/hello.ts';
 import type { LinkTlsFiles } from '../../../../src/host/io/link/index.ts';
 import { isLoopback } from '../../../../src/host/io/link/trust.ts';
 import { useIdleClock } from '../../../support/idle-clock.ts';
@@ -8,6 +9,42 @@ import { Certificates, withoutOpenssl } from '../accept/certificates.ts';
 import { TestPeer, envelope, linked, stopAll } from './test-peer.ts';
 
 useIdleClock();
+
+describe('links with a secret', () => {
+  it('join only peers that know it, in both directions', async (t) => {
+    const [a, b] = [new TestPeer('a', { secret: 's' }), new TestPeer('b', { secret: 's' })];
+    const stranger = new TestPeer('c');
+    t.after(() => stopAll(a, b, stranger));
+    await linked(a, b);
+    await stranger.links.start();
+    a.links.setPeers([b.member(), stranger.member()]);
+    stranger.links.setPeers([a.member()]);
+    for (const peer of [a, stranger]) await peer.until(() => peer.downReasons.length > 0);
+    assert.deepEqual([a.ups, a.links.isUp('c'), stranger.ups], [1, false, 0]);
+  });
+
+  it('reject a proof for another run of the receiver, for the other direction or of another secret', () => {
+    const [a, b] = [
+      { name: 'a', epoch: 1, address: '' },
+      { name: 'b', epoch: 5 },
+    ];
+    const hello = { kind: 'hello', cluster: 'c', peer: 'a', epoch: 1, lane: 'sip' } as const;
+    const outcomes = [
+      helloProof('s', a, b),
+      helloProof('s', a, { ...b, epoch: 4 }),
+      helloProof('s', b, a),
+      helloProof('t', a, b),
+    ].map((proof) =>
+      checkHello(
+        { ...hello, protocol: 3, windowBytes: 1, clockMs: 0, proof },
+        { cluster: 'c', self: b, secret: 's' },
+        a,
+        () => true,
+      ),
+    );
+    assert.deepEqual(outcomes, [undefined, 'bad_proof', 'bad_proof', 'bad_proof']);
+  });
+});
 
 describe('links with mutual TLS', { skip: withoutOpenssl }, () => {
   let made: Certificates;

@@ -7,7 +7,7 @@ import {
   openDefaultFolder,
   type FolderUser,
 } from '../../../../src/host/io/state/default-folder.ts';
-import { storedStampSecret } from '../../../../src/host/io/state/stamp-key-file.ts';
+import { storedStampSecret } from '../../../../src/host/io/state/secret-file.ts';
 import { serializeStateFile } from '../../../../src/host/io/state/state-file.ts';
 import { stateHome } from '../../../../src/host/io/state/state-home.ts';
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { fetchAdmin } from '../../../../src/host/admin/generated-token.ts';
 import type { JudgedPeer } from '../../../../src/observability/status/check.ts';
 import { judgeEngines } from '../../../../src/observability/status/checks/engines.ts';
 import type { Overview } from '../../../../src/observability/status/shape.ts';
@@ -123,6 +124,6 @@ it('drains an engine at all peers through one of them', { timeout: 60_000 }, asy
     ((await (await fetch(`${other.admin}/overview`)).json()) as Overview).engines?.[0]?.usedBy
       .length ?? -1;
   await asked(async () => (await usedBy()) === 2);
-  await fetch(`${one.admin}/engines/e0`, { method: 'PUT', body: '{"status":"draining"}' });
+  await fetchAdmin(`${one.admin}/engines/e0`, { method: 'PUT', body: '{"status":"draining"}' });
   await asked(async () => (await usedBy()) === 0);
 });
