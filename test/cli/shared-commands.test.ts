@@ -6,6 +6,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { AdminServer, type PeerStatus } from '../../src/host/admin/index.ts';
 import { Counters } from '../../src/base/counters.ts';
 import { runProgram } from '../../src/cli/program.ts';
+import { AdminTokenFile } from '../../src/host/peer/admin-token-file.ts';
 import { SharedPages } from '../support/shared-pages.ts';
 
 interface Given {
@@ -26,7 +27,7 @@ async function setUp(t: TestContext): Promise<Given> {
     routes: pages.routes,
   };
   const config = { listen: { address: '127.0.0.1', port: 0 } };
-  const server = new AdminServer(config, source, () => undefined);
+  const server = new AdminServer(config, source, () => undefined, new AdminTokenFile());
   const admin = await server.start();
   t.after(() => server.stop());
   const folder = mkdtempSync(join(tmpdir(), 'sailring-'));

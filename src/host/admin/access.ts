@@ -49,22 +49,26 @@ export class Access {
       return { status: 403, message: 'cross-origin requests are not allowed' };
     const presented = tokenOf(authorization ?? '');
     if (isSame(presented, this.#generated?.text ?? this.#config.token)) return undefined;
-    if (this.#generated !== undefined) {
-      if (this.#isOurs(hostOfHeader(host)))
-        return right === 'public' ? undefined : { status: 401, message: demand(this.#generated) };
-      return {
-        status: 403,
-        message: `the Host header must name a loopback address or ${this.#config.listen.address}; set admin.token to allow other names`,
-      };
-    }
+    if (this.#generated !== undefined) return this.#checkGuest(host, right, this.#generated);
     if (presented === undefined) return { status: 401, message: 'a bearer token is required' };
     if (!isSame(presented, this.#config.readToken))
       return { status: 401, message: 'the bearer token is not valid' };
     return right === 'change' ? { status: 403, message: readOnlyError } : undefined;
   }
 
-  #isOurs(host: string | undefined): boolean {
-    return host !== undefined && (isLoopback(host) || host === this.#config.listen.address);
+  #checkGuest(
+    host: string | undefined,
+    right: Right,
+    token: GeneratedToken,
+  ): Rejection | undefined {
+    const { address } = this.#config.listen;
+    const name = hostOfHeader(host) ?? '';
+    if (isLoopback(name) || name === address)
+      return right === 'public' ? undefined : { status: 401, message: demand(token) };
+    return {
+      status: 403,
+      message: `the Host header must name a loopback address or ${address}; set admin.token to allow other names`,
+    };
   }
 }
 

@@ -1,10 +1,8 @@
 import { createHmac, randomBytes } from 'node:crypto';
-import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
-import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
-import { storedSecret, withinTimeout } from '../io/state/secret-file.ts';
 
 /*
  * Every account of a host can connect to a loopback port. A peer without `admin.token` therefore generates a token, and
@@ -24,41 +22,25 @@ const proofHeader = 'sailring-proof';
 const tokenFileBytes = 44;
 
 /** The token of an admin server without `admin.token`. */
-export class GeneratedToken {
-  text: string = randomBytes(32).toString('base64url');
+export interface GeneratedToken {
+  readonly text: string;
   /** The file with the token. It is undefined if no folder can be written. */
-  file: string | undefined;
-  #temporaryFolder: string | undefined;
+  readonly file: string | undefined;
+  /** Reads or creates the file. It never rejects. */
+  open(): Promise<void>;
+  close(): Promise<void>;
+}
 
-  /** Reads or creates the file. A temporary folder keeps the commands working if the data folder cannot be used. */
-  async open(dataFolder: string | undefined): Promise<void> {
-    if (dataFolder !== undefined) await this.#keepIn(dataFolder).catch(() => undefined);
-    if (this.file !== undefined) return;
-    await withinTimeout(mkdtemp(join(tmpdir(), 'sailring-admin-')))
-      .then((folder) => this.#keepIn((this.#temporaryFolder = folder)))
-      .catch(() => undefined);
-  }
-
-  async close(): Promise<void> {
-    if (this.#temporaryFolder !== undefined)
-      await rm(this.#temporaryFolder, { recursive: true, force: true });
-  }
-
-  /** Returns the headers with which a 401 response meets the request's challenge. */
-  proofFor({ headers, socket }: IncomingMessage): Record<string, string> {
-    const challenge = headers[challengeHeader];
-    const server = URL.parse(`http://${formatHostPort(socket.localAddress!, socket.localPort!)}`);
-    if (typeof challenge !== 'string' || this.file === undefined || server === null) return {};
-    const proof = proofOf(this.text, challenge, server);
-    const members = new URLSearchParams({ file: this.file, host: server.hostname, proof });
-    return { [proofHeader]: members.toString() };
-  }
-
-  async #keepIn(folder: string): Promise<void> {
-    const file = join(folder, tokenFileName);
-    this.text = await withinTimeout(storedSecret(file, this.text));
-    this.file = file;
-  }
+/** Returns the headers with which a 401 response meets the request's challenge. */
+export function proofFor(
+  { headers, socket }: IncomingMessage,
+  { text, file }: GeneratedToken,
+): Record<string, string> {
+  const challenge = headers[challengeHeader];
+  const server = URL.parse(`http://${formatHostPort(socket.localAddress!, socket.localPort!)}`);
+  if (typeof challenge !== 'string' || file === undefined || server === null) return {};
+  const proof = proofOf(text, challenge, server);
+  return { [proofHeader]: new URLSearchParams({ file, host: server.hostname, proof }).toString() };
 }
 
 /** Sends a request to an admin server, and adds that server's generated token if it is needed and can be read. */

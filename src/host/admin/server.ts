@@ -5,7 +5,7 @@ import { formatHostPort } from '../../base/network.ts';
 import type { AdminConfig, OtherProcess } from '../config/config.ts';
 import { adminLimits } from './limits.ts';
 import { Access, type Rejection, type Right } from './access.ts';
-import { challengeHeader, fetchAdmin, GeneratedToken } from './generated-token.ts';
+import { challengeHeader, fetchAdmin, proofFor, type GeneratedToken } from './generated-token.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import {
   adminRequest,
@@ -44,18 +44,21 @@ export class AdminServer {
   readonly #audit: AuditLog;
   readonly #access: Access;
   readonly #generated: GeneratedToken | undefined;
-  readonly #dataFolder: string | undefined;
   readonly #routes: readonly Route[];
   #metrics: Promise<Metrics> | undefined;
   #server: Server | undefined;
 
-  /** @param dataFolder the folder of the token that is generated if the configuration has none */
-  constructor(config: AdminConfig, source: AdminSource, audit: AuditLog, dataFolder?: string) {
+  /** @param generated the token that applies if the configuration has none */
+  constructor(
+    config: AdminConfig,
+    source: AdminSource,
+    audit: AuditLog,
+    generated: GeneratedToken,
+  ) {
     this.#config = config;
     this.#source = source;
     this.#audit = audit;
-    this.#dataFolder = dataFolder;
-    this.#generated = config.token === undefined ? new GeneratedToken() : undefined;
+    this.#generated = config.token === undefined ? generated : undefined;
     this.#access = new Access(config, this.#generated);
     this.#routes = [
       { method: 'GET', path: '/livez', isOpen: true, serve: () => json(200, { live: true }) },
@@ -85,7 +88,7 @@ export class AdminServer {
 
   /** Starts listening and returns `host:port`. Rejects with the system error if the address cannot be bound. */
   async start(): Promise<string> {
-    await this.#generated?.open(this.#dataFolder);
+    await this.#generated?.open();
     const server = createServer(
       {
         maxHeaderSize: adminLimits.headerBytesMax,
@@ -169,7 +172,8 @@ export class AdminServer {
   }
 
   #rejected(request: IncomingMessage, { status, message }: Rejection): Answer {
-    const proof = status === 401 ? this.#generated?.proofFor(request) : undefined;
+    const proof =
+      status === 401 ? this.#generated && proofFor(request, this.#generated) : undefined;
     const { [challengeHeader]: challenge, authorization } = request.headers;
     // A command's first request only asks for the proof, so its rejection is no failure.
     if (proof === undefined || challenge === undefined || authorization !== undefined)

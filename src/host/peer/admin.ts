@@ -43,6 +43,7 @@ import { plainNotice, type Notice } from '../../observability/status/notice.ts';
 import { ClusterTrace } from '../../observability/diagnostics/trace/cluster-trace.ts';
 import type { GrpcLinks } from '../io/link/index.ts';
 import { isUdpBatched } from '../io/udp/index.ts';
+import { AdminTokenFile } from './admin-token-file.ts';
 import type { CertificateWatch } from './certificate-watch.ts';
 import type { GossipIo } from './gossip-io.ts';
 import type { Reload } from './reload.ts';
@@ -143,7 +144,7 @@ export function createAdmin(
       ...configPages(peer.reloader, audit),
     ],
   };
-  return new AdminServer(config.admin, source, audit, dataFolder);
+  return new AdminServer(config.admin, source, audit, new AdminTokenFile(dataFolder));
 }
 
 /** A peer has the rules when all its worker processes have them. */

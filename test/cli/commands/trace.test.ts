@@ -11,6 +11,7 @@ import {
   type TracedPeer,
   type Wanted,
 } from '../../../src/observability/diagnostics/trace/index.ts';
+import { AdminTokenFile } from '../../../src/host/peer/admin-token-file.ts';
 import { run } from '../recorded-output.ts';
 
 /** What the peers were asked: conditions, calls, and how far back. */
@@ -32,7 +33,7 @@ async function start(
     }),
   };
   const config = { listen: { address: '127.0.0.1', port: 0 }, token: 'all', readToken: 'read' };
-  const server = new AdminServer(config, source, () => undefined);
+  const server = new AdminServer(config, source, () => undefined, new AdminTokenFile());
   const admin = `http://${await server.start()}`;
   process.env['SAILRING_ADMIN_TOKEN'] = 'read';
   t.after(async () => {

@@ -16,6 +16,7 @@ import {
 import type { Overview } from '../../../src/observability/status/shape.ts';
 import { Counters } from '../../../src/base/counters.ts';
 import type { Hop } from '../../../src/observability/diagnostics/trace/index.ts';
+import { AdminTokenFile } from '../../../src/host/peer/admin-token-file.ts';
 import { openBrowser } from '../../support/browser.ts';
 import { instanceWith, overviewWith, peerWith } from '../../support/overview.ts';
 import { requireTool } from '../../support/tools.ts';
@@ -120,7 +121,12 @@ async function start(
     ],
   };
   const listen = { address: '127.0.0.1', port: 0 };
-  const server = new AdminServer({ listen, ...tokens }, source, () => undefined);
+  const server = new AdminServer(
+    { listen, ...tokens },
+    source,
+    () => undefined,
+    new AdminTokenFile(),
+  );
   const url = `http://${await server.start()}`;
   t.after(() => server.stop());
   const ask = (init: RequestInit = {}, path = '/'): Promise<Response> =>

@@ -6,14 +6,19 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { fetchAdmin, GeneratedToken } from '../../../src/host/admin/generated-token.ts';
+import { fetchAdmin } from '../../../src/host/admin/generated-token.ts';
+import { AdminTokenFile } from '../../../src/host/peer/admin-token-file.ts';
 import { run } from '../../cli/recorded-output.ts';
+import { openBrowser } from '../../support/browser.ts';
 import { startPeerHere } from '../../support/peer-here.ts';
+import { requireTool } from '../../support/tools.ts';
 import { asked } from '../../support/waiting.ts';
 
 function newFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-token-'));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true, force: true });
+  });
   return folder;
 }
 
@@ -70,6 +75,21 @@ describe('A peer without admin.token', () => {
     assert.doesNotMatch(await changed.text(), /read-only/u);
   });
 
+  it('keeps a browser logged in, whether by a link or by the password', async (t) => {
+    if (!requireTool('chromium', t)) return;
+    const { admin, token } = await start(t);
+    const browser = await openBrowser(t);
+    for (const url of [`${admin}/${token}/`, `${admin.replace('//', `//any:${token}@`)}/?login`]) {
+      const page = await browser.newPage();
+      await page.goto(url);
+      await page.getByRole('link', { name: 'Rules' }).click();
+      await page.getByRole('link', { name: 'Overview' }).click();
+      await page.getByLabel('Change here').click();
+      await page.getByRole('button', { name: 'weight' }).click();
+      await page.getByLabel('Change here').waitFor();
+    }
+  });
+
   it('obeys the commands of its account, whichever token they were given', async (t) => {
     const { admin } = await start(t);
     const other = join(newFolder(t), 'token');
@@ -112,10 +132,10 @@ describe('A peer without admin.token', () => {
 describe('A generated token', () => {
   it('is private, and stays the same in one data folder', async (t) => {
     const folder = newFolder(t);
-    const [first, second] = [new GeneratedToken(), new GeneratedToken()];
-    await first.open(folder);
+    const [first, second] = [new AdminTokenFile(folder), new AdminTokenFile(folder)];
+    await first.open();
     await first.close();
-    await second.open(folder);
+    await second.open();
     assert.deepEqual([second.text, second.file], [first.text, join(folder, 'admin-token')]);
     assert.equal(statSync(second.file!).mode & 0o777, 0o600);
   });
@@ -123,8 +143,8 @@ describe('A generated token', () => {
   it('is kept in a temporary folder if the data folder cannot be written', async (t) => {
     const notAFolder = join(newFolder(t), 'file');
     writeFileSync(notAFolder, '');
-    const token = new GeneratedToken();
-    await token.open(notAFolder);
+    const token = new AdminTokenFile(notAFolder);
+    await token.open();
     assert.equal(readFileSync(token.file!, 'utf8'), `${token.text}\n`);
     await token.close();
     assert.equal(existsSync(token.file!), false);

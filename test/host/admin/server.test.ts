@@ -16,6 +16,7 @@ import { Counters } from '../../../src/base/counters.ts';
 import { parseHostPort } from '../../../src/host/config/address.ts';
 import type { OtherProcess } from '../../../src/host/config/config.ts';
 import { adminLimits } from '../../../src/host/admin/limits.ts';
+import { AdminTokenFile } from '../../../src/host/peer/admin-token-file.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
 
 const status: PeerStatus = {
@@ -122,7 +123,12 @@ async function setUp(t: TestContext, token?: string, readToken?: string): Promis
   const listen = { address: '127.0.0.1', port: 0 };
   const config = { listen, ...(token && { token }), ...(readToken && { readToken }) };
   const folder = mkdtempSync(join(tmpdir(), 'sailring-admin-'));
-  const server = new AdminServer(config, source, (line) => audit.push(line), folder);
+  const server = new AdminServer(
+    config,
+    source,
+    (line) => audit.push(line),
+    new AdminTokenFile(folder),
+  );
   const address = await server.start();
   t.after(() => server.stop().then(() => rmSync(folder, { recursive: true })));
   const generated = token ?? readFileSync(join(folder, 'admin-token'), 'utf8').trim();
@@ -367,7 +373,9 @@ describe('the admin server', () => {
       { listen: { address: '127.0.0.1', port } },
       new Source(),
       () => undefined,
+      new AdminTokenFile(),
     );
+    t.after(() => server.stop());
     await assert.rejects(server.start(), { code: 'EADDRINUSE', port });
   });
 });
