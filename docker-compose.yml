@@ -15,9 +15,9 @@ x-sailring: &sailring
   security_opt: ['no-new-privileges:true']
   restart: unless-stopped
 
-x-environment:
-  &environment # The secret signs Record-Route headers and sticky cookies. If it is not set, the first start generates one.
-  SAILRING_STAMP_SECRET: ${SAILRING_STAMP_SECRET:-}
+# The secret signs Record-Route headers and sticky cookies. If it is not set, the first start generates one.
+x-environment: &environment
+  SAILRING_STAMP_SECRET: '${SAILRING_STAMP_SECRET:-}'
   # For clients on other machines, set this to host:5060 of the Docker host.
   SAILRING_PUBLIC_ADDRESS: ${SAILRING_PUBLIC_ADDRESS:-127.0.0.1:5060}
   # The database that deploy/compose-store.yml adds for your own module. The Compose network is private, so it needs no TLS.
@@ -42,7 +42,7 @@ x-peer: &peer
         ln "$$draft" "$$stored" 2>/dev/null || true
         rm "$$draft"
       fi
-      export SAILRING_STAMP_SECRET="$${SAILRING_STAMP_SECRET:-$$(cat "$$stored")}"
+      [ -n "$$SAILRING_STAMP_SECRET" ] || SAILRING_STAMP_SECRET=$$(cat "$$stored")
       printf %s "$$SAILRING_STAMP_SECRET" >/dev/shm/stamp.key
       export XDG_STATE_HOME="$$XDG_STATE_HOME/$$PEER_NAME"
       head -c 24 /dev/urandom | base64 >/dev/shm/admin.token && exec sailring start -c /etc/sailring/peer.yaml
