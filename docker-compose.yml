@@ -26,7 +26,8 @@ x-environment: &environment
 x-peer: &peer
   <<: *sailring
   # Each start generates a new admin token. A web page could use a well-known default token through DNS rebinding.
-  # All peers share the stamp key in the volume. They start together, so `ln` lets only the first one store its key.
+  # All peers share two keys in the volume: that of the stamps, and one that keeps the host's other accounts from joining.
+  # The peers start together, so `ln` lets only the first one store its key.
   # Only the demo gets a short drain, so that a forgotten test call does not delay `docker compose down`.
   entrypoint:
     - sh
@@ -34,20 +35,24 @@ x-peer: &peer
     - |
       if grep -qx ' *module: demo[[:space:]]*' /etc/sailring/peer.yaml; then export DEMO_DRAIN_TIMEOUT=20s; fi
       set -e
-      stored="$$XDG_STATE_HOME/stamp.key"
-      if [ -z "$$SAILRING_STAMP_SECRET" ] && [ ! -s "$$stored" ]; then
-        draft=$$(mktemp "$$stored.XXXXXX")
-        head -c 32 /dev/urandom | base64 >"$$draft"
-        sync "$$draft"
-        ln "$$draft" "$$stored" 2>/dev/null || true
-        rm "$$draft"
-      fi
-      [ -n "$$SAILRING_STAMP_SECRET" ] || SAILRING_STAMP_SECRET=$$(cat "$$stored")
+      generated() {
+        if [ ! -s "$$1" ]; then
+          draft=$$(mktemp "$$1.XXXXXX")
+          head -c 32 /dev/urandom | base64 >"$$draft"
+          sync "$$draft"
+          ln "$$draft" "$$1" 2>/dev/null || true
+          rm "$$draft"
+        fi
+        cat "$$1"
+      }
+      SAILRING_MEMBER_SECRET=$$(generated "$$XDG_STATE_HOME/member.key")
+      export SAILRING_MEMBER_SECRET
+      [ -n "$$SAILRING_STAMP_SECRET" ] || SAILRING_STAMP_SECRET=$$(generated "$$XDG_STATE_HOME/stamp.key")
       printf %s "$$SAILRING_STAMP_SECRET" >/dev/shm/stamp.key
       export XDG_STATE_HOME="$$XDG_STATE_HOME/$$PEER_NAME"
       head -c 24 /dev/urandom | base64 >/dev/shm/admin.token && exec sailring start -c /etc/sailring/peer.yaml
   volumes:
-    # This volume has the generated stamp key, and a folder for each peer's runtime overrides.
+    # This volume has the generated keys, and a folder for each peer's runtime overrides.
     - data:/data
     - ./deploy/compose-peer.yaml:/etc/sailring/peer.yaml:ro
     # To use your own XML rule file, set SAILRING_RULES to a path that begins with ./ or /.

@@ -7,12 +7,12 @@ gossip:
   listen: { address: { env: PEER_ADDRESS } }
   # A further peer joins through these seeds, and need not be listed.
   seeds: ['peer-1:7946', 'peer-2:7946', 'peer-3:7946']
-  # Unencrypted, because the Compose network is private. On other networks, set gossip.keys.
+  # The peers of docker-compose.yml share a generated key. Between hosts, set gossip.keys.
   insecure: true
 
 link:
   listen: { address: { env: PEER_ADDRESS } }
-  # Unencrypted for the same reason. Between hosts, set link.tls.
+  # Authenticated by that key, but unencrypted, because the Compose network is private. Between hosts, set link.tls.
   insecure: true
 
 stamps:

@@ -87,3 +87,17 @@ it('sailring cluster accepts no other members, and its links and commands need n
   for (const url of [peer.admin, peer.dashboard])
     assert.equal((await run(['sessions', 'list', '--admin', url])).exitCode, 0);
 });
+
+describe('Peers with SAILRING_MEMBER_SECRET', () => {
+  it('accept only each other', async (t) => {
+    process.env['SAILRING_MEMBER_SECRET'] = 'the secret of one Compose project';
+    t.after(() => delete process.env['SAILRING_MEMBER_SECRET']);
+    const first = await startPeerProcess(t, 'first', { stamps });
+    await startPeerProcess(t, 'second', { stamps, gossip: { seeds: [first.gossip] } });
+    delete process.env['SAILRING_MEMBER_SECRET'];
+    await ringOf([first.admin], 2);
+    const admin = `http://${first.admin}`;
+    await assertRejectsGossip(t, admin, first.gossip);
+    await assertRejectsLink(t, { name: 'first', admin, link: first.link }, 'second');
+  });
+});

@@ -22,7 +22,7 @@ export interface PeerData {
   readonly defaultFolder?: string;
   /** The secret of the generated stamp key, in base64url. */
   readonly secret: string;
-  /** The {@link Config.memberSecret} of a peer that was meant to be alone when it started. */
+  /** The {@link Config.memberSecret} of a peer that was meant to be alone when it started, or has been given one. */
   readonly memberSecret?: string | undefined;
 }
 
@@ -30,6 +30,9 @@ export interface OpenPeerData extends PeerData, Pick<DefaultFolder, 'release'> {
 
 /** A supervisor passes its data to its worker processes in this variable, so they share one key even without a disk. */
 const variable = 'SAILRING_PEER_DATA';
+
+/** The containers of `docker-compose.yml` get their {@link Config.memberSecret} in this variable. */
+const memberVariable = 'SAILRING_MEMBER_SECRET';
 
 export function workerEnvironment({
   defaultFolder,
@@ -54,7 +57,8 @@ export function withPeerData(config: Config, data: PeerData): Config {
     ...(stamps.isRandom && {
       stamps: { ...stamps, keys: generatedStampKeys(Buffer.from(secret, 'base64url')) },
     }),
-    ...(memberSecret !== undefined && isMeantToBeAlone(config) && { memberSecret }),
+    ...(memberSecret !== undefined &&
+      (isMeantToBeAlone(config) || memberVariable in process.env) && { memberSecret }),
   };
 }
 
@@ -114,7 +118,8 @@ export async function openPeerData(
     await release();
     throw error;
   });
-  const memberSecret = isMeantToBeAlone(config) ? randomBytes(32).toString('base64url') : undefined;
+  const ownSecret = isMeantToBeAlone(config) ? randomBytes(32).toString('base64url') : undefined;
+  const memberSecret = process.env[memberVariable] || ownSecret;
   return { ...(folder && { defaultFolder: folder.path }), secret, memberSecret, release };
 }
 

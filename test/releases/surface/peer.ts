@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { fetchAdmin } from '../../../src/host/admin/generated-token.ts';
 import { startPeerProcess } from '../../support/peers.ts';
 import { asked } from '../../support/waiting.ts';
 import type { OpenApi } from './routes.ts';
@@ -49,7 +50,7 @@ export async function observePeer(
   ];
   for (const [method, path, content] of requests) {
     const body = typeof content === 'object' ? JSON.stringify(content) : (content ?? null);
-    const response = await fetch(`http://${peer.admin}${path}`, { method, body });
+    const response = await fetchAdmin(`http://${peer.admin}${path}`, { method, body });
     const [type] = response.headers.get('content-type')!.split(';');
     const text = await response.text();
     facts.push(`response ${method} ${path}: is ${response.status} ${type!}`);
