@@ -92,8 +92,8 @@ describe('Peers with SAILRING_MEMBER_SECRET', () => {
   it('accept only each other', async (t) => {
     process.env['SAILRING_MEMBER_SECRET'] = 'the secret of one Compose project';
     t.after(() => delete process.env['SAILRING_MEMBER_SECRET']);
-    const first = await startPeerProcess(t, 'first', { stamps });
-    await startPeerProcess(t, 'second', { stamps, gossip: { seeds: [first.gossip] } });
+    const first = await startPeerProcess(t, 'first', { application, stamps });
+    await startPeerProcess(t, 'second', { application, stamps, gossip: { seeds: [first.gossip] } });
     delete process.env['SAILRING_MEMBER_SECRET'];
     await ringOf([first.admin], 2);
     const admin = `http://${first.admin}`;
