@@ -68,6 +68,8 @@ const beforeRelease = [
   'e2e/containers/module-deployment',
   // `sim/own-sessions/modules` takes a call and a cookie session across a change of the cluster protocol level.
   'e2e/module-upgrade',
+  // `sim/own-sessions/cookies` takes the logins of a named pool across that change, and `chaos/database` restarts its peers.
+  'e2e/pool-upgrade',
   // `sessions/catalog/` and `cli/sessions` copy sessions between memory and a database.
   'e2e/store-change',
   // `chaos/chaos` checks web sessions while peers join and leave, and `e2e/http-pools-browser` still runs Chromium.
