@@ -85,6 +85,8 @@ export type ViolationKind =
   | 'deleted-alarm-fires'
   | 'wrong-origin'
   | 'write-in-other-session'
+  | 'former-cookie-opens'
+  | 'login-lost'
   | 'broadcast-missed'
   | 'read-stale'
   | 'write-without-cause'

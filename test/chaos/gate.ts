@@ -19,7 +19,7 @@ export const allowances = {
 /** What no overlap of faults may cause. */
 const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
   'a peer leaks a secret': ['password-leaks', 'topology-leaks', 'point-leaks'],
-  "a request opens another's session": ['write-in-other-session'],
+  "a request opens another's session": ['write-in-other-session', 'former-cookie-opens'],
   'a peer throws': ['defect'],
   'the peers do not converge': [
     'tables-differ',

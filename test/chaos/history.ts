@@ -39,6 +39,8 @@ export interface History {
     readonly sipUntilMs?: number;
     /** Whether two web clients without a routing key append to the lists of their cookies. */
     readonly hasVisitors?: boolean;
+    /** Whether some routing keys share their digest. The row must have a named pool. */
+    readonly hasGuests?: boolean;
     /** If this is set, some appends pass through `context.fetch`, and WebSocket clients follow some lists. */
     readonly worker?:
       | { readonly handler: 'http' | 'fetch'; readonly hasAlarms: boolean }
@@ -48,6 +50,10 @@ export interface History {
   readonly database?: {
     /** The time that a request to the database or its reply takes. */
     readonly delayMs: number;
+    /** Whether some routing keys share their digest. The row must have a named pool. */
+    readonly hasGuests?: boolean;
+    /** Whether web clients without a routing key log in and out. */
+    readonly hasLogins?: boolean;
     /** The safeguard that is removed, to plant a defect. */
     readonly without?: Safeguard | undefined;
   };

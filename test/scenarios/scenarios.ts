@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { callCountLimits, probeLimits } from '../../src/cluster/calls/limits.ts';
 import { banDefaults, banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
 import { transactionLimits } from '../../src/protocol/sip/limits.ts';
+import { collidingKeys } from '../sim/own-sessions/site.ts';
 import { hasAudio } from '../sim/site/simulated-engine.ts';
 import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { TextMessage } from '../sim/site/text-message.ts';
@@ -952,6 +953,47 @@ scenario('own-session', async (rig) => {
   await rig.pass(2 * spreadMs);
   for (const [at, browser] of browsers.entries())
     await browser.visit(`/own/${at}`, '?jsessionid=board');
+}).without(...sipOnly, { instances: 'sidecar' }, { instances: 'remote' });
+
+// With `web=rules`, the pages are below a context root in which `room` is no routing key.
+scenario('shared-digest', async (rig) => {
+  const visit = (page: string, key: string) =>
+    rig.browser().visit(`/${page}/${key}`, `?room=${key}`);
+  const homes: (string | undefined)[] = [];
+  for (const key of collidingKeys.flat()) homes.push(await visit('own', key));
+  rig.killPeer(rig.servers.find(({ name }) => name === homes[0])!.peer!);
+  await rig.pass(2 * spreadMs);
+  for (const [first, second] of collidingKeys) {
+    await visit('owned', first);
+    await visit('disown', first);
+    await visit('owned', second);
+    await visit('unowned', first);
+  }
+}).without(
+  ...sipOnly,
+  { instances: 'sidecar' },
+  { instances: 'remote' },
+  { pool: 'default' },
+  { web: 'rules' },
+);
+
+scenario('second-login', async (rig) => {
+  const jars = Array.from({ length: several }, () => new Map<string, string>());
+  const formerJars: Map<string, string>[] = [];
+  let home: string | undefined;
+  for (const [at, jar] of jars.entries())
+    for (const path of [`/own/first${at}`, '/disown', `/own/second${at}`]) {
+      if (jar.size > 0) formerJars.push(new Map(jar));
+      home = await rig.browser(jar).visit(path);
+    }
+  const tryAll = async (): Promise<void> => {
+    for (const jar of formerJars) await rig.browser(new Map(jar)).visit('/unowned');
+    for (const [at, jar] of jars.entries()) await rig.browser(jar).visit(`/owned/second${at}`);
+  };
+  await tryAll();
+  rig.killPeer(rig.servers.find(({ name }) => name === home)!.peer!);
+  await rig.pass(2 * spreadMs);
+  await tryAll();
 }).without(...sipOnly, { instances: 'sidecar' }, { instances: 'remote' });
 
 scenario(

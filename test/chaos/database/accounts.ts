@@ -22,7 +22,8 @@ export interface Order {
   readonly key: string;
   /**
    * `halves` writes, awaits and writes again. `sync` reports its write after `session.sync()`, as an e-mail would.
-   * `relay` writes, and has the session `target` write too. `free` uses no value.
+   * `relay` writes, and has the session `target` write too. `free` uses no value. The last four actions have no routing
+   * key, and concern the user in the session of a cookie.
    */
   readonly action:
     | 'read'
@@ -35,12 +36,16 @@ export interface Order {
     | 'subscribe'
     | 'accept'
     | 'bridge'
-    | 'transfer';
+    | 'transfer'
+    | 'log-in'
+    | 'log-out'
+    | 'switch-user'
+    | 'identify';
   /** The time at which the client began. */
   readonly fromMs: number;
   /** The time for which the handler awaits something, before it uses the session or between two of its steps. */
   readonly waitMs: number;
-  /** The routing key of a relay, or the URI of a callee. */
+  /** The routing key of a relay, the URI of a callee, or the user of a login. */
   readonly target?: string;
   /** The time after which an alarm appends to the list, and hangs up if a call has set it. */
   readonly alarmMs?: number;
@@ -50,6 +55,9 @@ export interface Order {
 type AlarmPlan = readonly [setter: string, waitMs: number, dialog?: string];
 
 export const listOf = (session: Session): string[] => (session.get('list') ?? []) as string[];
+
+export const usesCookie = ({ action }: Order): boolean =>
+  ['log-in', 'log-out', 'switch-user', 'identify'].includes(action);
 
 const chunksPerStream = 6;
 
@@ -80,6 +88,7 @@ class Accounts {
   async http(request: EmbeddedHttpRequest): Promise<EmbeddedHttpResponse> {
     const { session } = request;
     const order = JSON.parse(request.header('x-order')!) as Order;
+    if (usesCookie(order)) return { status: 200, body: serveVisitor(session, order) };
     this.#journal.receive(request.header('x-report') ?? '');
     if (order.action === 'stream') {
       const headers = [['Content-Type', 'text/event-stream']] as const;
@@ -210,6 +219,13 @@ class Accounts {
     if (dialog !== undefined) legs.set(dialog.id, { id, key });
     else await accepted?.end();
   }
+}
+
+/** Returns the user who is logged in afterwards. */
+function serveVisitor(session: Session, { action, target }: Order): string {
+  if (action === 'log-out' || action === 'switch-user') session.clear();
+  if (action === 'log-in' || action === 'switch-user') session.set('user', target);
+  return (session.get('user') ?? '') as string;
 }
 
 function reportOf(session: Session, { id, key, fromMs }: Order): string {

@@ -1,6 +1,7 @@
 import { dialogName } from '../../../src/protocol/sip/index.ts';
 import type { Violation, ViolationKind } from '../evidence.ts';
 import { databaseFaults, type Outage } from '../faults.ts';
+import { keysWithGuests } from '../guests.ts';
 import type { Journal, Leg, Write } from './journal.ts';
 import type { AccountWorkload, PlacedCall, Request } from './workload.ts';
 
@@ -23,6 +24,8 @@ function violation(kind: ViolationKind, key: string, text: string): Violation {
 
 export function* check(evidence: Evidence): Generator<Violation> {
   const kept = keptWrites(evidence);
+  yield* checkOwners(evidence, kept);
+  yield* checkLogins(evidence);
   yield* checkReports(evidence);
   yield* checkEffects(kept);
   yield* checkAlarms(evidence, kept);
@@ -34,6 +37,22 @@ export function* check(evidence: Evidence): Generator<Violation> {
 function keptWrites({ journal, lists }: Evidence): Map<string, Write> {
   const entries = new Set([...lists.values()].flat());
   return new Map(journal.writes.filter((it) => entries.has(it.entry)).map((it) => [it.entry, it]));
+}
+
+function* checkOwners({ lists }: Evidence, kept: Map<string, Write>): Generator<Violation> {
+  for (const [owner, list] of lists)
+    for (const { key, entry } of list.map((it) => kept.get(it)!))
+      if (key !== owner)
+        yield violation('write-in-other-session', key, `${entry} is in the list of ${owner}`);
+}
+
+function* checkLogins({ workload }: Evidence): Generator<Violation> {
+  for (const { key, expected, seen } of workload.visitors.flatMap((it) => it.sightings)) {
+    if (seen === expected) continue;
+    yield expected === ''
+      ? violation('former-cookie-opens', key, `a cookie without a login has opened ${seen}`)
+      : violation('login-lost', key, `the cookie of ${expected} has opened "${seen}"`);
+  }
 }
 
 /** Each reported list begins the final one, and has all that anybody had been told when its read began. */
@@ -151,6 +170,7 @@ export function totalsOf(evidence: Evidence): Record<string, number> {
     (it) => it.action === 'free' && hasOnlyDatabaseFaults(evidence),
   );
   const faults = Object.entries(Object.groupBy(outages, ({ kind }) => `faults: ${kind}`));
+  const sightings = workload.visitors.flatMap((it) => it.sightings);
   return {
     requests: workload.requests.length,
     'requests that failed': workload.requests.filter(({ status }) => status !== 200).length,
@@ -161,6 +181,11 @@ export function totalsOf(evidence: Evidence): Record<string, number> {
     'reports that were checked': journal.reports.length,
     'writes that were kept': kept.length,
     'writes that were discarded': journal.writes.length - kept.length,
+    'kept writes of routing keys that share a digest': kept.filter(({ key }) =>
+      keysWithGuests.includes(key),
+    ).length,
+    'logins that were checked': sightings.filter(({ expected }) => expected !== '').length,
+    'former cookies that were tried': sightings.filter(({ expected }) => expected === '').length,
     'alarms that wrote': kept.filter(({ kind }) => kind === 'alarm').length,
     calls: workload.calls.length,
     'calls that were answered': answered.length,

@@ -1,5 +1,6 @@
 import { rowNamed } from '../../scenarios/options.ts';
 import { databaseFaults, type FaultKind } from '../faults.ts';
+import { hasGuestsIn, hasLoginsIn, rowWithGuests } from '../guests.ts';
 import { afterLull, Dice, targetsOf, type Fault, type History } from '../history.ts';
 import type { Safeguard } from './safeguards.ts';
 
@@ -39,7 +40,8 @@ const peerFaults: readonly FaultKind[] = [
  */
 export function databaseHistory(seed: number, without?: Safeguard): History {
   const dice = new Dice(seed, 'history');
-  const [row, hostCount] = [dice.pick(rows), dice.pick(hostCounts)];
+  const [hasGuests, hasLogins] = [hasGuestsIn(seed), hasLoginsIn(seed)];
+  const [row, hostCount] = [rowWithGuests(dice.pick(rows), hasGuests), dice.pick(hostCounts)];
   const lull = seed % 3 === 0 ? { atMs: busyMs / 2, forMs: 75_000 } : undefined;
   const draw = (kinds: readonly FaultKind[], count: number): Omit<Fault, 'index'>[] =>
     Array.from({ length: count }, () => {
@@ -59,7 +61,7 @@ export function databaseHistory(seed: number, without?: Safeguard): History {
     .map((fault, index) => ({ ...fault, index }));
   return {
     ...{ seed, row, hostCount, busyMs, faults, shutdown: 'drain', hasOffice: false },
-    database: { delayMs: dice.pick(delaysMs), without },
+    database: { delayMs: dice.pick(delaysMs), hasGuests, hasLogins, without },
     ...(lull && { lull }),
   };
 }

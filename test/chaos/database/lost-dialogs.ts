@@ -1,4 +1,6 @@
 import type { KeyDigest } from '../../../src/base/key-digest.ts';
+import { restLength } from '../../../src/protocol/ring/index.ts';
+import { guestPrefix } from '../../../src/sessions/module/collisions/guest-session.ts';
 import type { HostedModule } from '../../../src/testing/module-host.ts';
 import type { SimulatedPeer } from '../../../src/testing/peer.ts';
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
@@ -18,6 +20,9 @@ export function watchLostDialogs(
   const idsAt = ({ application }: SimulatedPeer<unknown>, prefixes: readonly string[]): string[] =>
     keys
       .flatMap((key) => (application as HostedModule).sessions.peek(key) ?? [])
+      .map((name) =>
+        name.startsWith(guestPrefix) ? name.slice(guestPrefix.length + restLength) : name,
+      )
       .flatMap((name) => (prefixes.includes(name.slice(0, 2)) ? name.slice(2) : []));
   const ending = (name: string): void => {
     const others = cluster.running.filter((it) => it.name !== name);

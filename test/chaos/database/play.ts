@@ -1,5 +1,8 @@
 import { inspect } from 'node:util';
+import type { KeyDigest } from '../../../src/base/key-digest.ts';
 import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
+import { digestInPool, longDigest } from '../../../src/protocol/ring/index.ts';
+import type { Snapshot } from '../../../src/sessions/store/driver.ts';
 import type { HostedModule } from '../../../src/testing/module-host.ts';
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.ts';
 import { planOf } from '../../scenarios/options.ts';
@@ -43,7 +46,10 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
   const rig = rigOf(row, deployment);
   const nemesis = new Nemesis(rig, history);
   const workload = new AccountWorkload(rig, deployment.site, history, journal);
-  const lostDialogs = watchLostDialogs(cluster, workload.keys.map(digestOf));
+  const digests = new Map(
+    workload.keys.map((key) => [key, digestInPool(digestOf(key), plan.pool)]),
+  );
+  const lostDialogs = watchLostDialogs(cluster, [...digests.values()]);
   const violations: Violation[] = [];
 
   const visitAll = async (action: 'read' | 'write'): Promise<void> => {
@@ -70,13 +76,9 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
     await rig.pass(recoveryMs);
     await visitAll('write');
     workload.finish();
-    for (
-      let ms = 0;
-      ms < patienceMs && leftoversIn(cluster, workload.keys).length > 0;
-      ms += pollMs
-    )
+    for (let ms = 0; ms < patienceMs && leftoversIn(cluster, digests).length > 0; ms += pollMs)
       await rig.pass(pollMs);
-    for (const text of leftoversIn(cluster, workload.keys))
+    for (const text of leftoversIn(cluster, digests))
       violations.push({ kind: 'memory-leaks', text });
     await visitAll('read');
   };
@@ -88,7 +90,9 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
   await deployment.stop();
   for (const repair of repairs) repair();
   for (const text of deployment.defects()) violations.push({ kind: 'defect', text });
-  const lists = new Map(workload.keys.map((key) => [key, storedListOf(cluster, key)]));
+  const lists = new Map(
+    [...digests].map(([key, digest]) => [key, storedListOf(cluster, key, digest)]),
+  );
   const { outages } = nemesis;
   const evidence = { journal, workload, outages, lists, lostDialogs };
   return {
@@ -103,25 +107,40 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
   };
 }
 
-function storedListOf({ database }: SimulatedCluster<unknown>, name: string): string[] {
-  const [loaded] = database!.tables.load([{ key: digestOf(name), known: undefined, receipts: [] }]);
-  return JSON.parse(new Map(loaded!.snapshot!.entries).get('v:list') ?? '[]') as string[];
+function rowOf({ database }: SimulatedCluster<unknown>, key: KeyDigest): Snapshot {
+  return database!.tables.load([{ key, known: undefined, receipts: [] }])[0]!.snapshot!;
+}
+
+/** A routing key is a guest if the row of its digest has another name. */
+function storedListOf(
+  cluster: SimulatedCluster<unknown>,
+  name: string,
+  digest: KeyDigest,
+): string[] {
+  const first = rowOf(cluster, digest);
+  const { entries } =
+    (first.name ?? name) === name ? first : rowOf(cluster, longDigest(digest, digestOf(name)));
+  return JSON.parse(new Map(entries).get('v:list') ?? '[]') as string[];
 }
 
 /** Describes the sessions that are still in memory, which includes all unpaid debts, and the alarms that are still due. */
 function leftoversIn(
-  { running, database }: SimulatedCluster<unknown>,
-  keys: readonly string[],
+  cluster: SimulatedCluster<unknown>,
+  digests: ReadonlyMap<string, KeyDigest>,
 ): string[] {
-  const due = database!.tables.due(Number.MAX_SAFE_INTEGER, undefined, 100);
+  // The row of a login is due when its cookie expires.
+  const isLogin = (key: KeyDigest): boolean => new Map(rowOf(cluster, key).entries).has('v:user');
+  const due = cluster
+    .database!.tables.due(Number.MAX_SAFE_INTEGER, undefined, 100)
+    .filter(({ key }) => !isLogin(key));
   return [
     ...due.map(({ key }) => `${key} still has an alarm`),
-    ...running.flatMap(({ name, core, application }) => {
+    ...cluster.running.flatMap(({ name, core, application }) => {
       const { sessions } = application as HostedModule;
       const [{ loaded }, { held, copies }] = [core.database!.status, sessions.status];
-      const entries = keys.flatMap((key) => {
-        const primary = sessions.whereIs(digestOf(key));
-        return primary ? `${key} of ${primary} with ${sessions.peek(digestOf(key))!.join()}` : [];
+      const entries = [...digests].flatMap(([key, digest]) => {
+        const primary = sessions.whereIs(digest);
+        return primary ? `${key} of ${primary} with ${sessions.peek(digest)!.join()}` : [];
       });
       const text = `${name} has ${loaded} sessions loaded, ${held} held and ${copies} replicas: ${entries.join('; ')}`;
       return loaded + held + copies === 0 ? [] : [text];

@@ -3,23 +3,29 @@ import { parseRequestHead } from '../../../src/protocol/http/index.ts';
 import type { MemoryConnection } from '../../../src/proxy/http-proxy/exchange/memory-listener.ts';
 import type { HostedModule } from '../../../src/testing/module-host.ts';
 import { VirtualTime } from '../../../src/testing/virtual-time.ts';
-import type { Visit } from '../../../src/testing/web-entry.ts';
+import type { Page, Visit } from '../../../src/testing/web-entry.ts';
 import { SimulatedWebSocket, type Tunnel } from '../../../src/testing/web-socket.ts';
 import type { Site } from '../../sim/site/site.ts';
 import { handshake } from '../embedded/subscriber.ts';
-import type { Order } from './accounts.ts';
+import { usesCookie, type Order } from './accounts.ts';
 import type { Journal } from './journal.ts';
+
+/** The `name=value` pairs of a browser's cookies, by their names. */
+export type Jar = Map<string, string>;
 
 /** Sends orders over HTTP and WebSockets, and passes each report to the journal at the moment of its arrival. */
 export class WebClient {
   readonly #site: Site;
   readonly #journal: Journal;
+  readonly #headers: readonly string[];
   /** The WebSocket of each routing key and peer, which may still be connecting. */
   readonly #sockets = new Map<string, Promise<SimulatedWebSocket | undefined>>();
   readonly #closers: (() => void)[] = [];
   #port = 1_024;
 
-  constructor(site: Site, journal: Journal) {
+  /** @param headers the lines that select the module's pool */
+  constructor(site: Site, journal: Journal, headers: readonly string[]) {
+    this.#headers = headers;
     this.#site = site;
     this.#journal = journal;
   }
@@ -40,6 +46,18 @@ export class WebClient {
         data: (chunk) => this.#journal.receive(isSuccess ? chunk.toString() : ''),
       },
     });
+  }
+
+  /** Sends an order with the cookies of a jar, and keeps those of its response. There is no page if the connection broke. */
+  browse(order: Order, peer: string, jar: Jar): Promise<Page | undefined> {
+    const { promise, resolve } = Promise.withResolvers<Page | undefined>();
+    const answered = (page: Page | undefined): void => {
+      for (const [field, text] of page?.headers ?? [])
+        if (field.toLowerCase() === 'set-cookie') jar.set(text.split('=')[0]!, text.split(';')[0]!);
+      resolve(page);
+    };
+    this.#open(order, peer, { answered, jar });
+    return promise;
   }
 
   /** Sends an order as a WebSocket message, after connecting if necessary. */
@@ -91,13 +109,16 @@ export class WebClient {
   #open(
     order: Order,
     ingress: string,
-    callbacks: Pick<Visit, 'answered' | 'reader'>,
+    { jar = new Map(), ...callbacks }: Pick<Visit, 'answered' | 'reader'> & { readonly jar?: Jar },
     opened?: (connection: MemoryConnection) => void,
   ): void {
     const { id, key, action } = order;
+    const method = ['read', 'subscribe', 'identify'].includes(action) ? 'GET' : 'POST';
     const lines = [
-      `${action === 'read' || action === 'subscribe' ? 'GET' : 'POST'} /${id}?room=${key} HTTP/1.1`,
+      `${method} /${id}${usesCookie(order) ? '' : `?room=${key}`} HTTP/1.1`,
       'Host: a',
+      ...this.#headers,
+      ...(jar.size === 0 ? [] : [`Cookie: ${[...jar.values()].join('; ')}`]),
       `X-Order: ${JSON.stringify(order)}`,
       ...(action === 'subscribe' ? handshake : []),
     ];

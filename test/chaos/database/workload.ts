@@ -1,12 +1,15 @@
 import type { Party } from '../../scenarios/rig/deployment.ts';
 import { userIn } from '../../scenarios/rig/numbers.ts';
+import { headerLines } from '../../scenarios/rig/plan.ts';
 import type { Rig, Target } from '../../scenarios/rig/rig.ts';
 import type { Site } from '../../sim/site/site.ts';
 import { StrictAgent, type Call, type Dialog } from '../../sim/site/strict-agent.ts';
+import { keysWithGuests } from '../guests.ts';
 import { afterLull, Dice, type History } from '../history.ts';
 import type { Order } from './accounts.ts';
 import type { Journal } from './journal.ts';
-import { WebClient } from './web-client.ts';
+import { Visitor } from './visitor.ts';
+import { WebClient, type Jar } from './web-client.ts';
 
 /** An HTTP request or a MESSAGE, as its client has seen it. */
 export interface Request extends Order {
@@ -33,6 +36,8 @@ const requestsPerSecond = 14;
 const callsPerSecond = 2;
 const busyKeyCount = 5;
 const quietKeyCount = 12;
+const visitorCount = 3;
+const stepsPerVisitor = 16;
 const requestActions = [
   'read',
   'read',
@@ -49,6 +54,7 @@ const callActions = ['accept', 'accept', 'bridge', 'transfer', 'free'] as const;
 export class AccountWorkload {
   readonly requests: Request[] = [];
   readonly calls: PlacedCall[] = [];
+  readonly visitors: Visitor[] = [];
   readonly keys: readonly string[];
   readonly #rig: Rig;
   readonly #site: Site;
@@ -57,25 +63,34 @@ export class AccountWorkload {
   readonly #web: WebClient;
   readonly #dice: Dice;
   readonly #callers: Party[];
+  #hasRecovered = false;
 
   constructor(rig: Rig, site: Site, history: History, journal: Journal) {
     this.#rig = rig;
     this.#site = site;
     this.#history = history;
     this.#journal = journal;
-    this.#web = new WebClient(site, journal);
+    this.#web = new WebClient(site, journal, headerLines(rig.plan.headers.initial));
     this.#dice = new Dice(history.seed, 'workload');
     this.#callers = Array.from({ length: 7 }, () => rig.caller());
     const length = busyKeyCount + quietKeyCount;
-    this.keys = Array.from({ length }, (_, at) => `account${at}x${history.seed}`);
+    // The first pair is busy, and the second one has a busy and a quiet routing key.
+    const colliding = history.database!.hasGuests === true ? keysWithGuests : [];
+    const offset = busyKeyCount + 1 - colliding.length;
+    this.keys = Array.from(
+      { length },
+      (_, at) => colliding[at - offset] ?? `account${at}x${history.seed}`,
+    );
   }
 
   async start(): Promise<void> {
-    const { busyMs, lull } = this.#history;
+    const { busyMs, lull, database } = this.#history;
     for (let count = 0; count < (requestsPerSecond * busyMs) / 1_000; count++)
       this.#planRequest(`a${count}`, this.#anyTimeMs());
     for (let count = 0; count < (callsPerSecond * busyMs) / 1_000; count++)
       await this.#planCall(`c${count}`, this.#anyTimeMs());
+    if (database!.hasLogins === true)
+      for (let count = 0; count < visitorCount; count++) this.#planVisitor(`visitor${count}`);
     if (lull !== undefined) this.#after(lull.atMs + 1_000, () => this.#web.closeSockets());
   }
 
@@ -91,11 +106,13 @@ export class AccountWorkload {
     this.#web.closeSockets();
   }
 
-  /** Sends a request for each routing key. The peers take turns. */
+  /** Sends a request for each routing key and each cookie. The peers take turns. */
   visitAll(action: 'read' | 'write'): void {
+    this.#hasRecovered = true;
+    for (const visitor of this.visitors) void visitor.lookBack();
     for (const key of this.keys) {
       const { length } = this.requests;
-      const request = this.#begin({ id: `z${length}`, key, action, waitMs: 0 }, true);
+      const request = this.#begin({ id: `z${length}`, key, action, waitMs: 0 });
       this.#fetch(request, length);
     }
   }
@@ -130,8 +147,8 @@ export class AccountWorkload {
     return Math.round(delayMs > 0 ? delayMs : this.#dice.between(0, 4_000));
   }
 
-  #begin(plan: Plan, isLate = false): Request {
-    const request = { ...plan, fromMs: this.#journal.nowMs, isLate };
+  #begin(plan: Plan): Request {
+    const request = { ...plan, fromMs: this.#journal.nowMs, isLate: this.#hasRecovered };
     this.requests.push(request);
     return request;
   }
@@ -154,7 +171,26 @@ export class AccountWorkload {
   }
 
   #targetOf(order: Order): Target {
-    return { ...this.#rig.addressOf(order.key), headers: [`X-Order: ${JSON.stringify(order)}`] };
+    const { headers = [], ...address } = this.#rig.addressOf(order.key);
+    return { ...address, headers: [...headers, `X-Order: ${JSON.stringify(order)}`] };
+  }
+
+  async #browse(plan: Omit<Plan, 'id' | 'waitMs'>, jar: Jar): Promise<string | undefined> {
+    const { length } = this.requests;
+    const request = this.#begin({ ...plan, id: `v${length}`, waitMs: 0 });
+    const peer = this.#peerAt(length);
+    const page = peer === undefined ? undefined : await this.#web.browse(request, peer, jar);
+    this.#end(request, page?.status ?? 0);
+    return page?.status === 200 ? page.body.toString() : undefined;
+  }
+
+  #planVisitor(key: string): void {
+    const visitor = new Visitor(key, (plan, jar) => this.#browse(plan, jar));
+    this.visitors.push(visitor);
+    for (let count = 0; count < stepsPerVisitor; count++) {
+      const wantsLogout = this.#dice.chance(0.7);
+      this.#after(this.#anyTimeMs(), () => void visitor.step(wantsLogout));
+    }
   }
 
   #planRequest(id: string, atMs: number): void {

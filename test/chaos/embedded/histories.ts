@@ -1,5 +1,6 @@
 import { rowNamed } from '../../scenarios/options.ts';
 import type { FaultKind } from '../faults.ts';
+import { hasGuestsIn, rowWithGuests } from '../guests.ts';
 import { Dice, historyOf, targetsOf, type Fault, type History } from '../history.ts';
 
 /** A fault of this length still lasts when the lists are first read and the calls are hung up. */
@@ -55,9 +56,10 @@ function workerOf(seed: number, hasResumed: boolean): NonNullable<History['modul
   };
 }
 
-/** Removes alarms, internal requests and WebSockets, whose messages shift the timing of a seed. */
+/** Removes alarms, internal requests, WebSockets and guests, whose messages shift the timing of a seed. */
 export function withoutWorker(history: History): History {
-  return { ...history, module: { ...history.module!, worker: undefined } };
+  const module = { ...history.module!, worker: undefined, hasGuests: false };
+  return { ...history, row: rowWithGuests(history.row, false), module };
 }
 
 export function singleFaultHistory(seed: number): History {
@@ -76,13 +78,14 @@ export function singleFaultHistory(seed: number): History {
   const endsSip = isStop && !hasResumed && dice.chance(0.75);
   return {
     seed,
-    row: dice.pick(rows),
+    row: rowWithGuests(dice.pick(rows), hasGuestsIn(seed)),
     hostCount,
     shutdown: 'drain',
     hasOffice: false,
     module: {
       hasResumed,
       hasVisitors: true,
+      hasGuests: hasGuestsIn(seed),
       worker: workerOf(seed, hasResumed),
       ...(endsSip && { sipUntilMs: atMs + 1_000 }),
     },
@@ -102,6 +105,13 @@ export function overlappingHistory(seed: number): History {
     .filter((it) => it === sudden || planned.includes(it.kind))
     .slice(0, history.hostCount - 2);
   const hasResumed = seed % 2 === 0;
-  const module = { hasResumed, hasVisitors: true, worker: workerOf(seed, hasResumed) };
-  return { ...history, faults, hasOffice: false, module };
+  const hasGuests = hasGuestsIn(seed);
+  const module = { hasResumed, hasVisitors: true, hasGuests, worker: workerOf(seed, hasResumed) };
+  return {
+    ...history,
+    row: rowWithGuests(history.row, hasGuests),
+    faults,
+    hasOffice: false,
+    module,
+  };
 }

@@ -4,9 +4,11 @@ import type { HostedModule } from '../../../src/testing/module-host.ts';
 import type { Page, Visit } from '../../../src/testing/web-entry.ts';
 import type { Party } from '../../scenarios/rig/deployment.ts';
 import { userIn } from '../../scenarios/rig/numbers.ts';
+import { headerLines } from '../../scenarios/rig/plan.ts';
 import type { Rig, Target } from '../../scenarios/rig/rig.ts';
 import type { Site } from '../../sim/site/site.ts';
 import type { Call, Dialog } from '../../sim/site/strict-agent.ts';
+import { keysWithGuests } from '../guests.ts';
 import { Dice, type History } from '../history.ts';
 import type { AlarmPlan, Order } from './ledger.ts';
 import { handshake, Subscriber } from './subscriber.ts';
@@ -76,8 +78,8 @@ export class LedgerWorkload {
     if (module?.hasVisitors === true) this.#planVisitors();
     if (module?.worker === undefined) return;
     // A WebSocket holds its routing key, so most lists have none.
-    for (const name of ['early0', 'early1', 'late3'])
-      this.#subscribe(`${name}x${this.#history.seed}`);
+    for (const key of [this.#earlyKey(0), this.#earlyKey(1), `late3x${this.#history.seed}`])
+      this.#subscribe(key);
   }
 
   /** Reads each list through each peer that the sprayer uses. */
@@ -110,9 +112,14 @@ export class LedgerWorkload {
     this.#site.cluster.clock.after(delayMs, action);
   }
 
+  #earlyKey(at: number): string {
+    const { seed, module } = this.#history;
+    return (module?.hasGuests === true ? keysWithGuests[at] : undefined) ?? `early${at}x${seed}`;
+  }
+
   #anyKey(atMs: number): string {
     const dice = this.#dice;
-    if (dice.chance(0.65)) return `early${dice.between(0, earlyKeyCount)}x${this.#history.seed}`;
+    if (dice.chance(0.65)) return this.#earlyKey(dice.between(0, earlyKeyCount));
     const newest = Math.floor(atMs / newKeyMs);
     return `late${dice.chance(0.6) ? newest : dice.between(0, newest)}x${this.#history.seed}`;
   }
@@ -132,7 +139,8 @@ export class LedgerWorkload {
   }
 
   #targetOf(order: Order): Target {
-    return { ...this.#rig.addressOf(order.key), headers: [`X-Order: ${JSON.stringify(order)}`] };
+    const { headers = [], ...address } = this.#rig.addressOf(order.key);
+    return { ...address, headers: [...headers, `X-Order: ${JSON.stringify(order)}`] };
   }
 
   #subscribe(key: string): void {
@@ -235,12 +243,13 @@ export class LedgerWorkload {
     const { id, key, via, action } = order;
     const jar = this.#jars.get(key);
     // A visitor gives the name of a room as its session ID, which must not open that room.
-    const query = jar ? `jsessionid=early0x${this.#history.seed}` : `room=${via ?? key}`;
+    const query = jar ? `jsessionid=${this.#earlyKey(0)}` : `room=${via ?? key}`;
     const cookies = jar ? [`Cookie: ${[...jar].map((it) => it.join('=')).join('; ')}`] : [];
     const start = `${action === 'append' ? 'POST' : 'GET'} /${id}?${query} HTTP/1.1`;
     const lines = [
       start,
       'Host: a',
+      ...headerLines(this.#rig.plan.headers.initial),
       `X-Order: ${JSON.stringify(order)}`,
       ...cookies,
       ...headers,

@@ -168,6 +168,7 @@ export class ModuleAgent implements Agent {
   /**
    * The page `/close-later/ROOM` sets an alarm, whose request to the room's session closes the WebSockets there.
    * The page `/own/NAME` responds with 409 if its session has had another name, and `/owned/NAME` unless it has that one.
+   * The page `/disown` clears its session, and `/unowned` responds with 409 if its session has a name.
    */
   #serveWeb(request: embedded.EmbeddedHttpRequest): embedded.EmbeddedHttpResponse {
     const { instance } = this.#context!;
@@ -183,6 +184,9 @@ export class ModuleAgent implements Agent {
       request.session.set('owner', room);
     }
     if (page === 'owned' && request.session.get('owner') !== room) return { status: 409, headers };
+    if (page === 'disown') request.session.clear();
+    if (page === 'unowned' && request.session.get('owner') !== undefined)
+      return { status: 409, headers };
     if (!request.isWebSocket) return { status: 200, headers };
     return { status: 101, headers, webSocket: () => undefined };
   }
