@@ -30,6 +30,7 @@ async function start(store: 'database' | 'memory') {
       context = given;
       return {
         http({ session, target, isWebSocket }) {
+          if (target.endsWith('?ping')) return { status: 204 };
           const [, action, text = ''] = /\?(\w+)=?(.*)/.exec(target) ?? [];
           if (isWebSocket)
             return {
@@ -186,3 +187,14 @@ for (const store of ['database', 'memory'] as const)
       }
     });
   });
+
+it('A second routing key with the same digest needs no database for a request without values', async () => {
+  const { cluster, ask, notes } = await start('database');
+  await ask(first, 'note=1');
+  cluster.stopDatabase();
+  assert.equal((await cluster.fetch(`/users/${second}?ping`)).status, 204);
+  assert.equal((await cluster.fetch(`/users/${second}?note=lost`)).status, 503);
+  cluster.startDatabase();
+  await cluster.run(5_000);
+  assert.deepEqual(await notes(first, second), [['1'], []]);
+});

@@ -2,6 +2,7 @@ import type { KeyDigest } from '../../../base/key-digest.ts';
 import { own } from '../../../base/own-text.ts';
 import { isShortenedDigest, longDigest } from '../../../protocol/ring/index.ts';
 import { hasRoom, type SessionStore } from '../../replication/store.ts';
+import type { Confirmation } from '../../store/round.ts';
 import {
   guestMarkerOf,
   hashOf,
@@ -25,6 +26,8 @@ import type { Visit } from '../visit.ts';
 export interface Claims {
   owner?: SessionLabel;
   guests?: Set<KeyDigest>;
+  /** The commit of the latest marker. A guest's write could not be found again without it. */
+  marking?: Confirmation | undefined;
 }
 
 export interface SessionKeysOptions {
@@ -61,9 +64,13 @@ export class SessionKeys {
     const long = longDigest(key, hashOf(label)!);
     (claims.guests ??= new Set()).add(long);
     this.#options.count('digest-collision');
-    if (copy?.isLoaded !== true) return long;
-    hasRoom(() => copy.set(guestMarkerOf(long), '1'));
-    if (copy.isDirty) visit.see(key, copy.lastCommit!);
+    const marker = guestMarkerOf(long);
+    if (
+      copy?.isLoaded === true &&
+      copy.get(marker) === undefined &&
+      hasRoom(() => copy.set(marker, '1'))
+    )
+      claims.marking = copy.lastCommit;
     return long;
   }
 
