@@ -62,6 +62,12 @@ export function withPeerData(config: Config, data: PeerData): Config {
   };
 }
 
+function memberSecretOf(config: Config): string | undefined {
+  const given = process.env[memberVariable] ?? '';
+  if (given !== '') return given;
+  return isMeantToBeAlone(config) ? randomBytes(32).toString('base64url') : undefined;
+}
+
 /** Returns whether no setting shows that the peer joins others, or that it is the first peer of a cluster. */
 function isMeantToBeAlone({ gossip, link }: Config): boolean {
   const { seeds, keys, allow, discovery, insecure, label } = gossip;
@@ -118,8 +124,7 @@ export async function openPeerData(
     await release();
     throw error;
   });
-  const ownSecret = isMeantToBeAlone(config) ? randomBytes(32).toString('base64url') : undefined;
-  const memberSecret = process.env[memberVariable] || ownSecret;
+  const memberSecret = memberSecretOf(config);
   return { ...(folder && { defaultFolder: folder.path }), secret, memberSecret, release };
 }
 

@@ -2,12 +2,7 @@ import { uniformAddresses } from './address-reader.ts';
 import type { ElseNode, ElementPosition, RuleDocument, RuleNode } from './rule-document.ts';
 import { compileVariable, type MatchScope } from './compiled-variable.ts';
 import { createKeyNormalizer, type KeyNormalizer } from './key-normalizer.ts';
-import {
-  compileReadings,
-  readingsInTarget,
-  type LeafTools,
-  type ReadKeys,
-} from './key-readings.ts';
+import { compileReadings, readingsInTarget, type LeafTools } from './key-readings.ts';
 import { unresolvedNumbers } from './number.ts';
 import { Resolution } from './resolution.ts';
 import type {
@@ -15,6 +10,7 @@ import type {
   KeyScheme,
   PendingKey,
   PoolResult,
+  ReadKeys,
   Rules,
   RuleTools,
   Trace,

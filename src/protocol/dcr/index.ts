@@ -39,11 +39,5 @@ export * from './rules.ts';
 export * from './subject.ts';
 export { hostOf } from './http-target.ts';
 export { normalSpelling } from './key-normalizer.ts';
-export {
-  namesKey,
-  respelledText,
-  unnamedPath,
-  type RequestItem,
-  type Respelling,
-} from './key-readings.ts';
+export { namesKey, respelledText, unnamedPath } from './key-readings.ts';
 export { uniformCookie, uniformParameter, uniformTarget } from './uniform-text.ts';

@@ -1,6 +1,7 @@
 import { percentDecoded } from '../../base/unicode.ts';
 import type { Pattern } from './pattern.ts';
 import type { RuleNode } from './rule-document.ts';
+import type { KeyReading, ReadKeys, RequestItem, Respelling } from './rules.ts';
 import type { HttpSubject } from './subject.ts';
 import { uniformTarget } from './uniform-text.ts';
 import { valueOf, type Read } from './value.ts';
@@ -11,33 +12,6 @@ import type { Source } from './variable.ts';
  * its own, and may find another name there. This file lists what all rules can find in a request, so that the proxy can
  * reject a request with two routing keys, and can show the handler the spelling that the rules have produced.
  */
-
-/** A part of a request. `query` is the query as an expression searches it. */
-export type RequestItem =
-  | 'path'
-  | 'query'
-  | 'request-uri'
-  | `${'header' | 'parameter' | 'cookie'} ${string}`;
-
-/** A text that a rule has taken from a request, and the spelling that `lower`, `upper` and `replace` have given it. */
-export interface Respelling {
-  readonly item: RequestItem | undefined;
-  readonly written: string;
-  readonly read: string;
-}
-
-/** A routing key that one rule finds, before it is normalized. */
-export interface KeyReading {
-  readonly value: string;
-  /** The `prefix` of the rule's `match`. */
-  readonly prefix: string;
-  /** Returns the items from which the value is taken. It is a function, because that can take further evaluations. */
-  readonly items: () => readonly RequestItem[];
-  readonly respellings: readonly Respelling[];
-}
-
-/** Returns the reading that yields the routing key, followed by those that the request names beside it. */
-export type ReadKeys<Subject> = (subject: Subject) => readonly KeyReading[];
 
 /** A path that no rule names. If a rule has the same value for it, the rule does not depend on the path. */
 export const unnamedPath = '/~-/-~';
@@ -231,15 +205,22 @@ export function readingsInTarget(
  */
 function uncutName(pattern: Pattern, target: string, value: string): string | undefined {
   const text = uniformTarget(target);
-  // Most targets have the value once, as a whole segment, and need no second search.
-  const at = text.indexOf(value);
-  const isSegment = text[at - 1] === '/' && '/?'.includes(text[at + value.length] ?? '/');
-  if (isSegment && !text.includes('?') && text.lastIndexOf(value) === at) return undefined;
+  if (isOnlySegment(value, text)) return undefined;
   const [before = '', group = '', after = ''] = pattern.unreadAround(text) ?? [];
   const isInQuery = text.slice(0, text.length - after.length).includes('?');
   const start = /^[/?&]/.test(group) ? '' : before.split(isInQuery ? /[?&=]/ : '/').at(-1)!;
   const end = group.endsWith('/') ? '' : after.split(isInQuery ? '&' : /[/?]/, 1)[0]!;
   return start + end === '' ? undefined : percentDecoded(start + group + end);
+}
+
+/** Most targets have a rule's value once, as a whole segment, and need no second search. */
+function isOnlySegment(value: string, target: string): boolean {
+  const at = target.indexOf(value);
+  const next = target[at + value.length] ?? '/';
+  const isInPath = target.lastIndexOf('?', at) < 0;
+  return (
+    isInPath && target[at - 1] === '/' && '/?'.includes(next) && target.lastIndexOf(value) === at
+  );
 }
 
 /** Finds out whether a rule has read the path or the query, and what it finds in each parameter of that query alone. */

@@ -1,5 +1,6 @@
-import { pluginReadings, type KeyReading } from './key-readings.ts';
+import { pluginReadings } from './key-readings.ts';
 import type {
+  KeyReading,
   KeyResult,
   NumberResolver,
   PendingKey,

@@ -1,4 +1,3 @@
-import type { ReadKeys } from './key-readings.ts';
 import type { HttpSubject, SipSubject, UriReader } from './subject.ts';
 
 /**
@@ -62,6 +61,33 @@ export interface RuleTools {
  * - `distinct` applies them only to routing keys that are evidently a global number, an address or a domain name.
  */
 export type KeyScheme = 'merged' | 'distinct';
+
+/** A part of a request. `query` is the query as an expression searches it. */
+export type RequestItem =
+  | 'path'
+  | 'query'
+  | 'request-uri'
+  | `${'header' | 'parameter' | 'cookie'} ${string}`;
+
+/** A text that a rule has taken from a request, and the spelling that `lower`, `upper` and `replace` have given it. */
+export interface Respelling {
+  readonly item: RequestItem | undefined;
+  readonly written: string;
+  readonly read: string;
+}
+
+/** A routing key that one rule finds, before it is normalized. */
+export interface KeyReading {
+  readonly value: string;
+  /** The `prefix` of the rule's `match`. */
+  readonly prefix: string;
+  /** Returns the items from which the value is taken. It is a function, because that can take further evaluations. */
+  readonly items: () => readonly RequestItem[];
+  readonly respellings: readonly Respelling[];
+}
+
+/** Returns the reading that yields the routing key, followed by those that the request names beside it. */
+export type ReadKeys<Subject> = (subject: Subject) => readonly KeyReading[];
 
 /** Loaded rules: a compiled XML file or a plug-in module. */
 export interface Rules {

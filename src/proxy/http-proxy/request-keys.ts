@@ -13,7 +13,7 @@ import { bodyKeyLimits } from './limits.ts';
 import { hopOf, type HttpRemote } from './forward.ts';
 import { isSessionName } from './issuers/id-rules.ts';
 import type { ConnectionPlace } from './long-connection.ts';
-import { requestForModule, type Ambiguity } from './module-keys.ts';
+import { requestForModule, type Ambiguity } from './module-keys/module-request.ts';
 import type { HttpBalancing, HttpChoice, HttpChooserParts } from './choice.ts';
 
 /** A routing key derived from the request itself instead of from a stamp. */
@@ -73,7 +73,7 @@ export class RequestKeys {
     return key === undefined || 'kind' in key || key.basis !== 'fallback' ? key : undefined;
   }
 
-  /** Returns a request as a module must get it, so that its handler finds the same routing key; see `module-keys.ts`. */
+  /** Returns a request as a module must get it, so that its handler finds the same routing key; see `module-keys/`. */
   forModule(
     request: KeyedRequest,
     remote: HttpRemote,

@@ -1,6 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
-import { restOfDigest, shortDigest } from '../../protocol/ring/index.ts';
 import type { SessionStore } from '../replication/store.ts';
 import type { Copy } from '../store/copy.ts';
 import type { Confirmation, Outcome } from '../store/round.ts';
@@ -240,8 +239,6 @@ export class Gates {
     if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
       return false;
     for (const visit of visits) if (isWrite || !visit.hasChecked(copy)) visit.see(key, copy.next);
-    const marking = isWrite && restOfDigest(key) !== '' ? own?.claims?.marking : undefined;
-    if (marking !== undefined && marking.outcome === undefined) own!.see(shortDigest(key), marking);
     return true;
   }
 

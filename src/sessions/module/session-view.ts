@@ -181,6 +181,7 @@ export class SessionView implements Session {
     if (copy === undefined) return;
     write(copy);
     copy.written();
+    this.#visit?.awaitMarker();
     if (!isDeletion) stored!.mark(copy);
   }
 

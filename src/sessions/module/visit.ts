@@ -1,8 +1,9 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { shortDigest } from '../../protocol/ring/index.ts';
 import type { HeldSession } from '../replication/store.ts';
 import type { Copy } from '../store/copy.ts';
 import type { Confirmation, Outcome } from '../store/round.ts';
-import type { Claims } from './collisions/session-keys.ts';
+import type { Claims } from './collisions/claims.ts';
 import { applicationLimits } from './limits.ts';
 import type { SessionLabel } from './session-entries.ts';
 
@@ -83,6 +84,14 @@ export class Visit {
     this.#seen.delete(key);
     this.#seen.set(key, { confirmation, atMs: this.isRunning ? undefined : this.#now() });
     this.#forgetOld();
+  }
+
+  /** Makes the write of a guest wait for its marker too, if that is not committed yet (`collisions/session-keys.ts`). */
+  awaitMarker(): void {
+    const marking = this.claims?.marking;
+    const short = shortDigest(this.key);
+    if (marking !== undefined && marking.outcome === undefined && short !== this.key)
+      this.see(short, marking);
   }
 
   /** Returns whether state that this visit has seen in a session was lost. */

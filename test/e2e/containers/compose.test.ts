@@ -131,7 +131,7 @@ it('docker-compose.yml serves a Docker Desktop host', async (t) => {
     await third.exec(['sailring', 'check', '-c', '/etc/sailring/peer.yaml']);
   });
 
-  await t.test('generates a key for gossip and links', async () => {
+  await t.test('generates a key for gossip and links', () => {
     const stored = readFileSync(engine.pathIn('volume', 'state/member.key'), 'utf8').trim();
     assert.equal(Buffer.from(stored, 'base64').length, 32);
   });

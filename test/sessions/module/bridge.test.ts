@@ -298,7 +298,10 @@ describe('A bridge', () => {
     const contact = 'sip:phone@192.0.2.9';
     const end = await FarEnd.with({
       async sip(request) {
-        if (request.method === 'INVITE') return void (await request.connect({ uri: contact }));
+        if (request.method === 'INVITE') {
+          await request.connect({ uri: contact });
+          return;
+        }
         request.session.set('binding', contact);
         request.respond({ status: 200, headers: [['Contact', `<${contact}>`]] });
       },

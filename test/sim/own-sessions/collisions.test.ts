@@ -57,14 +57,19 @@ async function start(store: 'database' | 'memory') {
         },
         alarm: (session) => note(session, `alarm ${session.name}`),
         ended: ({ session }) => note(session, `ended ${session.name}`),
-        resumed() {},
+        resumed: () => undefined,
       };
     },
     { rules, store, settings: { pool: 'accounts' } },
   );
   await cluster.started();
   const ask = async (name: string, action = '') =>
-    (await cluster.fetch(`/users/${name}?${action}`)).json();
+    (await (await cluster.fetch(`/users/${name}?${action}`)).json()) as {
+      key: string;
+      notes: string[];
+      calls: number;
+      sockets: number;
+    };
   const notes = async (...names: string[]) => {
     const all: string[][] = [];
     for (const name of names) all.push((await ask(name)).notes);
@@ -111,10 +116,10 @@ for (const store of ['database', 'memory'] as const)
       ];
       await cluster.run(500);
       await ask(second, 'alarm');
-      cluster.kill(cluster.holderOf(calls[0]!)!);
+      cluster.kill(cluster.holderOf(calls[0]!));
       assert.equal((await calls[1]!.send({ method: 'INFO' })).status, 200);
       await cluster.run(10_000);
-      const drained = cluster.holderOf(calls[0]!)!;
+      const drained = cluster.holderOf(calls[0]!);
       cluster.drain(drained);
       await cluster.run(35_000);
       cluster.leave(drained);

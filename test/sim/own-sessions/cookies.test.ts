@@ -22,17 +22,18 @@ const actions: Record<string, (session: Session, text: string) => void> = {
 
 /** Each query parameter names an action. */
 const module: CreateApplication = () => ({
-  alarm() {},
-  http({ session, url, header, isWebSocket }) {
+  alarm: () => undefined,
+  http(request) {
+    const { session, url, isWebSocket } = request;
     if (isWebSocket) return { status: 101, webSocket: () => undefined };
     const query = new URL(url).searchParams;
     for (const [name, text] of query) actions[name]?.(session, text);
     const headers: [string, string][] = [
-      ['X-Cookies', header('cookie') ?? 'none'],
+      ['X-Cookies', request.header('cookie') ?? 'none'],
       ['X-Alarm', String(session.getAlarm('a'))],
       ['Cache-Control', query.get('cache') ?? 'no-store'],
     ];
-    return { status: 200, headers, body: String(session.get('user') ?? 'nobody') };
+    return { status: 200, headers, body: (session.get('user') as string | undefined) ?? 'nobody' };
   },
 });
 

@@ -85,7 +85,17 @@ const rule = {
   room: '<header name="Room" return="request.Room"><exist/></header>',
 };
 
+/** What the handler reports of a request. */
+interface Seen {
+  readonly read: Record<string, unknown>;
+  readonly names: unknown[];
+  readonly name?: string;
+  readonly url?: string;
+  readonly cookies?: string;
+}
+
 interface Setup {
+  readonly peers?: number;
   readonly http?: string | Rules;
   readonly sip?: string;
   readonly affinityKeys?: readonly string[];
@@ -123,7 +133,7 @@ async function start({
   const ask = async (target: string, lines: readonly string[] = [], body: string | Buffer = '') => {
     const headers = lines.map((it) => `${it}\r\n`).join('');
     const { status, text } = await clients.http(new Map(), target, headers, body);
-    return status === 200 ? JSON.parse(text) : status;
+    return { status, ...((status === 200 ? JSON.parse(text) : { read: {}, names: [] }) as Seen) };
   };
   return { cluster, clients, ask };
 }
@@ -132,7 +142,7 @@ const searching = (expression: string) => `<request-uri><match>${expression}</ma
 const lower = (rules: string) => `<lower>${rules}</lower>`;
 const undashed = (rules: string) => `<replace match="_" with="">${rules}</replace>`;
 const namesIn = (response: { header(name: string): string | undefined }) =>
-  JSON.parse(response.header('x-names')!);
+  JSON.parse(response.header('x-names')!) as string[];
 
 describe('the routing key that a guard reads', () => {
   const room = fc.constantFrom(
@@ -221,8 +231,9 @@ describe('the routing key that a guard reads', () => {
               step.header.map((it) => `X-Room: ${it}`),
               `{${step.members.join()}}`,
             );
-            served[page === 400 ? 'rejected' : 'http']++;
-            if (page === 400 || page.name === undefined) continue;
+            assert.ok([200, 400].includes(page.status));
+            served[page.status === 400 ? 'rejected' : 'http']++;
+            if (page.name === undefined) continue;
             const read = guarded.flatMap((place) => (place in page.read ? [page.read[place]] : []));
             assert.deepEqual([...new Set([...read, ...page.names])], [page.name], target);
             continue;
@@ -299,7 +310,7 @@ describe('a request to a module with two routing keys', () => {
   for (const [setup, target, lines = [], body = ''] of cases)
     it(`gets 400 for ${target.slice(0, 40)} ${lines.join()} ${typeof body === 'string' ? body.slice(0, 40) : ''}`, async () => {
       const { cluster, ask } = await start(setup);
-      assert.equal(await ask(target, lines, body), 400);
+      assert.equal((await ask(target, lines, body)).status, 400);
       const denied = cluster.running.flatMap(({ counters }) =>
         ['path', 'routing-key'].map((it) => counters.get('http_denied', it)),
       );
@@ -369,7 +380,7 @@ describe('a request to a module with two routing keys', () => {
   for (const [setup, target, lines, body, name] of healthy)
     it(`is not ${target} ${lines.join()} ${typeof body === 'string' ? body : ''}, whose routing key is ${name}`, async () => {
       const page = await (await start(setup)).ask(target, lines, body);
-      assert.deepEqual([typeof page, page.name], ['object', name]);
+      assert.deepEqual([page.status, page.name], [200, name]);
     });
 });
 
@@ -426,7 +437,7 @@ describe('the request that a module gets', () => {
   it('has a number in its body as the peer has normalized it', async () => {
     const { ask } = await start({ jsonKey: 'room', sip: numbers });
     const { name, read } = await ask('/', [], '{"a":"é","room":"+49 30-1","b":1}');
-    assert.deepEqual([name, read.body], ['+49301', '+49301']);
+    assert.deepEqual([name, read['body']], ['+49301', '+49301']);
   });
 
   it('has the user of the rule in SIP, and its URIs and other users as they are written', async () => {
@@ -446,7 +457,7 @@ describe('the stamp of a dialog', () => {
   const inRoom = (name: string, ...more: string[]) => [`Room: ${name}`, ...more];
 
   it('does not lead a ringing or answered call with the same Call-ID into its session', async () => {
-    const { clients } = await start({ sip: rule.room, peers: 1 } as Setup);
+    const { clients } = await start({ sip: rule.room, peers: 1 });
     const ofBoard = (await clients.call('same', inRoom('board'))).dialog;
     const ofLobby = (await clients.call('same', inRoom('lobby'))).dialog;
     const info = await clients.sip({ ...ofLobby, method: 'INFO', headers: ofBoard.headers });
@@ -465,7 +476,7 @@ describe('the stamp of a dialog', () => {
 
   it('needs the rule of a dialog from respond that the instance has had to forget', async (t) => {
     lowerLimits(t, applicationLimits, { ownDialogsMax: 1 });
-    const { cluster, clients } = await start({ sip: rule.room, peers: 1 } as Setup);
+    const { cluster, clients } = await start({ sip: rule.room, peers: 1 });
     const { dialog } = await clients.call('c1', inRoom('board', 'X-Respond: 1'));
     await clients.call('c2', inRoom('board', 'X-Respond: 1'));
     assert.equal(cluster.running[0]!.counters.get('application_sip', 'own-dialog-limit'), 1);

@@ -6,7 +6,7 @@ import { bodyKeyLimits } from '../limits.ts';
 
 /**
  * Makes sure that a module's handler finds no other routing key in a JSON body than the one that has selected its session
- * (`module-keys.ts`). A request is routed by the start of its body, so the check goes on while the rest is forwarded, and
+ * (`module-keys/`). A request is routed by the start of its body, so the check goes on while the rest is forwarded, and
  * the handler never gets the chunk that fails it.
  */
 export class BodyKeyCheck {

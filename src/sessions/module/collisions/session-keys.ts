@@ -2,7 +2,6 @@ import type { KeyDigest } from '../../../base/key-digest.ts';
 import { own } from '../../../base/own-text.ts';
 import { isShortenedDigest, longDigest } from '../../../protocol/ring/index.ts';
 import { hasRoom, type SessionStore } from '../../replication/store.ts';
-import type { Confirmation } from '../../store/round.ts';
 import {
   guestMarkerOf,
   hashOf,
@@ -12,6 +11,7 @@ import {
 } from '../session-entries.ts';
 import { readLabel } from '../session-label.ts';
 import type { Visit } from '../visit.ts';
+import type { Claims } from './claims.ts';
 
 /*
  * In a named pool, a digest keeps only 50 bits of a routing key's hash, so two routing keys can have the same digest. The
@@ -21,14 +21,6 @@ import type { Visit } from '../visit.ts';
  * with all 128 bits. A guest has rows of its own in a database, and shares the owner's replicated record
  * (`shared-records.ts`). A marker in the owner's row keeps a guest from taking the short digest once the owner is gone.
  */
-
-/** Which routing keys use a short digest at this instance. It covers the sessions that have stored nothing yet. */
-export interface Claims {
-  owner?: SessionLabel;
-  guests?: Set<KeyDigest>;
-  /** The commit of the latest marker. A guest's write could not be found again without it. */
-  marking?: Confirmation | undefined;
-}
 
 export interface SessionKeysOptions {
   readonly store: SessionStore;

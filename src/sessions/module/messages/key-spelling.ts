@@ -43,10 +43,7 @@ export class KeySpelling {
       return item !== 'header from' && written.toLowerCase() === name.toLowerCase()
         ? name
         : written;
-    const { message, source } = this.#request;
-    this.#respellings ??=
-      rules?.sipReadings?.(sipSubject(message, source?.address))[0]?.respellings ?? [];
-    const ofItem = this.#respellings.filter((it) => it.item === item);
+    const ofItem = (this.#respellings ??= this.#read()).filter((it) => it.item === item);
     const normal = [normalSpelling(written), canonicalNumber(written)].find((text) =>
       ofItem.some((it) => it.written === text || name === text),
     );
@@ -64,5 +61,11 @@ export class KeySpelling {
     const isOfHost = address.host.endsWith('.') && this.of(item, address.host) !== address.host;
     const host = isOfHost ? address.host.slice(0, -1) : address.host;
     return user === address.user && !isOfHost ? address : { ...address, user, host };
+  }
+
+  #read(): readonly Respelling[] {
+    const { message, source } = this.#request;
+    const [first] = this.#keys().rules?.sipReadings?.(sipSubject(message, source?.address)) ?? [];
+    return first?.respellings ?? [];
   }
 }

@@ -127,11 +127,8 @@ export class CookieSession implements KeyedSession {
    * @param isCacheable whether a shared cache may store the response, which must then not repeat a valid secret
    */
   settle(isCacheable: () => boolean): readonly [name: string, value: string] | undefined {
-    const { brought, name, isHttps } = this.#terms;
-    const wasValid = this.#state === 'valid' || this.#state === 'cleared';
-    if (this.#state === 'cleared' || (wasValid && this.#isEmptied())) this.#retire();
-    else if (wasValid && brought!.name !== name && !isCacheable())
-      this.#newSecret = brought!.secret;
+    const { name, isHttps } = this.#terms;
+    this.#settleBrought(isCacheable);
     const secret = this.#newSecret;
     if (secret === undefined) return undefined;
     const { key } = this.#visit;
@@ -146,6 +143,14 @@ export class CookieSession implements KeyedSession {
   /** Must be called when the response may leave. */
   committed(): void {
     if (this.#retiredKey !== undefined) this.#terms.retired(this.#retiredKey);
+  }
+
+  /** Replaces a cookie whose session the handler has ended, and gives any other its pool's own name. */
+  #settleBrought(isCacheable: () => boolean): void {
+    const { brought, name } = this.#terms;
+    if (this.#state !== 'valid' && this.#state !== 'cleared') return;
+    if (this.#state === 'cleared' || this.#isEmptied()) this.#retire();
+    else if (brought!.name !== name && !isCacheable()) this.#newSecret = brought!.secret;
   }
 
   /** Returns the session after checking the cookie. That must wait while the database is down, and the values fail meanwhile. */

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { RequestHead } from '../../../protocol/http/index.ts';
-import { hasAmbiguousPath } from '../../../proxy/http-proxy/module-path.ts';
+import { hasAmbiguousPath } from '../../../proxy/http-proxy/module-keys/path.ts';
 import type {
   EmbeddedApplication,
   EmbeddedHttpRequest,

@@ -6,19 +6,20 @@ import {
   type HttpSubject,
   type RequestItem,
   type Respelling,
-} from '../../protocol/dcr/index.ts';
-import type { KeyDeriver, PendingKey } from '../../cluster/routing/routing-key.ts';
-import { queryParameters } from '../../cluster/routing/query-string.ts';
-import type { KeyedRequest } from './exchange/body-key-search.ts';
-import { withItemAsRead } from './module-items.ts';
-import { withPathAsRead } from './module-path.ts';
+} from '../../../protocol/dcr/index.ts';
+import type { KeyDeriver, PendingKey } from '../../../cluster/routing/routing-key.ts';
+import { queryParameters } from '../../../cluster/routing/query-string.ts';
+import type { KeyedRequest } from '../exchange/body-key-search.ts';
+import { withItemAsRead } from './items.ts';
+import { withPathAsRead } from './path.ts';
+import type { ReadKey } from './read-key.ts';
 
 /*
  * A module guards a session by the name that its own code reads from a request, and the peer selects the session by the
  * routing key. If the two differed, a request could pass the guard of one session and open another.
  *
  * A request in which the peer finds two routing keys is therefore rejected. Any other request reaches the module in the
- * spelling that the peer has read (`module-path.ts`, `module-items.ts`). `exchange/body-key-search.ts` does both for a body.
+ * spelling that the peer has read (`path.ts`, `items.ts`). `exchange/body-key-search.ts` does both for a body.
  */
 
 export interface KeySources {
@@ -27,15 +28,6 @@ export interface KeySources {
   readonly affinityKeys: readonly string[];
   /** Returns undefined if the rules do not apply under the request's context root. */
   readonly subjectOf: (request: KeyedRequest) => HttpSubject | undefined;
-}
-
-/** What the rewriting of a request needs to know about its only routing key. */
-export interface ReadKey {
-  readonly text: string;
-  /** Returns the routing keys in a variant of the request, once for each part that names one. */
-  readonly keysIn: (variant: KeyedRequest) => readonly string[];
-  /** Returns the other spellings that the peer may have given to a text. */
-  readonly spellingsOf: (written: string) => readonly string[];
 }
 
 /** The reason for which a request must be rejected. */
@@ -58,9 +50,7 @@ export function requestForModule(
   if (pending !== undefined) return { kind: 'pending', number: pending.number };
   const [text] = keys;
   if (typeof text !== 'string') return received;
-  if (keys.some((it) => it !== text)) return 'routing-key';
-  const inBody = received.bodyKey && sources.keys.rules?.offlineKey?.(received.bodyKey);
-  if (received.bodyCheck?.expect(inBody || text) === false) return 'routing-key';
+  if (keys.some((it) => it !== text) || !isBodyOf(text, received, sources)) return 'routing-key';
   const key: ReadKey = {
     text,
     keysIn: (variant) => find(variant, sources).keys.map((it) => sources.keys.spellingOf(it)),
@@ -70,6 +60,16 @@ export function requestForModule(
   if (request === undefined) return 'path';
   for (const item of items) request &&= withItemAsRead(request, item, key);
   return request ?? 'routing-key';
+}
+
+/** Whether the body, as far as it has arrived, has no other routing key. An ENUM result is not written into a body. */
+function isBodyOf(
+  key: string,
+  { bodyKey = '', bodyCheck }: KeyedRequest,
+  { keys }: KeySources,
+): boolean {
+  const inBody = bodyKey === '' ? undefined : keys.rules?.offlineKey?.(bodyKey);
+  return bodyCheck?.expect(inBody ?? key) !== false;
 }
 
 /** @param items gets the parameters, headers and cookies that the search has found */

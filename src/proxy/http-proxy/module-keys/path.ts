@@ -1,9 +1,9 @@
-import { percentDecoded } from '../../base/unicode.ts';
-import { uniformTarget } from '../../protocol/dcr/index.ts';
-import { httpLimits } from '../../protocol/http/limits.ts';
-import type { KeyedRequest } from './exchange/body-key-search.ts';
-import type { ReadKey } from './module-keys.ts';
-import { withUnnamedPath } from './request-path.ts';
+import { percentDecoded } from '../../../base/unicode.ts';
+import { uniformTarget } from '../../../protocol/dcr/index.ts';
+import { httpLimits } from '../../../protocol/http/limits.ts';
+import type { KeyedRequest } from '../exchange/body-key-search.ts';
+import { withUnnamedPath } from '../request-path.ts';
+import { isReadAlike, respelled, type ReadKey } from './read-key.ts';
 
 /*
  * The rules give many spellings of a path one routing key, whereas a module's guard may know only one of them. If the
@@ -25,38 +25,6 @@ export function hasAmbiguousPath(target: string): boolean {
 export function withPathAsRead(request: KeyedRequest, key: ReadKey): KeyedRequest | undefined {
   const uniform = unusual.test(request.target) ? withUniformPath(request, key) : request;
   return uniform && withSegmentsAsRead(uniform, key);
-}
-
-/** Whether two variants of a request name the same routing keys. */
-export function isReadAlike(one: KeyedRequest, other: KeyedRequest, { keysIn }: ReadKey): boolean {
-  return keysIn(one).join('\n') === keysIn(other).join('\n');
-}
-
-/**
- * Puts the spelling that the peer has read in the place of a text, if that text is part of the routing key.
- * @param withText returns the request with another text in that place
- */
-export function respelled(
-  written: string,
-  withText: (text: string) => KeyedRequest,
-  key: ReadKey,
-): string {
-  const isRead = (text: string): boolean =>
-    isReadAlike(withText(text), withText(written), key) &&
-    !isReadAlike(withText(text), withText(otherName(text, written)), key);
-  return key.spellingsOf(written).find(isRead) ?? written;
-}
-
-/**
- * Changes one letter or digit of a spelling, so that a rule which merely tests a file extension still matches. It is the
- * first one from the place at which the spelling differs from the written text, or else the last one.
- */
-function otherName(text: string, written: string): string {
-  const letters = [...text.matchAll(/[\p{L}\p{N}]/gu)];
-  const isBeyond = ({ index }: RegExpExecArray): boolean =>
-    !written.startsWith(text.slice(0, index + 1));
-  const { 0: letter = '', index = 0 } = letters.find(isBeyond) ?? letters.at(-1) ?? {};
-  return text.slice(0, index) + (letter === '1' ? '2' : '1') + text.slice(index + letter.length);
 }
 
 function withUniformPath(request: KeyedRequest, key: ReadKey): KeyedRequest | undefined {

@@ -1,12 +1,11 @@
-import { strictlyPercentDecoded } from '../../base/unicode.ts';
-import { uniformCookie, type RequestItem } from '../../protocol/dcr/index.ts';
-import { HeaderBlock } from '../../protocol/http/index.ts';
-import { httpLimits } from '../../protocol/http/limits.ts';
-import { queryParameter } from '../../cluster/routing/query-string.ts';
-import { cookieIn, headerText } from '../../cluster/routing/rule-subjects.ts';
-import type { KeyedRequest } from './exchange/body-key-search.ts';
-import type { ReadKey } from './module-keys.ts';
-import { isReadAlike, respelled } from './module-path.ts';
+import { strictlyPercentDecoded } from '../../../base/unicode.ts';
+import { uniformCookie, type RequestItem } from '../../../protocol/dcr/index.ts';
+import { HeaderBlock } from '../../../protocol/http/index.ts';
+import { httpLimits } from '../../../protocol/http/limits.ts';
+import { queryParameter } from '../../../cluster/routing/query-string.ts';
+import { cookieIn, headerText } from '../../../cluster/routing/rule-subjects.ts';
+import type { KeyedRequest } from '../exchange/body-key-search.ts';
+import { isReadAlike, respelled, type ReadKey } from './read-key.ts';
 
 /*
  * The peer reads the first of several parameters, headers or cookies of one name. Frameworks take the first or the last,
