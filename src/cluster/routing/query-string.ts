@@ -12,8 +12,10 @@ export function queryParameter(target: string, name: string): string | undefined
 
 /** Returns all values of a query parameter, decoded like that of {@link queryParameter}. */
 export function queryParameters(target: string, name: string): string[] {
-  const from = target.indexOf('?') + 1;
-  const pairs = from === 0 ? [] : target.slice(from).split('&');
+  const first = queryParameter(target, name);
+  if (first === undefined) return [];
+  if (!target.includes('&')) return [first];
+  const pairs = target.slice(target.indexOf('?') + 1).split('&');
   return pairs.flatMap((pair) => queryParameter(`?${pair}`, name) ?? []);
 }
 

@@ -133,24 +133,23 @@ export class KeyDeriver {
     if (result !== null) return this.#key(result);
     // An HTTP request may use the Call-ID as its routing key to reach the call's instance. Such routing keys are
     // normalized, so the SIP fallback key must be normalized too.
-    const key = this.normalized(fallback);
+    const key = this.#normalized(fallback);
     if (typeof key !== 'string') return this.#key(key);
     return { kind: 'key', digest: this.fallbackDigest(key), reason: 'fallback' };
   }
 
   /** Returns the routing key for the value of an `http.affinityKeys` parameter, normalized like the keys of the rules. */
   affinity(value: string): Key | PendingKey {
-    return this.#key(this.normalized(value));
+    return this.#key(this.#normalized(value));
   }
 
   /** Returns the routing key for a text that an operator has typed, or the text itself while an ENUM lookup is pending. */
   spellingOf(text: string): string {
-    const key = this.normalized(text);
+    const key = this.#normalized(text);
     return typeof key === 'string' ? key : text;
   }
 
-  /** Normalizes a text as the rules do with their routing keys. */
-  normalized(key: string): Exclude<KeyResult, null> {
+  #normalized(key: string): Exclude<KeyResult, null> {
     return this.rules?.normalizedKey?.(key) ?? key;
   }
 

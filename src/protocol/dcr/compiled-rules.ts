@@ -2,7 +2,8 @@ import { uniformAddresses } from './address-reader.ts';
 import type { ElseNode, ElementPosition, RuleDocument, RuleNode } from './rule-document.ts';
 import { compileVariable, type MatchScope } from './compiled-variable.ts';
 import { createKeyNormalizer, type KeyNormalizer } from './key-normalizer.ts';
-import { compileReadings, readingsInTarget, type LeafTools } from './key-readings.ts';
+import { readingsInTarget } from './http-readings.ts';
+import { compileReadings, type LeafTools } from './key-readings.ts';
 import { unresolvedNumbers } from './number.ts';
 import { Resolution } from './resolution.ts';
 import type {

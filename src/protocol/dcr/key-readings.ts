@@ -1,9 +1,7 @@
-import { percentDecoded } from '../../base/unicode.ts';
+import { keyLimits } from '../../base/limits.ts';
 import type { Pattern } from './pattern.ts';
 import type { RuleNode } from './rule-document.ts';
 import type { KeyReading, ReadKeys, RequestItem, Respelling } from './rules.ts';
-import type { HttpSubject } from './subject.ts';
-import { uniformTarget } from './uniform-text.ts';
 import { valueOf, type Read } from './value.ts';
 import type { Source } from './variable.ts';
 
@@ -12,9 +10,6 @@ import type { Source } from './variable.ts';
  * its own, and may find another name there. This file lists what all rules can find in a request, so that the proxy can
  * reject a request with two routing keys, and can show the handler the spelling that the rules have produced.
  */
-
-/** A path that no rule names. If a rule has the same value for it, the rule does not depend on the path. */
-export const unnamedPath = '/~-/-~';
 
 /** Matches the headers that browsers and proxies add to all requests, whatever a request is about. */
 const ambientHeader =
@@ -25,7 +20,7 @@ export function namesKey(item: RequestItem): boolean {
   return !item.startsWith('cookie ') && !ambientHeader.test(item);
 }
 
-interface UriRule<Subject> {
+export interface UriRule<Subject> {
   readonly read: Read<Subject>;
   /** The expression whose group is the rule's value, if it has one. */
   readonly pattern: Pattern | undefined;
@@ -45,6 +40,7 @@ export function compileReadings<Subject>(
   tools: LeafTools<Subject>,
 ): ReadKeys<Subject> {
   const reads = nodes.map((node) => compileNode(node, tools));
+  if (reads.length === 1) return reads[0]!;
   return (subject) => {
     const readings: KeyReading[] = [];
     for (const read of reads) {
@@ -101,8 +97,10 @@ function compileLeaf<Subject>(
   const isMatch = node.kind === 'match' && (node.value?.source.kind ?? 'match') === 'match';
   const rule = { read, pattern: isMatch ? node.pattern : undefined };
   return (subject) => {
-    const value = read(subject);
-    if (typeof value !== 'string') return [];
+    const found = read(subject);
+    if (found === null) return [];
+    // The lookup of the routing key's own number has finished, so a pending one is that of another number.
+    const value = found ?? '(pending)';
     const written = value.startsWith(prefix) ? value.slice(prefix.length) : value;
     const respellings = [{ item, written, read: written }];
     const reading = { value, prefix, items: () => items, respellings };
@@ -179,7 +177,9 @@ function changed(reading: KeyReading, change: (text: string) => string): KeyRead
 function isSpelling(text: string, change: (text: string) => string): boolean {
   const result = change(text);
   if (result === '') return false;
-  if (result.toLowerCase() === text.toLowerCase()) return true;
+  if (lettersOf(result) === lettersOf(text)) return true;
+  if (text.length > keyLimits.keyTextCharactersMax) return false;
+  // The change has dropped or added letters. It only respells if altering the end of any word alters its result.
   return [...text.matchAll(/[\p{L}\p{N}](?![\p{L}\p{N}])/gu)].every(({ 0: last, index }) => {
     const [one, other] = /\d/.test(last) ? ['1', '2'] : ['x', 'y'];
     const altered = last.toLowerCase() === one ? other : one;
@@ -187,90 +187,6 @@ function isSpelling(text: string, change: (text: string) => string): boolean {
   });
 }
 
-export function readingsInTarget(
-  first: KeyReading,
-  { read, pattern }: UriRule<HttpSubject>,
-  subject: HttpSubject,
-): KeyReading[] {
-  const readings = readingsByPart(first, read, subject);
-  const name = pattern && uncutName(pattern, subject.target, first.respellings[0]!.written);
-  return name === undefined
-    ? readings
-    : [...readings, { ...readings[0]!, value: first.prefix + name }];
-}
-
-/**
- * Returns the whole segment or parameter if an expression stops in the middle of one, as `^/rooms/([0-9]+)` does in
- * `/rooms/42x`. A router takes that for the name.
- */
-function uncutName(pattern: Pattern, target: string, value: string): string | undefined {
-  const text = uniformTarget(target);
-  if (isOnlySegment(value, text)) return undefined;
-  const [before = '', group = '', after = ''] = pattern.unreadAround(text) ?? [];
-  const isInQuery = text.slice(0, text.length - after.length).includes('?');
-  const start = /^[/?&]/.test(group) ? '' : before.split(isInQuery ? /[?&=]/ : '/').at(-1)!;
-  const end = group.endsWith('/') ? '' : after.split(isInQuery ? '&' : /[/?]/, 1)[0]!;
-  return start + end === '' ? undefined : percentDecoded(start + group + end);
-}
-
-/** Most targets have a rule's value once, as a whole segment, and need no second search. */
-function isOnlySegment(value: string, target: string): boolean {
-  const at = target.indexOf(value);
-  const next = target[at + value.length] ?? '/';
-  const isInPath = target.lastIndexOf('?', at) < 0;
-  return (
-    isInPath && target[at - 1] === '/' && '/?'.includes(next) && target.lastIndexOf(value) === at
-  );
-}
-
-/** Finds out whether a rule has read the path or the query, and what it finds in each parameter of that query alone. */
-function readingsByPart(
-  first: KeyReading,
-  read: Read<HttpSubject>,
-  subject: HttpSubject,
-): KeyReading[] {
-  const queryAt = subject.target.indexOf('?');
-  if (queryAt < 0) return [{ ...first, items: () => ['path'] }];
-  const [path, query] = [subject.target.slice(0, queryAt), subject.target.slice(queryAt + 1)];
-  const valueAt = (target: string): ReturnType<typeof read> => read(withTarget(subject, target));
-  const ofPath = valueAt(path);
-  if (ofPath === first.value) return [{ ...first, items: () => ['path'] }];
-  const isOfPath = valueAt(`${unnamedPath}?${query}`) !== first.value;
-  const items = (): RequestItem[] => (isOfPath ? ['path', 'query'] : ['query']);
-  // A rule that returns the whole query has only one reading.
-  const pairs = query.includes('&') && !first.value.includes('&') ? query.split('&') : [];
-  const others = pairs.map((pair) => valueAt(`${path}?${pair}`));
-  return [...new Set([first.value, ...others])]
-    .filter((value) => typeof value === 'string' && value !== ofPath)
-    .map((value) => ({ ...first, value: value!, items }));
-}
-
-/** Returns a request with another target. Its `parameter` stays that of the original one. */
-function withTarget(subject: HttpSubject, target: string): HttpSubject {
-  return {
-    target,
-    method: subject.method,
-    clientHost: subject.clientHost,
-    header: (name) => subject.header(name),
-    headers: (name) => subject.headers(name),
-    parameter: (name) => subject.parameter(name),
-    cookie: (name) => subject.cookie(name),
-  };
-}
-
-/** Returns the only reading of a plug-in. It names a routing key unless the plug-in finds it in any request of that client. */
-export function pluginReadings(read: Read<HttpSubject>, subject: HttpSubject): KeyReading[] {
-  const value = read(subject);
-  if (typeof value !== 'string') return [];
-  const isNamed = (name: string): boolean => namesKey(`header ${name.toLowerCase()}`);
-  const items = (): RequestItem[] => {
-    const ambient: HttpSubject = {
-      ...withTarget(subject, unnamedPath),
-      header: (name) => (isNamed(name) ? undefined : subject.header(name)),
-      headers: (name) => (isNamed(name) ? [] : subject.headers(name)),
-      parameter: () => undefined,
-    };
-    return read(ambient) === value ? [] : ['query'];
-  };
-  return [{ value, prefix: '', items, respellings: [] }];
+function lettersOf(text: string): string {
+  return text.toLowerCase().replace(/[^\p{L}\p{N}]+/gu, '');
 }

@@ -10,6 +10,14 @@ export type ParsedPattern =
     }
   | { readonly ok: false; readonly problem: string };
 
+/** The offsets of a match, and within it those of the group that is its value. */
+export interface MatchPlace {
+  readonly matchStart: number;
+  readonly start: number;
+  readonly end: number;
+  readonly matchEnd: number;
+}
+
 /**
  * A regular expression from a rule file, together with the prefix that the rule puts before the matched text. The
  * expression runs on the linear-time RE2 engine, so no request can make it slow. RE2 has no look-around and no
@@ -74,19 +82,14 @@ export class Pattern {
     return group === null ? null : this.prefix + group;
   }
 
-  /**
-   * Returns the text before and after the first group, each only if the match ends there too. The expression then says
-   * nothing about that text.
-   */
-  unreadAround(text: string): readonly [before: string, group: string, after: string] | undefined {
+  /** Returns where the first match and its group are, or undefined if the text has no value. */
+  placeIn(text: string): MatchPlace | undefined {
     const matcher = this.expression.matcher(text);
     if (!matcher.find()) return undefined;
     const [start, end] = [matcher.start(this.groupNumber), matcher.end(this.groupNumber)];
-    return [
-      start === matcher.start() ? text.slice(0, start) : '',
-      text.slice(start, end),
-      end === matcher.end() ? text.slice(end) : '',
-    ];
+    return start < end
+      ? { matchStart: matcher.start(), start, end, matchEnd: matcher.end() }
+      : undefined;
   }
 
   /** Whether the expression occurs in either text. The parameters are those of {@link value}. */

@@ -1,4 +1,4 @@
-import { pluginReadings } from './key-readings.ts';
+import { pluginReadings } from './http-readings.ts';
 import type {
   KeyReading,
   KeyResult,

@@ -62,7 +62,7 @@ export interface RuleTools {
  */
 export type KeyScheme = 'merged' | 'distinct';
 
-/** A part of a request. `query` is the query as an expression searches it. */
+/** A part of a request. `query` stands for a query in which no single parameter has the value. */
 export type RequestItem =
   | 'path'
   | 'query'

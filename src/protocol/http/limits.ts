@@ -55,7 +55,7 @@ export const httpLimits = {
   /** The maximum number of cookies with the same name that are examined. */
   stampCookiesMax: 4,
   /** The number of segments in a module's path that may be another spelling of its routing key. More get 400. */
-  respelledSegmentsMax: 32,
+  respelledSegmentsMax: 8,
   /** The number of different values that a parameter or header with a module's routing key may have. More get 400. */
   keyValuesMax: 8,
   /** The length of the longest stamp cookie that is examined. */

@@ -38,7 +38,6 @@ import {
   type HttpRemote,
 } from './forward.ts';
 import { type HttpRedirect, isHttps, redirectOfRoot, toHttps, toOtherHost } from './redirect.ts';
-import { isSessionName } from './issuers/id-rules.ts';
 import type { IssuedIds } from './issuers/issued-ids.ts';
 import { type PoolRouterParts, PoolRouters } from './pool-routers.ts';
 import type { HeldStamps } from './stamp-cookies.ts';
@@ -278,15 +277,17 @@ export class HttpPipeline {
     const { chooser } = this.#routers.of(pool);
     const { jsonKey: member = '' } = root;
     if (member === '' || request.bodyKey !== undefined) return undefined;
-    // A WebSocket or gRPC client may wait for the response before it sends anything.
-    if (request.framing.kind === 'tunnel' || isGrpc(request)) return undefined;
-    const client = chooser.keys.clientOf(request, remote);
     const opensSession =
       sessionKeeperIn(view) === 'module' &&
       chooser.keys.factorOf(root) === 0 &&
-      !this.#isSessionId(member);
+      !chooser.keys.isSessionId(member);
+    // A WebSocket or gRPC client may wait for the response before it sends anything.
+    const mayWait = request.framing.kind !== 'tunnel' && !isGrpc(request);
+    if (!mayWait && (!opensSession || request.framing.kind === 'tunnel')) return undefined;
+    const client = chooser.keys.clientOf(request, remote);
     return new BodyKeySearch(request, {
       member,
+      mayWait,
       spellingOf: opensSession
         ? (it) => this.#parts.keys().rules?.offlineKey?.(it) ?? it
         : undefined,
@@ -316,8 +317,7 @@ export class HttpPipeline {
     if (typeof request === 'string') return { kind: 'denied', reason: request };
     if (request.kind === 'pending') return request;
     if (this.#isAmbiguous(received, remote, root, pool)) return { kind: 'denied', reason: 'path' };
-    const routed =
-      request.bodyKey === undefined ? request : this.#withKeyAsParameter(request, root);
+    const routed = chooser.keys.withSessionId(request, root);
     const choice = chooser.choose(routed, remote, root, { cookies, held }, view, hasAsked);
     if ('kind' in choice) return choice;
     if (choice.candidates.length === 0) return this.#withoutInstance(request, remote, pool);
@@ -325,23 +325,6 @@ export class HttpPipeline {
     return !paths.isPlain && route.kind === 'route'
       ? withPrefix(route, paths.prefixOf(request, root))
       : route;
-  }
-
-  /** Lets a JSON member such as `sid` lead to the issuer of that session ID, as the URL parameter of its name does. */
-  #withKeyAsParameter(request: KeyedRequest, { jsonKey = '' }: ResolvedRoot): KeyedRequest {
-    const { target, bodyKey = '' } = request;
-    if (!this.#isSessionId(jsonKey)) return request;
-    const parameter = new URLSearchParams({ [jsonKey.split('.').at(-1)!]: bodyKey }).toString();
-    return {
-      ...request,
-      bodyKey: '',
-      target: target + (target.includes('?') ? '&' : '?') + parameter,
-    };
-  }
-
-  #isSessionId(jsonKey: string): boolean {
-    const name = jsonKey.split('.').at(-1)!;
-    return isSessionName(name) && this.#parts.routing.affinityKeys.includes(name);
   }
 
   /** Returns the name of the pool that the rules select, whatever the kind of the request's context root is. */

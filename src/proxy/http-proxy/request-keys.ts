@@ -31,16 +31,20 @@ export class RequestKeys {
   readonly #balancing: HttpBalancing;
   /** The names of the URL parameters whose value is a routing key. */
   readonly #affinityKeys: readonly string[];
+  readonly #sessionNames: readonly string[];
   readonly #proxies: NetworkSet;
   /** Whether a `BEKEY` cookie may be the hash of an address, which unrelated clients share. */
   readonly #hasAddressKeys: boolean;
   readonly #hashBalanceFactor: number;
+  /** The result of {@link forModule}, which spares the choice of an instance further evaluations of the rules. */
+  #latest: { readonly request: KeyedRequest; readonly key: OwnKey } | undefined;
 
   constructor({ pool, routing, keys, balancing }: HttpChooserParts) {
     this.#pool = pool;
     this.#keys = keys;
     this.#balancing = balancing;
     this.#affinityKeys = routing.affinityKeys.filter((name) => !isSessionName(name));
+    this.#sessionNames = routing.affinityKeys.filter(isSessionName);
     this.#proxies = new NetworkSet(routing.trustedProxies);
     this.#hasAddressKeys = routing.contextRoots.some(({ balance }) => balance === 'client-address');
     this.#hashBalanceFactor = routing.hashBalanceFactor;
@@ -52,6 +56,7 @@ export class RequestKeys {
     remote: HttpRemote,
     root: ContextRoot,
   ): OwnKey | PendingKey | undefined {
+    if (this.#latest?.request === request) return this.#latest.key;
     const keys = this.#keys();
     const affinityKey =
       affinityKeyOf(request.target, this.#affinityKeys) ?? this.#bodyKeyOf(request, root);
@@ -79,14 +84,18 @@ export class RequestKeys {
     remote: HttpRemote,
     root: ContextRoot,
   ): KeyedRequest | PendingKey | Ambiguity {
-    if (this.factorOf(root) !== 0) return request;
+    this.#latest = undefined;
+    const key = this.bindingKeyOf(request, remote, root);
+    if (key === undefined || 'kind' in key) return key ?? request;
     const keys = this.#keys();
     const hasRules = root.kind === 'converged' && keys.hasRules;
-    return requestForModule(request, {
+    const checked = requestForModule(request, key.text!, {
       keys,
       affinityKeys: this.#affinityKeys,
       subjectOf: (it) => (hasRules ? this.subjectOf(it, remote) : undefined),
     });
+    if (typeof checked === 'object') this.#latest = { request: checked, key };
+    return checked;
   }
 
   /** Returns the routing key for a text, normalized as the rules would. */
@@ -97,9 +106,23 @@ export class RequestKeys {
       : { basis: 'affinity-key', digest: digestInPool(key.digest, this.#pool), text: key.text };
   }
 
+  /** Whether a `jsonKey` such as `sid` is a session ID, because `http.affinityKeys` has a parameter of its name. */
+  isSessionId(jsonKey: string): boolean {
+    return this.#sessionNames.includes(jsonKey.split('.').at(-1)!);
+  }
+
+  /** Lets such a member lead to the issuer of that session ID, as the URL parameter does. */
+  withSessionId(request: KeyedRequest, { jsonKey = '' }: ContextRoot): KeyedRequest {
+    const { target, bodyKey } = request;
+    if (bodyKey === undefined || !this.isSessionId(jsonKey)) return request;
+    const parameter = new URLSearchParams({ [jsonKey.split('.').at(-1)!]: bodyKey }).toString();
+    return { ...request, target: target + (target.includes('?') ? '&' : '?') + parameter };
+  }
+
   /** With bounded load, only the start of the value counts, so that prompts with a common prefix share a cache. */
   #bodyKeyOf({ bodyKey }: KeyedRequest, root: ContextRoot): string | undefined {
-    if (bodyKey === undefined || bodyKey === '') return undefined;
+    if (bodyKey === undefined || bodyKey === '' || this.isSessionId(root.jsonKey ?? ''))
+      return undefined;
     return this.factorOf(root) === 0 ? bodyKey : bodyKey.slice(0, bodyKeyLimits.prefixCharacters);
   }
 

@@ -209,8 +209,9 @@ export class EmbeddedSip {
     }
     if (disposition !== 'for-module') return request.handled();
     if (request.isDialogUnknown) gates.move(visit, ...this.#unknownDialogs.sessionOf(request));
-    if (application.sip === undefined) {
-      this.#answerForModule(request, { status: 405, headers: [['Allow', '']] });
+    const rejection = this.#rejectionOf(request);
+    if (rejection !== undefined) {
+      this.#answerForModule(request, rejection);
       return request.handled();
     }
     this.#handle(
@@ -220,6 +221,12 @@ export class EmbeddedSip {
         if (request.isDialogUnknown && request.isOpen) this.#rejectLater(request);
       },
     );
+  }
+
+  #rejectionOf({ spelling }: IncomingRequest): ResponseParts | undefined {
+    if (this.#options.application.sip === undefined)
+      return { status: 405, headers: [['Allow', '']] };
+    return spelling.isMisread ? { status: 400, reason: 'Two Routing Keys' } : undefined;
   }
 
   /** Runs a handler once its session is loaded, unless the request has been cancelled by then. */

@@ -73,6 +73,7 @@ const noBody = Buffer.alloc(0);
 export class IncomingRequest implements EmbeddedSipRequest {
   readonly message: SipMessage;
   readonly visit: Visit;
+  readonly spelling: KeySpelling;
   /** The stored dialog that the request belongs to. */
   dialog: Dialog | undefined;
   /** The CANCEL that arrived for this request. */
@@ -86,7 +87,6 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** Called when the request gets its final response or is abandoned. */
   closed: (() => void) | undefined;
   readonly #parts: IncomingRequestParts;
-  readonly #spelling: KeySpelling;
   #cancelListeners: (() => void)[] = [];
   #state: 'open' | 'answered' | 'abandoned' = 'open';
   /** The number of outgoing calls from `connect` that are still ringing. */
@@ -103,7 +103,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
     this.#parts = parts;
     this.message = parts.message;
     this.visit = parts.visit;
-    this.#spelling = new KeySpelling(this, parts.keys);
+    this.spelling = new KeySpelling(this, parts.keys);
     this.visit.hasClient = parts.message.method !== 'ACK';
     this.visit.awaitsAnswer = parts.message.method === 'INVITE';
   }
@@ -121,19 +121,19 @@ export class IncomingRequest implements EmbeddedSipRequest {
   }
 
   get user(): string {
-    return this.#spelling.of('request-uri', parseUri(this.message.requestUri)?.user ?? '');
+    return this.spelling.of('request-uri', parseUri(this.message.requestUri)?.user ?? '');
   }
 
   get target(): Address {
-    return this.#spelling.ofAddress('request-uri', uriAddress(this.message.requestUri));
+    return this.spelling.ofAddress('request-uri', uriAddress(this.message.requestUri));
   }
 
   get from(): Address {
-    return this.#spelling.ofAddress('header from', soleAddress(this.message.header('From')));
+    return this.spelling.ofAddress('header from', soleAddress(this.message.header('From')));
   }
 
   get to(): Address {
-    return this.#spelling.ofAddress('header to', soleAddress(this.message.header('To')));
+    return this.spelling.ofAddress('header to', soleAddress(this.message.header('To')));
   }
 
   get source(): SipSource | undefined {
@@ -192,16 +192,16 @@ export class IncomingRequest implements EmbeddedSipRequest {
 
   header(name: string): string | undefined {
     const value = this.message.header(name);
-    return value && this.#spelling.ofHeader(name, value);
+    return value && this.spelling.ofHeader(name, value);
   }
 
   headers(name: string): readonly string[] {
-    return this.message.headers(name).map((value) => this.#spelling.ofHeader(name, value));
+    return this.message.headers(name).map((value) => this.spelling.ofHeader(name, value));
   }
 
   addresses(name: string): readonly Address[] {
     const item = `header ${name.toLowerCase()}` as const;
-    return addressesIn(this.message.headers(name)).map((it) => this.#spelling.ofAddress(item, it));
+    return addressesIn(this.message.headers(name)).map((it) => this.spelling.ofAddress(item, it));
   }
 
   async authenticate(settings: Authentication): Promise<string | undefined> {

@@ -10,8 +10,11 @@ const { value: valuePrefix, expiry: expiryPrefix } = entryPrefixes;
 /** The value in which the peer keeps the registered contacts of a session; see `bridge/registered-contacts.ts`. */
 export const contactsValue = 'sailring:contacts';
 
-/** The value that keeps a cookie valid until the module first stores a value in its session; see `web/cookie-session.ts`. */
-export const blankValue = 'sailring:blank';
+/**
+ * The value that decides about a cookie where the module's values cannot (`web/cookie-session.ts`). It is `blank` until the
+ * module first stores a value, and `ended` after a logout.
+ */
+export const cookieValue = 'sailring:cookie';
 
 /** Whether a session has a value that has not expired, including those of the peer. */
 export function hasValues(held: SessionEntries | undefined, unixMs: number): boolean {
@@ -32,7 +35,7 @@ export function valueNames(held: SessionEntries, unixMs: number): string[] {
   return Array.from(held.namesWith(valuePrefix), (entry) => entry.slice(valuePrefix.length)).filter(
     (name) =>
       name !== contactsValue &&
-      name !== blankValue &&
+      name !== cookieValue &&
       !(Number(held.get(expiryPrefix + name)) <= unixMs),
   );
 }

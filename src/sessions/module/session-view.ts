@@ -12,7 +12,7 @@ import type { Gates } from './gates.ts';
 import type { Dialog, EmbeddedWebSocket, Session } from './interface.ts';
 import type { SessionEntries } from './session-entries.ts';
 import { readLabel, writeLabel } from './session-label.ts';
-import { blankValue, readValue, valueNames, writeValue } from './session-values.ts';
+import { cookieValue, readValue, valueNames, writeValue } from './session-values.ts';
 import type { StoredSessions } from './stored-sessions.ts';
 import type { Visit } from './visit.ts';
 import type { SessionSockets } from './web/session-sockets.ts';
@@ -112,15 +112,18 @@ export class SessionView implements Session {
     if (value !== undefined && text === undefined)
       throw new TypeError(`The session value "${name}" cannot be serialised as JSON`);
     this.#change(text === undefined, (entries, use, held) => {
-      const wasBlank = text !== undefined && readValue(entries, blankValue, 0) !== undefined;
+      const wasBlank =
+        text !== undefined &&
+        name !== cookieValue &&
+        readValue(entries, cookieValue, 0) === 'blank';
       writeValue(entries, name, text, untilMs, use);
-      if (wasBlank) writeValue(entries, blankValue, undefined);
+      if (wasBlank) writeValue(entries, cookieValue, undefined);
       if (held !== undefined) this.#extendLife(held, untilMs);
     });
   }
 
   clear(): void {
-    const names = [...this.list(), blankValue];
+    const names = this.list();
     this.#change(true, (entries) => {
       for (const name of names) writeValue(entries, name, undefined);
     });

@@ -202,7 +202,13 @@ describe('a deferred routing decision', () => {
     const request = httpRequest('/', 'Transfer-Encoding: chunked\r\n', 'POST');
     const { exchange, pipeline, servers } = exchangeOf(request);
     const memory = new SourceQuota(Infinity);
-    const parts = { member: 'id', memory, client: httpClient.address, counters: new Counters() };
+    const parts = {
+      member: 'id',
+      memory,
+      client: httpClient.address,
+      counters: new Counters(),
+      mayWait: true,
+    };
     t.mock.method(pipeline, 'decide', () => new BodyKeySearch(request, parts), { times: 1 });
     const chunks = [`{"a":"${'x'.repeat(httpLimits.replayBytesMax)}",`, '"id":"room",', '"b":1}'];
     exchange.start();

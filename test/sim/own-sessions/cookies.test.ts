@@ -17,17 +17,20 @@ const actions: Record<string, (session: Session, text: string) => void> = {
   cart: (session) => session.set('cart', 1),
   clear: (session) => session.clear(),
   delete: (session) => session.set('user', undefined),
+  flash: (session) => session.set('flash', undefined),
   alarm: (session) => session.setAlarm('a', 2_000_000_000_000),
 };
 
 /** Each query parameter names an action. */
 const module: CreateApplication = () => ({
   alarm: () => undefined,
-  http(request) {
+  async http(request) {
     const { session, url, isWebSocket } = request;
     if (isWebSocket) return { status: 101, webSocket: () => undefined };
     const query = new URL(url).searchParams;
-    for (const [name, text] of query) actions[name]?.(session, text);
+    for (const [name, text] of query)
+      if (name === 'wait') await new Promise((resolve) => setTimeout(resolve, 1_000));
+      else actions[name]?.(session, text);
     const headers: [string, string][] = [
       ['X-Cookies', request.header('cookie') ?? 'none'],
       ['X-Alarm', String(session.getAlarm('a'))],
@@ -186,6 +189,22 @@ describe('the cookie SAILRING', () => {
     await cluster.run(100);
     assert.equal(socket.closeCode, 1012);
   });
+
+  for (const slow of ['wait&user=ann', 'flash&wait'])
+    it(`of a login survives the slow request "${slow}", which does not revive the former one`, async () => {
+      const cluster = new ModuleCluster(module, {});
+      await cluster.started();
+      const browser = cluster.browser();
+      const [cookie = ''] = (await browser.fetch('/?user=ann')).headers
+        .getSetCookie()[0]!
+        .split(';');
+      const late = browser.fetch(`/?${slow}`);
+      await cluster.run(50);
+      await browser.fetch('/?clear&user=bob');
+      assert.deepEqual((await late).headers.getSetCookie(), []);
+      assert.equal(await (await browser.fetch('/')).text(), 'bob');
+      assert.equal(await (await cluster.fetch('/', { headers: { cookie } })).text(), 'nobody');
+    });
 
   it('is not replaced because the database is down', async () => {
     const cluster = new ModuleCluster(module, {});

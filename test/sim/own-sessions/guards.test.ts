@@ -10,6 +10,7 @@ import {
   unresolvedNumbers,
   type Rules,
 } from '../../../src/protocol/dcr/index.ts';
+import { Pattern } from '../../../src/protocol/dcr/pattern.ts';
 import { httpLimits } from '../../../src/protocol/http/limits.ts';
 import type {
   CreateApplication,
@@ -139,6 +140,8 @@ async function start({
 }
 
 const searching = (expression: string) => `<request-uri><match>${expression}</match></request-uri>`;
+const digits = searching('[?&amp;]room=([0-9]+)');
+const inCookies = '<header name="Cookie"><match>(?:^|; )room=([^;]+)</match></header>';
 const lower = (rules: string) => `<lower>${rules}</lower>`;
 const undashed = (rules: string) => `<replace match="_" with="">${rules}</replace>`;
 const namesIn = (response: { header(name: string): string | undefined }) =>
@@ -285,6 +288,12 @@ describe('a request to a module with two routing keys', () => {
     [{ http: rule.query }, '/?room=board&r%6Fom=lobby'],
     [{ http: searching('^/rooms/([0-9]+)') }, '/rooms/42x/42'],
     [{ http: searching('[0-9]+') }, '/rooms/x42'],
+    [{ http: digits }, '/join&room=42/?room=lobby'],
+    [{ http: searching('room=([0-9]+)') }, '/?xroom=42&room=lobby'],
+    [{ http: digits }, '/?room%3D42&room=lobby'],
+    [{ http: rule.search + searching('[?&amp;]conf=(.+)') }, '/?room=board&conf=lobby'],
+    [{ http: inCookies }, '/', ['Cookie: a=1;room=lobby; room=board']],
+    [json, '/rooms/board', ['Content-Type: application/grpc'], '{"room":"lobby"}'],
     [{ http: searching('room=(\\w+)') }, '/?room=board-x&a=1'],
     [{ http: rule.search }, '/?room=board&room=lobby'],
     [{ http: rule.header }, '/', ['X-Room: board', 'Connection: x-room']],
@@ -370,11 +379,13 @@ describe('a request to a module with two routing keys', () => {
     [{ http: rule.search }, '/?a=1&room=board&b=2', [], '', 'board'],
     [{ http: searching('^/rooms/([0-9]+)') }, '/rooms/42/x?a=42b', [], '', '42'],
     [{ http: searching('^/rooms/([0-9]+)(?:\\.json)?') }, '/rooms/42.json', [], '', '42'],
+    [json, '/rooms/a', [], '{title: "x", {\\rtf1}}', 'a'],
     [{ http: searching('^/rooms/') }, '/rooms/42', [], '', '/rooms/'],
     [{}, '/rooms/board?tag=a&tag=b', ['Accept: a', 'Accept: b'], '', 'board'],
     [json, '/rooms/board', [], '{"room":null,"items":[{"room":"a"},{"room":"b"}]}', 'board'],
     [json, '/', [], '{"text":"room","room":42,"rooms":1,"rooms":2}', '42'],
     [json, '/', gzip, gzipSync('{"room":"board"}'), 'board'],
+    [{ jsonKey: 'sid', affinityKeys: ['sid'] }, '/rooms/board', [], '{"sid":"abc"}', 'board'],
     [json, '/', [], '{"room":{"name":"a"}}', undefined],
   ];
   for (const [setup, target, lines, body, name] of healthy)
@@ -422,6 +433,18 @@ describe('the request that a module gets', () => {
     [{ http: lower(rule.query) }, '/?a=B+c&room=Board&room=BOARD&z', '/?a=B+c&room=board&z'],
     [{ http: rule.query, sip: numbers }, '/?room=+49-30', '/?room=%2B4930'],
     [{ http: rule.query }, '/?room=a+b@c', '/?room=a+b@c'],
+    [{ http: digits }, '/v2?room=lobby&room=42', '/v2?room=42'],
+    [{ http: lower(rule.search) }, '/?room=&room=Board', '/?room=board'],
+    [{ http: rule.search }, '/?room=+4930', '/?room=%2B4930'],
+    [
+      {
+        http: lower(
+          `<and separator="/">${searching('^/t/(\\w+)')}${searching('/rooms/([^/]+)')}</and>`,
+        ),
+      },
+      '/t/ACME/rooms/ACME-Board',
+      '/t/acme/rooms/acme-board',
+    ],
   ] as const)
     it(`for ${target} is ${expected}`, async () => {
       const { url } = await (await start(setup)).ask(target);
@@ -432,6 +455,37 @@ describe('the request that a module gets', () => {
     const { ask } = await start({ http: lower(rule.cookie) });
     const { cookies } = await ask('/', ['Cookie: a=B; room="%42oard"', 'Cookie: room=lobby']);
     assert.equal(cookies, 'room=board; a=B');
+  });
+
+  it('has the cookie that an expression has found in the Cookie header as it was read', async () => {
+    const { ask } = await start({ http: lower(inCookies) });
+    assert.equal((await ask('/', ['Cookie: a=B; room=Board'])).cookies, 'room=board; a=B');
+  });
+
+  it('costs a bounded number of evaluations, however many parameters and segments it has', async (t) => {
+    const searches = t.mock.method(Pattern.prototype, 'value');
+    const { ask } = await start({ http: lower(rule.search) });
+    const { name } = await ask(`/${'X/'.repeat(30)}%72?${'b&'.repeat(2_000)}room=X`);
+    assert.equal(name, 'x');
+    assert.ok(searches.mock.callCount() < 40, `${searches.mock.callCount()}`);
+  });
+
+  it('is rejected in SIP if a rule has taken a display name or a parameter for the address', async () => {
+    const sip = '<header name="To"><match>sips?:([0-9]+)[;@]</match></header>';
+    const { clients } = await start({ sip });
+    const ask = async (to: string, toName = '') => {
+      const response = await clients.sip({
+        method: 'MESSAGE',
+        callId: `c${to.length}-${toName.length}`,
+        to,
+        toName,
+      });
+      return response.status === 200 ? namesIn(response) : response.status;
+    };
+    assert.equal(await ask('sip:7@example.com', 'sip:42@'), 400);
+    assert.equal(await ask('sip:lobby@example.com;x=sip:42;y'), 400);
+    assert.deepEqual(await ask('sip:7@example.com', 'sip:7@example.com'), ['7']);
+    assert.deepEqual(await ask('sip:7;npdi@example.com', 'ann@example.com'), ['7']);
   });
 
   it('has a number in its body as the peer has normalized it', async () => {

@@ -31,6 +31,7 @@ export interface SipText {
   readonly callId: string;
   readonly uri?: string;
   readonly to?: string;
+  readonly toName?: string;
   readonly toTag?: string | undefined;
   readonly headers?: readonly string[];
 }
@@ -96,7 +97,7 @@ export class Clients {
       `Via: SIP/2.0/UDP ${phoneAddress};branch=z9hG4bK${method}${sequence}`,
       'Max-Forwards: 70',
       'From: <sip:phone@example.com>;tag=phone',
-      `To: <${text.to ?? 'sip:service@example.com'}>${toTag === undefined ? '' : `;tag=${toTag}`}`,
+      `To: ${text.toName ? `"${text.toName}" ` : ''}<${text.to ?? 'sip:service@example.com'}>${toTag === undefined ? '' : `;tag=${toTag}`}`,
       `Call-ID: ${callId}`,
       `CSeq: ${sequence} ${method}`,
       `Contact: <sip:phone@${phoneAddress}>`,

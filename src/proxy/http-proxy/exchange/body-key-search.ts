@@ -19,6 +19,8 @@ export interface KeyedRequest extends ReceivedRequest {
 export interface BodyKeyParts {
   /** The path of the JSON member, such as `user.id`. */
   readonly member: string;
+  /** False if the request must be routed at once, so that its body is only checked. */
+  readonly mayWait: boolean;
   /** Normalizes a routing key. It is set only if the key would select a module's session. */
   readonly spellingOf: ((key: string) => string) | undefined;
   /** The memory that the searches of a peer share, and the address whose share this one uses. */
@@ -54,6 +56,10 @@ export class BodyKeySearch {
     this.check = parts.spellingOf && new BodyKeyCheck(request, parts.member, parts.spellingOf);
   }
 
+  get mayWait(): boolean {
+    return this.#parts.mayWait;
+  }
+
   /** Adds a chunk of the body, and returns whether the search needs more. */
   add(chunk: Uint8Array): boolean {
     const bytes = this.#bytes + chunk.length;
@@ -75,7 +81,8 @@ export class BodyKeySearch {
     this.#buffer = Buffer.alloc(0);
     this.#reader = undefined;
     // The peer has sent 100 Continue itself, so the backend gets no Expect header.
-    const expectation = this.#request.expectation === 'none' ? 'none' : 'vain';
+    const expectation =
+      this.#request.expectation === 'continue' && this.mayWait ? 'vain' : this.#request.expectation;
     const request: KeyedRequest = {
       ...this.#request,
       expectation,

@@ -165,7 +165,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
 
   #beginSearch(search: BodyKeySearch): void {
     this.#defer().beginSearch(search);
-    if (this.#delivery.body.isComplete) return this.#defer().endSearch();
+    if (this.#delivery.body.isComplete || !search.mayWait) return this.#defer().endSearch();
     if (this.request.expectation === 'continue') this.#writer.interim(continueHead);
     this.#host.routed();
   }

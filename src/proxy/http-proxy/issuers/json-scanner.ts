@@ -81,8 +81,8 @@ export class JsonScanner implements BodyScanner {
 
   #stringEnded(): void {
     const token = this.#token;
-    const whole = parsedString(token);
-    const value = token === '"' ? undefined : (whole ?? this.#start());
+    const whole = token === '"' ? undefined : parsedString(token);
+    const value = whole ?? this.#start();
     this.#isInString = false;
     this.#token = '';
     if (this.#expectsName) return this.#enter(value);
@@ -117,14 +117,16 @@ export class JsonScanner implements BodyScanner {
     if (match === null) return text.length;
     const literal = this.#token.trim();
     this.#token = '';
-    const isInteger = /^-?\d+$/.test(literal);
-    const isExact =
-      isInteger && String(Number(literal)) === literal && Number.isSafeInteger(+literal);
-    if (!isExact && literal !== '' && literal !== 'null') this.#options.ambiguous?.();
-    if (isInteger) this.#report(literal);
+    if (literal !== '' && !this.#expectsName) this.#literalEnded(literal);
     this.stringStart = this.#scannedBytes + match.index;
     this.#follow(match[0]);
     return match.index + 1;
+  }
+
+  #literalEnded(literal: string): void {
+    const isExact = Number.isSafeInteger(+literal) && String(+literal) === literal;
+    if (!isExact && literal !== 'null') this.#options.ambiguous?.();
+    if (/^-?\d+$/.test(literal)) this.#report(literal);
   }
 
   #follow(character: string): void {
@@ -157,6 +159,7 @@ export class JsonScanner implements BodyScanner {
 }
 
 function parsedString(token: string): string | undefined {
+  if (/^"[ !#-[\]-~]*"$/.test(token)) return token.slice(1, -1);
   // An exception costs far more than this test, and a client's body may consist of invalid strings.
   if (!/^"(?:[^"\\\0-\x1f]|\\["\\/bfnrt]|\\u[\dA-Fa-f]{4})*"$/.test(token)) return undefined;
   return JSON.parse(Buffer.from(token, 'latin1').toString()) as string;

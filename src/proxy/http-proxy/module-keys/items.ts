@@ -1,8 +1,8 @@
 import { strictlyPercentDecoded } from '../../../base/unicode.ts';
-import { uniformCookie, type RequestItem } from '../../../protocol/dcr/index.ts';
+import { uniformCookie, type Respelling } from '../../../protocol/dcr/index.ts';
 import { HeaderBlock } from '../../../protocol/http/index.ts';
 import { httpLimits } from '../../../protocol/http/limits.ts';
-import { queryParameter } from '../../../cluster/routing/query-string.ts';
+import { queryParameter, queryParameters } from '../../../cluster/routing/query-string.ts';
 import { cookieIn, headerText } from '../../../cluster/routing/rule-subjects.ts';
 import type { KeyedRequest } from '../exchange/body-key-search.ts';
 import { isReadAlike, respelled, type ReadKey } from './read-key.ts';
@@ -19,22 +19,35 @@ const escapedLetter = /%(?:3\d|[46][1-9A-F]|[57][\dA])/i;
 /** Returns a request with an item as a module must get it, or undefined if the item's values are different routing keys. */
 export function withItemAsRead(
   request: KeyedRequest,
-  item: RequestItem,
+  { item, written }: Respelling,
   key: ReadKey,
 ): KeyedRequest | undefined {
+  if (item === undefined || !item.includes(' ')) return request;
   const name = item.slice(item.indexOf(' ') + 1);
-  if (item.startsWith('parameter ')) return withValueAsRead(request, parameter(request, name), key);
+  if (item.startsWith('parameter ')) return withParameterAsRead(request, name, key);
   if (item.startsWith('cookie ')) return withValueAsRead(request, cookie(request, name), key);
   const values = header(request, name);
   // The module would not get a header that Connection names (RFC 9110 section 7.6.1).
-  if (
-    request.connectionOptions.includes(name) &&
-    name !== 'upgrade' &&
-    matters(request, values, key)
-  )
-    return undefined;
-  // HTTP/2 may split the cookies of a request into several headers (RFC 9113 section 8.2.3).
-  return name === 'cookie' ? request : withValueAsRead(request, values, key);
+  const isDropped = request.connectionOptions.includes(name) && name !== 'upgrade';
+  if (isDropped && matters(request, values, key)) return undefined;
+  if (name !== 'cookie') return withValueAsRead(request, values, key);
+  // An expression has searched all cookies, and a framework reads the one that has its match.
+  const pair = cookiePairs(request).find(
+    (it) => written !== '' && uniformCookie(it).includes(written),
+  );
+  return pair?.includes('=') === true
+    ? withValueAsRead(request, cookie(request, nameIn(pair)), key)
+    : request;
+}
+
+function withParameterAsRead(
+  request: KeyedRequest,
+  name: string,
+  key: ReadKey,
+): KeyedRequest | undefined {
+  const all = queryParameters(request.target, name);
+  const isKey = all.length === 1 && all[0] === key.text && !request.target.includes('%');
+  return isKey ? request : withValueAsRead(request, parameter(request, name), key);
 }
 
 interface Values {
@@ -82,7 +95,9 @@ function parameter(request: KeyedRequest, name: string): Values {
   const others = pairs.filter((pair) => valueIn(pair) === undefined);
   const all = own.map((pair) => valueIn(pair)!);
   const withValue = (value: string): KeyedRequest => {
-    const pair = `${encodeURIComponent(name)}=${encodeURIComponent(value)}`;
+    const escaped = `${encodeURIComponent(name)}=${encodeURIComponent(value)}`;
+    // An expression tells the two spellings of a space apart.
+    const pair = own[0]?.includes('+') === true ? escaped.replaceAll('%20', '+') : escaped;
     const query = others.toSpliced(pairs.indexOf(own[0]!), 0, pair).join('&');
     return { ...request, target: request.target.slice(0, queryAt) + query };
   };
@@ -104,12 +119,9 @@ function header(request: KeyedRequest, name: string): Values {
 
 /** A browser sends a cookie once for each path and domain that has set it, so its further values are dropped and not compared. */
 function cookie(request: KeyedRequest, name: string): Values {
-  const pairs = request.headers
-    .all('cookie')
-    .flatMap((line) => line.split(';'))
-    .map((it) => it.trim());
-  const others = pairs.filter((pair) => pair.split('=', 1)[0]!.trim() !== name);
-  const written = cookieIn(request.headers, name)!;
+  const pairs = cookiePairs(request);
+  const others = pairs.filter((pair) => nameIn(pair) !== name);
+  const written = cookieIn(request.headers, name) ?? '';
   const read = uniformCookie(written);
   const pairOf = (value: string): string =>
     `${name}=${value === read && !escapedLetter.test(written) ? written : encodeURIComponent(value)}`;
@@ -117,6 +129,14 @@ function cookie(request: KeyedRequest, name: string): Values {
     withHeader(request, 'cookie', [pairOf(value), ...others].join('; '));
   const isPlain = others.length === pairs.length - 1 && pairs.includes(pairOf(read));
   return { all: [read], isPlain, withValue };
+}
+
+function cookiePairs({ headers }: KeyedRequest): string[] {
+  return headers.all('cookie').flatMap((line) => line.split(';').map((pair) => pair.trim()));
+}
+
+function nameIn(pair: string): string {
+  return pair.split('=', 1)[0]!.trim();
 }
 
 function withHeader(request: KeyedRequest, name: string, value: string): KeyedRequest {

@@ -16,6 +16,9 @@ const escaped = /[^!$-;=@-[\]_a-z|~]/gu;
 /** Matches a path that may have another spelling. */
 const unusual = /^[^?]*?(?:\/\/|\/\.|[^!$&-:=?-[\]_a-z|~])/;
 
+/** Matches a path that no normalization changes. */
+const plainPath = /^[a-z\d_/]*(?:\?|$)/;
+
 /** Whether a URL parser would resolve a dot segment or a backslash in a path, which not all rules do. */
 export function hasAmbiguousPath(target: string): boolean {
   return /^[^?]*(?:\\|\/(?:\.|%2e){1,2}(?:[/?#]|$))/iu.test(target);
@@ -24,7 +27,10 @@ export function hasAmbiguousPath(target: string): boolean {
 /** Returns a request with the path that a module must get, or undefined if its path is ambiguous and must be rejected. */
 export function withPathAsRead(request: KeyedRequest, key: ReadKey): KeyedRequest | undefined {
   const uniform = unusual.test(request.target) ? withUniformPath(request, key) : request;
-  return uniform && withSegmentsAsRead(uniform, key);
+  if (uniform === undefined || !key.mayBeInPath) return uniform;
+  return !key.mayChangeText && plainPath.test(uniform.target)
+    ? uniform
+    : withSegmentsAsRead(uniform, key);
 }
 
 function withUniformPath(request: KeyedRequest, key: ReadKey): KeyedRequest | undefined {

@@ -5,15 +5,18 @@ import type { KeyedRequest } from '../exchange/body-key-search.ts';
 /** What the rewriting of a request needs to know about its only routing key. */
 export interface ReadKey {
   readonly text: string;
+  readonly mayBeInPath: boolean;
+  /** Whether the rules have changed a text of the request, or may have, beyond normalizing it. */
+  readonly mayChangeText: boolean;
   /** Returns the routing keys in a variant of the request, once for each part that names one. */
-  readonly keysIn: (variant: KeyedRequest) => readonly string[];
+  keysIn(variant: KeyedRequest): readonly string[];
   /** Returns the other spellings that the peer may have given to a text. */
-  readonly spellingsOf: (written: string) => readonly string[];
+  spellingsOf(written: string): readonly string[];
 }
 
 /** Whether two variants of a request name the same routing keys. */
-export function isReadAlike(one: KeyedRequest, other: KeyedRequest, { keysIn }: ReadKey): boolean {
-  return keysIn(one).join('\n') === keysIn(other).join('\n');
+export function isReadAlike(one: KeyedRequest, other: KeyedRequest, key: ReadKey): boolean {
+  return key.keysIn(one).join('\n') === key.keysIn(other).join('\n');
 }
 
 /**
@@ -25,10 +28,12 @@ export function respelled(
   withText: (text: string) => KeyedRequest,
   key: ReadKey,
 ): string {
+  const keysWith = (text: string): string => key.keysIn(withText(text)).join('\n');
+  const spellings = key.spellingsOf(written);
+  const keys = spellings.length === 0 ? '' : keysWith(written);
   const isRead = (text: string): boolean =>
-    isReadAlike(withText(text), withText(written), key) &&
-    !isReadAlike(withText(text), withText(otherName(text, written)), key);
-  return key.spellingsOf(written).find(isRead) ?? written;
+    keysWith(text) === keys && keysWith(otherName(text, written)) !== keys;
+  return spellings.find(isRead) ?? written;
 }
 
 /**

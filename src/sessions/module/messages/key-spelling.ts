@@ -6,10 +6,14 @@ import {
   respelledText,
   type RequestItem,
   type Respelling,
+  type SipSubject,
 } from '../../../protocol/dcr/index.ts';
-import type { SipMessage } from '../../../protocol/sip/index.ts';
+import { parseNameAddress, type SipMessage } from '../../../protocol/sip/index.ts';
 import type { Address, SipSource } from '../interface.ts';
 import type { Visit } from '../visit.ts';
+
+/** Matches a text that has the scheme or the at sign of an address twice. */
+const secondAddress = /(?:@|%40).*(?:@|%40)|(?:sips?|tel)(?::|%3A).*(?:sips?|tel)(?::|%3A)/i;
 
 interface SpelledRequest {
   readonly message: SipMessage;
@@ -44,9 +48,12 @@ export class KeySpelling {
         ? name
         : written;
     const ofItem = (this.#respellings ??= this.#read()).filter((it) => it.item === item);
-    const normal = [normalSpelling(written), canonicalNumber(written)].find((text) =>
-      ofItem.some((it) => it.written === text || name === text),
-    );
+    // An expression may end at the parameters of a user (RFC 3966 section 3).
+    const normal = [
+      normalSpelling(written),
+      canonicalNumber(written),
+      written.split(';', 1)[0],
+    ].find((text) => ofItem.some((it) => it.written === text || name === text));
     return ofItem.reduce(respelledText, normal ?? written);
   }
 
@@ -63,9 +70,39 @@ export class KeySpelling {
     return user === address.user && !isOfHost ? address : { ...address, user, host };
   }
 
+  /**
+   * Whether a rule has taken a text in From or To for an address, although it is in the display name or a parameter, as in
+   * `"sip:42@" <sip:7@example.com>`.
+   */
+  get isMisread(): boolean {
+    const { message, source, visit } = this.#request;
+    const isOdd = (name: string): boolean => secondAddress.test(message.header(name) ?? '');
+    if ((visit.label.name ?? visit.label.hash) === undefined || !(isOdd('From') || isOdd('To')))
+      return false;
+    const subject = sipSubject(message, source?.address);
+    const plain = (name: string, value: string): string =>
+      /^(?:from|to|f|t)$/i.test(name) ? withOneAddress(value) : value;
+    const other: SipSubject = {
+      ...subject,
+      header: (name) => subject.header(name) && plain(name, subject.header(name)!),
+      headers: (name) => subject.headers(name).map((value) => plain(name, value)),
+    };
+    const { rules } = this.#keys();
+    return rules?.sipKey(subject) !== rules?.sipKey(other);
+  }
+
   #read(): readonly Respelling[] {
     const { message, source } = this.#request;
     const [first] = this.#keys().rules?.sipReadings?.(sipSubject(message, source?.address)) ?? [];
     return first?.respellings ?? [];
   }
+}
+
+/** Removes the colons and at signs that a header has outside the scheme and the user of its URI. */
+function withOneAddress(value: string): string {
+  const { uri = '' } = parseNameAddress(value) ?? {};
+  const [start = ''] = /^[^:]*:(?:[^@;?]*(?:;[^@:]*)?@)?/.exec(uri) ?? [];
+  const at = value.lastIndexOf(uri);
+  const plain = (text: string): string => text.replace(/@|%40|(?<=sips?|tel)(?::|%3A)/gi, '_');
+  return plain(value.slice(0, at)) + start + plain(value.slice(at + start.length));
 }

@@ -12,7 +12,7 @@ import type { KeyedSession } from '../dialogs/stored-dialog.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import type { Session } from '../interface.ts';
 import type { SessionLabel } from '../session-entries.ts';
-import { blankValue } from '../session-values.ts';
+import { cookieValue } from '../session-values.ts';
 import type { SessionParts } from '../session-view.ts';
 import type { Visit } from '../visit.ts';
 
@@ -22,9 +22,10 @@ import type { Visit } from '../visit.ts';
  *
  * - A cookie is valid while its session has a value. A request with any other cookie is served like one without.
  * - After `clear()`, the handler's next write begins a new session with a new cookie.
- * - A request that leaves its session without values replaces the cookie, so that a late write cannot revive it.
+ * - A request that clears its session, or deletes the last value, replaces the cookie.
  *
- * A cookie that was issued for only an alarm or a call stays valid through the peer's own `blankValue`.
+ * The peer's own `cookieValue` keeps a cookie valid that was issued for only an alarm or a call. It also keeps a late write,
+ * such as that of a slow handler, from reviving a replaced cookie.
  */
 
 /** What the session of a request without a routing key needs to know. */
@@ -42,6 +43,20 @@ export interface CookieTerms {
   readonly retired: (key: KeyDigest) => void;
 }
 
+/** The progress of the request's handler. */
+export interface HandlerState {
+  /** The check at its start counts, so that a slow request does not replace the cookie of a login that has overtaken it. */
+  hadValidCookie: boolean;
+  /** Once it has ended, no response can carry a new cookie. */
+  hasEnded: boolean;
+}
+
+/** Whether the cookie of a session is valid, as far as this instance knows without a gate. */
+export function hasValidCookie(dialogs: StoredDialogs, key: KeyDigest): boolean {
+  const values = dialogs.peek(key);
+  return values.hasValues() && values.get(cookieValue) !== 'ended';
+}
+
 export function cookieLabel(secret: string, pool: string): SessionLabel {
   return { isCookie: true, hash: pool === defaultPool ? undefined : digestOfCookie(secret) };
 }
@@ -53,13 +68,13 @@ export class CookieSession implements KeyedSession {
   readonly #terms: CookieTerms;
   readonly #parts: Pick<SessionParts, 'gates' | 'stored'>;
   readonly #dialogs: StoredDialogs;
-  /** Whether the handler has ended, so that no response can carry a new cookie. */
-  readonly #hasResponse: () => boolean;
+  readonly #handler: HandlerState;
   #view: KeyedSession;
   /** The state of the cookie that the client has brought. It is `final` if this request will not replace it any more. */
   #state: 'unchecked' | 'valid' | 'cleared' | 'final';
   #newSecret: string | undefined;
-  #hasDeleted = false;
+  /** Whether this request has deleted the session's last value, and set none since. */
+  #hasEmptied = false;
   /** The key of the valid session that this request has left. */
   #retiredKey: KeyDigest | undefined;
 
@@ -68,14 +83,15 @@ export class CookieSession implements KeyedSession {
     terms: CookieTerms,
     parts: Pick<SessionParts, 'gates' | 'stored'>,
     dialogs: StoredDialogs,
-    hasResponse: () => boolean,
+    handler: HandlerState,
   ) {
-    this.#hasResponse = hasResponse;
+    this.#handler = handler;
     this.#visit = visit;
     this.#terms = terms;
     this.#parts = parts;
     this.#dialogs = dialogs;
-    this.#state = terms.mayReplace ? 'unchecked' : 'final';
+    const state = handler.hadValidCookie ? 'valid' : 'unchecked';
+    this.#state = terms.mayReplace ? state : 'final';
     this.#view =
       terms.brought === undefined ? this.#renew() : dialogs.session(visit.key, 'other', visit);
   }
@@ -105,8 +121,11 @@ export class CookieSession implements KeyedSession {
   }
 
   set(...[name, value, options]: Parameters<Session['set']>): void {
-    this.#forWriting(value).set(name, value, options);
-    this.#hasDeleted ||= value === undefined;
+    const view = this.#forWriting(value);
+    const hasValues = (): boolean => this.#dialogs.peek(view.key).hasValues();
+    const isDeletion = value === undefined && hasValues();
+    view.set(name, value, options);
+    if (value !== undefined || isDeletion) this.#hasEmptied = isDeletion && !hasValues();
   }
 
   setAlarm(name: string, at: number | Date | undefined): void {
@@ -134,7 +153,7 @@ export class CookieSession implements KeyedSession {
     const { key } = this.#visit;
     const isUsed = this.#dialogs.hasSession(key);
     if (isUsed && !this.#dialogs.peek(key).hasValues())
-      hasRoom(() => this.#view.set(blankValue, true));
+      hasRoom(() => this.#view.set(cookieValue, 'blank'));
     return isUsed || this.#retiredKey !== undefined
       ? moduleCookieField({ name, secret }, moduleCookieAttributes(isHttps))
       : undefined;
@@ -149,7 +168,7 @@ export class CookieSession implements KeyedSession {
   #settleBrought(isCacheable: () => boolean): void {
     const { brought, name } = this.#terms;
     if (this.#state !== 'valid' && this.#state !== 'cleared') return;
-    if (this.#state === 'cleared' || this.#isEmptied()) this.#retire();
+    if (this.#state === 'cleared' || this.#hasEmptied) this.#retire();
     else if (brought!.name !== name && !isCacheable()) this.#newSecret = brought!.secret;
   }
 
@@ -157,24 +176,23 @@ export class CookieSession implements KeyedSession {
   #checked(): KeyedSession {
     const { key, copy } = this.#visit;
     if (this.#state !== 'unchecked' || copy?.isLoaded === false) return this.#view;
-    // The response needs to wait for a confirmation only if the peer has found no value.
-    if (this.#dialogs.peek(key).hasValues() || this.#view.list().length > 0) this.#state = 'valid';
+    // This read makes the response wait until the store has confirmed that the cookie is dead.
+    const isEnded = this.#view.get(cookieValue) === 'ended';
+    const hasValues = this.#dialogs.peek(key).hasValues() || this.#view.list().length > 0;
+    if (hasValues && !isEnded) this.#state = 'valid';
     else this.#view = this.#renew();
     return this.#view;
   }
 
   #forWriting(content: unknown): KeyedSession {
     this.#checked();
-    if (this.#state === 'cleared' && content !== undefined && !this.#hasResponse()) this.#retire();
+    if (this.#state === 'cleared' && content !== undefined && !this.#handler.hasEnded)
+      this.#retire();
     return this.#view;
   }
 
-  /** A session that has moved away shows no values either, so only this request's own deletion counts. */
-  #isEmptied(): boolean {
-    return this.#hasDeleted && !this.#dialogs.peek(this.#visit.key).hasValues();
-  }
-
   #retire(): void {
+    hasRoom(() => this.#view.set(cookieValue, 'ended'));
     this.#retiredKey = this.#visit.key;
     this.#view = this.#renew();
   }

@@ -4,7 +4,12 @@ import { suitsSharedCache } from '../../../proxy/http-proxy/shared-cache.ts';
 import { InstanceFullError } from '../../replication/store.ts';
 import type { KeyedSession } from '../dialogs/stored-dialog.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
-import { CookieSession, type CookieTerms } from './cookie-session.ts';
+import {
+  CookieSession,
+  hasValidCookie,
+  type CookieTerms,
+  type HandlerState,
+} from './cookie-session.ts';
 import { closeUnread } from './embedded-body.ts';
 import type { EmbeddedHttpRequest, EmbeddedHttpResponse, Session } from '../interface.ts';
 import type { Outcome } from '../../store/round.ts';
@@ -67,7 +72,7 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
   readonly #cookieTerms: CookieTerms | undefined;
   readonly #visit: Visit;
   #session: KeyedSession | undefined;
-  #hasResponse = false;
+  readonly #handler: HandlerState = { hadValidCookie: false, hasEnded: false };
 
   constructor(
     { key, label, cookie, isInternal, clientAddress }: Routing,
@@ -136,9 +141,11 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
 
   async #serve(request: RequestParts, handler: Handler): Promise<EmbeddedHttpResponse> {
     const visit = this.#visit;
+    if (this.#cookieTerms?.brought !== undefined)
+      this.#handler.hadValidCookie = hasValidCookie(this.#dialogs, visit.key);
     try {
       const response = await this.#unlessRefused(request, handler);
-      this.#hasResponse = true;
+      this.#handler.hasEnded = true;
       const ofCookie = this.#session instanceof CookieSession ? this.#session : undefined;
       const cookie = ofCookie?.settle(() => isCacheable(request, response));
       // The client of a connection has no reason to come back with its cookie while that is open.
@@ -153,7 +160,7 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
       // Our cookie goes first, because the proxy takes the first session cookie of a response as the routing key.
       return cookie ? { ...response, headers: [cookie, ...(response.headers ?? [])] } : response;
     } finally {
-      this.#hasResponse = true;
+      this.#handler.hasEnded = true;
       visit.end();
     }
   }
@@ -178,13 +185,7 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
     return (this.#session ??=
       this.#cookieTerms === undefined
         ? this.#dialogs.session(visit.key, 'other', visit)
-        : new CookieSession(
-            visit,
-            this.#cookieTerms,
-            this.#parts,
-            this.#dialogs,
-            () => this.#hasResponse,
-          ));
+        : new CookieSession(visit, this.#cookieTerms, this.#parts, this.#dialogs, this.#handler));
   }
 }
 

@@ -1,0 +1,137 @@
+import { percentDecoded } from '../../base/unicode.ts';
+import { namesKey, type UriRule } from './key-readings.ts';
+import type { MatchPlace } from './pattern.ts';
+import type { KeyReading, RequestItem } from './rules.ts';
+import type { HttpSubject } from './subject.ts';
+import { uniformTarget } from './uniform-text.ts';
+import type { Read } from './value.ts';
+
+/*
+ * An expression searches the target as one text, whereas a framework splits it into segments and parameters. This file
+ * finds the segment or parameter that a rule has read, and adds a reading wherever a framework would find another name.
+ */
+
+/** A path that no rule names. If a rule has the same value for it, the rule does not depend on the path. */
+export const unnamedPath = '/~-/-~';
+
+export function readingsInTarget(
+  first: KeyReading,
+  { read, pattern }: UriRule<HttpSubject>,
+  subject: HttpSubject,
+): KeyReading[] {
+  const text = uniformTarget(subject.target);
+  const { written } = first.respellings[0]!;
+  const ofPath: KeyReading = { ...first, items: () => ['path'] };
+  if (isOnlySegment(written, text)) return [ofPath];
+  const place = pattern?.placeIn(text);
+  if (place === undefined)
+    return [text.includes('?') ? { ...first, items: () => ['path', 'query'] } : ofPath];
+  const queryAt = text.indexOf('?');
+  const { reading, names } =
+    queryAt < 0 || place.start <= queryAt
+      ? { reading: ofPath, names: namesInPath(text, place) }
+      : inQuery(first, text, place, (target) => read(withTarget(subject, target)), subject.target);
+  return [reading, ...names.map((value) => ({ ...reading, value }))];
+}
+
+/** Most targets have a rule's value once, as a whole segment, and need no second search. */
+function isOnlySegment(value: string, target: string): boolean {
+  const at = target.indexOf(value);
+  const next = target[at + value.length] ?? '/';
+  const isInPath = target.lastIndexOf('?', at) < 0;
+  return (
+    isInPath && target[at - 1] === '/' && '/?'.includes(next) && target.lastIndexOf(value) === at
+  );
+}
+
+/** Returns the whole segment if the expression stops inside it, as `([0-9]+)` does in `/42x`, or takes it for a parameter. */
+function namesInPath(text: string, place: MatchPlace): string[] {
+  const isLikeParameter = /^&[^/]*=$/.test(text.slice(place.matchStart, place.start));
+  const { before, after } = unread(text, place, '/', '/?');
+  const name = before + text.slice(place.start, place.end) + after;
+  return isLikeParameter || before + after !== '' ? [`/${name}`] : [];
+}
+
+/** Returns the reading of the parameter in which an expression has matched, and the other names that the query has for it. */
+function inQuery(
+  first: KeyReading,
+  text: string,
+  place: MatchPlace,
+  valueAt: (target: string) => ReturnType<Read<HttpSubject>>,
+  target: string,
+): { readonly reading: KeyReading; readonly names: readonly string[] } {
+  const pairAt = Math.max(text.lastIndexOf('&', place.start), text.indexOf('?')) + 1;
+  const [matchedName = ''] = text
+    .slice(Math.max(pairAt, place.matchStart), place.start)
+    .split('=', 1);
+  const item: RequestItem = `parameter ${percentDecoded(text.slice(pairAt).split(/[=&]/, 1)[0]!)}`;
+  const { written } = first.respellings[0]!;
+  // A framework reads `+` as a space, and an expression does not.
+  const respellings = [{ item, written: written.replaceAll('+', ' '), read: written }];
+  const reading = { ...first, items: () => [item], respellings };
+  const { before, after } = unread(text, place, '?&=', '&');
+  const values = new URLSearchParams(target.slice(target.indexOf('?'))).getAll(matchedName);
+  const hasName = (value: string): boolean =>
+    value.replaceAll('+', ' ').includes(respellings[0]!.written);
+  const isElsewhere = values.length > 0 && !values.some(hasName);
+  if (isElsewhere || before + after !== '') return { reading, names: [`?${written}`] };
+  const next = valueAt(text.slice(0, pairAt) + text.slice(place.end).replace(/^[^&]*/, ''));
+  return { reading, names: typeof next === 'string' ? [next] : [] };
+}
+
+/** Returns the text between the group and the nearest delimiters, on each side on which the whole match ends there too. */
+function unread(
+  text: string,
+  { matchStart, start, end, matchEnd }: MatchPlace,
+  opening: string,
+  closing: string,
+): { readonly before: string; readonly after: string } {
+  let [from, to] = [start, end];
+  if (start === matchStart && !opening.includes(text[start]!))
+    while (from > 0 && !opening.includes(text[from - 1]!)) from--;
+  if (end === matchEnd && !closing.includes(text[end - 1]!))
+    while (to < text.length && !closing.includes(text[to]!)) to++;
+  return { before: text.slice(from, start), after: text.slice(end, to) };
+}
+
+/** Returns a request with another target. Its `parameter` stays that of the original one. */
+function withTarget(subject: HttpSubject, target: string): HttpSubject {
+  return {
+    target,
+    method: subject.method,
+    clientHost: subject.clientHost,
+    header: (name) => subject.header(name),
+    headers: (name) => subject.headers(name),
+    parameter: (name) => subject.parameter(name),
+    cookie: (name) => subject.cookie(name),
+  };
+}
+
+/** Returns the only reading of a plug-in. It names a routing key unless the plug-in finds it in any request of that client. */
+export function pluginReadings(read: Read<HttpSubject>, subject: HttpSubject): KeyReading[] {
+  const found = new Set<RequestItem>();
+  const noted = <Value>(item: RequestItem, value: Value): Value => {
+    if (value !== undefined) found.add(item);
+    return value;
+  };
+  const value = read({
+    ...withTarget(subject, subject.target),
+    header: (name) => noted(`header ${name.toLowerCase()}`, subject.header(name)),
+    headers: (name) => noted(`header ${name.toLowerCase()}`, subject.headers(name)),
+    parameter: (name) => noted(`parameter ${name}`, subject.parameter(name)),
+    cookie: (name) => noted(`cookie ${name}`, subject.cookie(name)),
+  });
+  if (typeof value !== 'string') return [];
+  const isNamed = (name: string): boolean => namesKey(`header ${name.toLowerCase()}`);
+  const items = (): RequestItem[] => {
+    const ambient: HttpSubject = {
+      ...withTarget(subject, unnamedPath),
+      header: (name) => (isNamed(name) ? undefined : subject.header(name)),
+      headers: (name) => (isNamed(name) ? [] : subject.headers(name)),
+      parameter: () => undefined,
+    };
+    return read(ambient) === value ? [] : ['query'];
+  };
+  const respellings = Array.from(found, (item) => ({ item, written: '', read: '' }));
+  return [{ value, prefix: '', items, respellings }];
+}
