@@ -22,6 +22,10 @@ export const createApplication = () => ({
     const box = await request.connect({ uri: `sip:${user}@${BOXES}` });
     if (box.dialog !== undefined) session.setAlarm(box.dialog.id, Date.now() + lastsMs);
   },
+  // A transfer would make the callee's phone call any number that the caller names.
+  intercept(request) {
+    if (request.method === 'REFER' && request.dialog.isCaller) request.respond({ status: 403 });
+  },
   alarm: (session, name) => session.dialogs.find(({ id }) => id === name)?.end(),
   // Having this handler lets a drain hand the sessions over, even before the first alarm is set.
   resumed() {},

@@ -92,10 +92,12 @@ export class AdminClient {
       printError(this.#out, (error as Error).message);
       return undefined;
     }
-    const { url: admin, token, addressRemedy, tokenRemedy } = this.#target;
+    const { url, token, addressRemedy, tokenRemedy } = this.#target;
+    // The link to the dashboard has a token in its path.
+    const admin = url.replace(/\/[\w-]{43}\/?$/u, '');
     let answer: AdminAnswer;
     try {
-      answer = await this.#fetch(method, new URL(path, admin), body, token);
+      answer = await this.#fetch(method, new URL(path, url), body, token);
     } catch (error) {
       printError(
         this.#out,

@@ -56,6 +56,12 @@ describe('The examples', () => {
     assert.equal((await call.send(refer)).status, 403);
   });
 
+  it("the voicemail relays no caller's transfer", async () => {
+    const { cluster, dial } = await start('voicemail');
+    cluster.phone('sip:ann@127.0.0.1:5091');
+    assert.equal((await (await dial('sip:ann@example.com')).send(refer)).status, 403);
+  });
+
   it("the queue relays no caller's transfer", async () => {
     const { cluster, dial } = await start('queue', 'docs/examples/queue.xml');
     const ann = cluster.phone('sip:ann@127.0.0.1:5091');

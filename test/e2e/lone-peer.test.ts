@@ -100,4 +100,19 @@ describe('Peers with SAILRING_MEMBER_SECRET', () => {
     await assertRejectsGossip(t, admin, first.gossip);
     await assertRejectsLink(t, { name: 'first', admin, link: first.link }, 'second');
   });
+
+  it('use gossip.keys instead if they have them', async (t) => {
+    const keys = [Buffer.alloc(32, 1).toString('base64')];
+    t.after(() => delete process.env['SAILRING_MEMBER_SECRET']);
+    const seeds: string[] = [];
+    for (const name of ['first', 'second']) {
+      process.env['SAILRING_MEMBER_SECRET'] = `the secret on the ${name} host`;
+      const peer = await startPeerProcess(t, name, {
+        application,
+        stamps,
+        gossip: { keys, seeds },
+      });
+      await ringOf([peer.admin], seeds.push(peer.gossip));
+    }
+  });
 });

@@ -80,13 +80,17 @@ export function restrictionNotes(
       key === 'sip.listeners'
         ? ['with trunksOnly: false', 'trunksOnly: true']
         : ['without access', 'access'];
+    const isIgnored = ![key, restrictionsOf(key)].some((it) => appliedSettings.includes(it));
+    const remedy = isIgnored
+      ? `to restrict those on the same ports, add "${restrictionsOf(key)}" to "appliedSettings" in authority/cluster.json, and pass --overwrite`
+      : `to close one, list it there with ${closing}`;
     return [
       closed !== '' &&
         `the restrictions in ${key} also apply to the generated listeners on ${closed}; to open one, list it there ${opening}`,
       open !== '' &&
         wanted.length > 0 &&
         wanted.every(isRestricted) &&
-        `all your ${key} are restricted, but the generated ones on ${open} serve everybody; to close one, list it there with ${closing}`,
+        `all your ${key} are restricted, but the generated ones on ${open} serve everybody; ${remedy}`,
     ].filter((note) => note !== false);
   });
 }

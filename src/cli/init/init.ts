@@ -198,9 +198,9 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
   const steps = [stepsToOpenPorts, stepsToInstall, stepsToConnect].flatMap((each) => each(outcome));
   const ofSettings = newSettingsWarnings(change, options, printed, copies.length > 0);
   const ofServers = missingServerWarnings(after).filter((text) => printed.add(text));
-  const ofListeners = after.hosts.flatMap(({ generatedText }) =>
-    restrictionNotes(generatedText, after.inputs.settings, after.setUp),
-  );
+  const ofListeners = after.hosts
+    .filter(({ generatedText }) => files.some(({ content }) => content === generatedText))
+    .flatMap((host) => restrictionNotes(host.generatedText, after.inputs.settings, after.setUp));
   const advice = [...new Set(ofListeners), ...layoutAdvice(after)].filter((text) =>
     printed.add(text),
   );

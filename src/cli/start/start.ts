@@ -15,6 +15,7 @@ import { printError, type CliOutput } from '../output.ts';
 import { watchFiles } from './file-watch.ts';
 import { configFromOptions, type ServerOptions } from './options-config.ts';
 import {
+  isMeantToBeAlone,
   openPeerData,
   withPeerData,
   workerEnvironment,
@@ -201,6 +202,8 @@ async function restart(
       out,
       `the peer keeps its ${count} processes; stop and start it to change the number`,
     );
+  if (isMeantToBeAlone(inForce) && !isMeantToBeAlone(config))
+    printError(out, 'the peer still accepts no members; stop and start it to form a cluster');
   try {
     await processes.restart(restartText(options.json, out));
   } catch (error) {

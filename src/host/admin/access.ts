@@ -36,7 +36,7 @@ export class Access {
    * dashboard. A cookie would be sent to every port of the host, and not all browsers accept a password in a URL.
    */
   takeTokenFromPath(request: IncomingMessage): void {
-    const [, token, rest = ''] = /^\/([\w-]{43})(?:\/+(.*))?$/u.exec(request.url ?? '') ?? [];
+    const [, token, rest = ''] = /^\/([\w-]{43})(?=[/?]|$)\/*(.*)$/u.exec(request.url ?? '') ?? [];
     if (this.#generated === undefined || token === undefined) return;
     request.url = `/${rest}`;
     request.headers.authorization = `Bearer ${token}`;
@@ -83,7 +83,7 @@ function tokenOf(authorization: string): string | undefined {
 function demand({ file }: GeneratedToken): string {
   return file === undefined
     ? 'this request needs a token, but the peer could not store one; set admin.token or a writable dataDir, and restart the peer'
-    : `this request needs the token in ${file}; run the command as the peer's account or as root, or send the file's content as the bearer token or the browser's password`;
+    : `this request needs the token in ${file}; run the command as the peer's account or as root, with the peer's own port, or send the file's content as the bearer token or the browser's password`;
 }
 
 /** Compares hashes of a fixed length, so that the comparison does not leak the token's length. */

@@ -31,7 +31,7 @@ export interface OpenPeerData extends PeerData, Pick<DefaultFolder, 'release'> {
 /** A supervisor passes its data to its worker processes in this variable, so they share one key even without a disk. */
 const variable = 'SAILRING_PEER_DATA';
 
-/** The containers of `docker-compose.yml` get their {@link Config.memberSecret} in this variable. */
+/** The containers of `docker-compose.yml` get their {@link Config.memberSecret} in this variable. `gossip.keys` replaces it. */
 const memberVariable = 'SAILRING_MEMBER_SECRET';
 
 export function workerEnvironment({
@@ -57,19 +57,18 @@ export function withPeerData(config: Config, data: PeerData): Config {
     ...(stamps.isRandom && {
       stamps: { ...stamps, keys: generatedStampKeys(Buffer.from(secret, 'base64url')) },
     }),
-    ...(memberSecret !== undefined &&
-      (isMeantToBeAlone(config) || memberVariable in process.env) && { memberSecret }),
+    ...(memberSecret !== undefined && { memberSecret }),
   };
 }
 
 function memberSecretOf(config: Config): string | undefined {
   const given = process.env[memberVariable] ?? '';
-  if (given !== '') return given;
+  if (given !== '' && config.gossip.keys.length === 0) return given;
   return isMeantToBeAlone(config) ? randomBytes(32).toString('base64url') : undefined;
 }
 
 /** Returns whether no setting shows that the peer joins others, or that it is the first peer of a cluster. */
-function isMeantToBeAlone({ gossip, link }: Config): boolean {
+export function isMeantToBeAlone({ gossip, link }: Config): boolean {
   const { seeds, keys, allow, discovery, insecure, label } = gossip;
   const isLocal = [gossip, link].every(
     ({ listen, advertise }) => isLoopback(listen.address) && advertise === undefined,

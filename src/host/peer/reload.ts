@@ -216,7 +216,9 @@ export class Reload implements ConfigSource {
       // Remote servers need the upstream socket, which is opened only when the peer starts.
       (key !== 'instances.list' || core.world.sipServers !== undefined) &&
       // A peer that has started alone cannot gossip with any seed.
-      (key !== 'gossip.seeds' || config.memberSecret === undefined);
+      (key !== 'gossip.seeds' ||
+        config.memberSecret === undefined ||
+        config.gossip.seeds.length > 0);
     const changed = new Set(keys.filter(isLive));
     for (const key of changed) copyKey(key, next, config);
     for (const key of [...edited, ...listeners]) changed.add(key);

@@ -104,12 +104,18 @@ export class PostgresDriver implements StoreConnection {
   }
 
   async #open(): Promise<void> {
-    const { exists, isStandby, encoding } = await this.#query<ServerFacts>(factsQuery);
+    const { exists, isStandby, encoding, skippedSchema } =
+      await this.#query<ServerFacts>(factsQuery);
     if (isStandby) throw standbyFault();
     if (encoding !== 'UTF8')
       throw new StoreFault(
         'unfit',
         `the database has the encoding ${encoding}; create one with ENCODING 'UTF8'`,
+      );
+    if (skippedSchema !== null)
+      throw new StoreFault(
+        'unfit',
+        `the search_path begins with the schema ${skippedSchema}, which is missing or which this user may not use; create it with AUTHORIZATION for this user, or remove it from the path`,
       );
     if (exists) return;
     if (this.#mustExist) throw missingFault();

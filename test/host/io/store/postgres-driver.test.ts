@@ -76,6 +76,18 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
     assert.deepEqual(await (await opened(t, withPath('staging'))).check(), []);
   });
 
+  it('refuses a named schema that it cannot use, and does not take the store behind it', async (t) => {
+    const url = await server.database();
+    await (await opened(t, url)).commit([commitOf('k', '', 'production')]);
+    await server.query('CREATE SCHEMA locked; CREATE SCHEMA "My" AUTHORIZATION app', url);
+    const check = async (path: string): Promise<unknown> =>
+      (await opened(t, `${url}?options=-c%20search_path%3D${encodeURIComponent(path)}`)).check();
+    await fails(check('staging,public'), 'unfit', /schema staging, which is missing/u);
+    await fails(check('locked,public'), 'unfit', /schema locked/u);
+    for (const path of ['PUBLIC', '"$user",public', '$user,public', '"My"'])
+      assert.deepEqual(await check(path), []);
+  });
+
   it("keeps a user's store when a schema is created in front of it, and gives another user its own", async (t) => {
     const url = await server.database();
     await (await opened(t, url)).commit([commitOf('k', '', 'old')]);
