@@ -31,16 +31,30 @@ export function readingsInTarget(
     queryAt < 0 || place.start <= queryAt
       ? { reading: ofPath, names: namesInPath(text, place) }
       : inQuery(first, text, place, (target) => read(withTarget(subject, target)), subject.target);
-  return [reading, ...names.map((value) => ({ ...reading, value }))];
+  const skipped = skippedNames(text, place).map((value) => ({ ...ofPath, value }));
+  return [reading, ...names.map((value) => ({ ...reading, value })), ...skipped];
 }
 
-/** Most targets have a rule's value once, as a whole segment, and need no second search. */
+/** Returns the segment that `/rooms/([0-9]+)` passes over in `/rooms/lobby?from=/rooms/42`, and that a route would read. */
+function skippedNames(text: string, { matchStart, start, end }: MatchPlace): string[] {
+  const lead = text.slice(matchStart, start);
+  const at = text.split('?', 1)[0]!.indexOf(lead);
+  if (!/[^/]\/$/.test(lead) || at < 0 || at >= matchStart) return [];
+  const [name = ''] = text.slice(at + lead.length).split(/[/?]/, 1);
+  return name === '' || name === text.slice(start, end) ? [] : [`/${name}`];
+}
+
+/** Most targets have a rule's value and the segment before it once, as whole segments, and need no second search. */
 function isOnlySegment(value: string, target: string): boolean {
   const at = target.indexOf(value);
   const next = target[at + value.length] ?? '/';
   const isInPath = target.lastIndexOf('?', at) < 0;
+  const parentAt = target.lastIndexOf('/', at - 2);
+  const isSegment = isInPath && target[at - 1] === '/' && '/?'.includes(next);
   return (
-    isInPath && target[at - 1] === '/' && '/?'.includes(next) && target.lastIndexOf(value) === at
+    isSegment &&
+    target.lastIndexOf(value) === at &&
+    target.indexOf(target.slice(parentAt, at)) === parentAt
   );
 }
 
