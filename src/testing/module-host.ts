@@ -52,7 +52,7 @@ export function hostModule(
       idleMs: idleMsIn(core.config),
       listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,
-      level: () => core.view().level,
+      view: () => core.view(),
       keys: () => core.world.rules.keys,
       http: core.http.memoryContext(),
       outlet: {

@@ -57,7 +57,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       idleMs: application.idleMs,
       listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,
-      level: () => core.view().level,
+      view: () => core.view(),
       keys: () => core.world.rules.keys,
       http: core.http.memoryContext(),
       counters,

@@ -13,7 +13,7 @@ import type { Source } from './variable.ts';
 
 /** Matches the headers that browsers and proxies add to all requests, whatever a request is about. */
 const ambientHeader =
-  /^header (?::method|host|cookie|authorization|origin|referer|user-agent|accept-language|forwarded|x-forwarded-.*|x-real-ip)$/;
+  /^header (?::method|host|cookie|authorization|origin|referer|user-agent|accept-language|forwarded|(?:sec|cf|x-forwarded|x-auth-request)-.*|x-real-ip|true-client-ip|x-request-id|remote-user)$/;
 
 /** Whether a client names a routing key by an item. A rule on any other item is a fallback for all its requests. */
 export function namesKey(item: RequestItem): boolean {

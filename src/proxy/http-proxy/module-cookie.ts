@@ -14,6 +14,9 @@ import { moduleCookie } from '../../cluster/routing/limits.ts';
  * A named pool also reads the plain name, which all pools use below `featureLevels.ownCookies`.
  */
 
+/** Keeps the first plain cookie that the default pool replaces, because it may still be the login for a named pool. */
+export const replacedCookie = `${moduleCookie}_earlier`;
+
 export interface ModuleCookie {
   readonly name: string;
   readonly secret: string;
@@ -53,8 +56,14 @@ export function moduleCookieField(
  * @param name the {@link moduleCookieName}
  */
 export function moduleSecretIn(cookies: readonly string[], name: string): string | undefined {
+  return candidatesIn(cookies, name)[0]?.secret;
+}
+
+/** Returns the cookies that a pool reads, in the order of their precedence. */
+function candidatesIn(cookies: readonly string[], name: string): ModuleCookie[] {
   const all = moduleCookiesIn(cookies);
-  return (all.find((it) => it.name === name) ?? all.find((it) => it.name === moduleCookie))?.secret;
+  const names = name === moduleCookie ? [name] : [name, replacedCookie, moduleCookie];
+  return names.flatMap((each) => all.find((it) => it.name === each) ?? []);
 }
 
 /** Returns the cookies of all modules. A browser sends one for each pool, path and domain that has set it. */
@@ -71,10 +80,9 @@ export function moduleCookieOf(
   cookies: readonly string[],
   pool: string,
 ): ModuleCookie | undefined {
-  const all = moduleCookiesIn(cookies);
-  return [moduleCookieName(pool, Infinity), moduleCookie]
-    .map((name) => all.find((it) => it.name === name))
-    .find((it) => it !== undefined && moduleSessionOf(it.secret, pool) === session);
+  return candidatesIn(cookies, moduleCookieName(pool, Infinity)).find(
+    ({ secret }) => moduleSessionOf(secret, pool) === session,
+  );
 }
 
 /** Returns the digest of the session that a secret selects, or an empty string if there is no secret. */

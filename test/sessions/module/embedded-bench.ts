@@ -202,7 +202,7 @@ export class HostBench {
       schedule: (at, callback) => this.time.schedule(at, callback),
       newTag: () => `host${++tags}`,
       sessions: this.sessions,
-      level: () => ownLevel,
+      view: () => ({ level: ownLevel }),
       keys: () => new KeyDeriver(undefined),
       stamper: new Stamper([{ id: 'k1', secret: Buffer.alloc(16) }]),
       unixMs: () => this.unixMs(),

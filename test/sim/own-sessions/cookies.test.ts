@@ -157,6 +157,33 @@ describe('the cookie SAILRING', () => {
     assert.deepEqual([await userOf(jar, 'default'), await userOf(jar, 'shop')], ['other', 'shop']);
   });
 
+  for (const first of ['cart', 'clear&user=other'])
+    it(`keeps a named pool's login under the plain name if the default pool replaces it first, with "${first}"`, async () => {
+      const { cluster, visit, userOf } = await start(true, ['default', 'shop']);
+      announceLevel(cluster, 'p1', oldestLevel);
+      const jar: Jar = new Map();
+      await visit(jar, 'user=ann', 'shop');
+      announceLevel(cluster, 'p1', ownLevel);
+      await visit(jar, first, 'default');
+      await visit(jar, 'clear&user=bob', 'default');
+      assert.deepEqual([await userOf(jar, 'default'), await userOf(jar, 'shop')], ['bob', 'ann']);
+      await visit(jar, 'clear', 'shop');
+      assert.equal(await userOf(jar, 'shop'), 'nobody');
+    });
+
+  it('does not get its own name from a slow request that a login has overtaken', async () => {
+    const { cluster, clients, visit, userOf } = await start(true, ['shop']);
+    announceLevel(cluster, 'p1', oldestLevel);
+    const jar: Jar = new Map();
+    await visit(jar, 'user=ann');
+    announceLevel(cluster, 'p1', ownLevel);
+    const slow = visit(jar, 'flash&wait');
+    await clients.time.run(50);
+    await visit(jar, 'clear&user=bob');
+    await slow;
+    assert.equal(await userOf(jar), 'bob');
+  });
+
   for (const hasDatabase of [true, false])
     it(`is not matched by another secret with the same digest, ${hasDatabase ? 'with' : 'without'} a database`, async () => {
       const [issued, forged] = [80502177, 85125664].map((it) => String(it).padStart(32, '0')) as [

@@ -381,6 +381,13 @@ describe('a request to a module with two routing keys', () => {
     [{ http: rule.search }, '/?a=1&room=board&b=2', [], '', 'board'],
     [{ http: searching('/rooms/([0-9]+)') }, '/login?next=/rooms/42', [], '', '42'],
     [{ http: searching('/rooms/([0-9]+)') }, '/rooms/?next=/rooms/42', [], '', '42'],
+    [
+      { http: rule.query + rule.header.replaceAll('X-Room', 'X-Request-Id') },
+      '/?room=a',
+      ['X-Request-Id: 1'],
+      '',
+      'a',
+    ],
     [{ http: searching('/([0-9]+)') }, '/rooms/rooms/42?a', [], '', '42'],
     [{ http: searching('^/rooms/([0-9]+)') }, '/rooms/42/x?a=42b', [], '', '42'],
     [{ http: searching('^/rooms/([0-9]+)(?:\\.json)?') }, '/rooms/42.json', [], '', '42'],
@@ -491,6 +498,15 @@ describe('the request that a module gets', () => {
     assert.equal(await ask('sip:lobby@example.com;x=sip:42;y'), 400);
     assert.deepEqual(await ask('sip:7@example.com', 'sip:7@example.com'), ['7']);
     assert.deepEqual(await ask('sip:7;npdi@example.com', 'ann@example.com'), ['7']);
+  });
+
+  it('is served in SIP if a rule returns a display name that looks like an address', async () => {
+    const sip = '<header name="To" return="request.to.uri.display-name"><exist/></header>';
+    const { clients } = await start({ sip });
+    for (const [at, toName] of ['ann@e.com', 'Ann@E.com', 'Ann @ Home', 'Hotel: Desk'].entries()) {
+      const request = { method: 'MESSAGE', callId: `c${at}`, to: 'sip:ann@e.com', toName };
+      assert.equal((await clients.sip(request)).status, 200, toName);
+    }
   });
 
   it('has a number in its body as the peer has normalized it', async () => {

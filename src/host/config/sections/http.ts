@@ -223,7 +223,7 @@ export const http = z.strictObject({
     .max(16)
     .default([])
     .describe(
-      'URL parameters whose value is the routing key. The first one present is used, and takes precedence over the rules. Session IDs such as `sid` and `jsessionid` lead to the instance that issued them.',
+      'URL parameters whose value is the routing key. The first one present is used, and takes precedence over the rules. For a module, a request with two different keys gets 400. Session IDs such as `sid` and `jsessionid` lead to the instance that issued them.',
     ),
   sessionIds,
   jvmRoute: z

@@ -12,11 +12,14 @@ import type { EmbeddedCalls } from '../../../sessions/module/embedded-calls.ts';
 import type { EmbeddedApplication } from '../../../sessions/module/interface.ts';
 import type { Gates } from '../../../sessions/module/gates.ts';
 import type { StoredSessions } from '../../../sessions/module/stored-sessions.ts';
+import type { ClusterView } from '../../../cluster/view/view.ts';
 import { featureLevels } from '../../../cluster/features.ts';
 import { speaksHttps } from '../../../proxy/http-proxy/cookie-reach.ts';
 import {
   moduleCookieName,
   moduleCookieOf,
+  moduleCookiesIn,
+  replacedCookie,
   withoutOtherCookies,
 } from '../../../proxy/http-proxy/module-cookie.ts';
 import { cookieLabel, type CookieTerms } from '../../../sessions/module/web/cookie-session.ts';
@@ -50,8 +53,7 @@ export interface EmbeddedWebOptions extends Clock {
   readonly gates: Gates;
   readonly stored: StoredSessions | undefined;
   readonly clientAddressIn: (headers: HeaderBlock) => string;
-  /** Returns the cluster protocol level. */
-  readonly level: () => number;
+  readonly view: () => Pick<ClusterView, 'level' | 'pools'>;
   readonly errors: ModuleErrorLog;
   readonly pacer: BodyPacer;
   readonly count: (reason: string) => void;
@@ -86,10 +88,10 @@ export class EmbeddedWeb {
     envelope: HttpEnvelope,
     response: ResponseReceiver,
   ): RequestReceiver {
-    const { count, errors, now, level, clientAddressIn } = this.#options;
+    const { count, errors, now, view, clientAddressIn } = this.#options;
     const { clientAddress = clientAddressIn(received.headers), pool = defaultPool } = envelope;
     const scope = this.#scopeOf(received, envelope, clientAddress);
-    const headers = withoutOtherCookies(received.headers, moduleCookieName(pool, level()));
+    const headers = withoutOtherCookies(received.headers, moduleCookieName(pool, view().level));
     const request = headers === received.headers ? received : { ...received, headers };
     const isCrowded = this.#exchanges.size >= applicationLimits.httpExchangesMax;
     const spare = isCrowded ? this.#spareExchanges.reserve(clientAddress) : undefined;
@@ -180,7 +182,7 @@ export class EmbeddedWeb {
     const key = lastingKey(envelope);
     const brought =
       (name ?? hash) === undefined ? moduleCookieOf(key, headers.all('cookie'), pool) : undefined;
-    const level = this.#options.level();
+    const { level, pools } = this.#options.view();
     const cookie: CookieTerms | undefined =
       key !== '' && brought === undefined
         ? undefined
@@ -190,6 +192,10 @@ export class EmbeddedWeb {
             name: moduleCookieName(pool, level),
             isHttps: speaksHttps(headers),
             mayReplace: level >= featureLevels.ownCookies,
+            keepsReplaced: () =>
+              pool === defaultPool &&
+              pools !== undefined &&
+              !moduleCookiesIn(headers.all('cookie')).some((it) => it.name === replacedCookie),
             newSecret: () => calls.newTag() + calls.newTag(),
             retired: (former) => this.sessionMoved(former),
           };

@@ -36,7 +36,7 @@ import { InternalRequests } from '../../../sessions/module/web/internal-requests
 import { replaceGlobals, restoreGlobals } from '../../../sessions/module/web/lazy/lazy-globals.ts';
 import { trackChangedBodies } from '../../../sessions/module/web/body-headers.ts';
 import { BodyPacer } from './body-pacer.ts';
-import { EmbeddedWeb, type HttpEnvelope } from './embedded-web.ts';
+import { EmbeddedWeb, type EmbeddedWebOptions, type HttpEnvelope } from './embedded-web.ts';
 import { loadModule } from './load-module.ts';
 import { EmbeddedSip } from '../../../sessions/module/embedded-sip.ts';
 import { lateApplication } from '../../../sessions/module/late-application.ts';
@@ -59,8 +59,7 @@ export interface EmbeddedApplicationHostOptions {
   readonly outlet: ApplicationOutlet;
   /** The HTTP proxy, which routes the module's requests to other sessions. */
   readonly http: ExchangeContext;
-  /** Returns the cluster protocol level. */
-  readonly level: () => number;
+  readonly view: EmbeddedWebOptions['view'];
   /** Returns the present rules. */
   readonly keys: () => KeyDeriver;
   /** The replicated store for the state that must survive this instance. */
@@ -157,7 +156,7 @@ export class EmbeddedApplicationHost implements Application {
       stored,
       application,
       calls: () => this.#calls,
-      level: options.level,
+      view: options.view,
       clientAddressIn: (headers) => options.http.pipeline.clientAddressIn(headers),
       errors,
       count,

@@ -88,7 +88,12 @@ export class KeySpelling {
       headers: (name) => subject.headers(name).map((value) => plain(name, value)),
     };
     const { rules } = this.#keys();
-    return rules?.sipKey(subject) !== rules?.sipKey(other);
+    // A rule that returns the display name itself has the same text apart from these characters.
+    const [read, meant] = [subject, other].map((it) => {
+      const key = rules?.sipKey(it);
+      return typeof key === 'string' ? withoutSigns(key).toLowerCase() : undefined;
+    });
+    return read !== meant;
   }
 
   #read(): readonly Respelling[] {
@@ -103,6 +108,9 @@ function withOneAddress(value: string): string {
   const { uri = '' } = parseNameAddress(value) ?? {};
   const [start = ''] = /^[^:]*:(?:[^@;?]*(?:;[^@:]*)?@)?/.exec(uri) ?? [];
   const at = value.lastIndexOf(uri);
-  const plain = (text: string): string => text.replace(/@|%40|(?<=sips?|tel)(?::|%3A)/gi, '_');
-  return plain(value.slice(0, at)) + start + plain(value.slice(at + start.length));
+  return withoutSigns(value.slice(0, at)) + start + withoutSigns(value.slice(at + start.length));
+}
+
+function withoutSigns(text: string): string {
+  return text.replace(/@|%40|(?<=sips?|tel)(?::|%3A)/gi, '_');
 }

@@ -5,6 +5,7 @@ import {
   moduleCookieAttributes,
   moduleCookieField,
   moduleSessionOf,
+  replacedCookie,
   type ModuleCookie,
 } from '../../../proxy/http-proxy/module-cookie.ts';
 import { hasRoom } from '../../replication/store.ts';
@@ -38,6 +39,8 @@ export interface CookieTerms {
   readonly isHttps: boolean;
   /** Whether a cookie that the client has brought may be replaced; see `featureLevels.ownCookies`. */
   readonly mayReplace: boolean;
+  /** Whether a replaced cookie stays in the browser as {@link replacedCookie}. */
+  readonly keepsReplaced: () => boolean;
   readonly newSecret: () => string;
   /** Called with the key of the session whose cookie the response replaces. Its connections must end. */
   readonly retired: (key: KeyDigest) => void;
@@ -142,21 +145,22 @@ export class CookieSession implements KeyedSession {
   }
 
   /**
-   * Must be called when the handler has returned its response. Returns the Set-Cookie header, if one is due.
+   * Must be called when the handler has returned its response. Returns the Set-Cookie headers that are due.
    * @param isCacheable whether a shared cache may store the response, which must then not repeat a valid secret
    */
-  settle(isCacheable: () => boolean): readonly [name: string, value: string] | undefined {
-    const { name, isHttps } = this.#terms;
+  settle(isCacheable: () => boolean): readonly (readonly [name: string, value: string])[] {
+    const { name, isHttps, brought, keepsReplaced } = this.#terms;
     this.#settleBrought(isCacheable);
     const secret = this.#newSecret;
-    if (secret === undefined) return undefined;
+    if (secret === undefined) return [];
     const { key } = this.#visit;
     const isUsed = this.#dialogs.hasSession(key);
     if (isUsed && !this.#dialogs.peek(key).hasValues())
       hasRoom(() => this.#view.set(cookieValue, 'blank'));
-    return isUsed || this.#retiredKey !== undefined
-      ? moduleCookieField({ name, secret }, moduleCookieAttributes(isHttps))
-      : undefined;
+    if (!isUsed && this.#retiredKey === undefined) return [];
+    const kept = brought && keepsReplaced() ? [{ ...brought, name: replacedCookie }] : [];
+    const attributes = moduleCookieAttributes(isHttps);
+    return [{ name, secret }, ...kept].map((cookie) => moduleCookieField(cookie, attributes));
   }
 
   /** Must be called when the response may leave. */
@@ -169,7 +173,13 @@ export class CookieSession implements KeyedSession {
     const { brought, name } = this.#terms;
     if (this.#state !== 'valid' && this.#state !== 'cleared') return;
     if (this.#state === 'cleared' || this.#hasEmptied) this.#retire();
-    else if (brought!.name !== name && !isCacheable()) this.#newSecret = brought!.secret;
+    // Another request may have ended the session meanwhile, and set a new cookie of that name.
+    else if (
+      brought!.name !== name &&
+      hasValidCookie(this.#dialogs, this.#visit.key) &&
+      !isCacheable()
+    )
+      this.#newSecret = brought!.secret;
   }
 
   /** Returns the session after checking the cookie. That must wait while the database is down, and the values fail meanwhile. */

@@ -147,9 +147,9 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
       const response = await this.#unlessRefused(request, handler);
       this.#handler.hasEnded = true;
       const ofCookie = this.#session instanceof CookieSession ? this.#session : undefined;
-      const cookie = ofCookie?.settle(() => isCacheable(request, response));
+      const cookies = ofCookie?.settle(() => isCacheable(request, response)) ?? [];
       // The client of a connection has no reason to come back with its cookie while that is open.
-      if (cookie !== undefined && opensConnection(response)) this.#dialogs.claim(this.key);
+      if (cookies.length > 0 && opensConnection(response)) this.#dialogs.claim(this.key);
       if (this.#session !== undefined) this.#dialogs.expiry.settle(this.key);
       visit.session = undefined;
       const outcome = await new Promise<Outcome>((resolve) =>
@@ -157,8 +157,7 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
       );
       if (outcome !== 'kept') return await closeUnread(response.body).then(() => refusals[outcome]);
       ofCookie?.committed();
-      // Our cookie goes first, because the proxy takes the first session cookie of a response as the routing key.
-      return cookie ? { ...response, headers: [cookie, ...(response.headers ?? [])] } : response;
+      return withCookies(response, cookies);
     } finally {
       this.#handler.hasEnded = true;
       visit.end();
@@ -201,4 +200,13 @@ function isCacheable(
   { status, headers = [] }: EmbeddedHttpResponse,
 ): boolean {
   return suitsSharedCache(head, { status, headers: HeaderBlock.of(headers) });
+}
+
+/** Our cookies go first, because the proxy takes the first session cookie of a response as the routing key. */
+function withCookies(
+  response: EmbeddedHttpResponse,
+  cookies: ReturnType<CookieSession['settle']>,
+): EmbeddedHttpResponse {
+  if (cookies.length === 0) return response;
+  return { ...response, headers: [...cookies, ...(response.headers ?? [])] };
 }
