@@ -26,7 +26,7 @@ async function startLimitedPeer(
   const file = join(folder, 'peer.yaml');
   const config = {
     name: 'limited',
-    gossip: { listen: anyPort },
+    gossip: { listen: anyPort, insecure: true },
     link: { listen: anyPort },
     stamps: { keys: [{ id: 'test', secret: 'a secret of the tests alone' }] },
     sip: {
