@@ -144,7 +144,11 @@ describe('one fault loses no write and no call of an embedded module', () => {
 
   // An alarm fires at least once. Here the report of a peer's death arrives just after it has resumed and begun one.
   it('loses no write if a resumed primary finishes an alarm that its successor repeats', async () => {
-    const outcome = await outcomeOf(singleFaultHistory(80129));
+    const history = singleFaultHistory(80129);
+    const outcome = await outcomeOf({
+      ...history,
+      faults: [{ ...history.faults[0]!, atMs: 2_901 }],
+    });
     const kinds = outcome.violations.map(({ kind }) => kind);
     assert.deepEqual(kinds, ['alarm-repeated'], report(outcome));
   });

@@ -1,6 +1,7 @@
 import { percentDecoded } from '../../base/unicode.ts';
-import { namesKey, type UriRule } from './key-readings.ts';
+import type { UriRule } from './key-readings.ts';
 import type { MatchPlace } from './pattern.ts';
+import { withTarget } from './request-items.ts';
 import type { KeyReading, RequestItem } from './rules.ts';
 import type { HttpSubject } from './subject.ts';
 import { uniformTarget } from './uniform-text.ts';
@@ -10,9 +11,6 @@ import type { Read } from './value.ts';
  * An expression searches the target as one text, whereas a framework splits it into segments and parameters. This file
  * finds the segment or parameter that a rule has read, and adds a reading wherever a framework would find another name.
  */
-
-/** A path that no rule names. If a rule has the same value for it, the rule does not depend on the path. */
-export const unnamedPath = '/~-/-~';
 
 export function readingsInTarget(
   first: KeyReading,
@@ -106,46 +104,4 @@ function unread(
   if (end === matchEnd && !closing.includes(text[end - 1]!))
     while (to < text.length && !closing.includes(text[to]!)) to++;
   return { before: text.slice(from, start), after: text.slice(end, to) };
-}
-
-/** Returns a request with another target. Its `parameter` stays that of the original one. */
-function withTarget(subject: HttpSubject, target: string): HttpSubject {
-  return {
-    target,
-    method: subject.method,
-    clientHost: subject.clientHost,
-    header: (name) => subject.header(name),
-    headers: (name) => subject.headers(name),
-    parameter: (name) => subject.parameter(name),
-    cookie: (name) => subject.cookie(name),
-  };
-}
-
-/** Returns the only reading of a plug-in. It names a routing key unless the plug-in finds it in any request of that client. */
-export function pluginReadings(read: Read<HttpSubject>, subject: HttpSubject): KeyReading[] {
-  const found = new Set<RequestItem>();
-  const noted = <Value>(item: RequestItem, value: Value): Value => {
-    if (value !== undefined) found.add(item);
-    return value;
-  };
-  const value = read({
-    ...withTarget(subject, subject.target),
-    header: (name) => noted(`header ${name.toLowerCase()}`, subject.header(name)),
-    headers: (name) => noted(`header ${name.toLowerCase()}`, subject.headers(name)),
-    parameter: (name) => noted(`parameter ${name}`, subject.parameter(name)),
-    cookie: (name) => noted(`cookie ${name}`, subject.cookie(name)),
-  });
-  if (typeof value !== 'string') return [];
-  const isNamed = (name: string): boolean => namesKey(`header ${name.toLowerCase()}`);
-  const items = (): RequestItem[] => {
-    const ambient: HttpSubject = {
-      ...withTarget(subject, unnamedPath),
-      header: (name) => (isNamed(name) ? undefined : subject.header(name)),
-      headers: (name) => (isNamed(name) ? [] : subject.headers(name)),
-      parameter: () => undefined,
-    };
-    return read(ambient) === value ? [] : ['query'];
-  };
-  const respellings = Array.from(found, (item) => ({ item, written: '', read: '' }));
-  return [{ value, prefix: '', items, respellings }];
 }

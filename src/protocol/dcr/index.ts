@@ -39,6 +39,6 @@ export * from './rules.ts';
 export * from './subject.ts';
 export { hostOf } from './http-target.ts';
 export { normalSpelling } from './key-normalizer.ts';
-export { unnamedPath } from './http-readings.ts';
-export { namesKey, respelledText } from './key-readings.ts';
+export { namesKey, unnamedPath } from './request-items.ts';
+export { respelledText } from './key-readings.ts';
 export { uniformCookie, uniformParameter, uniformTarget } from './uniform-text.ts';

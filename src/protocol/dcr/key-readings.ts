@@ -1,5 +1,6 @@
 import { keyLimits } from '../../base/limits.ts';
 import type { Pattern } from './pattern.ts';
+import { namesKey } from './request-items.ts';
 import type { RuleNode } from './rule-document.ts';
 import type { KeyReading, ReadKeys, RequestItem, Respelling } from './rules.ts';
 import { valueOf, type Read } from './value.ts';
@@ -10,15 +11,6 @@ import type { Source } from './variable.ts';
  * its own, and may find another name there. This file lists what all rules can find in a request, so that the proxy can
  * reject a request with two routing keys, and can show the handler the spelling that the rules have produced.
  */
-
-/** Matches the headers that browsers and proxies add to all requests, whatever a request is about. */
-const ambientHeader =
-  /^header (?::method|host|cookie|authorization|origin|referer|user-agent|accept-language|forwarded|(?:sec|cf|x-forwarded|x-auth-request)-.*|x-real-ip|true-client-ip|x-request-id|remote-user)$/;
-
-/** Whether a client names a routing key by an item. A rule on any other item is a fallback for all its requests. */
-export function namesKey(item: RequestItem): boolean {
-  return !item.startsWith('cookie ') && !ambientHeader.test(item);
-}
 
 export interface UriRule<Subject> {
   readonly read: Read<Subject>;

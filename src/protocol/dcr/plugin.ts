@@ -1,4 +1,4 @@
-import { pluginReadings } from './http-readings.ts';
+import { pluginReadings } from './plugin-readings.ts';
 import type {
   KeyReading,
   KeyResult,

@@ -128,8 +128,9 @@ function leftoversIn(
   cluster: SimulatedCluster<unknown>,
   digests: ReadonlyMap<string, KeyDigest>,
 ): string[] {
-  // The row of a login is due when its cookie expires.
-  const isLogin = (key: KeyDigest): boolean => new Map(rowOf(cluster, key).entries).has('v:user');
+  // The row of a login, or of the mark that it has ended, is due when its cookie expires.
+  const isLogin = (key: KeyDigest): boolean =>
+    rowOf(cluster, key).entries.some(([name]) => ['v:user', 'v:sailring:cookie'].includes(name));
   const due = cluster
     .database!.tables.due(Number.MAX_SAFE_INTEGER, undefined, 100)
     .filter(({ key }) => !isLogin(key));

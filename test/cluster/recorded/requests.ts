@@ -161,11 +161,15 @@ const sessionData = {
   values: [{ name: 'balance', value: 250, expiresUnixMs: 1_800_000_060_000 }],
   alarms: [{ name: 'bill', atUnixMs: 1_800_000_030_000, id: 'k2m4', failures: 1 }],
 };
-const edit = (change: object, reply: object): object => ({
+const edit = (
+  change: object,
+  reply: object,
+  label: object = { name: 'room-7', isCookie: false },
+): object => ({
   content: {
     kind: 'edit',
     key: sessionData.digest,
-    label: { name: 'room-7', isCookie: false },
+    label,
     change,
   },
   reply,
@@ -212,6 +216,9 @@ export const requests = {
       reply: { result: { sessions: [sessionData], next: 'z3' } },
     },
     edit({ kind: 'get' }, { result: sessionData }),
+    ...[true, false].map((wasGuest) =>
+      edit({ kind: 'get' }, { result: sessionData }, { hash: sessionData.digest, wasGuest }),
+    ),
     edit(
       { kind: 'set', name: 'balance', value: 250, lifeMs: 60_000, create: true },
       { result: 'moved' },
