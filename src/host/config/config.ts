@@ -33,7 +33,7 @@ export interface Config extends ResolvedSettings {
   /** The other worker processes of this peer. Absent when the peer has only one process. */
   readonly others?: readonly OtherProcess[];
   /**
-   * The secret, that a member needs for gossip and links. It is set if one program starts all members, as for a peer
+   * The secret that a member needs for gossip and links. It is set if one program starts all members, as for a peer
    * that is meant to be alone, for `sailring cluster` and for Compose. No other process can then join.
    */
   readonly memberSecret?: string;
