@@ -9,23 +9,14 @@ import { storeLimits } from '../store/limits.ts';
 import type { Round } from '../store/round.ts';
 import type { CopyOwner, SessionDatabase } from '../store/session-database.ts';
 import { applicationLimits } from './limits.ts';
-import {
-  completedLabel,
-  entryPrefixes,
-  idleMsOf,
-  lastUseEntry,
-  lastUseOf,
-  wakeTimeOf,
-  type LastUse,
-  type SessionEntries,
-} from './session-entries.ts';
+import { completedLabel, type SessionEntries } from './session-entries.ts';
 import { PendingTimers } from './pending-timers.ts';
 import { labelEntry, writeLabel } from './session-label.ts';
-import { expireValues } from './session-values.ts';
+import { StoredExpiry } from './stored-expiry.ts';
 import type { Visit } from './visit.ts';
 
 /*
- * The life of a session whose values are in a database: its load, its expiry, and its departure from memory.
+ * The life of a session whose values are in a database: its load, its place, and its departure from memory.
  *
  * While such a session is in memory, its label in replicated memory marks the instance that has it. Requests therefore
  * follow it, and a drain moves it, as they do for any session. Nothing else depends on that marker: if two instances take
@@ -52,12 +43,17 @@ export class StoredSessions implements CopyOwner {
   readonly timers: PendingTimers = new PendingTimers();
   readonly #options: StoredSessionsOptions;
   readonly #database: SessionDatabase;
+  readonly #expiry: StoredExpiry;
   /** The sessions that have left while a handler may still run here. */
   readonly #leftBehind = new Set<KeyDigest>();
 
   constructor(options: StoredSessionsOptions) {
     this.#options = options;
     this.#database = options.database;
+    this.#expiry = new StoredExpiry(options.database, {
+      isInUse: options.isInUse,
+      woken: (copy) => this.loaded(copy, false),
+    });
     options.database.attach(this);
   }
 
@@ -203,22 +199,8 @@ export class StoredSessions implements CopyOwner {
   }
 
   /** Loads a session whose alarm or expiry is due soon. Local timers then fire its alarms. */
-  wake({ key, wakeUnixMs }: DueSession): void {
-    const database = this.#database;
-    const copy = database.copyOf(key);
-    const isOverdue = (): boolean => wakeUnixMs <= database.clock.unixMs();
-    const isArmed = !copy.isInDoubt && copy.wakeUnixMs === wakeUnixMs;
-    if (copy.hasChecks || (isArmed && !isOverdue())) return;
-    if (copy.isInDoubt) database.count('woken');
-    const done = (found: readonly string[] | undefined): void => {
-      if (found === undefined || !isOverdue()) return;
-      // The row is the truth, so no alarm depends on a local timer that was dropped while the session was away.
-      this.loaded(copy, false);
-      this.#expire(copy);
-      // After a change of `application.idleMs`, the row has a time at which nothing is due.
-      if (copy.wakeUnixMs !== wakeUnixMs && !copy.isDirty && copy.size > 0) copy.commit();
-    };
-    database.check(copy, { receipts: [], done }, false);
+  wake(due: DueSession): void {
+    this.#expiry.wake(due);
   }
 
   // --- The callbacks of the database
@@ -230,7 +212,7 @@ export class StoredSessions implements CopyOwner {
   }
 
   committing(copy: Copy): void {
-    this.#recordUse(copy);
+    this.#expiry.recordUse(copy);
   }
 
   whenReplicated(key: KeyDigest, done: () => void): void {
@@ -258,7 +240,7 @@ export class StoredSessions implements CopyOwner {
     unloaded(key);
   }
 
-  // --- Visits and expiry
+  // --- Visits
 
   #copyFor(visit: Visit): Copy {
     return (visit.copy = this.copyOf(visit.key));
@@ -267,40 +249,9 @@ export class StoredSessions implements CopyOwner {
   #begin(visit: Visit, copy: Copy): void {
     if (!visit.isChecked) copy.missedCheck();
     if (copy.isLoaded && !this.isDown) {
-      this.#expire(copy);
-      this.#recordUse(copy);
+      this.#expiry.expire(copy);
+      this.#expiry.recordUse(copy);
     }
     visit.writeCount = copy.writeCount;
   }
-
-  #expire(copy: Copy): void {
-    const { clock, idleMs, count } = this.#database;
-    const unixMs = clock.unixMs();
-    const isDue = (wakeUnixMs = Infinity): boolean => wakeUnixMs <= unixMs;
-    if (!isDue(copy.wakeUnixMs) || !isDue(wakeTimeOf(copy, idleMs))) return;
-    const { value, expiry, alarm } = entryPrefixes;
-    if (hasAny(copy, expiry, alarm) || this.#options.isInUse(copy.key)) {
-      expireValues(copy, unixMs);
-      return this.#recordUse(copy);
-    }
-    count('expired');
-    for (const name of [...copy.namesWith(value), lastUseEntry]) copy.set(name, undefined);
-  }
-
-  #recordUse(copy: Copy): void {
-    const { isCookie = false, hash } = copy.label;
-    const idleMs = idleMsOf(isCookie, this.#database.idleMs);
-    if ((idleMs ?? hash) === undefined || !hasAny(copy, entryPrefixes.value, entryPrefixes.alarm))
-      return copy.set(lastUseEntry, undefined);
-    const unixMs = this.#database.clock.unixMs();
-    if ((lastUseOf(copy)?.[0] ?? 0) >= unixMs) return;
-    const stepMs = Math.min(storeLimits.lastUseStepMs, (idleMs ?? Infinity) / 10);
-    const atUnixMs = Math.ceil(unixMs + stepMs);
-    const lastUse: LastUse = hash === undefined ? [atUnixMs, isCookie] : [atUnixMs, isCookie, hash];
-    hasRoom(() => copy.set(lastUseEntry, JSON.stringify(lastUse)));
-  }
-}
-
-function hasAny(entries: SessionEntries, ...prefixes: readonly string[]): boolean {
-  return prefixes.some((prefix) => entries.namesWith(prefix).size > 0);
 }

@@ -1,7 +1,3 @@
-import { readFileSync } from 'node:fs';
-import { Socket } from 'node:net';
-import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
-import pg from 'pg';
 import type { KeyDigest } from '../../../base/key-digest.ts';
 import type { PostgresAddress } from '../../../base/store-address.ts';
 import {
@@ -15,36 +11,30 @@ import {
   type StoredEntry,
 } from '../../../sessions/store/driver.ts';
 import { storeDriverLimits } from './limits.ts';
-import { missingFault, postgresFault, risksOf, standbyFault } from './postgres-faults.ts';
-import { createQuery, factsQuery, type ServerFacts } from './postgres-schema.ts';
-import {
-  closedFault,
-  storeFormat,
-  type StoreConnection,
-  type StoreOptions,
-} from './store-connection.ts';
+import { factsQuery, risksOf, type ServerFacts } from './postgres-facts.ts';
+import { missingFault, standbyFault } from './postgres-faults.ts';
+import { PostgresPool } from './postgres-pool.ts';
+import { createQuery } from './postgres-schema.ts';
+import { storeFormat, type StoreConnection, type StoreOptions } from './store-connection.ts';
 import { nameIn, storedName, storedPrefix } from './stored-name.ts';
 
 type SnapshotRow = { version: string; name: string; entries: StoredEntry[] } | null;
 
 /** Keeps a store in PostgreSQL. `postgres-schema.ts` has the server's half of each operation. */
 export class PostgresDriver implements StoreConnection {
-  readonly #address: PostgresAddress;
+  readonly #pool: PostgresPool;
   readonly #mustExist: boolean;
-  readonly #sockets = new Set<Socket>();
-  #pool: pg.Pool | undefined;
   /** Settles when the store is known to exist. A failed attempt is forgotten. */
   #opening: Promise<void> | undefined;
-  #isClosed = false;
 
   constructor(address: PostgresAddress, { mustExist = false }: StoreOptions) {
-    this.#address = address;
+    this.#pool = new PostgresPool(address);
     this.#mustExist = mustExist;
   }
 
   async check(): Promise<readonly string[]> {
     await this.#run('check', {});
-    return risksOf(await this.#query<ServerFacts>(factsQuery));
+    return risksOf(await this.#pool.query<ServerFacts>(factsQuery));
   }
 
   async load(batch: readonly Load[]): Promise<readonly Loaded[]> {
@@ -86,11 +76,7 @@ export class PostgresDriver implements StoreConnection {
   }
 
   close(): Promise<void> {
-    if (!this.#isClosed) void this.#pool?.end();
-    this.#isClosed = true;
-    // An orderly end would wait for a server that may be silent.
-    for (const socket of this.#sockets) socket.destroy();
-    return Promise.resolve();
+    return this.#pool.close();
   }
 
   async #run<Result>(operation: string, input: object): Promise<Result> {
@@ -100,12 +86,12 @@ export class PostgresDriver implements StoreConnection {
     }));
     const values = [storeFormat, storeDriverLimits.lockTimeoutMs, operation, JSON.stringify(input)];
     const call = 'SELECT sailring_run($1, $2, $3, $4) AS result';
-    return (await this.#query<{ result: Result }>(call, values)).result;
+    return (await this.#pool.query<{ result: Result }>(call, values)).result;
   }
 
   async #open(): Promise<void> {
     const { exists, isStandby, encoding, skippedSchema } =
-      await this.#query<ServerFacts>(factsQuery);
+      await this.#pool.query<ServerFacts>(factsQuery);
     if (isStandby) throw standbyFault();
     if (encoding !== 'UTF8')
       throw new StoreFault(
@@ -119,66 +105,8 @@ export class PostgresDriver implements StoreConnection {
       );
     if (exists) return;
     if (this.#mustExist) throw missingFault();
-    await this.#query(createQuery);
+    await this.#pool.query(createQuery);
   }
-
-  /** Returns the first row. The pool closes a connection on which a query has failed. */
-  async #query<Row>(text: string, values: unknown[] = []): Promise<Row> {
-    if (this.#isClosed) throw closedFault();
-    try {
-      const results = await (this.#pool ??= this.#createPool()).query(text, values);
-      // A text with several statements has a list of results.
-      return [results].flat()[0]!.rows[0] as Row;
-    } catch (error) {
-      throw postgresFault(error);
-    }
-  }
-
-  #createPool(): pg.Pool {
-    const address = this.#address;
-    const { host, port, user, password, database, options } = address;
-    const pool = new pg.Pool({
-      ...{ host, port: Number(port), user, password, database, options },
-      application_name: address.application_name ?? 'sailring',
-      // The pool copies its settings, so each connection would otherwise keep the certificates of the first.
-      Client: class extends pg.Client {
-        constructor(settings?: pg.ClientConfig) {
-          super({ ...settings, password, ssl: tlsOf(address) });
-          // The driver would otherwise take PGOPTIONS, which a module may have set for a database of its own.
-          Object.assign(Reflect.get(this, 'connectionParameters') as object, { options });
-        }
-      },
-      enableChannelBinding: address.channel_binding === 'require',
-      max: storeDriverLimits.connectionsMax,
-      connectionTimeoutMillis: storeDriverLimits.connectTimeoutMs,
-      query_timeout: storeDriverLimits.replyTimeoutMs,
-      idleTimeoutMillis: storeDriverLimits.idleTimeoutMs,
-      stream: () => {
-        const socket = new Socket().on('close', () => this.#sockets.delete(socket));
-        this.#sockets.add(socket);
-        return socket;
-      },
-    });
-    // The pool has dropped an idle connection that failed, and the next operation opens another.
-    return pool.on('error', () => undefined);
-  }
-}
-
-/** A connection that leaves this host uses TLS unless the URL disables it, and every mode with TLS verifies the server. */
-function tlsOf(address: PostgresAddress): ConnectionOptions | false {
-  const { host, sslrootcert = 'system', sslcert, sslkey } = address;
-  const isLocal = /^(?:\/|localhost$|127(?:\.\d+){3}$|::1$)/u.test(host);
-  const { sslmode = isLocal && !address.sslrootcert ? 'disable' : 'verify-full' } = address;
-  if (sslmode === 'disable') return false;
-  // A public CA signs anybody's certificate, so only a private one may stand in for the check of the name.
-  const checksName = sslmode !== 'verify-ca' || sslrootcert === 'system';
-  return {
-    ...(sslrootcert !== 'system' && { ca: readFileSync(sslrootcert) }),
-    ...(sslcert !== undefined && { cert: readFileSync(sslcert) }),
-    ...(sslkey !== undefined && { key: readFileSync(sslkey) }),
-    checkServerIdentity: (_, certificate) =>
-      checksName ? checkServerIdentity(host, certificate) : undefined,
-  };
 }
 
 function commitRow(commit: Commit): object {

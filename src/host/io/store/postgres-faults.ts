@@ -1,5 +1,5 @@
 import { StoreFault, type StoreFaultKind } from '../../../sessions/store/driver.ts';
-import { formatCode, standbyCode, type ServerFacts } from './postgres-schema.ts';
+import { formatCode, standbyCode } from './postgres-schema.ts';
 import { formatFault } from './store-connection.ts';
 
 const rights = 'let the user own the database, or a schema in its search_path';
@@ -62,22 +62,4 @@ function connectionFault(message: string, syscall: string | undefined): StoreFau
     );
   const isSilent = syscall === undefined && /timeout/u.test(message);
   return new StoreFault('unreachable', isSilent ? 'the server does not respond' : message);
-}
-
-/** Returns the ways in which a server's settings can lose or hide a commit that it has confirmed. */
-export function risksOf(facts: ServerFacts): string[] {
-  const { commitMode, fsync, synchronousStandbys, standbys, schema, hiddenStores } = facts;
-  const waitsForStandby = synchronousStandbys !== '' && !['off', 'local'].includes(commitMode);
-  return [
-    ...hiddenStores.map(
-      (hidden) =>
-        `this cluster uses the store in the schema ${schema}, and not the one in ${hidden}; if ${hidden} has this cluster's values, set search_path to ${hidden}, and otherwise remove ${hidden} from search_path`,
-    ),
-    commitMode === 'off' &&
-      'synchronous_commit is off, so a crash of PostgreSQL loses acknowledged writes; set it to on for this user',
-    fsync === 'off' && 'fsync is off, so a power failure loses acknowledged writes; set it to on',
-    standbys > 0 &&
-      !waitsForStandby &&
-      'commits wait for no standby, so a failover loses acknowledged writes; set synchronous_standby_names, and set synchronous_commit to on',
-  ].filter((risk) => risk !== false);
 }

@@ -1,3 +1,4 @@
+import { storeExists } from './postgres-facts.ts';
 import { storeFormat } from './store-connection.ts';
 
 /*
@@ -135,48 +136,7 @@ BEGIN
   RETURN to_json(results);
 END $$;`;
 
-const visibleStores = `FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-  WHERE c.relname = 'sailring_meta' AND n.nspname = ANY (current_schemas(false))`;
-
-const isPathChosen = `(SELECT source IN ('client', 'session') FROM pg_settings WHERE name = 'search_path')`;
-
-/** PostgreSQL skips a schema that is missing or forbidden, which would lead a cluster to the store in the next one. */
-const skippedSchema = `(SELECT name FROM (SELECT coalesce(first[1], lower(first[2])) AS name
-    FROM regexp_match(current_setting('search_path'), '^ *(?:"([^"]+)"|([^, ]+))') first) named
-  WHERE ${isPathChosen} AND name <> '$user' AND name IS DISTINCT FROM current_schema())`;
-
-/**
- * A store in a later schema belongs to another cluster, unless this user owns it and the connection has not chosen its
- * own path. Then the first schema was added afterwards, and a new store there would hide the values from running peers too.
- */
-const isOwn = `(n.nspname = current_schema() OR pg_get_userbyid(c.relowner) = current_user AND NOT ${isPathChosen})`;
-const exists = `EXISTS (SELECT ${visibleStores} AND ${isOwn})`;
-const hiddenStores = `ARRAY(SELECT n.nspname::text ${visibleStores}
-  AND NOT pg_table_is_visible(c.oid) AND has_table_privilege(c.oid, 'SELECT'))`;
-
-export interface ServerFacts {
-  readonly exists: boolean;
-  readonly schema: string;
-  /** The later schemas of the search path with a store that this user could read. */
-  readonly hiddenStores: readonly string[];
-  /** The first schema of a search path that the connection has set, if this user cannot use it. */
-  readonly skippedSchema: string | null;
-  readonly isStandby: boolean;
-  readonly encoding: string;
-  readonly commitMode: string;
-  readonly fsync: string;
-  readonly synchronousStandbys: string;
-  readonly standbys: number;
-}
-
-/** Returns one row of {@link ServerFacts}. Any user may count the rows of `pg_stat_replication`. */
-export const factsQuery = `SELECT ${exists} AS "exists", pg_is_in_recovery() AS "isStandby",
-  (SELECT n.nspname ${visibleStores} AND pg_table_is_visible(c.oid)) AS schema, ${hiddenStores} AS "hiddenStores",
-  ${skippedSchema} AS "skippedSchema", current_setting('server_encoding') AS encoding, current_setting('synchronous_commit') AS "commitMode",
-  current_setting('fsync') AS fsync, current_setting('synchronous_standby_names') AS "synchronousStandbys",
-  (SELECT count(*)::integer FROM pg_stat_replication) AS standbys`;
-
 /** These statements form one transaction. Its lock lets only the first of several starting peers create the store. */
 export const createQuery = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
 SELECT pg_advisory_xact_lock(hashtext('sailring_meta'));
-DO $create$ BEGIN IF NOT ${exists} THEN ${tables}${snapshot}${load}${commit}${run} END IF; END $create$`;
+DO $create$ BEGIN IF NOT ${storeExists} THEN ${tables}${snapshot}${load}${commit}${run} END IF; END $create$`;

@@ -1,0 +1,84 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { hasRoom } from '../replication/store.ts';
+import type { Copy } from '../store/copy.ts';
+import type { DueSession } from '../store/driver.ts';
+import { storeLimits } from '../store/limits.ts';
+import type { SessionDatabase } from '../store/session-database.ts';
+import {
+  entryPrefixes,
+  idleMsOf,
+  lastUseEntry,
+  lastUseOf,
+  wakeTimeOf,
+  type LastUse,
+  type SessionEntries,
+} from './session-entries.ts';
+import { expireValues } from './session-values.ts';
+
+export interface ExpiryHooks {
+  /** Returns whether a session has a dialog, a debt or a WebSocket. */
+  readonly isInUse: (key: KeyDigest) => boolean;
+  /** Called when a due session has been checked, so that its alarms must be scheduled anew. */
+  readonly woken: (copy: Copy) => void;
+}
+
+/** Records the last use of the sessions in a database, and deletes their values when those expire. */
+export class StoredExpiry {
+  readonly #database: SessionDatabase;
+  readonly #hooks: ExpiryHooks;
+
+  constructor(database: SessionDatabase, hooks: ExpiryHooks) {
+    this.#database = database;
+    this.#hooks = hooks;
+  }
+
+  /** Loads a session whose alarm or expiry is due soon. */
+  wake({ key, wakeUnixMs }: DueSession): void {
+    const database = this.#database;
+    const copy = database.copyOf(key);
+    const isOverdue = (): boolean => wakeUnixMs <= database.clock.unixMs();
+    const isArmed = !copy.isInDoubt && copy.wakeUnixMs === wakeUnixMs;
+    if (copy.hasChecks || (isArmed && !isOverdue())) return;
+    if (copy.isInDoubt) database.count('woken');
+    const done = (found: readonly string[] | undefined): void => {
+      if (found === undefined || !isOverdue()) return;
+      // The row is the truth, so no alarm depends on a local timer that was dropped while the session was away.
+      this.#hooks.woken(copy);
+      this.expire(copy);
+      // After a change of `application.idleMs`, the row has a time at which nothing is due.
+      if (copy.wakeUnixMs !== wakeUnixMs && !copy.isDirty && copy.size > 0) copy.commit();
+    };
+    database.check(copy, { receipts: [], done }, false);
+  }
+
+  expire(copy: Copy): void {
+    const { clock, idleMs, count } = this.#database;
+    const unixMs = clock.unixMs();
+    const isDue = (wakeUnixMs = Infinity): boolean => wakeUnixMs <= unixMs;
+    if (!isDue(copy.wakeUnixMs) || !isDue(wakeTimeOf(copy, idleMs))) return;
+    const { value, expiry, alarm } = entryPrefixes;
+    if (hasAny(copy, expiry, alarm) || this.#hooks.isInUse(copy.key)) {
+      expireValues(copy, unixMs);
+      return this.recordUse(copy);
+    }
+    count('expired');
+    for (const name of [...copy.namesWith(value), lastUseEntry]) copy.set(name, undefined);
+  }
+
+  recordUse(copy: Copy): void {
+    const { isCookie = false, hash } = copy.label;
+    const idleMs = idleMsOf(isCookie, this.#database.idleMs);
+    if ((idleMs ?? hash) === undefined || !hasAny(copy, entryPrefixes.value, entryPrefixes.alarm))
+      return copy.set(lastUseEntry, undefined);
+    const unixMs = this.#database.clock.unixMs();
+    if ((lastUseOf(copy)?.[0] ?? 0) >= unixMs) return;
+    const stepMs = Math.min(storeLimits.lastUseStepMs, (idleMs ?? Infinity) / 10);
+    const atUnixMs = Math.ceil(unixMs + stepMs);
+    const lastUse: LastUse = hash === undefined ? [atUnixMs, isCookie] : [atUnixMs, isCookie, hash];
+    hasRoom(() => copy.set(lastUseEntry, JSON.stringify(lastUse)));
+  }
+}
+
+function hasAny(entries: SessionEntries, ...prefixes: readonly string[]): boolean {
+  return prefixes.some((prefix) => entries.namesWith(prefix).size > 0);
+}
