@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path';
-import { parseEnv } from 'node:util';
+import { parse } from 'dotenv';
 import { isRecord } from '../../base/is-record.ts';
 import { configLimits } from './limits.ts';
 import { type ConfigWorld, Resolver } from './resolve.ts';
@@ -45,5 +45,11 @@ export function loadEnvFile({
 }
 
 function addVariables([, text]: EnvFile, env: NodeJS.ProcessEnv): void {
-  for (const [name, value] of Object.entries(parseEnv(text))) env[name] ??= value;
+  for (const [name, value] of variablesIn(text)) env[name] ??= value;
+}
+
+/** Node's `--env-file`, with which a module's tests read the file, does not expand `\r`, so it stays as typed here too. */
+export function variablesIn(text: string): ReadonlyMap<string, string> {
+  const variables = Object.entries(parse(text, { fast: true }));
+  return new Map(variables.map(([name, value]) => [name, value.replaceAll('\r', '\\r')]));
 }

@@ -4,6 +4,7 @@ import { env } from 'node:process';
 import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
 import { resolverOf } from './env-file.ts';
+import { envFileWarnings } from './env-warnings.ts';
 import { acmeWarnings } from './sections/acme.ts';
 import { sipWarnings } from './sections/sip.ts';
 import { missingNumberKeys } from './missing-number-keys.ts';
@@ -119,7 +120,9 @@ export function parseConfig(
     ...sipWarnings(config.sip),
     ...missingNumberKeys(config),
   ];
-  return { ok: true, config, warnings: source.problems(warnings), locate };
+  const envFile = 'envFile' in config.application ? config.application.envFile : undefined;
+  const ofEnvFile = envFile === undefined ? [] : envFileWarnings(envFile, world.env);
+  return { ok: true, config, warnings: [...source.problems(warnings), ...ofEnvFile], locate };
 }
 
 /**
