@@ -20,6 +20,11 @@ const parameterNames = [
 ];
 
 const sslModes = ['disable', 'require', 'verify-ca', 'verify-full'];
+const channelBindings = ['disable', 'prefer', 'require'];
+
+/** A comma in the hosts of a URL. One before an `@` belongs to the password. */
+const severalHosts = /^[^/]*\/\/(?:[^/?]*@)?[^/?@,]*,[^@]*$/u;
+const oneHost = 'must name exactly one host';
 
 export interface PostgresAddress extends Partial<Record<(typeof parameterNames)[number], string>> {
   /** A host name, an IP address, or the folder of a Unix socket. */
@@ -39,6 +44,7 @@ export function isSqlitePath(store: string): boolean {
 
 /** Returns the parts of a PostgreSQL URL, or the reason why it is invalid. */
 export function parsePostgresUrl(text: string): PostgresAddress | string {
+  if (severalHosts.test(text)) return oneHost;
   const parts = partsOf(text);
   if (parts === undefined)
     return 'is malformed, or has a character such as / ? # % in its password that is not percent-encoded';
@@ -46,10 +52,12 @@ export function parsePostgresUrl(text: string): PostgresAddress | string {
   if (Object.keys(query).some((name) => !parameterNames.some((known) => known === name)))
     return `has a parameter other than ${parameterNames.join(', ')}`;
   const whole: PostgresAddress = { ...address, ...query };
-  if (whole.host === '' || whole.host.includes(',')) return 'must name exactly one host';
+  if (whole.host === '' || whole.host.includes(',')) return oneHost;
   if (!/^[1-9]\d*$/u.test(whole.port) || Number(whole.port) > 65_535) return 'has an invalid port';
   if (!sslModes.includes(whole.sslmode ?? 'disable'))
     return `has an sslmode other than ${sslModes.join(', ')}`;
+  if (!channelBindings.includes(whole.channel_binding ?? 'disable'))
+    return `has a channel_binding other than ${channelBindings.join(', ')}`;
   return whole;
 }
 

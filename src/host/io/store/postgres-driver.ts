@@ -34,7 +34,7 @@ export class PostgresDriver implements StoreConnection {
 
   async check(): Promise<readonly string[]> {
     await this.#run('check', {});
-    return risksOf(await this.#pool.query<ServerFacts>(factsQuery));
+    return [...risksOf(await this.#pool.query<ServerFacts>(factsQuery)), ...this.#pool.risks()];
   }
 
   async load(batch: readonly Load[]): Promise<readonly Loaded[]> {

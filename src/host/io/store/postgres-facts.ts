@@ -36,7 +36,7 @@ export interface ServerFacts {
 
 /** Returns one row of {@link ServerFacts}. Any user may count the rows of `pg_stat_replication`. */
 export const factsQuery = `SELECT ${storeExists} AS "exists", pg_is_in_recovery() AS "isStandby",
-  (SELECT n.nspname ${visibleStores} AND pg_table_is_visible(c.oid)) AS schema, ${hiddenStores} AS "hiddenStores",
+  (SELECT n.nspname ${visibleStores} AND pg_table_is_visible(c.oid)) AS schema, to_json(${hiddenStores}) AS "hiddenStores",
   ${skippedSchema} AS "skippedSchema", current_setting('server_encoding') AS encoding, current_setting('synchronous_commit') AS "commitMode",
   current_setting('fsync') AS fsync, current_setting('synchronous_standby_names') AS "synchronousStandbys",
   (SELECT count(*)::integer FROM pg_stat_replication) AS standbys`;

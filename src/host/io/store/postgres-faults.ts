@@ -2,21 +2,58 @@ import { StoreFault, type StoreFaultKind } from '../../../sessions/store/driver.
 import { formatCode, standbyCode } from './postgres-schema.ts';
 import { formatFault } from './store-connection.ts';
 
+const correctUrl = "correct the store's URL";
 const rights = 'let the user own the database, or a schema in its search_path';
 
 /** SQLSTATE codes or their classes, the most specific first. The server's messages for these never quote a value. */
 const knownStates: readonly (readonly [RegExp, StoreFaultKind, remedy?: string])[] = [
   [/^53100/u, 'full'],
-  [/^(?:28|3D)/u, 'unfit', "correct the store's URL"],
+  [/^(?:28|3D)/u, 'unfit', correctUrl],
   [/^(?:42501|3F)/u, 'unfit', rights],
   [/^25006/u, 'unfit', 'the database is read-only, which some providers use for a full disk'],
   [/^42/u, 'unfit'],
   [/^(?:08|40|53|55|57|58)/u, 'unreachable'],
 ];
 
-/** The messages of `pg` and of PgBouncer for a wrong URL, which have no SQLSTATE of their own. */
-const wrongUrl = /authentication failed|no such (?:database|user)|password must be|SSL required/iu;
-const wrongTls = /does not support SSL|certificate|PEM/iu;
+/**
+ * The messages of `pg` and of poolers for a wrong URL. A pooler gives them the same SQLSTATE as its overload and its outages,
+ * so only the text proves that waiting cannot help.
+ */
+const wrongUrl =
+  /authentication failed|wrong password|password must be|no such (?:database|user)|tenant.*not found|no tenant|SSL (?:connection is )?required|connection is insecure|unsupported startup parameter/iu;
+
+/** The SQLSTATE codes with which a server rejects the `options` of a URL. */
+const wrongOptions = /^(?:22|55P02)/u;
+
+const withoutTls = 'or add sslmode=disable on a trusted network';
+
+/** The failures of TLS that only an operator can repair, by Node's error code or message, the most specific first. */
+const tlsRemedies: readonly (readonly [RegExp, remedy: string])[] = [
+  [
+    /^ERR_TLS_CERT_ALTNAME/u,
+    'use a host name that the certificate has, or set sslmode=verify-ca and sslrootcert=FILE',
+  ],
+  [
+    /^CERT_(?:HAS_EXPIRED|NOT_YET)/u,
+    "renew the server's certificate, or correct this host's clock",
+  ],
+  [
+    /^(?:ERR_OSSL_|E(?:ACCES|ISDIR|NOENT|NOTDIR): )|PEM/u,
+    'name readable PEM files in the URL, and in sslkey the key of sslcert without a passphrase',
+  ],
+  [
+    /^ERR_SSL_.*ALERT_.*(?:CERTIFICATE|UNKNOWN_CA)/u,
+    'name a client certificate that the server accepts in sslcert and sslkey',
+  ],
+  [
+    /does not support SSL|^ERR_SSL_.*(?:PROTOCOL|HANDSHAKE_FAILURE)/u,
+    `enable TLS 1.2 or later at the server, ${withoutTls}`,
+  ],
+  [
+    /certificate/iu,
+    `name the server's CA with sslrootcert=FILE in the URL, set NODE_OPTIONS=--use-system-ca for a CA of the system, ${withoutTls}`,
+  ],
+];
 
 export function standbyFault(): StoreFault {
   return new StoreFault(
@@ -44,6 +81,21 @@ export function postgresFault(error: unknown): StoreFault {
   return stateFault(code, message);
 }
 
+/** Names the cause of a failed login. The server has seen no data yet, so its message is always shown. */
+export function loginFault(error: unknown): StoreFault {
+  const { code = '', message, syscall } = error as NodeJS.ErrnoException;
+  if ('severity' in (error as object)) {
+    if (wrongOptions.test(code)) return new StoreFault('unfit', `${message}; ${correctUrl}`);
+    const isKnown = code !== '08P01' && knownStates.some(([states]) => states.test(code));
+    return isKnown ? stateFault(code, message) : connectionFault(message, undefined);
+  }
+  // A host's name, which may contain any word, is part of the message of a network error.
+  const isNetwork = syscall === 'connect' || syscall === 'getaddrinfo';
+  const [, remedy] = tlsRemedies.find(([cause]) => cause.test(code) || cause.test(message)) ?? [];
+  if (isNetwork || remedy === undefined) return connectionFault(message || code, syscall);
+  return new StoreFault('unfit', `TLS failed: ${message.trim()}; ${remedy}`);
+}
+
 function stateFault(code: string, message: string): StoreFault {
   const [, kind, remedy] = knownStates.find(([states]) => states.test(code)) ?? [];
   if (kind !== undefined) return new StoreFault(kind, remedy ? `${message}; ${remedy}` : message);
@@ -54,12 +106,7 @@ function stateFault(code: string, message: string): StoreFault {
 }
 
 function connectionFault(message: string, syscall: string | undefined): StoreFault {
-  if (wrongUrl.test(message)) return new StoreFault('unfit', `${message}; correct the store's URL`);
-  if (syscall === 'open' || (syscall === undefined && wrongTls.test(message)))
-    return new StoreFault(
-      'unfit',
-      `TLS failed: ${message}; name the server's CA with sslrootcert=FILE in the URL, or add sslmode=disable on a trusted network`,
-    );
+  if (wrongUrl.test(message)) return new StoreFault('unfit', `${message}; ${correctUrl}`);
   const isSilent = syscall === undefined && /timeout/u.test(message);
   return new StoreFault('unreachable', isSilent ? 'the server does not respond' : message);
 }

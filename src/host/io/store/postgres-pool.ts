@@ -1,9 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { Socket } from 'node:net';
-import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
 import pg from 'pg';
 import type { PostgresAddress } from '../../../base/store-address.ts';
 import { storeDriverLimits } from './limits.ts';
+import { PostgresClient } from './postgres-client.ts';
 import { postgresFault } from './postgres-faults.ts';
 import { closedFault } from './store-connection.ts';
 
@@ -13,9 +12,18 @@ export class PostgresPool {
   readonly #sockets = new Set<Socket>();
   #pool: pg.Pool | undefined;
   #isClosed = false;
+  #isChannelBound = false;
 
   constructor(address: PostgresAddress) {
     this.#address = address;
+  }
+
+  /** Returns the protections that the URL asks for, and that the latest connection lacks. */
+  risks(): string[] {
+    if (this.#address.channel_binding !== 'require' || this.#isChannelBound) return [];
+    return [
+      'the URL requires channel binding, but the connection has none; use TLS and a SCRAM password, or remove channel_binding from the URL',
+    ];
   }
 
   close(): Promise<void> {
@@ -45,46 +53,25 @@ export class PostgresPool {
 
   #createPool(): pg.Pool {
     const address = this.#address;
-    const { host, port, user, password, database, options } = address;
+    const stream = (): Socket => {
+      const socket = new Socket().on('close', () => this.#sockets.delete(socket));
+      this.#sockets.add(socket);
+      return socket;
+    };
     const pool = new pg.Pool({
-      ...{ host, port: Number(port), user, password, database, options },
-      application_name: address.application_name ?? 'sailring',
-      // The pool copies its settings, so each connection would otherwise keep the certificates of the first.
-      Client: class extends pg.Client {
-        constructor(settings?: pg.ClientConfig) {
-          super({ ...settings, password, ssl: tlsOf(address) });
-          // The driver would otherwise take PGOPTIONS, which a module may have set for a database of its own.
-          Object.assign(Reflect.get(this, 'connectionParameters') as object, { options });
+      Client: class extends PostgresClient {
+        constructor() {
+          super(address, stream);
         }
       },
-      enableChannelBinding: address.channel_binding === 'require',
       max: storeDriverLimits.connectionsMax,
       connectionTimeoutMillis: storeDriverLimits.connectTimeoutMs,
       idleTimeoutMillis: storeDriverLimits.idleTimeoutMs,
-      stream: () => {
-        const socket = new Socket().on('close', () => this.#sockets.delete(socket));
-        this.#sockets.add(socket);
-        return socket;
-      },
+    });
+    pool.on('connect', (client) => {
+      this.#isChannelBound = client instanceof PostgresClient && client.isChannelBound;
     });
     // The pool has dropped an idle connection that failed, and the next operation opens another.
     return pool.on('error', () => undefined);
   }
-}
-
-/** A connection that leaves this host uses TLS unless the URL disables it, and every mode with TLS verifies the server. */
-function tlsOf(address: PostgresAddress): ConnectionOptions | false {
-  const { host, sslrootcert = 'system', sslcert, sslkey } = address;
-  const isLocal = /^(?:\/|localhost$|127(?:\.\d+){3}$|::1$)/u.test(host);
-  const { sslmode = isLocal && !address.sslrootcert ? 'disable' : 'verify-full' } = address;
-  if (sslmode === 'disable') return false;
-  // A public CA signs anybody's certificate, so only a private one may stand in for the check of the name.
-  const checksName = sslmode !== 'verify-ca' || sslrootcert === 'system';
-  return {
-    ...(sslrootcert !== 'system' && { ca: readFileSync(sslrootcert) }),
-    ...(sslcert !== undefined && { cert: readFileSync(sslcert) }),
-    ...(sslkey !== undefined && { key: readFileSync(sslkey) }),
-    checkServerIdentity: (_, certificate) =>
-      checksName ? checkServerIdentity(host, certificate) : undefined,
-  };
 }
