@@ -10,7 +10,7 @@ services:
       POSTGRES_PASSWORD: ${SAILRING_STORE_PASSWORD:?add SAILRING_STORE_PASSWORD to .env}
     volumes: ['store:/var/lib/postgresql/data']
     # The image listens on TCP only after it has created the database.
-    healthcheck: { test: [CMD, pg_isready, -h, 127.0.0.1], interval: 2s, retries: 30 }
+    healthcheck: { test: [CMD, pg_isready, -h, 127.0.0.1, -U, sailring], interval: 2s, retries: 30 }
     networks: { cluster: { ipv4_address: 172.28.0.9 } }
 
   # The peers depend on the sprayer, so the database starts before them and stops after their drain.
