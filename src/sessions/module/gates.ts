@@ -133,6 +133,7 @@ export class Gates {
     const seen = visit.seenOf(key);
     const open = this.#unconfirmed(visit);
     if (stored !== undefined) open.push(...stored.reportableWrites(visit, isEvent));
+    visit.writeCount = copy?.writeCount ?? 0;
     visit.mark = store.mark();
     if (seen instanceof ReplicaConfirmation && seen.isUnsent)
       seen.sinceMark = Math.min(seen.sinceMark, mark);

@@ -77,8 +77,8 @@ export class StoredSessions implements CopyOwner {
   }
 
   /**
-   * Returns the writes of other handlers that a visit's response may report, and counts them as passed. In an outage, those
-   * of earlier turns wait for long, and must not fail a handler that uses no value.
+   * Returns the writes of other handlers that a visit's output may report. In an outage, those of earlier turns wait for
+   * long, and must not fail a handler that uses no value.
    *
    * @param isEvent whether the writes of this turn count for all sessions
    */
@@ -86,7 +86,6 @@ export class StoredSessions implements CopyOwner {
     const { written } = this.#database;
     const { copy, writeCount } = visit;
     const copies = isEvent ? [...written] : [];
-    visit.writeCount = copy?.writeCount ?? 0;
     if (copy !== undefined && copy.writeCount !== writeCount && (!this.isDown || written.has(copy)))
       copies.push(copy);
     return copies.map(({ lastWrite }) => lastWrite!);

@@ -21,6 +21,7 @@ export class Round implements Confirmation {
   readonly receipts: string[] = [];
   readonly #awaited: () => void;
   #waiters: ((outcome: Outcome) => void)[] = [];
+  #watcherCount = 0;
 
   /** @param awaited called when somebody begins to wait, because a round of reads is sent only then */
   constructor(awaited: () => void) {
@@ -28,7 +29,7 @@ export class Round implements Confirmation {
   }
 
   get isAwaited(): boolean {
-    return this.#waiters.length > 0;
+    return this.#waiters.length > this.#watcherCount;
   }
 
   wait(done: (outcome: Outcome) => void): void {
@@ -37,10 +38,17 @@ export class Round implements Confirmation {
     this.#awaited();
   }
 
+  /** Waits for a commit without answering for it, so that its loss is still logged if nobody else waits. */
+  watch(done: () => void): void {
+    this.#watcherCount++;
+    this.wait(done);
+  }
+
   /** Calls the waiters with the outcome, or with `down` if there is none yet. */
   release(): void {
     const waiters = this.#waiters;
     this.#waiters = [];
+    this.#watcherCount = 0;
     for (const done of waiters) done(this.outcome ?? 'down');
   }
 }
