@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { copyFileSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it, type TestContext } from 'node:test';
+import { promisify } from 'node:util';
+import { writeExport } from '../../src/cli/sessions/export-file.ts';
+import { digestOf } from '../../src/cluster/routing/routing-key.ts';
 import type { ApiBody } from '../../src/host/admin/index.ts';
 import { Child } from '../cli/child.ts';
 import { run } from '../cli/recorded-output.ts';
@@ -29,6 +32,24 @@ async function count(http: string): Promise<string> {
   return headers.get('x-requests') ?? `status ${status}`;
 }
 
+/** Writes without a pause while a backup runs. Returns the counts before and after it. */
+async function whileWriting(
+  write: () => Promise<string>,
+  backUp: () => Promise<void>,
+): Promise<readonly [before: number, after: number]> {
+  const before = Number(await write());
+  const state = { isRunning: true, count: before };
+  const backup = backUp().finally(() => (state.isRunning = false));
+  const writes = async (): Promise<void> => {
+    while (state.isRunning) assert.equal(await write(), String(++state.count));
+  };
+  await Promise.all([backup, writes()]);
+  return [before, state.count];
+}
+
+const largeSessions = 24;
+const allSame = new RegExp(`imported 0 sessions; ${largeSessions} needed no change`, 'u');
+
 /** A host with a state home of its own. */
 class Host {
   readonly folder = mkdtempSync(join(root, 'host-'));
@@ -49,6 +70,24 @@ class Host {
     };
     writeFileSync(join(this.folder, name), JSON.stringify(config));
     return join(this.folder, name);
+  }
+
+  async shell(commands: string, env: NodeJS.ProcessEnv): Promise<void> {
+    const options = { cwd: this.folder, env: { ...process.env, ...env }, timeout: 60_000 };
+    await promisify(execFile)('sh', ['-ec', commands], options);
+  }
+
+  /** Writes an export file with sessions of nearly 1 MB each. */
+  async largeExport(): Promise<string> {
+    const values = Array.from({ length: 60 }, (_, at) => ({
+      name: `${at}`,
+      value: 'x'.repeat(16_000),
+    }));
+    const names = Array.from({ length: largeSessions }, (_, at) => `large-${at}`);
+    const pages = names.map((name) => [{ digest: digestOf(name), name, values }]);
+    const path = join(this.folder, 'large.jsonl');
+    await writeExport(path, ReadableStream.from(pages), () => undefined);
+    return path;
   }
 
   spawn(file: string): Child {
@@ -79,25 +118,32 @@ class Host {
 }
 
 describe('A single peer without application.store', () => {
-  it('keeps its values in a crash, and in a backup and its restore', async (t) => {
+  it('keeps its values in a crash, and in a backup under writes and its restore', async (t) => {
     if (!requireTool('sqlite3', t)) return;
     const host = new Host(t);
     const file = host.write('peer.yaml');
     const first = await host.start(file);
     assert.equal(await first.count(), '1');
     const [, store] = /^session store: SQLite file (.+)$/mu.exec(await first.command('status'))!;
-    const shell = (commands: string): unknown =>
-      execFileSync('sh', ['-c', commands], { cwd: host.folder, env: { ...process.env, store } });
-    shell(guide.commands('.backup sessions'));
+    const large = await host.largeExport();
+    await first.command('sessions', 'import', large);
+    const backUp = (path = store): Promise<void> =>
+      host.shell(guide.commands('sqlite3 "'), { store: path });
+    await backUp();
+    const [before, after] = await whileWriting(first.count, backUp);
+    await assert.rejects(backUp(`${store}.mistyped`));
     assert.equal(statSync(join(host.folder, 'sessions.backup')).mode & 0o077, 0);
-    assert.equal(await first.count(), '2');
+    assert.equal(await first.count(), String(after + 1));
     await first.stop('SIGKILL');
     const second = await host.start(file);
-    assert.equal(await second.count(), '3');
+    assert.equal(await second.count(), String(after + 2));
     assert.doesNotMatch(await second.command('reload'), /restart/u);
     await second.stop('SIGKILL');
-    shell(guide.commands('-wal'));
-    assert.equal(await (await host.start(file)).count(), '2');
+    await host.shell(guide.commands('-wal'), { store });
+    const third = await host.start(file);
+    const restored = Number(await third.count()) - 1;
+    assert.ok(restored >= before && restored <= after, `${before} ${restored} ${after}`);
+    assert.match(await third.command('sessions', 'import', large), allSame);
   });
 
   it('does not begin empty after its file is copied or gets a dataDir', async (t) => {
@@ -164,12 +210,9 @@ it('Peers with PostgreSQL report an outage, start during it, and go on after a r
   const server = await Postgres.start();
   t.after(() => server.remove());
   const host = new Host(t);
-  const shell = (commands: string): unknown =>
-    execFileSync('sh', ['-ec', commands], {
-      cwd: host.folder,
-      env: { ...process.env, PGHOST: server.folder, PGPORT: `${server.port}`, PGUSER: 'postgres' },
-    });
-  shell(guide.commands('createuser').replaceAll(/sudo -u postgres |--pwprompt/gu, ''));
+  const shell = (commands: string): Promise<void> =>
+    host.shell(commands, { PGHOST: server.folder, PGPORT: `${server.port}`, PGUSER: 'postgres' });
+  await shell(guide.commands('createuser').replaceAll(/sudo -u postgres |--pwprompt/gu, ''));
   await server.query("ALTER USER sailring PASSWORD 'hunter2'");
   const url = `postgres://sailring:hunter2@127.0.0.1:${server.port}/sailring`;
   const wrong = await host.refusal(host.write('wrong.yaml', `${url}2`));
@@ -178,7 +221,9 @@ it('Peers with PostgreSQL report an outage, start during it, and go on after a r
   const file = host.write('a.yaml', { file: 'store.url' }, { name: 'a' });
   const first = await host.start(file);
   assert.equal(await first.count(), '1');
-  shell(guide.commands('pg_dump'));
+  const large = await host.largeExport();
+  await first.command('sessions', 'import', large);
+  const [before, after] = await whileWriting(first.count, () => shell(guide.commands('pg_dump')));
   assert.match(await first.command('doctor', '-c', file), /^ok +session store/mu);
 
   await server.crash();
@@ -197,6 +242,9 @@ it('Peers with PostgreSQL report an outage, start during it, and go on after a r
   assert.doesNotMatch([wrong, doctor, first.child.err, second.child.err, pages].join(), /hunter2/u);
 
   await Promise.all([first.stop(), second.stop()]);
-  shell(guide.commands('pg_restore'));
-  assert.equal(await (await host.start(file)).count(), '2');
+  await shell(guide.commands('pg_restore'));
+  const third = await host.start(file);
+  const restored = Number(await third.count()) - 1;
+  assert.ok(restored >= before && restored <= after, `${before} ${restored} ${after}`);
+  assert.match(await third.command('sessions', 'import', large), allSame);
 });
