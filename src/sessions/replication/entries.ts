@@ -1,4 +1,5 @@
 import { EntryIndex, scannedEntriesMax } from './entry-index.ts';
+import { limitErrorOf } from './entry-limits.ts';
 import { sessionLimits } from './limits.ts';
 
 /**
@@ -72,21 +73,7 @@ export class Entries {
 
   /** Returns an error message if setting the entry would exceed a limit. */
   errorOf(name: string, text: string): string | undefined {
-    const { nameCharactersMax, textCharactersMax, entriesMax, sessionCharactersMax } =
-      sessionLimits;
-    if (name.length > nameCharactersMax) {
-      return `the name of a session entry has ${name.length} characters; shorten it to at most ${nameCharactersMax}`;
-    }
-    if (text.length > textCharactersMax) {
-      return `session entry "${name}" has ${text.length} characters; shorten it to at most ${textCharactersMax} or split it`;
-    }
-    if (this.get(name) === undefined && this.#size >= entriesMax) {
-      return `cannot add session entry "${name}": the session has the maximum of ${entriesMax} entries; remove some first`;
-    }
-    const growth = this.growth(name, text);
-    return growth > 0 && this.#characters + growth > sessionCharactersMax
-      ? `cannot set session entry "${name}": the session would exceed ${sessionCharactersMax} characters; remove or shorten entries`
-      : undefined;
+    return limitErrorOf(this, name, text);
   }
 
   /** Returns the number of characters by which setting the entry would grow the session. */

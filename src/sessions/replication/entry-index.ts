@@ -2,7 +2,7 @@
 export const scannedEntriesMax = 32;
 
 /** The length of the prefix that names the kind of an entry, such as `v:`. */
-const prefixLength = 2;
+export const prefixLength = 2;
 
 const none: ReadonlySet<string> = new Set();
 

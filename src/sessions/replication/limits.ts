@@ -1,10 +1,10 @@
 /** Limits of application sessions and of their replicas on other instances. */
 export const sessionLimits = {
-  /** The maximum length of the name of a session entry. */
+  /** The maximum length of the name of a session entry, including its prefix of two characters. */
   nameCharactersMax: 256,
   /** The maximum length of an entry's text. An entry can hold an SDP answer, and those for browsers are long. */
   textCharactersMax: 16_384,
-  /** The maximum number of entries in one session. */
+  /** The maximum number of a module's values in one session, and of the entries of each other kind. */
   entriesMax: 4_096,
   /** The maximum total length of the names and texts in one session. */
   sessionCharactersMax: 1_048_576,

@@ -1,5 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { EntryChange } from './entries.ts';
+import { cannotSet } from './entry-limits.ts';
 import type { PrimaryUpdate } from './messages.ts';
 import type { PrimaryRole, SessionRecord } from './record.ts';
 import type { StoreParts } from './store-parts.ts';
@@ -93,8 +94,6 @@ export class PrimaryWrites {
     }
     const cause = this.#parts.admission.errorOfGrowth(record, entries.growth(name, text), use);
     if (cause !== undefined)
-      throw new InstanceFullError(
-        `cannot set session entry "${name}": ${cause}; add instances or store less`,
-      );
+      throw new InstanceFullError(`${cannotSet(name)}: ${cause}; add instances or store less`);
   }
 }

@@ -92,15 +92,15 @@ describe('a session', () => {
     assert.equal(counters.get('sessions', 'too-large'), 2);
   });
 
-  it(`has at most ${entriesMax} entries`, () => {
+  it(`has at most ${entriesMax} entries of one kind`, () => {
     const session = new Alone({}).keeper.open('key')!;
     for (let at = 0; at < entriesMax; at++) session.set(`entry-${at}`, 'x');
     assert.throws(() => {
-      session.set('another', 'x');
+      session.set('entry-more', 'x');
     }, RangeError);
     session.set('entry-0', 'other');
     session.set('entry-0', undefined);
-    session.set('another', 'x');
+    session.set('entry-more', 'x');
   });
 
   it(`has at most ${sessionCharactersMax} characters`, () => {
