@@ -31,7 +31,7 @@ const adapters = {
   sip: ['protocol/sip', 'host/io/accept', 'host/io/udp'],
   sprayer: [],
   state: [],
-  store: [],
+  store: ['protocol/ring'],
   udp: [],
   'upstream-http': ['protocol/http', 'host/io/upstream-tls'],
   'upstream-sip': ['protocol/sip', 'host/io/udp', 'host/io/upstream-tls'],

@@ -54,7 +54,9 @@ export class SimulatedDatabase {
       });
     return {
       load: (batch) => send(() => tables.load(batch)),
-      commit: (batch) => send(() => tables.commit(batch), true),
+      commit: (batch, writer) => send(() => tables.commit(batch, writer), true),
+      countOf: (writer) => send(() => tables.countOf(writer)),
+      idle: (...page) => send(() => tables.idle(...page)),
       due: (...page) => send(() => tables.due(...page)),
       list: (...page) => send(() => tables.list(...page)),
       prune: (...page) => send(() => tables.prune(...page), true),

@@ -26,15 +26,20 @@ export function storeStatus(
 }
 
 export function storeNotices(config: Config, database: DatabaseStatus | undefined): Notice[] {
-  if (database?.outage === undefined) return [];
-  const { kind, cause } = database.outage;
-  const [word, remedy] = outages[kind];
-  return [
-    {
-      severity: 'critical',
-      kind: 'other',
-      text: `the session store (${describeStore(storeOf(config)!)}) is ${word}: ${cause}`,
-      advice: `Running calls go on, but requests that need stored values fail. ${remedy}`,
-    },
-  ];
+  if (database === undefined) return [];
+  const { outage, rewindAgeMs: ageMs } = database;
+  const store = `the session store (${describeStore(storeOf(config)!)})`;
+  const notices: Notice[] = [];
+  if (outage !== undefined) {
+    const [word, remedy] = outages[outage.kind];
+    const advice = `Running calls go on, but requests that need stored values fail. ${remedy}`;
+    const text = `${store} is ${word}: ${outage.cause}`;
+    notices.push({ severity: 'critical', kind: 'other', text, advice });
+  }
+  if (ageMs !== undefined) {
+    const advice = `It has lost writes that it had confirmed. Unless you have restored a backup, make its standby synchronous.`;
+    const text = `saw ${store} go back in time`;
+    notices.push({ severity: 'warning', kind: 'disk', text, ageMs, advice });
+  }
+  return notices;
 }

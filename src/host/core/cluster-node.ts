@@ -35,6 +35,8 @@ import { catalogRequest, SessionCatalog } from '../../sessions/catalog/catalog.t
 import { DatabaseCatalog } from '../../sessions/catalog/database-catalog.ts';
 import { replicationRequest } from '../../sessions/replication/index.ts';
 import { SessionRouter } from '../../sessions/replication/session-router.ts';
+import { defaultPool } from '../../base/pool.ts';
+import { tagOfPool } from '../../protocol/ring/index.ts';
 import { SessionDatabase } from '../../sessions/store/session-database.ts';
 import { Detours } from '../../cluster/routing/detours.ts';
 import { isNamePrivate } from '../../cluster/routing/opaque-names.ts';
@@ -337,6 +339,8 @@ export class ClusterNode {
       world.sessionStore &&
       new SessionDatabase({
         driver: world.sessionStore,
+        name: config.name,
+        poolTag: tagOfPool(config.pool ?? defaultPool),
         idleMs: idleMsIn(config),
         clock,
         counters,

@@ -10,13 +10,13 @@ import {
   entryPrefixes,
   guestMarkerOf,
   hashOf,
-  idleMsOf,
   lastUseEntry,
   ownsDigest,
   storedLabelOf,
-  wakeTimeOf,
   type LastUse,
 } from '../module/session-entries.ts';
+import { scanTimesOf } from '../module/session-times.ts';
+import { batchLength, charactersOf } from '../store/batches.ts';
 import {
   noVersion,
   type Commit,
@@ -65,7 +65,7 @@ export class DatabaseCatalog {
     let rows: readonly NamedSession[] = [];
     do {
       rows = await this.#options.driver.list(prefix, rows.at(-1), size);
-      yield* inPages(needsData ? await this.#load(rows) : rows.map((it) => summaryOf(it.key, it)));
+      yield* needsData ? this.#load(rows) : inPages(rows.map((it) => summaryOf(it.key, it)));
     } while (rows.length === size);
   }
 
@@ -120,7 +120,7 @@ export class DatabaseCatalog {
         return [];
       });
       if (changed.length === 0) break;
-      const found = await this.#options.driver.commit(changed.map(({ commit }) => commit));
+      const found = await this.#commit(changed.map(({ commit }) => commit));
       open = changed.flatMap((each, at) => {
         const stored = found[at];
         if (stored === undefined) outcomes.set(each.data, 'changed');
@@ -130,21 +130,29 @@ export class DatabaseCatalog {
     return outcomes;
   }
 
-  async #load(rows: readonly NamedSession[]): Promise<Page> {
-    if (rows.length === 0) return [];
+  async #commit(commits: readonly Commit[]): Promise<readonly (Snapshot | undefined)[]> {
+    const results: (Snapshot | undefined)[] = [];
+    while (results.length < commits.length) {
+      const rest = commits.slice(results.length);
+      const batch = rest.slice(0, batchLength(rest, charactersOf));
+      results.push(...(await this.#options.driver.commit(batch)));
+    }
+    return results;
+  }
+
+  async *#load(rows: readonly NamedSession[]): AsyncGenerator<Page> {
     const { driver, unixMs } = this.#options;
-    const loaded = await driver.load(
-      rows.map(({ key }) => ({ key, known: undefined, receipts: [] })),
-    );
-    return loaded
-      .map(({ snapshot = absent }, at) =>
-        dataOf(new DetachedEntries(rows[at]!.key, snapshot.entries), snapshot, unixMs()),
-      )
-      .filter(hasData);
+    const rest = rows.map(({ key }) => ({ key, known: undefined, receipts: [] }));
+    while (rest.length > 0) {
+      const sessions = (await driver.load(rest)).map(({ snapshot = absent }, at) =>
+        dataOf(new DetachedEntries(rest[at]!.key, snapshot.entries), snapshot, unixMs()),
+      );
+      rest.splice(0, sessions.length);
+      yield* inPages(sessions.filter(hasData));
+    }
   }
 
   #importOf(data: SessionData, stored: Snapshot, mayOverwrite: boolean): Commit | Outcome {
-    const { idleMs } = this.#options;
     const atUnixMs = Math.floor(this.#options.unixMs());
     const { digest: key, name, isCookie = false, usedUnixMs = atUnixMs } = data;
     const entries = new DetachedEntries(key, stored.entries);
@@ -153,8 +161,7 @@ export class DatabaseCatalog {
     const { value, alarm } = entryPrefixes;
     const isEmpty = entries.namesWith(value).size + entries.namesWith(alarm).size === 0;
     const lastUse: LastUse = [usedUnixMs, isCookie];
-    const expires = !isEmpty && idleMsOf(isCookie, idleMs) !== undefined;
-    entries.all.set(lastUseEntry, expires ? JSON.stringify(lastUse) : undefined, 0);
+    entries.all.set(lastUseEntry, isEmpty ? undefined : JSON.stringify(lastUse), 0);
     return this.#commitOf(entries, stored, name);
   }
 
@@ -166,7 +173,7 @@ export class DatabaseCatalog {
       from: stored.version,
       to: this.#newVersion(),
       changes: Array.from(names, (entry) => [entry, entries.get(entry) ?? null]),
-      wakeUnixMs: wakeTimeOf(entries, idleMs),
+      ...scanTimesOf(entries, idleMs),
     };
   }
 

@@ -11,7 +11,9 @@ export const sessionShape = z.strictObject({
     .describe('the digest of the routing key'),
   name: z.string().exactOptional().describe('the routing key, if it is known'),
   isCookie: z.boolean().exactOptional().describe("whether the peer's cookie selects the session"),
-  usedUnixMs: unixMs.exactOptional().describe('the last use of a session that expires when idle'),
+  usedUnixMs: unixMs
+    .exactOptional()
+    .describe('the last use in a database, rounded up by at most a day'),
   values: z
     .array(
       z.strictObject({

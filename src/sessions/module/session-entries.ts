@@ -2,7 +2,6 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { digestOf } from '../../cluster/routing/routing-key.ts';
 import { restOfDigest } from '../../protocol/ring/index.ts';
 import type { HeldSession } from '../replication/store.ts';
-import { applicationLimits } from './limits.ts';
 
 /*
  * The entries in which a module's values and alarms are stored, in replicated memory and in a database alike.
@@ -12,7 +11,7 @@ import { applicationLimits } from './limits.ts';
  * | `v:NAME` | A value as JSON (`session-values.ts`) |
  * | `t:NAME` | The Unix time at which that value expires |
  * | `w:NAME` | An alarm (`alarms/stored-alarm.ts`) |
- * | `u:` | In a database, the {@link LastUse} of a session that expires when it is idle, or has a hash in place of a name |
+ * | `u:` | In a database, the {@link LastUse} |
  * | `k:REST` | In a database, the marker of another routing key with the same digest (`collisions/session-keys.ts`) |
  */
 
@@ -98,28 +97,4 @@ export type LastUse = readonly [atUnixMs: number, isCookie: boolean, hash?: stri
 export function lastUseOf(entries: Pick<SessionEntries, 'get'>): LastUse | undefined {
   const text = entries.get(lastUseEntry);
   return text === undefined ? undefined : (JSON.parse(text) as LastUse);
-}
-
-/**
- * Returns the time for which an unused session stays in a database.
- * @param idleMs the setting `application.idleMs`
- */
-export function idleMsOf(isCookie: boolean, idleMs: number | undefined): number | undefined {
-  return isCookie ? applicationLimits.sessionIdleMs : idleMs;
-}
-
-/** Returns the time of a session's next alarm or expiry. A session is not idle while it has an alarm or a timed value. */
-export function wakeTimeOf(
-  entries: Pick<SessionEntries, 'get' | 'namesWith'>,
-  idleMs: number | undefined,
-): number | undefined {
-  let nextMs = Infinity;
-  for (const name of entries.namesWith(entryPrefixes.expiry))
-    nextMs = Math.min(nextMs, Number(entries.get(name)));
-  for (const name of entries.namesWith(entryPrefixes.alarm))
-    nextMs = Math.min(nextMs, (JSON.parse(entries.get(name)!) as [number])[0]);
-  const [usedMs = Infinity, isCookie = false] = lastUseOf(entries) ?? [];
-  if (nextMs === Infinity) nextMs = usedMs + (idleMsOf(isCookie, idleMs) ?? Infinity);
-  if (nextMs === Infinity) return undefined;
-  return Math.min(Math.max(0, Math.ceil(nextMs)), Number.MAX_SAFE_INTEGER);
 }

@@ -2,17 +2,15 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { hasRoom } from '../replication/store.ts';
 import type { Copy } from '../store/copy.ts';
 import type { DueSession } from '../store/driver.ts';
-import { storeLimits } from '../store/limits.ts';
 import type { SessionDatabase } from '../store/session-database.ts';
 import {
   entryPrefixes,
-  idleMsOf,
   lastUseEntry,
   lastUseOf,
-  wakeTimeOf,
   type LastUse,
   type SessionEntries,
 } from './session-entries.ts';
+import { dueTimeOf, lastUseStepMs, scanTimesOf } from './session-times.ts';
 import { expireValues } from './session-values.ts';
 
 export interface ExpiryHooks {
@@ -45,8 +43,7 @@ export class StoredExpiry {
       // The row is the truth, so no alarm depends on a local timer that was dropped while the session was away.
       this.#hooks.woken(copy);
       this.expire(copy);
-      // After a change of `application.idleMs`, the row has a time at which nothing is due.
-      if (copy.wakeUnixMs !== wakeUnixMs && !copy.isDirty && copy.size > 0) copy.commit();
+      if (copy.wakeUnixMs !== wakeUnixMs && !copy.isDirty) this.#correctTimes(copy);
     };
     database.check(copy, { receipts: [], done }, false);
   }
@@ -55,7 +52,7 @@ export class StoredExpiry {
     const { clock, idleMs, count } = this.#database;
     const unixMs = clock.unixMs();
     const isDue = (wakeUnixMs = Infinity): boolean => wakeUnixMs <= unixMs;
-    if (!isDue(copy.wakeUnixMs) || !isDue(wakeTimeOf(copy, idleMs))) return;
+    if (!isDue(copy.wakeUnixMs) || !isDue(dueTimeOf(scanTimesOf(copy, idleMs), idleMs))) return;
     const { value, expiry, alarm } = entryPrefixes;
     if (hasAny(copy, expiry, alarm) || this.#hooks.isInUse(copy.key)) {
       expireValues(copy, unixMs);
@@ -66,16 +63,29 @@ export class StoredExpiry {
   }
 
   recordUse(copy: Copy): void {
+    if (!hasAny(copy, entryPrefixes.value, entryPrefixes.alarm)) copy.set(lastUseEntry, undefined);
+    else if ((lastUseOf(copy)?.[0] ?? 0) < this.#database.clock.unixMs()) this.#writeUse(copy);
+  }
+
+  /**
+   * A scan has found a session in which nothing is due, because its times were stored under another `application.idleMs`.
+   * Its last use may be unknown, or rounded up by more than this setting allows, but it cannot be later than now.
+   */
+  #correctTimes(copy: Copy): void {
+    if ((lastUseOf(copy)?.[0] ?? Infinity) > this.#roundedUnixMs(copy)) this.#writeUse(copy);
+    copy.commit();
+  }
+
+  #writeUse(copy: Copy): void {
     const { isCookie = false, hash } = copy.label;
-    const idleMs = idleMsOf(isCookie, this.#database.idleMs);
-    if ((idleMs ?? hash) === undefined || !hasAny(copy, entryPrefixes.value, entryPrefixes.alarm))
-      return copy.set(lastUseEntry, undefined);
-    const unixMs = this.#database.clock.unixMs();
-    if ((lastUseOf(copy)?.[0] ?? 0) >= unixMs) return;
-    const stepMs = Math.min(storeLimits.lastUseStepMs, (idleMs ?? Infinity) / 10);
-    const atUnixMs = Math.ceil(unixMs + stepMs);
+    const atUnixMs = this.#roundedUnixMs(copy);
     const lastUse: LastUse = hash === undefined ? [atUnixMs, isCookie] : [atUnixMs, isCookie, hash];
     hasRoom(() => copy.set(lastUseEntry, JSON.stringify(lastUse)));
+  }
+
+  #roundedUnixMs({ label }: Copy): number {
+    const { clock, idleMs } = this.#database;
+    return Math.ceil(clock.unixMs()) + lastUseStepMs(label.isCookie === true, idleMs);
   }
 }
 

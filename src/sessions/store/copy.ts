@@ -5,16 +5,18 @@ import {
   entryPrefixes,
   mayBeSameOwner,
   storedLabelOf,
-  wakeTimeOf,
   type SessionEntries,
   type SessionLabel,
 } from '../module/session-entries.ts';
+import { dueTimeOf, scanTimesOf } from '../module/session-times.ts';
 import { Entries } from '../replication/entries.ts';
+import { charactersOf } from './batches.ts';
 import {
   noVersion,
   type Commit,
   type Load,
   type Loaded,
+  type ScanTimes,
   type Snapshot,
   type StoreFault,
   type Version,
@@ -49,7 +51,7 @@ export interface CopyParts {
   lost(copy: Copy): void;
   /** Called when a copy has its first state, a state that another writer has caused, or its first check after a break. */
   loaded(copy: Copy, hasChanged: boolean): void;
-  /** Called just before a commit is built, which includes any entries that this call changes. */
+  /** Called just before a commit with changes is built, which then includes any entries that this call changes. */
   committing(copy: Copy): void;
   rejected(copy: Copy, fault: StoreFault): void;
   whenReplicated(key: KeyDigest, done: () => void): void;
@@ -81,8 +83,6 @@ export class Copy implements SessionEntries {
   writeCount = 0;
   /** The number of times that the database has replaced the entries. */
   generation = 0;
-  /** The time of the next alarm or expiry, as of the last load or commit. */
-  wakeUnixMs: number | undefined;
   usedMs = 0;
   /** The time until which another writer is likely. */
   contendedUntilMs = -Infinity;
@@ -91,6 +91,7 @@ export class Copy implements SessionEntries {
   readonly #parts: CopyParts;
   #entries = new Entries();
   #version: Version | undefined;
+  #times: ScanTimes = { wakeUnixMs: undefined };
   #checks: Check[] = [];
   #sent: Sent | undefined;
   #wasLastLoad = false;
@@ -113,6 +114,11 @@ export class Copy implements SessionEntries {
 
   get characters(): number {
     return this.#entries.characters;
+  }
+
+  /** The time of the next alarm or expiry, as of the last load or commit. */
+  get wakeUnixMs(): number | undefined {
+    return dueTimeOf(this.#times, this.#parts.idleMs);
   }
 
   /** Whether the entries include a write that is not committed yet. */
@@ -224,7 +230,8 @@ export class Copy implements SessionEntries {
     count(isLoaded ? 'check' : 'load');
     lane.add({
       item: { key, known: this.#version, receipts: checks.flatMap(({ receipts }) => receipts) },
-      characters: isLoaded ? storeLimits.checkCharacters : storeLimits.loadCharacters,
+      characters: storeLimits.sessionCharacters,
+      abandon: () => this.#abandonLoad(),
       stalled: () => this.giveUp(),
       done: ({ snapshot, receipts }) => {
         const waiting = checks.splice(0);
@@ -236,10 +243,17 @@ export class Copy implements SessionEntries {
     });
   }
 
+  /** A large session may be the reason why a batch fails, so a first load is repeated only while a caller waits. */
+  #abandonLoad(): boolean {
+    if (this.#version !== undefined || this.hasChecks || this.#hasWork) return false;
+    this.#sent = undefined;
+    return true;
+  }
+
   #sendCommit(): void {
     const parts = this.#parts;
     const { commits: lane } = parts;
-    parts.committing(this);
+    if (this.next.changes.size > 0) parts.committing(this);
     const round = this.#takeRound();
     const item = this.#commitOf(round);
     this.#sent = { lane, round, checks: [] };
@@ -247,10 +261,7 @@ export class Copy implements SessionEntries {
     const add = (): void =>
       lane.add({
         item,
-        characters: item.changes.reduce(
-          (sum, [name, text]) => sum + name.length + (text?.length ?? 0),
-          0,
-        ),
+        characters: charactersOf(item),
         stalled: () => this.giveUp(),
         done: (snapshot) => {
           this.#version = item.to;
@@ -268,8 +279,8 @@ export class Copy implements SessionEntries {
     const changes = [...changed];
     changed.clear();
     if (changes.some(([name]) => !name.startsWith(entryPrefixes.value)))
-      this.wakeUnixMs = wakeTimeOf(this, idleMs);
-    const { key, label, wakeUnixMs } = this;
+      this.#times = scanTimesOf(this, idleMs);
+    const { key, label } = this;
     const versions = { from: this.#version!, to: newVersion() };
     return {
       key,
@@ -277,7 +288,7 @@ export class Copy implements SessionEntries {
       ...versions,
       changes,
       receipts,
-      wakeUnixMs,
+      ...this.#times,
       ...ageOfRow(this, unixMs()),
     };
   }
@@ -311,7 +322,7 @@ export class Copy implements SessionEntries {
     this.#version = version;
     this.#entries = new Entries();
     this.#entries.merge(entries.map(([entry, text]) => [entry, 1, text]));
-    this.wakeUnixMs = wakeTimeOf(this, this.#parts.idleMs);
+    this.#times = scanTimesOf(this, this.#parts.idleMs);
     const stored = storedLabelOf(name, this);
     this.label = mayBeSameOwner(stored, this.label) ? completedLabel(stored, this.label) : stored;
     if (this.label.name !== name && this.size > 0) this.commit();

@@ -37,8 +37,16 @@ export interface Loaded {
   readonly receipts: readonly string[];
 }
 
+/** The times by which scans find a session. At most one of them is set. */
+export interface ScanTimes {
+  /** The time of the next alarm, or of an expiry that does not depend on `application.idleMs`. */
+  readonly wakeUnixMs: number | undefined;
+  /** The recorded use of a session that `application.idleMs` applies to, whether or not that is set. */
+  readonly idleSinceUnixMs?: number | undefined;
+}
+
 /** One atomic change of a session. It succeeds if the row has the version `from` or `to`, so it can be sent again unchanged. */
-export interface Commit {
+export interface Commit extends ScanTimes {
   readonly key: KeyDigest;
   /** Undefined keeps the stored name. */
   readonly name: string | undefined;
@@ -51,8 +59,6 @@ export interface Commit {
    * commit fails as if it had met another version, so that no step counts twice.
    */
   readonly receipts: readonly string[];
-  /** The time at which the session next has an alarm or an expiry. */
-  readonly wakeUnixMs: number | undefined;
   /** Whether the session has no entry after this commit. */
   readonly isEmpty: boolean;
   /** The time from which the receipts and an emptied row age. */
@@ -64,20 +70,41 @@ export interface DueSession {
   readonly wakeUnixMs: number;
 }
 
+export interface IdleSession {
+  readonly key: KeyDigest;
+  readonly sinceUnixMs: number;
+}
+
 export interface NamedSession {
   readonly key: KeyDigest;
   readonly name: string | undefined;
 }
 
-/** Each operation rejects with a {@link StoreFault}. */
+/**
+ * Each operation rejects with a {@link StoreFault}. The reply to a batch ends once it has `replyCharactersMax`, so it may
+ * have results for only the first items. The others have not been applied.
+ */
 export interface StoreDriver {
-  /** Reads sessions without writing or locking anything. Returns one result for each load. */
-  load(batch: readonly Load[]): Promise<readonly Loaded[]>;
   /**
-   * Applies commits durably. They are sorted by key, so that two batches cannot deadlock. Returns undefined for each commit
-   * that has succeeded, and the present state of the session for each one that has met another version.
+   * Reads sessions without locking them.
+   * @param writer the name of a peer that will report what it reads, which must then be as durable as a commit
    */
-  commit(batch: readonly Commit[]): Promise<readonly (Snapshot | undefined)[]>;
+  load(batch: readonly Load[], writer?: string): Promise<readonly Loaded[]>;
+  /**
+   * Applies commits durably, and increments the count of their writer. They are sorted by key, so that two batches cannot
+   * deadlock. Returns undefined for each commit that has succeeded, and the present state of the session for each one that
+   * has met another version.
+   */
+  commit(batch: readonly Commit[], writer?: string): Promise<readonly (Snapshot | undefined)[]>;
+  /** Returns the number of batches that have been committed under the name of a writer. */
+  countOf(writer: string): Promise<number>;
+  /** Returns one page of the sessions with a pool's tag that have been idle since a time, ordered by their times and keys. */
+  idle(
+    tag: string,
+    byUnixMs: number,
+    after: IdleSession | undefined,
+    size: number,
+  ): Promise<readonly IdleSession[]>;
   /** Returns one page of the sessions that must wake by a time, ordered by their wake times and then by their keys. */
   due(
     byUnixMs: number,

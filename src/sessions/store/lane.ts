@@ -1,3 +1,4 @@
+import { batchLength } from './batches.ts';
 import { StoreFault } from './driver.ts';
 import { storeLimits } from './limits.ts';
 
@@ -8,14 +9,17 @@ export interface Operation<Item, Result> {
   readonly done: (result: Result) => void;
   /** Called in place of `done` if the database has rejected this item for its data. */
   readonly rejected?: (fault: StoreFault) => void;
-  /** Called if the database is down. The operation is still repeated. */
+  /** Called if the database is down. */
   readonly stalled: () => void;
+  /** Called after a failure. It returns true if nobody needs the result any more, and the operation then ends. */
+  readonly abandon?: () => boolean;
 }
 
 export interface LaneOptions<Item, Result> {
+  /** Resolves with the results of the first items, and of at least one. */
   readonly send: (batch: readonly Item[]) => Promise<readonly Result[]>;
   readonly after: (delayMs: number, callback: () => void) => unknown;
-  /** Called after each batch. The next one leaves only with the next call of {@link Lane.flush}. */
+  /** Called when the next batch may leave. It leaves only with the next call of {@link Lane.flush}. */
   readonly advanced: () => void;
   readonly failed: () => void;
   /** Called when the lane has gone down or has come back. */
@@ -23,16 +27,19 @@ export interface LaneOptions<Item, Result> {
 }
 
 /**
- * Sends operations of one kind to the database in batches. One batch is under way at a time, and it is repeated
- * unchanged until it gets a reply.
+ * Sends operations of one kind to the database in batches, one batch at a time, until each has a result.
+ *
+ * A batch may fail because it takes too long, or because of one of its items. Each failure therefore halves the next
+ * batch, and each success doubles it.
  */
 export class Lane<Item extends { readonly key: string }, Result> {
-  /** The latest failure of the batch that is under way. */
+  /** The latest failure since the last reply. */
   fault: StoreFault | undefined;
   readonly #options: LaneOptions<Item, Result>;
-  readonly #queue: Operation<Item, Result>[] = [];
-  /** The batch that is under way, followed by the other halves of any that the database has rejected. */
-  readonly #batches: (readonly Operation<Item, Result>[])[] = [];
+  #queue: Operation<Item, Result>[] = [];
+  /** The batch that is under way. It is empty in the pause after a failure. */
+  #batch: readonly Operation<Item, Result>[] | undefined;
+  #lengthMax = Infinity;
   #waitedMs = 0;
   #isCounting = false;
 
@@ -46,7 +53,7 @@ export class Lane<Item extends { readonly key: string }, Result> {
 
   /** The number of operations that have no result yet. */
   get size(): number {
-    return this.#batches.reduce((sum, { length }) => sum + length, this.#queue.length);
+    return (this.#batch?.length ?? 0) + this.#queue.length;
   }
 
   add(operation: Operation<Item, Result>): void {
@@ -56,53 +63,57 @@ export class Lane<Item extends { readonly key: string }, Result> {
 
   /** Sends the next batch, unless one is under way. */
   flush(): void {
-    if (this.#batches.length > 0 || this.#queue.length === 0) return;
-    let characters = 0;
-    const last = this.#queue.findIndex(
-      (each) => (characters += each.characters) >= storeLimits.batchCharactersMax,
-    );
-    const batch = this.#queue.splice(0, last < 0 ? Infinity : last + 1);
-    this.#batches.push(batch.sort((a, b) => (a.item.key < b.item.key ? -1 : 1)));
-    this.#send();
-  }
-
-  #send(): void {
+    if (this.#batch !== undefined || this.#queue.length === 0) return;
+    const length = batchLength(this.#queue, ({ characters }) => characters);
+    const batch = this.#queue.splice(0, Math.min(length, this.#lengthMax));
+    this.#batch = batch.sort((a, b) => (a.item.key < b.item.key ? -1 : 1));
     this.#countTime();
-    const batch = this.#batches[0]!;
     this.#options.send(batch.map(({ item }) => item)).then(
       (results) => {
-        this.#next();
-        batch.forEach(({ done }, at) => done(results[at]!));
+        const rest = batch.slice(results.length);
+        this.#replied(rest, rest.length > 0 ? results.length : 2 * this.#lengthMax);
+        results.forEach((result, at) => batch[at]!.done(result));
       },
       (error: unknown) => this.#failed(batch, error),
     );
   }
 
-  #next(...halves: (readonly Operation<Item, Result>[])[]): void {
+  /** @param rest the operations of the batch that have no result */
+  #replied(rest: readonly Operation<Item, Result>[], lengthMax: number): void {
     const { isDown } = this;
-    this.#batches.splice(0, 1, ...halves);
+    this.#queue.unshift(...rest);
+    this.#batch = this.fault = undefined;
+    this.#lengthMax = lengthMax;
     this.#waitedMs = 0;
-    this.fault = undefined;
     if (isDown) this.#options.changed();
-    if (this.#batches.length > 0) this.#send();
-    else this.#options.advanced();
+    this.#options.advanced();
   }
 
   #failed(batch: readonly Operation<Item, Result>[], error: unknown): void {
     const fault =
       error instanceof StoreFault ? error : new StoreFault('unreachable', String(error));
-    const rejected = fault.kind === 'data' ? batch[0]?.rejected : undefined;
+    const rejected = fault.kind === 'data' ? batch[0]!.rejected : undefined;
+    const half = Math.ceil(batch.length / 2);
     this.#options.failed();
     if (rejected === undefined) {
       this.fault = fault;
-      this.#options.after(storeLimits.retryMs, () => this.#send());
-    } else if (batch.length > 1) {
-      const half = batch.length >> 1;
-      this.#next(batch.slice(0, half), batch.slice(half));
-    } else {
-      this.#next();
+      this.#lengthMax = half;
+      this.#retryLater(batch);
+    } else if (batch.length > 1) this.#replied(batch, half);
+    else {
+      this.#replied([], Infinity);
       rejected(fault);
     }
+  }
+
+  #retryLater(batch: readonly Operation<Item, Result>[]): void {
+    this.#batch = [];
+    // The batch goes to the end of the queue, because it may fail again where other sessions would succeed.
+    this.#queue = [...this.#queue, ...batch].filter(({ abandon }) => abandon?.() !== true);
+    this.#options.after(storeLimits.retryMs, () => {
+      this.#batch = undefined;
+      this.#options.advanced();
+    });
   }
 
   #countTime(): void {
@@ -110,11 +121,11 @@ export class Lane<Item extends { readonly key: string }, Result> {
     this.#isCounting = true;
     this.#options.after(storeLimits.downStepMs, () => {
       this.#isCounting = false;
-      if (this.#batches.length === 0 || this.isDown) return;
+      if ((this.#batch ?? this.fault) === undefined || this.isDown) return;
       this.#waitedMs += storeLimits.downStepMs;
       if (this.#waitedMs < storeLimits.downMs) return this.#countTime();
       this.#options.changed();
-      for (const { stalled } of [...this.#batches.flat(), ...this.#queue]) stalled();
+      for (const { stalled } of [...(this.#batch ?? []), ...this.#queue]) stalled();
     });
   }
 }

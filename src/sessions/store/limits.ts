@@ -4,13 +4,14 @@ export const storeLimits = {
   downMs: 2_000,
   /** That time is counted in steps of this length, so that a pause of this process does not look like an outage. */
   downStepMs: 250,
-  /** The pause before a failed batch is sent again. */
+  /** The pause after a batch has failed. */
   retryMs: 100,
-  /** The size above which no further session is added to a batch. */
-  batchCharactersMax: 4_194_304,
-  /** The sizes that are assumed for a session that must be loaded, and for one whose version is only checked. */
-  loadCharacters: 65_536,
-  checkCharacters: 4_096,
+  /** The size at which no further session is added to a batch, or to its reply. */
+  batchCharactersMax: 1_048_576,
+  replyCharactersMax: 1_048_576,
+  /** The sizes that count for each session of a batch and for each row that it writes, beside their texts. */
+  sessionCharacters: 1_024,
+  rowCharacters: 128,
   /** The number of sessions that wait for their first load. The handler of a further one runs without its values. */
   waitingLoadsMax: 1_024,
   /** The number of waiting loads above which the loads for alarms and takeovers give way to those for requests. */
@@ -35,6 +36,10 @@ export const storeLimits = {
   /** The time for which receipts and the rows of emptied sessions are kept, and the interval at which older ones are deleted. */
   receiptMs: 86_400_000,
   pruneMs: 60_000,
-  /** The most by which the stored time of a session's last use is rounded up. */
+  /** The most by which the stored time of a session's last use is rounded up, and the same if it never expires. */
   lastUseStepMs: 600_000,
+  lastingUseStepMs: 86_400_000,
+  /** The interval at which a peer checks whether the database has lost confirmed commits, and the time for which it reports that. */
+  rewindCheckMs: 2_000,
+  rewindNoticeMs: 86_400_000,
 } as const;

@@ -9,6 +9,7 @@ import { Copy, type Check, type CopyParts } from './copy.ts';
 import type { StoreDriver, StoreFaultKind } from './driver.ts';
 import { Lane, type LaneOptions } from './lane.ts';
 import { storeLimits } from './limits.ts';
+import { WriteCount } from './write-count.ts';
 
 /*
  * A database holds a module's values and alarms, so that an acknowledged write outlasts every peer. It also decides
@@ -22,6 +23,8 @@ import { storeLimits } from './limits.ts';
 export interface DatabaseStatus {
   /** Set while an operation has gone without a reply for too long. */
   readonly outage: { readonly kind: StoreFaultKind; readonly cause: string } | undefined;
+  /** The time since the database was found to have lost confirmed commits, if that is recent. */
+  readonly rewindAgeMs: number | undefined;
   /** The number of sessions whose values are in this process's memory. */
   readonly loaded: number;
   /** The number of those that wait for a load or a commit. */
@@ -35,6 +38,9 @@ export interface DatabaseClock extends Pick<SessionPorts, 'after'> {
 
 export interface SessionDatabaseOptions extends Pick<CopyParts, 'idleMs'> {
   readonly driver: StoreDriver;
+  /** The name of this process, and the tag of its module's pool. */
+  readonly name: string;
+  readonly poolTag: string;
   readonly clock: DatabaseClock;
   readonly counters: Pick<Counters, 'count'>;
   readonly log: Log<'info' | 'warn' | 'error'>;
@@ -52,12 +58,14 @@ export interface CopyOwner extends Pick<CopyParts, 'loaded' | 'committing' | 'wh
 export class SessionDatabase {
   readonly driver: StoreDriver;
   readonly idleMs: number | undefined;
+  readonly poolTag: string;
   readonly clock: DatabaseClock;
   readonly count: (reason: string) => void;
   /** The copies to which the module has written in this turn of the event loop. */
   readonly written: Set<Copy> = new Set<Copy>();
   readonly #log: SessionDatabaseOptions['log'];
   readonly #parts: CopyParts;
+  readonly #writes: WriteCount;
   readonly #copies = new Map<KeyDigest, Copy>();
   /** The copies that have been unloaded. A module that has kept a `Session` for a timer can still use its copy. */
   readonly #dormant = new Map<KeyDigest, WeakRef<Copy>>();
@@ -69,10 +77,11 @@ export class SessionDatabase {
   readonly #backlog = new Set<Copy>();
   #owner: CopyOwner | undefined;
   #contendedUntilMs = -Infinity;
+  #rewoundMs = -Infinity;
   #isFlushing = false;
   #isStopped = false;
 
-  constructor({ driver, clock, counters, log, idleMs }: SessionDatabaseOptions) {
+  constructor({ driver, name, poolTag, clock, counters, log, idleMs }: SessionDatabaseOptions) {
     const after: DatabaseClock['after'] = (delayMs, callback) =>
       clock.after(delayMs, () => this.#isStopped || callback());
     const limitedLog = new LimitedLog(log, clock.now);
@@ -80,6 +89,8 @@ export class SessionDatabase {
     let commitCount = 0;
     this.driver = driver;
     this.idleMs = idleMs;
+    this.poolTag = poolTag;
+    this.#writes = new WriteCount(driver, name);
     this.clock = { now: clock.now, unixMs: clock.unixMs, after };
     this.count = (reason) => counters.count('session_store', reason);
     this.#log = log;
@@ -93,8 +104,8 @@ export class SessionDatabase {
       ...this.clock,
       idleMs,
       count: this.count,
-      loads: new Lane({ ...events, send: (batch) => driver.load(batch) }),
-      commits: new Lane({ ...events, send: (batch) => driver.commit(batch) }),
+      loads: new Lane({ ...events, send: (batch) => driver.load(batch, name) }),
+      commits: new Lane({ ...events, send: (batch) => this.#writes.commit(batch) }),
       newVersion: () => `${processToken}.${(++commitCount).toString(36)}`,
       due: (copy) => this.#sendSoon(copy),
       written: (copy) => {
@@ -129,7 +140,9 @@ export class SessionDatabase {
     const silence = `it has not replied for ${storeLimits.downMs / 1_000} s`;
     const { kind = 'unreachable', message: cause = silence } = lane?.fault ?? {};
     const waiting = loads.size + commits.size + this.#due.size + this.#backlog.size;
-    return { outage: lane && { kind, cause }, loaded: this.#copies.size, waiting };
+    const ageMs = this.clock.now() - this.#rewoundMs;
+    const rewindAgeMs = ageMs < storeLimits.rewindNoticeMs ? ageMs : undefined;
+    return { outage: lane && { kind, cause }, rewindAgeMs, loaded: this.#copies.size, waiting };
   }
 
   /** Whether a write could not be confirmed now. A full database may still serve reads. */
@@ -145,6 +158,7 @@ export class SessionDatabase {
   attach(owner: CopyOwner): void {
     this.#owner = owner;
     this.#unloadLater(0);
+    this.#watchForRewind();
   }
 
   stop(): void {
@@ -247,6 +261,8 @@ export class SessionDatabase {
       else break;
       this.#backlog.delete(copy);
     }
+    // Only a reply ends a failure, and all loads may have been abandoned.
+    if (loads.fault !== undefined) this.probe();
     loads.flush();
     commits.flush();
   }
@@ -260,6 +276,23 @@ export class SessionDatabase {
       outage,
       'the session store is not available, so requests that use values fail while calls go on; check the database',
     );
+  }
+
+  #watchForRewind(): void {
+    const report = (hasFallen: boolean): void => {
+      if (!hasFallen) return;
+      this.#rewoundMs = this.clock.now();
+      this.count('rewound');
+      this.#log.error(
+        {},
+        'the session store has gone back in time, and has lost writes that it had confirmed; unless you have restored a backup, make its standby synchronous',
+      );
+    };
+    // The lanes report an outage.
+    void this.#writes
+      .hasFallen()
+      .then(report, () => undefined)
+      .then(() => this.clock.after(storeLimits.rewindCheckMs, () => this.#watchForRewind()));
   }
 
   /** @param scans the number of scans since the last one that looked at every copy */

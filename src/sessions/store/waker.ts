@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { idleDelayMs } from '../module/session-times.ts';
 import type { DueSession } from './driver.ts';
 import { storeLimits } from './limits.ts';
 import type { SessionDatabase } from './session-database.ts';
@@ -28,8 +29,47 @@ interface Sighting {
   readonly sinceMs: number;
 }
 
-export class Waker {
+type ReadPage = (
+  byUnixMs: number,
+  after: DueSession | undefined,
+  size: number,
+) => Promise<readonly DueSession[]>;
+
+/** Starts the scans of a database. Idle sessions have a scan of their own, so that a backlog of them holds up no alarm. */
+export function startWaking(
+  database: SessionDatabase,
+  places: SessionPlaces,
+  wake: (it: DueSession) => void,
+): void {
+  const { driver, idleMs } = database;
+  const reads: ReadPage[] = [(...page) => driver.due(...page)];
+  if (idleMs !== undefined) reads.push(idlePages(database, idleDelayMs(idleMs)));
+  for (const read of reads) new Scan(database, places, read, wake).scanLater();
+  pruneAfter(database, storeLimits.pruneMs);
+}
+
+function idlePages({ driver, poolTag }: SessionDatabase, delayMs: number): ReadPage {
+  return async (byUnixMs, after, size) => {
+    const last = after && { key: after.key, sinceUnixMs: after.wakeUnixMs - delayMs };
+    const page = await driver.idle(poolTag, byUnixMs - delayMs, last, size);
+    return page.map(({ key, sinceUnixMs }) => ({ key, wakeUnixMs: sinceUnixMs + delayMs }));
+  };
+}
+
+function pruneAfter(database: SessionDatabase, delayMs: number): void {
+  const { driver, clock } = database;
+  const { receiptMs, pageRows, pruneMs, retryMs } = storeLimits;
+  clock.after(delayMs, () => {
+    driver.prune(Math.floor(clock.unixMs()) - receiptMs, pageRows).then(
+      (count) => pruneAfter(database, count < pageRows ? pruneMs : retryMs),
+      () => pruneAfter(database, pruneMs),
+    );
+  });
+}
+
+class Scan {
   readonly #database: SessionDatabase;
+  readonly #read: ReadPage;
   readonly #places: SessionPlaces;
   readonly #wake: (session: DueSession) => void;
   /** The overdue sessions of other instances at the head of the last scan, and of the present one. A backlog moves its head. */
@@ -37,18 +77,19 @@ export class Waker {
   #seen = new Map<KeyDigest, Sighting>();
   #searchCount = 0;
 
-  constructor(database: SessionDatabase, places: SessionPlaces, wake: (it: DueSession) => void) {
+  constructor(
+    database: SessionDatabase,
+    places: SessionPlaces,
+    read: ReadPage,
+    wake: (it: DueSession) => void,
+  ) {
     this.#database = database;
+    this.#read = read;
     this.#places = places;
     this.#wake = wake;
   }
 
-  start(): void {
-    this.#scanLater();
-    this.#pruneAfter(storeLimits.pruneMs);
-  }
-
-  #scanLater(): void {
+  scanLater(): void {
     const { clock } = this.#database;
     this.#overdue = this.#seen;
     this.#seen = new Map();
@@ -59,15 +100,15 @@ export class Waker {
 
   #readPage(byUnixMs: number, after: DueSession | undefined): void {
     const database = this.#database;
-    database.driver.due(byUnixMs, after, storeLimits.pageRows).then(
+    this.#read(byUnixMs, after, storeLimits.pageRows).then(
       (page) =>
         this.#consider([...page].reverse(), () => {
-          if (page.length < storeLimits.pageRows) this.#scanLater();
+          if (page.length < storeLimits.pageRows) this.scanLater();
           else this.#readPage(byUnixMs, page.at(-1));
         }),
       () => {
         database.probe();
-        this.#scanLater();
+        this.scanLater();
       },
     );
   }
@@ -106,16 +147,5 @@ export class Waker {
     const isLate = now() - sinceMs >= storeLimits.lateMs;
     if (!isLate) this.#seen.set(key, { wakeUnixMs, sinceMs });
     return isLate;
-  }
-
-  #pruneAfter(delayMs: number): void {
-    const { driver, clock } = this.#database;
-    const { receiptMs, pageRows, pruneMs, retryMs } = storeLimits;
-    clock.after(delayMs, () => {
-      driver.prune(Math.floor(clock.unixMs()) - receiptMs, pageRows).then(
-        (count) => this.#pruneAfter(count < pageRows ? pruneMs : retryMs),
-        () => this.#pruneAfter(pruneMs),
-      );
-    });
   }
 }

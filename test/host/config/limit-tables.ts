@@ -283,6 +283,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Requests that wait for their session to move, or for its primary to be confirmed', count(sessionLimits.gatedRequestsMax), 'Further requests are rejected.', 'sessions{gate-full}'],
     ['Wait of a request while a move waits for running handlers', time(sessionLimits.handlersMs), 'The session moves, and the requests of those handlers fail if one writes.', 'sessions{set-late}'],
     ['Wait for the database of a module', time(storeLimits.downMs), 'Requests that use values fail until it replies.', 'session_store{down}'],
+    ['One batch of that database, and its reply', `About ${count(storeLimits.batchCharactersMax)} and ${count(storeLimits.replyCharactersMax)} characters`, 'Further sessions wait for the next batch. A failure halves that.', 'session_store{failed-operation}'],
     ['Sessions that wait for their first load from that database', count(storeLimits.waitingLoadsMax), 'A further handler runs without its values, and fails if it uses one.', 'session_store{loads-full}'],
     ['Sessions of that database in memory', `${count(storeLimits.loadedMax)}, or ${count(storeLimits.loadedCharactersMax)} characters`, `Unused ones leave memory before ${time(storeLimits.unloadMs)} have passed, and keep their values.`, 'session_store{unloaded-for-room}'],
     ['Age of the receipt that keeps `ended` from counting twice', time(storeLimits.receiptMs), 'A peer that returns from a longer partition with the dialog can repeat its writes.'],

@@ -162,11 +162,8 @@ for (const store of ['memory', 'database'] as const)
       await site.edit('room-0', { kind: 'set', name: 'extra', value: true });
       assert.equal(await site.count('room-0'), 2);
       assert.deepEqual(await site.import(sessions, true), ['changed', 'same', 'same']);
-      assert.deepEqual(await site.edit('room-0', { kind: 'get' }), {
-        digest: sessions[0]!.digest,
-        values: sessions[0]!.values,
-        alarms: sessions[0]!.alarms,
-      });
+      const { digest, values, alarms } = await site.edit('room-0', { kind: 'get' });
+      assert.deepEqual({ digest, name: 'room-0', values, alarms }, sessions[0]);
     });
 
     it('are listed in pages by prefix, without calls, cookies and empty sessions', async (t) => {
@@ -191,13 +188,13 @@ for (const store of ['memory', 'database'] as const)
       for (const { name } of site.cluster.running) site.cluster.drain(name);
       await site.time.run(5_000);
       const exported = await site.export();
+      const withoutUse = (page: Page): object[] => page.map((it) => ({ ...it, usedUnixMs: 0 }));
       assert.deepEqual(
-        exported.find(({ name }) => name === 'ann'),
-        account('ann', 5),
+        withoutUse(exported.filter(({ name }) => name === 'ann')),
+        withoutUse([account('ann', 5)]),
       );
       const other = await Site.start(store === 'memory' ? 'database' : 'memory');
       await other.import(exported);
-      const withoutUse = (page: Page): object[] => page.map((it) => ({ ...it, usedUnixMs: 0 }));
       assert.deepEqual(withoutUse(await other.export()), withoutUse(exported));
       assert.deepEqual([exported.length, exported.filter((it) => it.isCookie).length], [8, 1]);
       await other.time.run(80_000);

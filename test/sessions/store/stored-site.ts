@@ -75,7 +75,7 @@ export async function storedSite(
   };
   let foreignCount = 0;
   /** Writes as an instance would that the peers know nothing of. */
-  const writeBehind = (value: string, content: unknown, name = 'acc') =>
+  const writeBehind = (value: string, content: unknown, name = 'acc', more = {}) =>
     database.tables.commit([
       {
         key: digestOf(name),
@@ -87,6 +87,7 @@ export async function storedSite(
         wakeUnixMs: undefined,
         isEmpty: false,
         atUnixMs: cluster.now(),
+        ...more,
       },
     ]);
   const count = (reason: string, metric = 'session_store') =>

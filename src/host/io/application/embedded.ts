@@ -29,7 +29,7 @@ import { SessionEditor } from '../../../sessions/module/session-editor.ts';
 import { StoredSessions } from '../../../sessions/module/stored-sessions.ts';
 import type { Visit } from '../../../sessions/module/visit.ts';
 import type { SessionDatabase } from '../../../sessions/store/session-database.ts';
-import { Waker, type SessionPlaces } from '../../../sessions/store/waker.ts';
+import { startWaking, type SessionPlaces } from '../../../sessions/store/waker.ts';
 import { serviceRestart } from './embedded-web-socket.ts';
 import { Alarms } from '../../../sessions/module/alarms/alarms.ts';
 import { InternalRequests } from '../../../sessions/module/web/internal-requests.ts';
@@ -278,7 +278,7 @@ export class EmbeddedApplicationHost implements Application {
     const parts = { store: sessions, alarms: this.#alarms, sockets: this.#web.sockets, unixMs };
     this.sessions = new SessionEditor({ ...parts, stored, gates }, calls.dialogs);
     if (durable !== undefined)
-      new Waker(durable.database, durable.places, (due) => stored?.wake(due)).start();
+      startWaking(durable.database, durable.places, (due) => stored?.wake(due));
     const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
     sessions.observe({
       // During an outage, only this instance has the values and alarms that its calls need.

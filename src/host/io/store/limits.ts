@@ -8,6 +8,8 @@ export const storeDriverLimits = {
   lockTimeoutMs: 4_000,
   /** An operation without a reply fails after this time, and its connection to PostgreSQL is closed. */
   replyTimeoutMs: 5_000,
+  /** The same for the operation that creates a store or adds a revision to it, which reads every session. */
+  upgradeTimeoutMs: 600_000,
   /** An unused connection to PostgreSQL is closed after this time, before a firewall would silently drop it. */
   idleTimeoutMs: 30_000,
   /** The interval at which an operation tries again to get the write lock of a SQLite file. */

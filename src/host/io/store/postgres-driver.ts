@@ -1,9 +1,12 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
+import { defaultPool } from '../../../base/pool.ts';
 import type { PostgresAddress } from '../../../base/store-address.ts';
+import { tagOfPool } from '../../../protocol/ring/index.ts';
 import {
   StoreFault,
   type Commit,
   type DueSession,
+  type IdleSession,
   type Load,
   type Loaded,
   type NamedSession,
@@ -13,41 +16,68 @@ import {
 import { storeDriverLimits } from './limits.ts';
 import { factsQuery, risksOf, type ServerFacts } from './postgres-facts.ts';
 import { missingFault, standbyFault } from './postgres-faults.ts';
+import { runFunction } from './postgres-functions.ts';
 import { PostgresPool } from './postgres-pool.ts';
-import { createQuery } from './postgres-schema.ts';
-import { storeFormat, type StoreConnection, type StoreOptions } from './store-connection.ts';
+import { createQuery, numbersQuery, type StoreNumbers } from './postgres-schema.ts';
+import {
+  formatFault,
+  storeFormat,
+  type StoreConnection,
+  type StoredPool,
+  type StoreOptions,
+} from './store-connection.ts';
 import { nameIn, storedName, storedPrefix } from './stored-name.ts';
 
 type SnapshotRow = { version: string; name: string; entries: StoredEntry[] } | null;
 
-/** Keeps a store in PostgreSQL. `postgres-schema.ts` has the server's half of each operation. */
+interface LoadedRow {
+  readonly snapshot: SnapshotRow;
+  readonly present: readonly boolean[];
+}
+
+/** Keeps a store in PostgreSQL. `postgres-functions.ts` has the server's half of each operation. */
 export class PostgresDriver implements StoreConnection {
   readonly #pool: PostgresPool;
-  readonly #mustExist: boolean;
+  readonly #options: StoreOptions;
   /** Settles when the store is known to exist. A failed attempt is forgotten. */
   #opening: Promise<void> | undefined;
 
-  constructor(address: PostgresAddress, { mustExist = false }: StoreOptions) {
+  constructor(address: PostgresAddress, options: StoreOptions) {
     this.#pool = new PostgresPool(address);
-    this.#mustExist = mustExist;
+    this.#options = options;
   }
 
   async check(): Promise<readonly string[]> {
-    await this.#run('check', {});
+    await (this.#options.mustExist === true ? this.#inspect() : this.#run('check', {}));
     return [...risksOf(await this.#pool.query<ServerFacts>(factsQuery)), ...this.#pool.risks()];
   }
 
-  async load(batch: readonly Load[]): Promise<readonly Loaded[]> {
-    const input = batch.map((load) => ({ ...load, receipts: load.receipts.map(quoted) }));
-    const rows = await this.#run<{ snapshot: SnapshotRow; present: boolean[] }[]>('load', input);
+  async load(batch: readonly Load[], writer?: string): Promise<readonly Loaded[]> {
+    const loads = batch.map((load) => ({ ...load, receipts: load.receipts.map(quoted) }));
+    const rows = await this.#run<LoadedRow[]>('load', { batch: loads, writer });
     return rows.map(({ snapshot, present }, at) => ({
       snapshot: snapshotIn(snapshot),
       receipts: batch[at]!.receipts.filter((_, index) => present[index]),
     }));
   }
 
-  async commit(batch: readonly Commit[]): Promise<readonly (Snapshot | undefined)[]> {
-    return (await this.#run<SnapshotRow[]>('commit', batch.map(commitRow))).map(snapshotIn);
+  async commit(batch: readonly Commit[], writer = ''): Promise<readonly (Snapshot | undefined)[]> {
+    const input = { batch: batch.map(commitRow), writer };
+    return (await this.#run<SnapshotRow[]>('commit', input)).map(snapshotIn);
+  }
+
+  countOf(writer: string): Promise<number> {
+    return this.#run('count', { writer });
+  }
+
+  idle(
+    tag: string,
+    byUnixMs: number,
+    after: IdleSession | undefined,
+    size: number,
+  ): Promise<IdleSession[]> {
+    const { sinceUnixMs: since = -1, key = '' } = after ?? {};
+    return this.#run('idle', { tag, by: Math.floor(byUnixMs), since, key, size });
   }
 
   due(byUnixMs: number, after: DueSession | undefined, size: number): Promise<DueSession[]> {
@@ -75,6 +105,12 @@ export class PostgresDriver implements StoreConnection {
     return new Map(await this.#run<[string, string][]>('register', { peer, token }));
   }
 
+  async pools(own: string = defaultPool): Promise<readonly StoredPool[]> {
+    const input = { tag: tagOfPool(own), name: own };
+    const rows = await this.#run<{ tag: string; name: string | null }[]>('pools', input);
+    return rows.map(({ tag, name }) => ({ tag, name: name ?? undefined }));
+  }
+
   close(): Promise<void> {
     return this.#pool.close();
   }
@@ -84,12 +120,20 @@ export class PostgresDriver implements StoreConnection {
       this.#opening = undefined;
       throw fault;
     }));
-    const values = [storeFormat, storeDriverLimits.lockTimeoutMs, operation, JSON.stringify(input)];
-    const call = 'SELECT sailring_run($1, $2, $3, $4) AS result';
+    const values = [storeDriverLimits.lockTimeoutMs, operation, JSON.stringify(input)];
+    const call = `SELECT ${runFunction}($1, $2, $3) AS result`;
     return (await this.#pool.query<{ result: Result }>(call, values)).result;
   }
 
   async #open(): Promise<void> {
+    const found = await this.#inspect();
+    if (found === 'current') return;
+    await this.#pool.query(createQuery, [], storeDriverLimits.upgradeTimeoutMs);
+    if (found === 'missing') this.#options.created?.();
+  }
+
+  /** Verifies the server and the store without writing. */
+  async #inspect(): Promise<'missing' | 'earlier' | 'current'> {
     const { exists, isStandby, encoding, skippedSchema } =
       await this.#pool.query<ServerFacts>(factsQuery);
     if (isStandby) throw standbyFault();
@@ -103,9 +147,11 @@ export class PostgresDriver implements StoreConnection {
         'unfit',
         `the search_path begins with the schema ${skippedSchema}, which is missing or which this user may not use; create it with AUTHORIZATION for this user, or remove it from the path`,
       );
-    if (exists) return;
-    if (this.#mustExist) throw missingFault();
-    await this.#pool.query(createQuery);
+    if (!exists && this.#options.mustExist === true) throw missingFault();
+    if (!exists) return 'missing';
+    const { format, revision } = await this.#pool.query<StoreNumbers>(numbersQuery);
+    if (format !== storeFormat) throw formatFault(format);
+    return revision === null ? 'earlier' : 'current';
   }
 }
 
@@ -118,6 +164,7 @@ function commitRow(commit: Commit): object {
     changes: changes.map(([entry, text]) => [quoted(entry), text]),
     receipts: receipts.map(quoted),
     wakeAt: wakeUnixMs === undefined ? null : Math.ceil(wakeUnixMs),
+    idleSince: commit.idleSinceUnixMs,
     emptiedAt: isEmpty ? at : null,
   };
 }

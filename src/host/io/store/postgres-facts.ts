@@ -16,6 +16,7 @@ const skippedSchema = `(SELECT name FROM (SELECT coalesce(first[1], lower(first[
  */
 const isOwn = `(n.nspname = current_schema() OR pg_get_userbyid(c.relowner) = current_user AND NOT ${isPathChosen})`;
 export const storeExists = `EXISTS (SELECT ${visibleStores} AND ${isOwn})`;
+export const storeSchema = `(SELECT n.nspname ${visibleStores} AND pg_table_is_visible(c.oid))`;
 const hiddenStores = `ARRAY(SELECT n.nspname::text ${visibleStores}
   AND NOT pg_table_is_visible(c.oid) AND has_table_privilege(c.oid, 'SELECT'))`;
 
@@ -28,7 +29,6 @@ export interface ServerFacts {
   readonly skippedSchema: string | null;
   readonly isStandby: boolean;
   readonly encoding: string;
-  readonly commitMode: string;
   readonly fsync: string;
   readonly synchronousStandbys: string;
   readonly standbys: number;
@@ -36,25 +36,22 @@ export interface ServerFacts {
 
 /** Returns one row of {@link ServerFacts}. Any user may count the rows of `pg_stat_replication`. */
 export const factsQuery = `SELECT ${storeExists} AS "exists", pg_is_in_recovery() AS "isStandby",
-  (SELECT n.nspname ${visibleStores} AND pg_table_is_visible(c.oid)) AS schema, to_json(${hiddenStores}) AS "hiddenStores",
-  ${skippedSchema} AS "skippedSchema", current_setting('server_encoding') AS encoding, current_setting('synchronous_commit') AS "commitMode",
+  ${storeSchema} AS schema, to_json(${hiddenStores}) AS "hiddenStores",
+  ${skippedSchema} AS "skippedSchema", current_setting('server_encoding') AS encoding,
   current_setting('fsync') AS fsync, current_setting('synchronous_standby_names') AS "synchronousStandbys",
   (SELECT count(*)::integer FROM pg_stat_replication) AS standbys`;
 
 /** Returns the ways in which a server's settings can lose or hide a commit that it has confirmed. */
 export function risksOf(facts: ServerFacts): string[] {
-  const { commitMode, fsync, synchronousStandbys, standbys, schema, hiddenStores } = facts;
-  const waitsForStandby = synchronousStandbys !== '' && !['off', 'local'].includes(commitMode);
+  const { fsync, synchronousStandbys, standbys, schema, hiddenStores } = facts;
   return [
     ...hiddenStores.map(
       (hidden) =>
         `this cluster uses the store in the schema ${schema}, and not the one in ${hidden}; if ${hidden} has this cluster's values, set search_path to ${hidden}, and otherwise remove ${hidden} from search_path`,
     ),
-    commitMode === 'off' &&
-      'synchronous_commit is off, so a crash of PostgreSQL loses acknowledged writes; set it to on for this user',
     fsync === 'off' && 'fsync is off, so a power failure loses acknowledged writes; set it to on',
     standbys > 0 &&
-      !waitsForStandby &&
-      'commits wait for no standby, so a failover loses acknowledged writes; set synchronous_standby_names, and set synchronous_commit to on',
+      synchronousStandbys === '' &&
+      'commits wait for no standby, so a failover loses acknowledged writes; set synchronous_standby_names',
   ].filter((risk) => risk !== false);
 }

@@ -1,5 +1,5 @@
 import { StoreFault, type StoreFaultKind } from '../../../sessions/store/driver.ts';
-import { formatCode, standbyCode } from './postgres-schema.ts';
+import { formatCode, revisionCode, standbyCode } from './postgres-functions.ts';
 import { formatFault } from './store-connection.ts';
 
 const correctUrl = "correct the store's URL";
@@ -77,6 +77,11 @@ export function postgresFault(error: unknown): StoreFault {
     return connectionFault(message || code, syscall);
   if (code === standbyCode) return standbyFault();
   if (code === formatCode) return formatFault(message);
+  if (code === revisionCode)
+    return new StoreFault(
+      'unfit',
+      'it was restored from the backup of an earlier release; restart this peer',
+    );
   if (['42883', '42P01'].includes(code)) return missingFault();
   return stateFault(code, message);
 }

@@ -20,6 +20,8 @@ export interface SqliteRequest {
 export interface SqliteReply {
   readonly id: number;
   readonly result?: unknown;
+  /** Whether the thread has created the store. */
+  readonly isNew?: boolean | undefined;
   readonly fault?: { readonly kind: StoreFaultKind; readonly message: string };
 }
 
@@ -28,18 +30,23 @@ export class SqliteDriver implements StoreConnection {
   readonly check = this.#operation('check');
   readonly load = this.#operation('load');
   readonly commit = this.#operation('commit');
+  readonly countOf = this.#operation('countOf');
+  readonly idle = this.#operation('idle');
   readonly due = this.#operation('due');
   readonly list = this.#operation('list');
   readonly prune = this.#operation('prune');
   readonly register = this.#operation('register');
+  readonly pools = this.#operation('pools');
   readonly #path: string;
+  readonly #created: StoreOptions['created'];
   readonly #waiting = new Map<number, (reply: Omit<SqliteReply, 'id'>) => void>();
   #mustExist: boolean;
   #worker: Worker | undefined;
   #lastId = 0;
   #isClosed = false;
 
-  constructor(path: string, { mustExist = false }: StoreOptions) {
+  constructor(path: string, { mustExist = false, created }: StoreOptions) {
+    this.#created = created;
     this.#path = path;
     this.#mustExist = mustExist;
   }
@@ -64,10 +71,11 @@ export class SqliteDriver implements StoreConnection {
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
       (this.#worker ??= this.#startWorker()).postMessage({ id, operation, parameters });
-      const settle = ({ result, fault }: Omit<SqliteReply, 'id'>): void => {
+      const settle = ({ result, fault, isNew }: Omit<SqliteReply, 'id'>): void => {
         clearTimeout(timer);
         this.#waiting.delete(id);
         if (fault !== undefined) return reject(new StoreFault(fault.kind, fault.message));
+        if (isNew === true && !this.#mustExist) this.#created?.();
         this.#mustExist = true;
         resolve(result);
       };

@@ -6,8 +6,12 @@ import { checkFileSystem, checkSqliteVersion } from './sqlite-faults.ts';
 import { SqliteTables } from './sqlite-tables.ts';
 import { formatFault, storeFormat } from './store-connection.ts';
 
+const formatQuery = "SELECT format FROM meta WHERE id = 'sailring'";
+
 /** An open SQLite file that is known to be a session store. It never waits for a lock, but throws SQLite's error. */
 export class SqliteFile {
+  /** Whether the file had no store before. */
+  readonly isNew: boolean;
   readonly #path: string;
   readonly #inode: number;
   readonly #database: DatabaseSync;
@@ -20,17 +24,12 @@ export class SqliteFile {
     const database = new DatabaseSync(path);
     try {
       // Another program's database must stay as it is, so the check precedes the change of the journal mode.
-      const isNew = isEmpty(database);
-      if (isNew && mustExist) throw new StoreFault('unfit', 'the file is empty');
+      this.isNew = isEmpty(database);
+      if (this.isNew && mustExist) throw new StoreFault('unfit', 'the file is empty');
+      if (!this.isNew) checkFormat(database.prepare(formatQuery));
       database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON');
-      database.exec(isNew ? 'BEGIN IMMEDIATE' : 'BEGIN');
-      if (isEmpty(database))
-        database.exec(`CREATE TABLE meta (id TEXT PRIMARY KEY, format INTEGER NOT NULL);
-          INSERT INTO meta VALUES ('sailring', ${storeFormat})`);
-      this.#format = database.prepare("SELECT format FROM meta WHERE id = 'sailring'");
-      this.#checkFormat();
       this.#tables = new SqliteTables(database);
-      database.exec('COMMIT');
+      this.#format = database.prepare(formatQuery);
     } catch (error) {
       database.close();
       throw error;
@@ -47,18 +46,18 @@ export class SqliteFile {
         'unfit',
         'the file was deleted, moved or replaced while it was open; put it back, or restart the peer',
       );
-    this.#checkFormat();
+    checkFormat(this.#format);
     return this.#tables;
   }
 
   close(): void {
     this.#database.close();
   }
+}
 
-  #checkFormat(): void {
-    const format = this.#format.get()?.['format'];
-    if (format !== storeFormat) throw formatFault(format);
-  }
+function checkFormat(query: StatementSync): void {
+  const format = query.get()?.['format'];
+  if (format !== storeFormat) throw formatFault(format);
 }
 
 /** Creates the file if necessary, and keeps other users out. SQLite gives its log files the same permissions. */

@@ -1,15 +1,22 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { KeyDigest } from '../../../base/key-digest.ts';
+import { defaultPool } from '../../../base/pool.ts';
+import { tagOfPool } from '../../../protocol/ring/index.ts';
 import {
   noVersion,
   type Commit,
   type DueSession,
+  type IdleSession,
   type Load,
   type Loaded,
   type NamedSession,
   type Snapshot,
   type StoreDriver,
 } from '../../../sessions/store/driver.ts';
+import { storeLimits } from '../../../sessions/store/limits.ts';
+import { poolsQuery, tagOf } from './common-sql.ts';
+import { completeSchema } from './sqlite-schema.ts';
+import type { StoredPool } from './store-connection.ts';
 import { nameIn, storedName, storedPrefix } from './stored-name.ts';
 
 /** The operations of a driver, as synchronous functions. */
@@ -19,18 +26,6 @@ export type StoreOperations = {
   ) => Awaited<ReturnType<StoreDriver[Name]>>;
 };
 
-const schema = `
-CREATE TABLE IF NOT EXISTS peers (name TEXT PRIMARY KEY, token TEXT NOT NULL) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS sessions (
-  key TEXT PRIMARY KEY, name TEXT NOT NULL, version TEXT NOT NULL, wake_at INTEGER, emptied_at INTEGER
-) WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS sessions_due ON sessions (wake_at, key) WHERE wake_at IS NOT NULL;
-CREATE INDEX IF NOT EXISTS sessions_named ON sessions (name, key) WHERE emptied_at IS NULL;
-CREATE INDEX IF NOT EXISTS sessions_emptied ON sessions (emptied_at) WHERE emptied_at IS NOT NULL;
-CREATE TABLE IF NOT EXISTS entries (key TEXT, name TEXT, value TEXT NOT NULL, PRIMARY KEY (key, name)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS receipts (key TEXT, id TEXT, at INTEGER NOT NULL, PRIMARY KEY (key, id)) WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS receipts_aged ON receipts (at)`;
-
 const statements = {
   session: 'SELECT name, version FROM sessions WHERE key = ?',
   entries: 'SELECT name, value FROM entries WHERE key = ?',
@@ -39,6 +34,15 @@ const statements = {
   putEntry: 'INSERT OR REPLACE INTO entries VALUES (?, ?, ?)',
   deleteEntry: 'DELETE FROM entries WHERE key = ? AND name = ?',
   putReceipt: 'INSERT OR IGNORE INTO receipts VALUES (?, ?, ?)',
+  putIdle: `INSERT INTO idle VALUES (?1, ${tagOf('?1')}, ?2) ON CONFLICT DO UPDATE SET since = ?2 WHERE since <> ?2`,
+  deleteIdle: 'DELETE FROM idle WHERE key = ?',
+  idle: `SELECT key, since AS sinceUnixMs FROM idle
+    WHERE tag = ? AND since <= ? AND (since, key) > (?, ?) ORDER BY since, key LIMIT ?`,
+  count: 'SELECT count FROM writers WHERE name = ?',
+  increment: 'INSERT INTO writers VALUES (?, 1) ON CONFLICT DO UPDATE SET count = count + 1',
+  poolName: 'SELECT 1 FROM pools WHERE tag = ?',
+  putPool: 'INSERT OR IGNORE INTO pools VALUES (?, ?)',
+  pools: poolsQuery(''),
   due: `SELECT key, wake_at AS wakeUnixMs FROM sessions
     WHERE wake_at <= ? AND (wake_at, key) > (?, ?) ORDER BY wake_at, key LIMIT ?`,
   list: `SELECT key, name FROM sessions
@@ -62,7 +66,7 @@ export class SqliteTables implements StoreOperations {
   readonly #sql: Readonly<Record<keyof typeof statements, StatementSync>>;
 
   constructor(database: DatabaseSync) {
-    database.exec(schema);
+    completeSchema(database);
     this.#database = database;
     this.#sql = Object.fromEntries(
       Object.entries(statements).map(([name, sql]) => [name, database.prepare(sql)]),
@@ -70,19 +74,39 @@ export class SqliteTables implements StoreOperations {
   }
 
   load(batch: readonly Load[]): readonly Loaded[] {
-    return this.#transaction('DEFERRED', () =>
-      batch.map(({ key, known, receipts }) => {
-        const row = this.#rowOf(key);
-        return {
-          snapshot: row.version === known ? undefined : this.#snapshotOf(key, row),
-          receipts: receipts.filter((id) => this.#sql.receipt.get(key, JSON.stringify(id))),
-        };
-      }),
-    );
+    const read = ({ key, known, receipts }: Load): Loaded => {
+      const row = this.#rowOf(key);
+      return {
+        snapshot: row.version === known ? undefined : this.#snapshotOf(key, row),
+        receipts: receipts.filter((id) => this.#sql.receipt.get(key, JSON.stringify(id))),
+      };
+    };
+    return this.#transaction('DEFERRED', () => replyTo(batch, read, ({ snapshot }) => snapshot));
   }
 
-  commit(batch: readonly Commit[]): readonly (Snapshot | undefined)[] {
-    return this.#transaction('IMMEDIATE', () => batch.map((commit) => this.#apply(commit)));
+  commit(batch: readonly Commit[], writer = ''): readonly (Snapshot | undefined)[] {
+    return this.#transaction('IMMEDIATE', () => {
+      this.#sql.increment.run(writer);
+      return replyTo(
+        batch,
+        (commit) => this.#apply(commit),
+        (snapshot) => snapshot,
+      );
+    });
+  }
+
+  countOf(writer: string): number {
+    return Number(this.#sql.count.get(writer)?.['count'] ?? 0);
+  }
+
+  idle(
+    tag: string,
+    byUnixMs: number,
+    after: IdleSession | undefined,
+    size: number,
+  ): readonly IdleSession[] {
+    const { sinceUnixMs = -1, key = '' } = after ?? {};
+    return this.#sql.idle.all(tag, byUnixMs, sinceUnixMs, key, size) as unknown as IdleSession[];
   }
 
   due(byUnixMs: number, after: DueSession | undefined, size: number): readonly DueSession[] {
@@ -109,6 +133,13 @@ export class SqliteTables implements StoreOperations {
     return new Map(this.#sql.peers.all().map((row) => [String(row['name']), String(row['token'])]));
   }
 
+  pools(own: string = defaultPool): readonly StoredPool[] {
+    const tag = tagOfPool(own);
+    if (tag !== '' && !this.#sql.poolName.get(tag)) this.#sql.putPool.run(tag, own);
+    const rows = this.#sql.pools.all() as { tag: string; name: string | null }[];
+    return rows.map((row) => ({ tag: row.tag, name: row.name ?? undefined }));
+  }
+
   #apply(commit: Commit): Snapshot | undefined {
     const { key, from, to, wakeUnixMs = null, isEmpty, atUnixMs } = commit;
     const row = this.#rowOf(key);
@@ -121,8 +152,14 @@ export class SqliteTables implements StoreOperations {
       if (text === null) this.#sql.deleteEntry.run(key, JSON.stringify(entry));
       else this.#sql.putEntry.run(key, JSON.stringify(entry), text);
     }
+    this.#putIdle(commit);
     for (const id of commit.receipts) this.#sql.putReceipt.run(key, JSON.stringify(id), atUnixMs);
     return undefined;
+  }
+
+  #putIdle({ key, idleSinceUnixMs }: Commit): void {
+    if (idleSinceUnixMs === undefined) this.#sql.deleteIdle.run(key);
+    else this.#sql.putIdle.run(key, idleSinceUnixMs);
   }
 
   #rowOf(key: KeyDigest): SessionRow {
@@ -147,4 +184,22 @@ export class SqliteTables implements StoreOperations {
       if (this.#database.isTransaction) this.#database.exec('ROLLBACK');
     }
   }
+}
+
+/** Works through a batch until the snapshots in the results reach the limit of a reply. */
+function replyTo<Item, Result>(
+  batch: readonly Item[],
+  resultOf: (item: Item) => Result,
+  snapshotIn: (result: Result) => Snapshot | undefined,
+): Result[] {
+  const results: Result[] = [];
+  let characters = 0;
+  for (const item of batch) {
+    if (characters >= storeLimits.replyCharactersMax) break;
+    const result = resultOf(item);
+    results.push(result);
+    for (const [name, text] of snapshotIn(result)?.entries ?? [])
+      characters += name.length + text.length + storeLimits.rowCharacters;
+  }
+  return results;
 }

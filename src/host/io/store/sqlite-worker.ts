@@ -22,7 +22,7 @@ async function replyTo(request: SqliteRequest): Promise<SqliteReply> {
   const endMs = performance.now() + lockTimeoutMs;
   for (;;) {
     try {
-      return { id: request.id, result: attempt(request) };
+      return { id: request.id, result: attempt(request), isNew: file?.isNew };
     } catch (error) {
       if (!isLocked(error) || performance.now() >= endMs) {
         const { kind, message } = sqliteFault(error);

@@ -1,17 +1,33 @@
 import { StoreFault, type StoreDriver } from '../../../sessions/store/driver.ts';
 
-/** The number of the layout of the tables and functions. A release refuses a store with a higher one. */
+/** The number of the layout of the tables. A release refuses a store with a higher one. */
 export const storeFormat = 1;
+
+/**
+ * A revision only adds to a format, so the releases before it can still use the store, also while the peers are upgraded.
+ * The second one adds the idle sessions, the counts of the writers, the names of the pools, and the view `sailring_values`.
+ */
+export const storeRevision = 2;
+
+export interface StoredPool {
+  readonly tag: string;
+  /** Undefined until a peer of that pool has recorded it. */
+  readonly name: string | undefined;
+}
 
 /** A driver of a real database. It connects when an operation needs it. */
 export interface StoreConnection extends StoreDriver {
-  /** Connects and verifies the store without writing to an existing one. Returns the ways in which it can lose a commit. */
+  /** Connects and verifies the store, without writing if it must exist. Returns the ways in which it can lose a commit. */
   check(): Promise<readonly string[]>;
+  /** Records the name of this peer's pool, and returns the pools that have sessions. */
+  pools(own?: string): Promise<readonly StoredPool[]>;
 }
 
 export interface StoreOptions {
   /** Whether a missing store is a fault. By default the first operation that succeeds creates it. */
   readonly mustExist?: boolean;
+  /** Called when this connection has found no store, and has created one. */
+  readonly created?: () => void;
 }
 
 export function formatFault(format: unknown): StoreFault {

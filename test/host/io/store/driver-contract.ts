@@ -10,6 +10,7 @@ import type {
   Snapshot,
   StoreFaultKind,
 } from '../../../../src/sessions/store/driver.ts';
+import { tagOfPool } from '../../../../src/protocol/ring/index.ts';
 import { StoreFault } from '../../../../src/sessions/store/driver.ts';
 
 export const keyOf = (text: string): KeyDigest => text as KeyDigest;
@@ -59,6 +60,10 @@ export async function checkFixture(driver: StoreConnection): Promise<void> {
   ]);
   assert.deepEqual(await driver.due(9_000, undefined, 9), [{ key: 'k', wakeUnixMs: 5_000 }]);
   assert.deepEqual(await driver.list('al', undefined, 9), [{ key: 'k', name: 'alice' }]);
+  assert.deepEqual(await driver.pools(), [{ tag: '', name: 'default' }]);
+  // The last use of such a session is unknown, so it is idle since the upgrade.
+  assert.deepEqual(await driver.idle('', Date.now() - 3_600_000, undefined, 9), []);
+  assert.equal((await driver.idle('', Date.now() + 1, undefined, 9))[0]?.key, 'k');
   assert.deepEqual(await driver.commit([commitOf('k', 'v1', 'v2')]), [undefined]);
 }
 
@@ -73,8 +78,12 @@ const oddTexts = ['', '\0', '\ud800', '\ud801', 'a"b\\', "'; --", 'é😀', 'A',
  * The tests that each driver must pass.
  *
  * @param create returns the address of a store that does not exist yet
+ * @param query runs a query of an operator
  */
-export function driverContract(create: (t: TestContext) => Promise<string> | string): void {
+export function driverContract(
+  create: (t: TestContext) => Promise<string> | string,
+  query?: (store: string, sql: string) => Promise<object[]> | object[],
+): void {
   const fresh = async (t: TestContext): Promise<StoreConnection> => opened(t, await create(t));
 
   it('loads what was committed, and nothing if the version is known', async (t) => {
@@ -177,6 +186,120 @@ export function driverContract(create: (t: TestContext) => Promise<string> | str
       ['c', 'a'],
     );
   });
+
+  it('pages through the idle sessions of one pool', async (t) => {
+    const driver = await fresh(t);
+    const tag = tagOfPool('billing');
+    const times = { a: 30, b: 10, c: 10, d: 31, e: undefined, f: 5, g: 5, [`${tag}x`]: 1 };
+    await driver.commit(
+      Object.entries(times).map(([key, idleSinceUnixMs]) =>
+        commitOf(key, '', 'v', { idleSinceUnixMs }),
+      ),
+    );
+    await driver.commit([
+      commitOf('f', 'v', 'w'),
+      commitOf('g', 'v', 'w', { idleSinceUnixMs: 40 }),
+    ]);
+    const [first] = await driver.idle('', 30, undefined, 1);
+    assert.deepEqual({ ...first }, { key: 'b', sinceUnixMs: 10 });
+    const pages = [await driver.idle('', 30, first, 9), await driver.idle(tag, 30, undefined, 9)];
+    assert.deepEqual(
+      pages.map((page) => page.map(({ key }) => key)),
+      [['c', 'a'], [`${tag}x`]],
+    );
+  });
+
+  it('ends a reply at its limit, and applies nothing after that', async (t) => {
+    const driver = await fresh(t);
+    const keys = Array.from('abcd');
+    const changes = [['n', JSON.stringify('x'.repeat(600_000))] as const];
+    await driver.commit(keys.slice(0, 3).map((key) => commitOf(key, '', 'v', { changes })));
+    const loads = keys.map((key) => ({ key: keyOf(key), known: undefined, receipts: [] }));
+    assert.equal((await driver.load(loads)).length, 2);
+    assert.equal((await driver.commit(keys.map((key) => commitOf(key, '', 'w')))).length, 2);
+    assert.equal((await snapshotOf(driver, 'd')).version, '');
+  });
+
+  it('counts the batches of each writer, also repeated ones', async (t) => {
+    const driver = await fresh(t);
+    for (const writer of ['p1', 'p2', 'p1']) await driver.commit([commitOf('k', '', 'v')], writer);
+    assert.deepEqual(
+      await Promise.all(['p1', 'p2', 'p3'].map((it) => driver.countOf(it))),
+      [2, 1, 0],
+    );
+  });
+
+  it('lists the pools that have sessions, with the names that their peers have recorded', async (t) => {
+    const driver = await fresh(t);
+    const [billing, chat, left] = ['billing', 'chat', 'left'].map(tagOfPool) as [
+      string,
+      string,
+      string,
+    ];
+    assert.deepEqual(await driver.pools('billing'), []);
+    const keys = [`${billing}a`, `${billing}b`, `${chat}a`];
+    await driver.commit(keys.sort().map((key) => commitOf(key, '', 'v')));
+    await driver.commit([commitOf(`${left}a`, '', 'v', { changes: [], isEmpty: true })]);
+    const names = async () =>
+      Object.fromEntries((await driver.pools()).map(({ tag, name }) => [tag, name]));
+    assert.deepEqual(await names(), { [billing]: 'billing', [chat]: undefined });
+    await driver.commit([commitOf('zz', '', 'v')]);
+    assert.deepEqual(await names(), { [billing]: 'billing', [chat]: undefined, '': 'default' });
+  });
+
+  it('says that it has created a store only if it has', async (t) => {
+    const store = await create(t);
+    const created = t.mock.fn();
+    for (const driver of [
+      await opened(t, store, { created }),
+      await opened(t, store, { created }),
+    ]) {
+      await driver.check();
+      await driver.check();
+      assert.equal(created.mock.callCount(), 1);
+    }
+  });
+
+  if (query !== undefined)
+    it("shows a module's values in the view sailring_values, whatever their names", async (t) => {
+      const store = await create(t);
+      const driver = await opened(t, store);
+      const entries = {
+        ...{
+          'v:balance': '5',
+          'v:a"b\\u0000': '"text"',
+          'v:later': '1',
+          't:later': '9000000000000',
+        },
+        ...{ 'v:expired': '1', 't:expired': '1', 'w:alarm': '[1]', 'v:sailring:cookie': '"blank"' },
+      };
+      const digest = `${tagOfPool('billing')}a`;
+      const odd = oddTexts.map(
+        (text) => [`v:${text}`, JSON.stringify({ [text]: text + text })] as const,
+      );
+      await driver.pools('billing');
+      await driver.commit([
+        commitOf('cookie', '', 'v', { changes: [['v:n', '2']] }),
+        commitOf('odd', '', 'v', { name: '\0\ud800', changes: odd }),
+        commitOf(digest, '', 'v', { name: 'é"', changes: Object.entries(entries) }),
+      ]);
+      const columns = 'pool, digest, session, name, CAST(value AS text) AS value';
+      const rows = await query(
+        store,
+        `SELECT ${columns} FROM sailring_values ORDER BY digest, name`,
+      );
+      assert.deepEqual(
+        rows.map((row) => Object.values(row) as unknown[]).filter(([, key]) => key !== 'odd'),
+        [
+          ['default', 'cookie', null, 'n', '2'],
+          ['billing', digest, 'é"', 'a"b\\u0000', '"text"'],
+          ['billing', digest, 'é"', 'balance', '5'],
+          ['billing', digest, 'é"', 'later', '1'],
+        ],
+      );
+      assert.equal(rows.length, 4 + odd.length);
+      await assert.rejects(async () => query(store, 'DELETE FROM sailring_values'), /view/u);
+    });
 
   it('pages through the sessions with entries, by name and then by key', async (t) => {
     const driver = await fresh(t);

@@ -43,7 +43,10 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
   const server = await Postgres.start();
   after(() => server.remove());
 
-  driverContract(() => server.database());
+  driverContract(
+    () => server.database(),
+    (url, sql) => server.query(sql, url),
+  );
 
   describe('through PgBouncer', { skip: findTool('pgbouncer') === undefined }, () => {
     driverContract(async () => server.pooled(await server.database()));
@@ -101,12 +104,63 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
     }
   });
 
-  it('opens a restored dump of format 1', async (t) => {
-    const url = await server.database();
+  const restoreFixture = (url: string): void => {
     const dump = join(import.meta.dirname, '../../../fixtures/stored/sessions-1.0.0/sessions.sql');
     const file = server.write('dump.sql', readFileSync(dump));
     server.run('psql', ['-vON_ERROR_STOP=1', '-f', file, url]);
-    await checkFixture(await opened(t, url, { mustExist: true }));
+  };
+
+  it('adds a revision to the dump of 1.0.0 in its own schema, and keeps its functions', async (t) => {
+    const url = await server.database();
+    restoreFixture(url);
+    await server.query('CREATE SCHEMA AUTHORIZATION app', url);
+    const driver = await opened(t, url, { mustExist: true });
+    await driver.check();
+    const views = "SELECT schemaname FROM pg_views WHERE viewname = 'sailring_values'";
+    assert.deepEqual(await server.query(views, url), []);
+    await checkFixture(driver);
+    assert.deepEqual(await server.query(views, url), [{ schemaname: 'public' }]);
+    const load = `SELECT sailring_run(1, 1000, 'load', '[{"key":"k","receipts":[]}]')->0->'snapshot'->>'version' AS version`;
+    assert.deepEqual(await server.query(load, url), [{ version: 'v2' }]);
+  });
+
+  it('adds the revision again at a start after the restore of an earlier backup', async (t) => {
+    const url = await server.database();
+    restoreFixture(url);
+    const running = await opened(t, url);
+    await running.check();
+    await server.query(
+      "DROP VIEW sailring_values; DELETE FROM sailring_meta WHERE id = 'revision'",
+      url,
+    );
+    await fails(running.countOf('p1'), 'unfit', /earlier release; restart/u);
+    await checkFixture(await opened(t, url));
+  });
+
+  it('reports no row that its synchronous standby may lack, whatever the default of the server', async (t) => {
+    const primary = await Postgres.start();
+    t.after(() => primary.remove());
+    const url = await primary.database();
+    const first = await opened(t, url);
+    const commit = commitOf('k', '', 'v', { receipts: ['r'] });
+    await first.commit([commit]);
+    await primary.crash();
+    await primary.resume(['synchronous_standby_names=*', 'synchronous_commit=off']);
+    lowerLimits(t, storeDriverLimits, { lockTimeoutMs: 200, replyTimeoutMs: 1_000 });
+    const driver = await opened(t, url);
+    const load = (key: string, known?: string) =>
+      driver.load([{ key: keyOf(key), known, receipts: [] }], 'p1');
+    for (const text of [/not respond/u, /lock timeout/u])
+      await Promise.all(
+        [driver.commit([commit], 'p1'), load('k')].map((it) => fails(it, 'unreachable', text)),
+      );
+    await fails(load(''), 'unreachable', /lock timeout/u);
+    await Promise.all([load('k', 'v'), load('new')]);
+    assert.equal(await driver.prune(9e9, 9), 1);
+    const waiting = await primary.query(
+      "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'",
+    );
+    assert.equal(waiting.length, 2);
   });
 
   it('refuses a wrong password, database or encoding, and never quotes the password', async (t) => {
@@ -132,8 +186,6 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
     const url = await server.database();
     const driver = await opened(t, url);
     assert.deepEqual(await driver.check(), []);
-    const hasty = await opened(t, `${url}?options=-c%20synchronous_commit%3Doff`);
-    assert.match((await hasty.check()).join(), /^synchronous_commit is off/u);
     const standby = await Postgres.start(server);
     t.after(() => standby.remove());
     await fails((await opened(t, withPort(url, standby.port))).check(), 'unfit', /is a standby/u);
@@ -194,6 +246,8 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
       await driver.load([{ key: keyOf('7'), known: undefined, receipts: ['r'] }]);
       await driver.due(9e9, { key: keyOf('5000'), wakeUnixMs: 5_000 }, 5);
       await driver.list('', { key: keyOf('5000'), name: undefined }, 5);
+      await driver.idle('', 9e9, { key: keyOf('5000'), sinceUnixMs: 5_000 }, 5);
+      await driver.pools();
       await driver.list('none', undefined, 5);
       await driver.prune(9e9, 5);
     };
@@ -203,6 +257,7 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
     await server.query(
       `INSERT INTO sailring_sessions SELECT i, '', 'v', i, nullif(i % 2, 0) FROM generate_series(1, 20000) i;
       INSERT INTO sailring_entries SELECT i, 'h', '"n"', '1' FROM generate_series(1, 20000) i;
+      INSERT INTO sailring_idle SELECT i, '', i FROM generate_series(1, 20000) i;
       INSERT INTO sailring_receipts SELECT i, 'h', i FROM generate_series(1, 20000) i`,
       url,
     );

@@ -26,7 +26,10 @@ describe('The SQLite driver', () => {
     return database;
   };
 
-  driverContract(newFile);
+  driverContract(newFile, (file, sql) => {
+    using database = new DatabaseSync(file);
+    return database.prepare(sql).all();
+  });
 
   it('lets only the owner read its files, and leaves one file when it closes', async (t) => {
     const folder = join(dirname(newFile()), 'new');
