@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { it } from 'node:test';
 import { ownLevel } from '../../src/cluster/features.ts';
@@ -159,4 +161,23 @@ it('A module in a named pool with PostgreSQL keeps every value and login through
   await whenAt(ownLevel);
   await expectKept('the second upgrade');
   for (const peer of peers.values()) await endPeerProcess(peer, 'SIGKILL');
+});
+
+it('A SQLite store keeps its values through an upgrade, a rollback and a second upgrade', async (t) => {
+  const folder = await sourceOfRelease(t, releases.at(-1)!);
+  if (folder === undefined) return;
+  using data = mkdtempDisposableSync(join(tmpdir(), 'sailring-upgrade-'));
+  const config = {
+    application: { kind: 'embedded', module, store: join(data.path, 'sessions.db') },
+    http: { listeners: [anyPort], affinityKeys: ['room'] },
+  };
+  const released = join(folder, 'src/main.ts');
+  const clients: Client[] = [];
+  for (const program of [released, undefined, released, undefined]) {
+    const peer = await startPeerProcess(t, names[0]!, config, program);
+    await ringOf([peer.admin], 1);
+    clients.push(new Client(`room-${clients.length}`, 'routing-key'));
+    for (const client of clients) await client.write(peer);
+    await endPeerProcess(peer, 'SIGKILL');
+  }
 });
