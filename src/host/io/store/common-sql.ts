@@ -23,7 +23,7 @@ export function poolsQuery(prefix: string): string {
 
 /** Gives each session a row in the table `idle`, so that it is examined once it may have been unused for long enough. */
 export function fillIdleQuery(prefix: string, unixMs: string): string {
-  return `INSERT INTO ${prefix}idle SELECT key, ${tagOf('key')}, ${unixMs} FROM ${prefix}sessions WHERE emptied_at IS NULL`;
+  return `INSERT INTO ${prefix}idle SELECT key, ${tagOf('key')}, ${unixMs} FROM ${prefix}sessions WHERE emptied_at IS NULL ORDER BY key`;
 }
 
 /** The expressions of the view `sailring_values` that differ between the databases. */

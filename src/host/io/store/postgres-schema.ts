@@ -36,7 +36,8 @@ const jsonOf = (json: string): string =>
 const values = valuesQuery({
   prefix: 'sailring_',
   unixMs,
-  textOf: (json) => `(${jsonOf(json)} #>> '{}')`,
+  textOf: (json) =>
+    String.raw`(CASE WHEN strpos(${json}, E'\\') = 0 THEN btrim(${json}, '"') ELSE ${jsonOf(json)} #>> '{}' END)`,
   valueOf: jsonOf,
   hasName: (name) => `t.name_hash = ${hashOf(name)}`,
 });
