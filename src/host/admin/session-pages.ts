@@ -80,6 +80,13 @@ export function sessionPages(source: SessionsSource, audit: AuditLog): readonly 
       audit(`admin: import of ${sessions.length} sessions requested by ${by}`);
       return { outcomes: await catalog.import(sessions, body.overwrite === true) };
     }),
+    route(source, 'move', 'SessionMove', async (catalog, order, by) => {
+      const { from, to, after } = order;
+      if (from === to) throw new CatalogError(400, '"from" and "to" must name different pools');
+      if (after === undefined)
+        audit(`admin: move of sessions from pool ${from} to ${to} requested by ${by}`);
+      return catalog.move(order);
+    }),
   ];
 }
 

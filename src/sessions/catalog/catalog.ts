@@ -19,6 +19,7 @@ import {
   type Page,
   type Selection,
 } from './listings.ts';
+import type { MoveOrder, MoveStep } from './pool-move.ts';
 import { applyChange, type SessionChange } from './session-change.ts';
 import { dataOf, hasData, summaryOf, type Outcome, type SessionData } from './session-data.ts';
 
@@ -160,6 +161,16 @@ export class SessionCatalog {
       outcomes.push(...(await Promise.all(part.map(put))));
     }
     return outcomes;
+  }
+
+  /** Moves some stored sessions to another pool. */
+  async move(order: MoveOrder): Promise<MoveStep> {
+    const { database } = this.#options;
+    if (database !== undefined) return database.move(order);
+    throw new CatalogError(
+      409,
+      'only the sessions of a database can be moved, and this peer keeps them in memory; change application.store first',
+    );
   }
 
   /** Serves the request of a peer, which may be this one. */

@@ -27,6 +27,8 @@ import {
 } from '../store/driver.ts';
 import { catalogLimits } from './limits.ts';
 import { inPages, type Page, type Selection } from './listings.ts';
+import { moveStep } from './pool-move.ts';
+import type { HashedSession, MoveOrder, MoveParts, MoveStep } from './pool-move.ts';
 import {
   dataOf,
   DetachedEntries,
@@ -80,6 +82,17 @@ export class DatabaseCatalog {
     for (const data of sessions)
       all.push(outcomes.get(data) ?? (await this.#writeColliding(data, mayOverwrite)));
     return all;
+  }
+
+  /** Moves some sessions to another pool. */
+  move(order: MoveOrder): Promise<MoveStep> {
+    const parts: MoveParts = {
+      ...this.#options,
+      import: (sessions) => this.import(sessions, false),
+      commitOf: (entries, stored) => this.#commitOf(entries, stored, undefined),
+      commit: (commits) => this.#commit(commits),
+    };
+    return moveStep(parts, order);
   }
 
   /** Imports a session whose digest several routing keys may have; see `module/collisions/session-keys.ts`. */
@@ -152,15 +165,16 @@ export class DatabaseCatalog {
     }
   }
 
-  #importOf(data: SessionData, stored: Snapshot, mayOverwrite: boolean): Commit | Outcome {
+  #importOf(data: HashedSession, stored: Snapshot, mayOverwrite: boolean): Commit | Outcome {
     const atUnixMs = Math.floor(this.#options.unixMs());
-    const { digest: key, name, isCookie = false, usedUnixMs = atUnixMs } = data;
+    const { digest: key, name, hash, isCookie = false, usedUnixMs = atUnixMs } = data;
     const entries = new DetachedEntries(key, stored.entries);
     const outcome = importData(entries, data, mayOverwrite, atUnixMs);
     if (outcome !== 'changed') return outcome;
     const { value, alarm } = entryPrefixes;
     const isEmpty = entries.namesWith(value).size + entries.namesWith(alarm).size === 0;
-    const lastUse: LastUse = [usedUnixMs, isCookie];
+    const lastUse: LastUse =
+      hash === undefined ? [usedUnixMs, isCookie] : [usedUnixMs, isCookie, hash];
     entries.all.set(lastUseEntry, isEmpty ? undefined : JSON.stringify(lastUse), 0);
     return this.#commitOf(entries, stored, name);
   }
@@ -184,9 +198,15 @@ export class DatabaseCatalog {
 }
 
 /** Returns the key of the row that a session belongs in, given the row of its short digest. */
-function rowOf({ digest, name, isCookie }: SessionData, stored: Snapshot): KeyDigest {
+function rowOf(data: HashedSession, stored: Snapshot): KeyDigest {
+  const { digest, name, isCookie } = data;
   const key = shortDigest(digest);
-  const label = { name, isCookie, hash: hashInDigest(digest), wasGuest: key !== digest };
+  const label = {
+    name,
+    isCookie,
+    hash: data.hash ?? hashInDigest(digest),
+    wasGuest: key !== digest,
+  };
   if (stored === absent && !label.wasGuest) return key;
   const hash = hashOf(label);
   if (hash === undefined) return key;

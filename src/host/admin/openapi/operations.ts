@@ -223,6 +223,12 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
     body: 'SessionImport',
     answers: { 200: 'SessionsImported', 422: 'Fault', ...sessionFaults },
   },
+  'POST /sessions/move': {
+    id: 'moveSessions',
+    summary: 'Move a batch of stored sessions to another pool',
+    body: 'SessionMove',
+    answers: { 200: 'SessionsMoved', ...sessionFaults },
+  },
   'GET /bans': {
     id: 'getBans',
     summary: 'List the bans and the sources that guess passwords',

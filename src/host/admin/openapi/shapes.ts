@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { isPoolName } from '../../../base/pool.ts';
 import { algorithms, httpAlgorithms } from '../../../base/algorithm.ts';
 import type { DeepReadonly } from '../../../base/deep-readonly.ts';
 import { logLevels } from '../../../base/log-level.ts';
@@ -267,6 +268,8 @@ const policy = z.object({
   httpAlgorithm: z.enum(httpAlgorithms).exactOptional(),
 });
 const pin = z.object({ key: text, instance: text, pool });
+const poolName = z.string().refine(isPoolName, 'this is not the name of a pool');
+
 const ban = z.object({
   address: text.describe('an IPv4 address, an IPv6 /64, or the network of a manual ban'),
   account: text.exactOptional().describe('set if only this account is affected'),
@@ -429,6 +432,19 @@ export const shapes = {
     overwrite: z.boolean().exactOptional().describe('replaces sessions that have other data'),
   }),
   SessionsImported: z.object({ outcomes: z.array(z.enum(['changed', 'same', 'conflict'])) }),
+  SessionMove: z.object({
+    from: poolName,
+    to: poolName,
+    after: sessionShape.exactOptional().describe('`next` of the previous response'),
+  }),
+  SessionsMoved: z.object({
+    moved: count,
+    cookies: count.describe('the moved sessions that belong to cookies'),
+    left: z.array(
+      z.object({ session: sessionShape, reason: z.enum(['conflict', 'busy', 'unnamed']) }),
+    ),
+    next: sessionShape.exactOptional().describe('missing when the move is complete'),
+  }),
   Bans: z.object({ bans: z.array(ban), isAutomatic: z.boolean() }),
   Ban: ban,
   NewBan: z.object({
