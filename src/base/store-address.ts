@@ -42,6 +42,11 @@ export function isSqlitePath(store: string): boolean {
   return /\.(?:db|sqlite3?)$/u.test(store) && !/:\/\/|password=|^(?:sqlite|file):/u.test(store);
 }
 
+/** Returns the path that a message proposes for a new store, in the folder of a SQLite file. */
+export function newStoreBeside(path: string): string {
+  return path.replace(/\.\w+$/u, '-new$&');
+}
+
 /** Returns the parts of a PostgreSQL URL, or the reason why it is invalid. */
 export function parsePostgresUrl(text: string): PostgresAddress | string {
   if (severalHosts.test(text)) return oneHost;

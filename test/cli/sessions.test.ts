@@ -127,14 +127,15 @@ describe('sailring sessions', () => {
     const shown: string[] = [];
     const out = {
       out: () => undefined,
-      err: (error: string) => assert.fail(error),
+      err: (line: string) => void shown.push(line),
       readStdin: () => assert.fail(),
       progress: (line: string) => void shown.push(line),
     };
     await runProgram(['sessions', 'import', path('2'), ...flags], out);
+    assert.match(shown.join(), /created a new session store/u);
     assert.deepEqual(shown.slice(-3), ['imported 2 of 3 sessions', 'imported 3 of 3 sessions', '']);
     await offline('export', path('3'));
-    assert.equal(readFileSync(path('3'), 'utf8'), text);
+    assert.equal(readFileSync(path('3'), 'utf8').replaceAll(/"usedUnixMs":\d+,/gu, ''), text);
     const changed = path('4', fileOf(lineOf('di'), lineOf('cy', 2)));
     assertFails(await offline('import', changed), /for 1 session, first .* line 3.*--overwrite/u);
     assert.equal(

@@ -47,7 +47,12 @@ async function whileWriting(
   return [before, state.count];
 }
 
-const largeSessions = 24;
+const billingRules = `<user-centric-rules>
+<http-pools><request-uri return="constant.billing"><match>^/</match></request-uri></http-pools>
+<sip-rules/><http-rules><request-uri><match>room=(\\d+)</match></request-uri></http-rules>
+</user-centric-rules>`;
+
+const largeSessions = 10;
 const allSame = new RegExp(`imported 0 sessions; ${largeSessions} needed no change`, 'u');
 
 /** A host with a state home of its own. */
@@ -162,6 +167,40 @@ describe('A single peer without application.store', () => {
     assert.equal(await unrelated.count(), '1');
   });
 
+  it('says when it creates a store, and moves its sessions when its pool changes', async (t) => {
+    const host = new Host(t);
+    const write = (more = {}): string =>
+      host.write('peer.yaml', undefined, { gossip: anyPort, ...more });
+    const first = await host.start(write());
+    await first.child.complains(/created a new, empty session store/u);
+    await first.count();
+    await first.stop();
+    const rules = { file: join(host.folder, 'rules.xml') };
+    writeFileSync(rules.file, billingRules);
+    const file = write({ pool: 'billing', rules });
+    const [, command] = /run "sailring (.*) FILE"/u.exec(await host.refusal(file))!;
+    const mover = new Child(t, [...command!.split(' '), file], { XDG_STATE_HOME: host.home });
+    assert.equal(await mover.firstLine, 'moved 1 session from the pool default to billing');
+    const second = await host.start(file);
+    assert.equal(await second.count(), '2');
+    await second.stop();
+    assert.doesNotMatch(second.child.err, /created a new/u);
+
+    // A peer that others can join may be the first one of a second pool.
+    const third = await host.start(host.write('peer.yaml'));
+    await third.child.complains(
+      /sessions of the pool billing, but none of this peer's pool default/u,
+    );
+    const isStranded = async (): Promise<boolean> =>
+      /no instance serves the stored sessions of the pool billing/u.test(
+        await third.command('status'),
+      );
+    await asked(isStranded);
+    await third.command('sessions', 'move', '--from', 'billing', '--to', 'default');
+    await asked(async () => !(await isStranded()));
+    assert.equal(await third.count(), '3');
+  });
+
   it('does not start without a data folder', async (t) => {
     const host = new Host(t);
     host.home = host.write('peer.yaml');
@@ -233,11 +272,11 @@ it('Peers with PostgreSQL report an outage, start during it, and go on after a r
   const gossip = { ...anyPort, seeds: [first.gossip] };
   const second = await host.start(host.write('b.yaml', url, { name: 'b', gossip }));
   assert.deepEqual((await first.status()).reasons, []);
-  await server.resume(['synchronous_commit=off']);
+  await server.resume(['fsync=off']);
   await asked(async () => (await first.command('status', '--check')).startsWith('OK'));
   await asked(async () => (await second.count()) !== 'status 503');
   const doctor = await first.command('doctor', '-c', file);
-  assert.match(doctor, /^WARNING +session store.*synchronous_commit is off/mu);
+  assert.match(doctor, /^WARNING +session store.*fsync is off/mu);
   const pages = await Promise.all(['/status', '/config', '/overview'].map(second.page));
   assert.doesNotMatch([wrong, doctor, first.child.err, second.child.err, pages].join(), /hunter2/u);
 

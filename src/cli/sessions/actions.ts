@@ -6,9 +6,12 @@ import { counted, figure } from '../dcr/try/report-layout.ts';
 import type { CliOutput } from '../output.ts';
 import { readExport, writeExport } from './export-file.ts';
 import { jsonText } from './json-text.ts';
+import { report, titleOf } from './report.ts';
 import { sessionRequests, withStore, type StoreOptions } from './store.ts';
 
 /* What the subcommands of `sailring sessions` do. Each function throws an error for the operator if it fails. */
+
+export { move } from './move.ts';
 
 export interface SessionOptions extends AdminOptions {
   readonly pool?: string;
@@ -23,7 +26,7 @@ export async function list(
   const tag = options.pool === undefined ? undefined : tagOfPool(options.pool.toLowerCase());
   const text = options.json === true ? jsonText : titleOf;
   let count = 0;
-  await withStore('read', options, out, async (store) => {
+  await withStore('existing', options, out, async (store) => {
     for await (const page of store.pages({ prefix, hasData: false })) {
       const shown = page.filter(({ digest }) => tag === undefined || tagOfDigest(digest) === tag);
       count += shown.length;
@@ -56,7 +59,7 @@ export async function exportTo(
   out: CliOutput,
 ): Promise<void> {
   const progress = (count: number): void => out.progress?.(`exported ${counted(count, 'session')}`);
-  const sessions = await withStore('read', options, out, (store) =>
+  const sessions = await withStore('existing', options, out, (store) =>
     writeExport(path, store.pages({ prefix: '', hasData: true, force: options.force }), progress),
   );
   report({ sessions }, `exported ${counted(sessions, 'session')} to ${path}`, options, out);
@@ -75,7 +78,7 @@ export async function importFrom(
   }
   const counts: Record<Outcome, number> = { changed: 0, same: 0, conflict: 0 };
   let conflictLine: number | undefined;
-  await withStore('write', options, out, async (store) => {
+  await withStore('any', options, out, async (store) => {
     for await (const { sessions, lines } of readExport(path)) {
       const outcomes = await store
         .import(sessions, options.overwrite === true)
@@ -100,15 +103,6 @@ export async function importFrom(
   throw new Error(
     `the store has other data for ${counted(counts.conflict, 'session')}, first for the one in line ${conflictLine}, and has kept it; ${remedy}`,
   );
-}
-
-function report(result: object, text: string, { json }: AdminOptions, out: CliOutput): void {
-  out.progress?.('');
-  out.out(`${json === true ? jsonText(result) : text}\n`);
-}
-
-function titleOf({ digest, name }: SessionData): string {
-  return name === undefined ? digest : `${digest}  ${jsonText(name)}`;
 }
 
 function sessionText(data: SessionData): string {

@@ -1,9 +1,11 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
+import { isPoolName } from '../../base/pool.ts';
 import { parseDurationMs } from '../../host/config/duration.ts';
 import { withAdminOptions } from '../admin-client.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
 import type * as Actions from './actions.ts';
 import { parseExactly } from './json-text.ts';
+import type { MoveOptions } from './move.ts';
 import type { StoreOptions } from './store.ts';
 
 interface Options extends Actions.SessionOptions, StoreOptions {
@@ -18,7 +20,7 @@ interface Options extends Actions.SessionOptions, StoreOptions {
 export function addSessions(program: Command, out: CliOutput, done: Done): void {
   const sessions = program
     .command('sessions')
-    .summary("list, correct, export and import a module's sessions")
+    .summary("list, correct, export, import and move a module's sessions")
     .description(
       "Reads and changes the values and alarms that an embedded module keeps in its sessions, through any peer that runs the module. These are users' data, so even reading needs the admin token.",
     )
@@ -131,6 +133,22 @@ export function addSessions(program: Command, out: CliOutput, done: Done): void 
       .option('--overwrite', 'replace the data of sessions that have other values or alarms'),
     ({ importFrom }, [file], options) => importFrom(file!, options, out),
   );
+  run(
+    withOffline(
+      add(
+        'move',
+        'move the stored sessions of a pool to another pool',
+        'Moves the values and alarms of a pool within a database, for a module whose pool has changed. It overwrites nothing, and a move that was interrupted can be repeated.',
+      ),
+    )
+      .requiredOption(
+        '--from <pool>',
+        'the former pool, which is "default" if none was set',
+        poolName,
+      )
+      .requiredOption('--to <pool>', 'the new pool', poolName),
+    ({ move }, _, options) => move(options as Options & MoveOptions, out),
+  );
 }
 
 function withKey(command: Command): Command {
@@ -147,6 +165,11 @@ function withKey(command: Command): Command {
 
 function withOffline(command: Command): Command {
   return command.option('--offline', 'open the database of the configuration file, without a peer');
+}
+
+function poolName(text: string): string {
+  if (isPoolName(text.toLowerCase())) return text.toLowerCase();
+  throw new InvalidArgumentError('Write the name of a pool, such as default or billing.');
 }
 
 function lifeMs(text: string): number {

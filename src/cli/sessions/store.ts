@@ -11,17 +11,18 @@ export interface StoreOptions extends AdminOptions {
 }
 
 /** The sessions of a running cluster, or of a database. */
-export type Store = Pick<DatabaseCatalog, 'pages' | 'import'> & { close(): Promise<void> };
+export type Store = Pick<DatabaseCatalog, 'pages' | 'import' | 'move'> & { close(): Promise<void> };
 
+/** @param needs `existing` makes a missing database an error, so that a mistyped one does not pass for an empty one */
 export async function withStore<Result>(
-  purpose: 'read' | 'write',
+  needs: 'existing' | 'any',
   options: StoreOptions,
   out: CliOutput,
   use: (store: Store) => Promise<Result>,
 ): Promise<Result> {
   const { offline = false, config = defaultConfigFile } = options;
   const store = offline
-    ? await openDatabase(config, purpose === 'read')
+    ? await openDatabase(config, needs === 'existing', out)
     : clusterStore(options, out);
   return use(store).finally(() => store.close());
 }
@@ -43,6 +44,7 @@ function clusterStore(options: AdminOptions, out: CliOutput): Store {
     },
     import: async (sessions, overwrite) =>
       ((await post('import', { sessions, overwrite })) as ApiBody<'SessionsImported'>).outcomes,
+    move: async (order) => (await post('move', order)) as ApiBody<'SessionsMoved'>,
     close: () => Promise.resolve(),
   };
 }
@@ -63,18 +65,20 @@ export function sessionRequests(
   };
 }
 
-/** @param mustExist whether a missing database is an error, so that a mistyped one does not pass for an empty one */
-async function openDatabase(file: string, mustExist: boolean): Promise<Store> {
+async function openDatabase(file: string, mustExist: boolean, out: CliOutput): Promise<Store> {
   const { formatProblem, loadConfig, storeOf } = await import('../../host/config/index.ts');
   const loaded = loadConfig(file);
   if (!loaded.ok) throw new Error(loaded.problems.map(formatProblem).join('; '));
   const { application } = loaded.config;
-  const address = storeOf(loaded.config);
+  const { storeOfFile } = await import('../../host/peer/earlier-store.ts');
+  const { userOf } = await import('../../host/peer/peer-data.ts');
+  const address = storeOf(loaded.config) ?? (await storeOfFile(userOf(loaded.config, file)));
   if (address === undefined || address === memoryStore || application.kind !== 'embedded')
     throw new Error(
-      `${file} names no database in application.store or dataDir; leave out --offline to use a running peer`,
+      `${file} names no database in application.store or dataDir, and no default folder has one for it; run this as the peer's user, or leave out --offline to use a running peer`,
     );
-  const driver = await openStore(address, { mustExist });
+  const created = (): void => out.err(`created a new session store (${describeStore(address)})\n`);
+  const driver = await openStore(address, { mustExist, created });
   await driver.check().catch(async (error: unknown) => {
     await driver.close();
     throw new Error(
@@ -90,6 +94,7 @@ async function openDatabase(file: string, mustExist: boolean): Promise<Store> {
   return {
     pages: (selection) => catalog.pages(selection),
     import: (sessions, mayOverwrite) => catalog.import(sessions, mayOverwrite),
+    move: (order) => catalog.move(order),
     close: () => driver.close(),
   };
 }

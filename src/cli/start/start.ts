@@ -256,6 +256,7 @@ async function runOne(
       notices,
       development: local,
       tokenFolder: whole.dataDir ?? data.defaultFolder,
+      isAlone: isMeantToBeAlone(whole),
     });
     if (peer === undefined) {
       log.info({ reason: await stopRequest }, 'stopped before it was ready');

@@ -23,6 +23,8 @@ export const peerLimits = {
   streamsPollMs: 250,
   /** The time for which the links and HTTP requests of `sailring cluster` wait for a peer at a breakpoint. */
   breakpointMs: 86_400_000,
+  /** The interval at which a peer checks whether the stored sessions that no instance serves still exist. */
+  strandedPoolsPollMs: 2_000,
 } as const;
 
 export const floatingLimits = {

@@ -1,17 +1,16 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { formatHostPort } from '../../base/network.ts';
-import { defaultStoreName } from '../../base/store-address.ts';
 import { isLoopback } from '../config/address.ts';
 import { storeOf, usesDefaultStore, type Config } from '../config/index.ts';
 import { findsOthers } from '../config/sections/discovery.ts';
 import { generatedStampKeys } from '../config/sections/stamps.ts';
-import { AlreadyRunning, openDefaultFolder, similarFolders } from '../io/state/default-folder.ts';
+import { AlreadyRunning, openDefaultFolder } from '../io/state/default-folder.ts';
 import type { DefaultFolder, FolderUser } from '../io/state/default-folder.ts';
 import { storedStampSecret, withinTimeout } from '../io/state/secret-file.ts';
 import { stateHome } from '../io/state/state-home.ts';
+import { claimStore } from './earlier-store.ts';
 
 /**
  * The data folder and the stamp key that a peer uses if its configuration names none. Only `sailring start` adds them to
@@ -94,20 +93,11 @@ export async function openPeerData(
   const release = async (): Promise<void> => {
     await withinTimeout(folder?.release()).catch(() => undefined);
   };
-  if (isWorker) {
-    const inherited = JSON.parse(process.env[variable] ?? '{}') as Partial<PeerData>;
-    // A program that a module starts must not inherit the secret.
-    Reflect.deleteProperty(process.env, variable);
-    return { secret, ...inherited, release };
-  }
+  if (isWorker) return { secret, ...inheritedData(), release };
   try {
     if (config.dataDir === undefined) {
       const home = stateHome(process.env, process.platform, homedir);
       folder = await withinTimeout(openDefaultFolder(home, userOf(config, file)));
-      if (folder.orphan !== undefined)
-        warn(
-          `this peer begins with an empty data folder; if it ran with the same file at another path before, stop it and set dataDir: ${folder.orphan}`,
-        );
     }
     const damaged = (path: string): void =>
       warn(`${path} was damaged and has a new key, so earlier stamps are invalid`);
@@ -119,40 +109,27 @@ export async function openPeerData(
     if (error instanceof AlreadyRunning) throw error;
     warn(lossText(config, (config.dataDir ?? folder) !== undefined, error as Error));
   }
-  await refuseEmptyStore(config, file, folder).catch(async (error: unknown) => {
+  await claimStore(config, userOf(config, file), folder?.path).catch(async (error: unknown) => {
     await release();
     throw error;
   });
+  if (folder?.orphan !== undefined)
+    warn(
+      `this peer begins with an empty data folder; if it ran with the same file at another path before, stop it and set dataDir: ${folder.orphan}`,
+    );
   const memberSecret = memberSecretOf(config);
   return { ...(folder && { defaultFolder: folder.path }), secret, memberSecret, release };
 }
 
-/**
- * A configuration file that was copied, or that names another cluster or a `dataDir`, leads to a new folder. Its module
- * would then see every session as new, so the operator must choose between the earlier store and an empty one.
- */
-async function refuseEmptyStore(
-  config: Config,
-  file: string | undefined,
-  folder: DefaultFolder | undefined,
-): Promise<void> {
-  const own = config.dataDir ?? folder?.path;
-  if (own === undefined || !usesDefaultStore(config.application)) return;
-  const hasStore = (path: string): boolean => existsSync(join(path, defaultStoreName));
-  const search = async (): Promise<string | undefined> => {
-    const home = stateHome(process.env, process.platform, homedir);
-    const similar = await similarFolders(home, userOf(config, file), folder === undefined);
-    return hasStore(own) ? undefined : similar.find(hasStore);
-  };
-  const earlier = await withinTimeout(search()).catch(() => undefined);
-  if (earlier === undefined) return;
-  throw new Error(
-    `this peer would begin with an empty session store, but it seems to have used another one before; to continue with that, set application.store: ${join(earlier, defaultStoreName)}, or to begin a new one beside the configuration file, set application.store: ${defaultStoreName}`,
-  );
+function inheritedData(): Partial<PeerData> {
+  const inherited = JSON.parse(process.env[variable] ?? '{}') as Partial<PeerData>;
+  // A program that a module starts must not inherit the secret.
+  Reflect.deleteProperty(process.env, variable);
+  return inherited;
 }
 
-function userOf(config: Config, file: string | undefined): FolderUser {
-  const { name, cluster, admin, instances, rules } = config;
+export function userOf(config: Config, file: string | undefined): FolderUser {
+  const { name, cluster, admin, instances, rules, application } = config;
   const { address, port } = admin.listen;
   const servers = file === undefined ? instances.list : [];
   return {
@@ -160,6 +137,7 @@ function userOf(config: Config, file: string | undefined): FolderUser {
     cluster: cluster.name,
     admin: port === 0 ? '' : formatHostPort(address, port),
     file: file && resolve(file),
+    module: application.kind === 'embedded' ? application.module : undefined,
     // The options name each server after its address.
     marks: servers.map((server) => `server ${server.name} ${rules.file ?? ''}`),
   };

@@ -29,6 +29,7 @@ import { HttpIo } from './http-io.ts';
 import { Reload, type ReadConfig } from './reload.ts';
 import { PeerRules } from './rules.ts';
 import { peerStore, type PeerStore } from './session-store.ts';
+import { StrandedPools } from './stranded-pools.ts';
 import { SipIo } from './sip-io.ts';
 
 /*
@@ -66,6 +67,8 @@ export interface PeerOutputs {
   readonly development?: Development | undefined;
   /** The folder of the generated admin token. A further worker process has no `dataDir`, but shares that token. */
   readonly tokenFolder?: string | undefined;
+  /** Whether the configuration file lets no other peer join. That of a worker process always names the other workers. */
+  readonly isAlone?: boolean;
 }
 
 /** How a peer of `sailring cluster` differs from one in production. Its module logs at every level. */
@@ -107,7 +110,7 @@ export async function startPeer(
       `Node ${process.versions.node} is not tested, so batched UDP, destination addresses on wildcard UDP listeners and other optimisations are off, and SIP needs about twice the CPU time; use Node ${testedMajors.join(' or ')}`,
     );
   const createApplication = await applicationFactory(config);
-  const store = await peerStore(config, log);
+  const store = await peerStore(config, log, outputs.isAlone);
   // A reload modifies the configuration object, so the peer gets a copy.
   const peer = new Peer({ ...config }, log, read, outputs, { createApplication, store });
   try {
@@ -186,10 +189,10 @@ class Peer implements RunningPeer, World {
         ? undefined
         : new StateFolder({ folder, peer: name, cluster, allowsRename, counters, log });
     this.sessionStore = store?.driver;
-    this.#store = store === undefined ? [] : [store];
     this.newTraceIds = config.http.traceparent ? randomTraceIds() : undefined;
     const core = (this.core = new Core(config, this));
     const { membership } = core;
+    this.#store = store === undefined ? [] : [store, new StrandedPools(store.driver, core)];
     this.rules = new PeerRules({
       config,
       log,

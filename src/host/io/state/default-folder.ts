@@ -1,18 +1,11 @@
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, stat } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
 import { replaceFile } from './atomic-file.ts';
 import { readStateFile } from './read-file.ts';
-import {
-  foreignHolder,
-  lockFolder,
-  lockHolder,
-  lockName,
-  textOf,
-  unlockFolder,
-} from './folder-lock.ts';
+import { foreignHolder, lockFolder, lockHolder, lockName, unlockFolder } from './folder-lock.ts';
+import { foldersIn, hasSameFile, marksOf, originIn, originName, type Origin } from './origin.ts';
 import { parseStateFile, type StateOwner } from './state-file.ts';
 import type { StateHome } from './state-home.ts';
 
@@ -33,7 +26,9 @@ export interface FolderUser extends StateOwner {
   /** The absolute path of the configuration file. A peer that is configured by options has none. */
   readonly file: string | undefined;
   /** The marks of a peer without a file. It continues with the data of a peer that had any of them. */
-  readonly marks: readonly string[];
+  readonly marks: string[];
+  /** The absolute path of the embedded module, if the peer has one. */
+  readonly module?: string | undefined;
   /** The address of the admin server, which two running peers cannot share. It is empty if the port is not fixed. */
   readonly admin: string;
 }
@@ -48,17 +43,7 @@ export interface DefaultFolder {
 
 export class AlreadyRunning extends Error {}
 
-const inUseName = 'in-use';
-
-const originSchema = z.object({
-  cluster: z.string(),
-  peer: z.string(),
-  admin: z.string(),
-  file: z.string().optional(),
-  marks: z.array(z.string()),
-});
-
-type Origin = z.infer<typeof originSchema>;
+export const inUseName = 'in-use';
 
 /**
  * Finds or creates a peer's folder, and locks it.
@@ -95,39 +80,6 @@ async function orphanOf(home: StateHome, own: Origin): Promise<string | undefine
   return (await foldersIn(home)).find(({ origin }) => isOrphan(origin))?.folder;
 }
 
-/**
- * Returns the unused folders that may have been this peer's, because two of its name, its admin address and its file
- * match. A file that is gone may have been moved, so it matches too.
- *
- * @param needsSameFile whether the path of the file must be one of the two
- */
-export async function similarFolders(
-  home: StateHome,
-  { peer, admin, file }: FolderUser,
-  needsSameFile: boolean,
-): Promise<string[]> {
-  const similar: string[] = [];
-  for (const { folder, origin } of await foldersIn(home)) {
-    if (origin.file === undefined || (needsSameFile && origin.file !== file)) continue;
-    const hasFile = origin.file === file || !existsSync(origin.file);
-    const matches = [origin.peer === peer, origin.admin === admin, hasFile].filter(Boolean);
-    if (matches.length >= 2 && (await lockHolder(join(folder, inUseName))) === undefined)
-      similar.push(folder);
-  }
-  return similar;
-}
-
-async function foldersIn(home: StateHome): Promise<{ folder: string; origin: Origin }[]> {
-  const names = await readdir(home.folder).catch(() => []);
-  const found = [];
-  for (const name of ['', ...names.sort()]) {
-    const folder = join(home.folder, name);
-    const origin = await originOf(folder);
-    if (origin !== undefined) found.push({ folder, origin });
-  }
-  return found;
-}
-
 /** Returns the folders with which a peer may continue, the most likely one first. */
 async function earlierFolders(home: StateHome, own: Origin): Promise<string[]> {
   const found: { folder: string; rank: number }[] = [];
@@ -149,44 +101,15 @@ function continues(own: Origin, earlier: Origin, { isOfUnit }: StateHome): boole
   return hasSameFile(earlier, own);
 }
 
-function hasSameFile({ file, marks }: Origin, own: Origin): boolean {
-  if (file !== undefined && file === own.file) return true;
-  const shared = marks.filter((mark) => own.marks.includes(mark));
-  // A copy may have the modification time of its original, but then the original still exists.
-  const isGone = file === undefined || !existsSync(file);
-  return shared.some((mark) => isGone || mark.startsWith('inode '));
-}
-
-/**
- * Returns the properties of a file that a move keeps. An edit in place keeps the inode, and a move to another disk keeps
- * the modification time. File systems reuse inode numbers, so the number counts only together with the time of creation.
- */
-async function marksOf(file: string | undefined): Promise<string[]> {
-  const found = file && (await stat(file, { bigint: true }).catch(() => undefined));
-  if (!found) return [];
-  const { ino, birthtimeNs, mtimeNs, size } = found;
-  const modified = `modified ${mtimeNs} ${size}`;
-  return birthtimeNs === 0n ? [modified] : [modified, `inode ${ino} ${birthtimeNs}`];
-}
-
 /** A folder without `origin` may be in use as an explicit `dataDir`. Only the peer that wrote its state adopts it. */
 async function isOfAnother(folder: string, own: Origin, home: StateHome): Promise<boolean> {
-  const origin = await originOf(folder);
+  const origin = await originIn(join(folder, originName));
   if (origin !== undefined) return !continues(own, origin, home);
   const bytes = await readStateFile(join(folder, 'cluster-state')).catch(() => undefined);
   const read = bytes && parseStateFile(bytes);
   if (read?.ok === true && (read.owner.cluster !== own.cluster || read.owner.peer !== own.peer))
     return true;
   return (await lockHolder(join(folder, lockName))) !== undefined;
-}
-
-async function originOf(folder: string): Promise<Origin | undefined> {
-  try {
-    return originSchema.parse(JSON.parse((await textOf(join(folder, 'origin'))) ?? ''));
-  } catch {
-    // The entry is not a data folder, or is damaged.
-    return undefined;
-  }
 }
 
 /** Locks a folder and records its origin. Returns undefined if another peer uses it. */
@@ -204,7 +127,7 @@ async function take(folder: string, own: Origin): Promise<DefaultFolder | undefi
     return undefined;
   }
   const record = (marks: readonly string[]): Promise<void> =>
-    replaceFile(join(folder, 'origin'), `${JSON.stringify({ ...own, marks })}\n`);
+    replaceFile(join(folder, originName), `${JSON.stringify({ ...own, marks })}\n`);
   await record(own.marks);
   const release = async (): Promise<void> => {
     // An editor may have replaced the file since the start, and the next start may follow a move.

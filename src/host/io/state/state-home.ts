@@ -28,3 +28,22 @@ export function stateHome(
   if (!isAbsolute(parent)) throw new Error('this user has no home folder');
   return { folder: join(parent, 'sailring'), isOfUnit: false };
 }
+
+/** The `StateDirectory` of `deploy/sailring.service`. */
+const shippedUnit = { STATE_DIRECTORY: '/var/lib/sailring' };
+
+/** Returns this process's state home, and then those that a start from a shell or by the shipped unit would have. */
+export function stateHomes(
+  env: NodeJS.ProcessEnv,
+  platform: NodeJS.Platform,
+  home: () => string,
+): StateHome[] {
+  return [env, { XDG_STATE_HOME: env['XDG_STATE_HOME'] }, {}, shippedUnit].flatMap((variables) => {
+    try {
+      return stateHome(variables, platform, home);
+    } catch {
+      // A service's user may have no home folder.
+      return [];
+    }
+  });
+}
