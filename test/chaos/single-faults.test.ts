@@ -76,10 +76,14 @@ function historyWith(
   };
 }
 
+/** The full suite plays each fault in one layout, and the release suite in all. */
+const stride = bySuite({ full: layouts.length, release: 1 });
+
 for (const seed of seedsBySuite({ full: 1, release: 3 }))
   for (const [column, layout] of layouts.entries())
     describe(`one fault loses nothing with ${layout} servers and seed ${seed}`, () => {
       for (const [line, fault] of faults.entries()) {
+        if (line % stride !== column % stride) continue;
         const { kind, forMs } = fault;
         const client = clients[(seed + column + line) % clients.length]!;
         it(`${kind} for ${forMs} ms, ${client}`, () =>

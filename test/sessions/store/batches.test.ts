@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { StoreFault } from '../../../src/sessions/store/driver.ts';
+import { StoreFault, type Loaded } from '../../../src/sessions/store/driver.ts';
 import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import { add, storedSite } from './stored-site.ts';
 
@@ -41,7 +41,9 @@ describe('A batch', () => {
     assert.deepEqual(new Set(found), new Set([3_000]));
     const sizes = [
       commits.mock.calls.map(({ result }) => result!.length),
-      loads.mock.calls.map(({ result }) => result!.filter((it) => it.snapshot?.version).length),
+      loads.mock.calls.map(
+        ({ result }) => result!.filter((it: Loaded) => it.snapshot?.version).length,
+      ),
     ];
     assert.deepEqual(
       sizes.map((it) => Math.max(...it)),

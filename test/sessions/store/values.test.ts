@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { sessionShape } from '../../../src/sessions/catalog/shape.ts';
 import type { Session } from '../../../src/sessions/module/interface.ts';
 import { StoreFault } from '../../../src/sessions/store/driver.ts';
+import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
 import { add, itemsOf, storedSite, type Step } from './stored-site.ts';
@@ -194,10 +195,11 @@ describe('A database that is down', () => {
 });
 
 describe('An idle session', () => {
-  it('leaves memory and its replicas, and keeps its values', async () => {
+  it('leaves memory and its replicas, and keeps its values', async (t) => {
+    lowerLimits(t, applicationLimits, { sessionIdleMs: 600_000 });
     const { act, cluster, simulation, loaded } = await storedSite();
     await act((it) => add(it, 'n'));
-    await cluster.run(3 * hourMs);
+    await cluster.run(1.5 * applicationLimits.sessionIdleMs);
     const replicated = simulation.running.map(({ application }) => application.sessions.status);
     assert.deepEqual([loaded(), ...replicated.map((it) => it.held + it.copies)], [0, 0, 0, 0]);
     assert.equal(await act((it) => it.get('n')), 1);
@@ -263,7 +265,8 @@ describe('An idle session', () => {
     assert.deepEqual([states, site.count('expired')], [['111', '011', '011', '010'], 2]);
   });
 
-  it('loses a value with lifeMs in the database too, and its emptied row after a day', async () => {
+  it('loses a value with lifeMs in the database too, and its emptied row after receiptMs', async (t) => {
+    lowerLimits(t, storeLimits, { receiptMs: hourMs });
     const { act, cluster, snapshotOf } = await storedSite(undefined, { peers: 1 });
     await act((it) => {
       it.set('code', 1, { lifeMs: 300_000 });
@@ -274,7 +277,8 @@ describe('An idle session', () => {
     assert.equal(snapshotOf('acc').version, '');
   });
 
-  it("of a cookie expires after two hours, and the cookie's text is never stored", async () => {
+  it("of a cookie expires after sessionIdleMs, and the cookie's text is never stored", async (t) => {
+    lowerLimits(t, applicationLimits, { sessionIdleMs: 600_000 });
     const { cluster, database, pathOf, restartAll } = await storedSite(undefined, {
       settings: { application: { idleMs: 1_000 * hourMs } },
     });
@@ -286,9 +290,9 @@ describe('An idle session', () => {
     const all = database.tables.load(rows.map(({ key }) => ({ key, known: '', receipts: [] })));
     assert.deepEqual([rows.length, JSON.stringify([rows, all]).includes(secret)], [1, false]);
     await restartAll();
-    await cluster.run(1.9 * hourMs);
+    await cluster.run(0.9 * applicationLimits.sessionIdleMs);
     assert.deepEqual(await (await browser.fetch(path)).json(), { result: 2 });
-    await cluster.run(2.2 * hourMs);
+    await cluster.run(1.2 * applicationLimits.sessionIdleMs);
     assert.deepEqual(database.tables.list('', undefined, 10), []);
   });
 });
