@@ -23,7 +23,7 @@ import {
   type CallSupervisorOptions,
   type ClosedFlows,
 } from './supervision/call-supervisor.ts';
-import type { Gates } from './gates.ts';
+import type { Gate, Gates } from './gates.ts';
 import { EarlyDialogs } from './dialogs/early-dialogs.ts';
 import { withTag } from './messages/option-tags.ts';
 import { OwnRegistrations } from './own-registrations.ts';
@@ -230,11 +230,11 @@ export class EmbeddedCalls implements DialogActions {
   }
 
   /** Resolves with whether the running code may send a request. It returns no promise if there is nothing to wait for. */
-  #passGate(): boolean | Promise<boolean> {
+  #passGate(gate: Gate): boolean | Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     let mayPass: boolean | undefined;
     const visit = this.gates.current;
-    this.gates.whenCommitted((outcome) => {
+    gate((outcome) => {
       // The module sees only a 503, so an alarm or `ended` must not count as done.
       if (outcome === 'down') visit.refused(outcome);
       resolve((mayPass = outcome === 'kept'));
@@ -293,9 +293,11 @@ export class EmbeddedCalls implements DialogActions {
     // The module may reuse its object while this call waits.
     const call = { ...given };
     const content = checkedContent(call);
-    const key = (call.session as KeyedSession | undefined)?.key ?? this.#keyOfNewCall();
+    const givenKey = (call.session as KeyedSession | undefined)?.key;
+    const key = givenKey ?? this.#keyOfNewCall();
+    const gate = this.gates.gateOf({ key: givenKey, isOfCall: true });
     if (this.#heldResponse !== undefined) await this.#heldResponse;
-    const passed = this.#passGate();
+    const passed = this.#passGate(gate);
     if (passed !== true && !(await passed)) return localAnswer(503);
     const mayAct =
       call.session === undefined ||
@@ -345,8 +347,9 @@ export class EmbeddedCalls implements DialogActions {
       );
     }
     const parts = this.#outside(method, uri, from, checkedContent(request));
+    const gate = this.gates.gateOf({});
     if (this.#heldResponse !== undefined) await this.#heldResponse;
-    const passed = this.#passGate();
+    const passed = this.#passGate(gate);
     if (passed !== true && !(await passed)) return localAnswer(503);
     const numbered = method === 'REGISTER' ? this.#registrations.continued(parts) : { parts };
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
@@ -495,7 +498,8 @@ export class EmbeddedCalls implements DialogActions {
     }
     const content = checkedContent(given);
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
-    const [earlier, passed] = [dialog.sending, this.#passGate()];
+    const gate = this.gates.gateOf({ key: dialog.session.key });
+    const [earlier, passed] = [dialog.sending, this.#passGate(gate)];
     const turn: PromiseWithResolvers<void> = Promise.withResolvers();
     const left = (): void => {
       if (dialog.sending === turn.promise) dialog.sending = undefined;
@@ -568,6 +572,11 @@ export class EmbeddedCalls implements DialogActions {
 
   end(dialog: StoredDialog, content: Pick<Content, 'headers'>): Promise<void> {
     const { headers } = checkedContent(content);
+    const settled = this.gates.whenSettled();
+    // The BYE leaves even if a write fails, because a call must be able to end in an outage.
+    for (const leg of settled === undefined ? [] : [dialog, this.partnerOf(dialog)])
+      if (leg !== undefined)
+        leg.sending = Promise.all([leg.sending, settled]).then(() => undefined);
     return this.client.end(dialog, { by: 'module', cause: 'hangup', headers });
   }
 

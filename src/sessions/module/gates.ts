@@ -5,6 +5,7 @@ import type { Copy } from '../store/copy.ts';
 import type { Confirmation, Outcome } from '../store/round.ts';
 import { SessionStoreError } from '../store/store-error.ts';
 import type { SessionKeys } from './collisions/session-keys.ts';
+import { delayBy, OpenWrites, type Wait } from './open-writes.ts';
 import { ReplicaConfirmation } from './replica-confirmation.ts';
 import type { SessionLabel } from './session-entries.ts';
 import type { StoredSessions } from './stored-sessions.ts';
@@ -14,12 +15,13 @@ import { Visit, type Failure } from './visit.ts';
  * Two gates let a module read and write synchronously, and still tell nobody of a state that could be lost.
  *
  * - The input gate, `whenLoaded`, holds a handler back until its session's values are in memory.
- * - The output gate, `whenCommitted`, holds back all that the handler sends, until the state that it has seen is
+ * - The output gate, `gateOf`, holds back all that the handler sends, until the state that it has seen is
  *   confirmed: by the database, or by the replicas if the values are in replicated memory.
  *
  * A handler can write through any `Session` object, and send through any socket or dialog. The asynchronous context
- * therefore tells which visit an access or an output belongs to. A callback library may lose that context, so a request's
- * own `Session` object and its response also name their visit.
+ * therefore tells which visit an access or an output belongs to. A library's callback may run in another context, so a
+ * request's own `Session` object and its response also name their visit, and an output also waits for the writes that it
+ * could report (`open-writes.ts`).
  *
  * `replication/session-gate.ts` comes before both gates, and decides which instance gets a request.
  */
@@ -32,6 +34,21 @@ export interface GatesOptions {
   readonly now: () => number;
 }
 
+/** A message of the module, other than a response that reports a success. */
+export interface Output {
+  /** The session of its socket, dialog or request, if it has one. */
+  readonly key?: KeyDigest | undefined;
+  /** The visit of the request to which it belongs, and which counts as its sender in any asynchronous context. */
+  readonly own?: Visit;
+  /** The visit that has opened its WebSocket. The listeners write through the `Session` object of that visit. */
+  readonly opener?: Visit;
+  /** Whether it belongs to the setup of a call. Calls go on in an outage, so fewer writes of other code can fail it. */
+  readonly isOfCall?: boolean;
+}
+
+/** The output gate of one message. It calls back synchronously if there is nothing to wait for. */
+export type Gate = (done: (outcome: Outcome) => void) => void;
+
 const noLabel: SessionLabel = {};
 
 const lostState: Confirmation = {
@@ -43,9 +60,11 @@ const lostState: Confirmation = {
 export class Gates {
   readonly #options: GatesOptions;
   readonly #context = new AsyncLocalStorage<Visit>();
+  readonly #writes: OpenWrites;
 
   constructor(options: GatesOptions) {
     this.#options = options;
+    this.#writes = new OpenWrites(options);
   }
 
   /** The visit of the code that is running. Code outside all handlers gets an ended one for the rest of its callback. */
@@ -114,25 +133,54 @@ export class Gates {
       throw this.refuse('conflict', visit);
   }
 
+  /** Calls back when all that the running code has seen is confirmed. That suffices only for the peer's own steps. */
+  whenConfirmed(done: (outcome: Outcome) => void): void {
+    whenAll(this.#unconfirmed(undefined), done);
+  }
+
   /**
-   * The output gate. It calls back in order, and synchronously if the running code has seen nothing unconfirmed.
-   * @param own the visit of the request or the `Session` object to which the output belongs
+   * Returns the gate of a message. It must be called as the module sends that message, although the wait may begin later.
+   *
+   * A message waits for what its code has seen, and for the writes to its session. Unless a handler of that session sends
+   * it, it waits for all other writes too. Those fail it only if no handler sends it, and their own have yet to report them.
    */
-  whenCommitted(done: (outcome: Outcome) => void, own?: Visit): void {
-    whenAll(this.#unconfirmed(own), done);
+  gateOf({ key: givenKey, own, opener, isOfCall = false }: Output): Gate {
+    const { stored } = this.#options;
+    const context = this.current;
+    const handler = own ?? (context.isRunning ? context : undefined);
+    const key = givenKey ?? handler?.key ?? noDigest;
+    const isOfAnySession = handler === undefined && !(isOfCall && stored?.isDown === true);
+    const unreported =
+      isOfCall && handler ? [] : this.#writes.unreported(isOfAnySession ? undefined : key);
+    return (done) => {
+      const open: Wait[] = [...this.#unconfirmed(own, context), ...unreported];
+      const [pending, write] = [this.#writes.of(key), opener?.lastWrite];
+      if (pending !== undefined) open.push(isOfCall ? delayBy(pending) : pending);
+      if (write?.isCommit === true && write.outcome === undefined) open.push(write);
+      if (handler && stored && !isOfCall) open.push(...stored.reportableWrites(handler, false));
+      if (handler === undefined || handler.key !== givenKey) open.push(this.#writes.all);
+      whenAll(open, done);
+    };
   }
 
   /**
    * The output gate of a response or a chunk. Another handler may have supplied its content, so it also waits for all that
-   * has been written to the session since the visit last passed.
-   * @param isEvent whether it is an event, which the handler of any session may have sent in this turn
+   * has been written to the session since the visit last passed, and for earlier writes that are still unconfirmed.
+   * @param kind an `event` may come from the code of any session, and earlier writes only delay a response in `sip`
    */
-  whenSessionCommitted(visit: Visit, done: (outcome: Outcome) => void, isEvent = false): void {
+  whenSessionCommitted(
+    visit: Visit,
+    done: (outcome: Outcome) => void,
+    kind: 'http' | 'event' | 'sip' = 'http',
+  ): void {
     const { store, stored } = this.#options;
     const { key, copy, mark } = visit;
     const seen = visit.seenOf(key);
-    const open = this.#unconfirmed(visit);
-    if (stored !== undefined) open.push(...stored.reportableWrites(visit, isEvent));
+    const open: Wait[] = this.#unconfirmed(visit);
+    const pending = seen === undefined ? this.#writes.of(key) : undefined;
+    if (pending !== undefined) open.push(kind === 'sip' ? delayBy(pending) : pending);
+    if (kind === 'event') open.push(this.#writes.all, ...this.#writes.unreported());
+    if (stored !== undefined) open.push(...stored.reportableWrites(visit, kind === 'event'));
     visit.writeCount = copy?.writeCount ?? 0;
     visit.mark = store.mark();
     if (seen instanceof ReplicaConfirmation && seen.isUnsent)
@@ -143,10 +191,22 @@ export class Gates {
     whenAll(open, done);
   }
 
+  /** The output gate of a hang-up, which no write can fail. It returns no promise if there is nothing to wait for. */
+  whenSettled(): Promise<void> | undefined {
+    const { promise, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
+    let isSettled = false;
+    this.#writes.all.wait(() => {
+      isSettled = true;
+      resolve();
+    });
+    return isSettled ? undefined : promise;
+  }
+
   /** The output gate of a 2xx that creates a dialog, which must be replicated too. */
   whenDialogCommitted(visit: Visit, done: (outcome: Outcome) => void): void {
     const dialog = new ReplicaConfirmation(this.#options.store, visit.key, Infinity);
-    whenAll([...this.#unconfirmed(visit), dialog], done);
+    const pending = visit.copy && this.#writes.of(visit.key);
+    whenAll([...this.#unconfirmed(visit), dialog, ...(pending ? [delayBy(pending)] : [])], done);
   }
 
   /** The output gate of an effect on behalf of a session. It waits for all its writes, and fails if it has moved. */
@@ -186,8 +246,10 @@ export class Gates {
         const sinceMark = seen?.outcome === undefined ? seen?.sinceMark : undefined;
         seen = new ReplicaConfirmation(store, key, sinceMark ?? Infinity);
       }
-      if (isWrite) seen.sinceMark = Math.min(seen.sinceMark, store.mark());
       visit.see(key, seen);
+      if (!isWrite) continue;
+      seen.sinceMark = Math.min(seen.sinceMark, store.mark());
+      this.#writes.add(visit, key, seen);
     }
   }
 
@@ -240,6 +302,9 @@ export class Gates {
     if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
       return false;
     for (const visit of visits) if (isWrite || !visit.hasChecked(copy)) visit.see(key, copy.next);
+    if (!isWrite) return true;
+    for (const visit of visits) this.#writes.add(visit, key, copy.next);
+    if (own !== undefined) own.lastWrite = copy.next;
     return true;
   }
 
@@ -259,15 +324,17 @@ export class Gates {
     return own?.isRunning === true && own !== current ? [own, current] : [current];
   }
 
-  #unconfirmed(own: Visit | undefined): Confirmation[] {
-    const current = this.#context.getStore();
+  #unconfirmed(own: Visit | undefined, current = this.#context.getStore()): Confirmation[] {
     const open = current?.unconfirmed() ?? [];
-    return own === undefined || own === current ? open : [...open, ...own.unconfirmed()];
+    if (current !== undefined) this.#writes.reported(current);
+    if (own === undefined || own === current) return open;
+    this.#writes.reported(own);
+    return [...open, ...own.unconfirmed()];
   }
 }
 
 /** Calls back with the first failure, or once all are kept. */
-function whenAll(open: readonly Confirmation[], done: (outcome: Outcome) => void): void {
+function whenAll(open: readonly Wait[], done: (outcome: Outcome) => void): void {
   let left = open.length;
   if (left === 0) return done('kept');
   for (const confirmation of open)

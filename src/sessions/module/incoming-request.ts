@@ -24,7 +24,7 @@ import { KeySpelling } from './messages/key-spelling.ts';
 import type { KeyDeriver } from '../../cluster/routing/routing-key.ts';
 import type { Ending } from './dialogs/ending.ts';
 import type { Outcome } from '../store/round.ts';
-import type { Gates } from './gates.ts';
+import type { Gate, Gates } from './gates.ts';
 import type { Failure, Visit } from './visit.ts';
 import { readSource } from '../../proxy/sip-proxy/rewrite/source-parameter.ts';
 
@@ -233,9 +233,9 @@ export class IncomingRequest implements EmbeddedSipRequest {
     if (this.#state !== 'open') return;
     if (parts.status === 100 || (this.isCancelled && parts.status >= 300)) return this.#send(parts);
     if (parts.status >= 200) return this.whenCommitted(() => this.#send(parts), parts.status < 300);
-    this.#parts.gates.whenCommitted((outcome) => {
+    this.gate()((outcome) => {
       if (outcome === 'kept' && !this.#isClosed) this.#send(parts);
-    }, this.visit);
+    });
   }
 
   /**
@@ -260,9 +260,14 @@ export class IncomingRequest implements EmbeddedSipRequest {
     gates.afterStep(visit, () => {
       // The rest of the step has failed to use a value.
       if (visit.storeFailure !== undefined) passed(visit.storeFailure);
-      else if (isSuccess) gates.whenSessionCommitted(visit, passed);
-      else gates.whenCommitted(passed, visit);
+      else if (isSuccess) gates.whenSessionCommitted(visit, passed, 'sip');
+      else this.gate()(passed);
     });
+  }
+
+  /** Returns the output gate of a provisional response, a rejection or a bridged call. */
+  gate(): Gate {
+    return this.#parts.gates.gateOf({ key: this.key, own: this.visit, isOfCall: true });
   }
 
   /** @throws {Error} if the request is an ACK or already has a final response */

@@ -26,7 +26,12 @@ export class Visit {
   label: SessionLabel;
   /** Keeps the visit's claim to its digest from being collected. */
   claims: Claims | undefined;
-  isRunning = true;
+  /** The time at which the handler has ended. */
+  endedMs: number | undefined;
+  /** Whether the handler is a listener of a WebSocket. */
+  isListener = false;
+  /** The confirmation of the latest write in this visit's context, or through its `Session` object. */
+  lastWrite: Confirmation | undefined;
   /** The position in the writes of replicated memory, and in those of `copy`, up to which the output gate has looked. */
   mark: number;
   writeCount = 0;
@@ -59,14 +64,20 @@ export class Visit {
     this.mark = mark;
   }
 
+  get isRunning(): boolean {
+    return this.endedMs === undefined;
+  }
+
   get storeFailure(): Failure | undefined {
     return this.refusal === 'full' ? undefined : this.refusal;
   }
 
   end(): void {
-    this.isRunning = this.hasClient = this.isChecked = this.awaitsAnswer = false;
+    this.endedMs ??= this.#now();
+    this.hasClient = this.isChecked = this.awaitsAnswer = false;
     this.session = this.admitsWrite = undefined;
-    if (this.#seen !== undefined) for (const seen of this.#seen.values()) seen.atMs ??= this.#now();
+    if (this.#seen !== undefined)
+      for (const seen of this.#seen.values()) seen.atMs ??= this.endedMs;
   }
 
   /** Returns whether a read of a copy needs no further confirmation. */

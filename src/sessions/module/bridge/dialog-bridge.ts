@@ -70,10 +70,10 @@ export class DialogBridge {
     if (caller.isOver) return localAnswer(487);
     relay.checkSession(this.#call.session, caller.session);
     caller.connecting++;
-    const visit = gates.current;
+    const gate = gates.gateOf({ key: caller.session.key, isOfCall: true });
     relay.sdp(content.body, this.#describe('caller', 'offer'), (body) => {
       if (body === undefined) return this.#result.resolve(localAnswer(caller.isOver ? 487 : 500));
-      gates.whenCommitted((outcome) => {
+      gate((outcome) => {
         if (caller.isOver || outcome !== 'kept')
           return this.#result.resolve(localAnswer(caller.isOver ? 487 : 503));
         try {
@@ -81,7 +81,7 @@ export class DialogBridge {
         } catch (error) {
           this.#result.reject(error);
         }
-      }, visit);
+      });
     });
     try {
       return await this.#result.promise;

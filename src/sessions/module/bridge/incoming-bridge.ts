@@ -73,9 +73,9 @@ export class IncomingBridge {
   }
 
   start(): Promise<CallAnswer> {
-    const [request, { relay, gates }] = [this.#request, this.#calls];
+    const [request, { relay }] = [this.#request, this.#calls];
     relay.checkSession(this.#call.session, request.session);
-    const caller = gates.current;
+    const gate = request.gate();
     const direction = this.#direction('caller');
     const relayed = relay.requestHeaders(
       request.message,
@@ -93,8 +93,7 @@ export class IncomingBridge {
     const message = { ...direction, method: 'INVITE', status: undefined, type: 'offer' } as const;
     relay.sdp(content.body, message, (body) => {
       if (body === undefined) return this.#fail(500);
-      const passed = (outcome: GateOutcome): void => this.#passed(outcome, { ...content, body });
-      gates.run(caller, () => gates.whenCommitted(passed, request.visit));
+      gate((outcome) => this.#passed(outcome, { ...content, body }));
     });
     return this.#result.promise;
   }

@@ -223,7 +223,7 @@ export class Receipts {
       if (!(error instanceof SessionStoreError)) failed(error);
     }
     this.#pending.add(debt);
-    gates.whenCommitted((outcome) => {
+    gates.whenConfirmed((outcome) => {
       this.#pending.delete(debt);
       visit.end();
       if (outcome === 'kept' && visit.refusal === undefined) this.#remove(debt);

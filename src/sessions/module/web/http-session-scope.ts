@@ -125,18 +125,22 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
   listen(call: () => unknown): Promise<unknown> {
     const { gates } = this.#parts;
     const visit = gates.visit(this.key, this.#visit.label);
+    visit.isListener = true;
     return new Promise((resolve) =>
       gates.whenLoaded(visit, () => resolve(new Promise((returned) => returned(call())))),
     ).finally(() => visit.end());
   }
 
   whenChunkCommitted(done: (outcome: Outcome) => void, isEvent: boolean): void {
-    this.resume(() => this.#parts.gates.whenSessionCommitted(this.#visit, done, isEvent));
+    this.resume(() =>
+      this.#parts.gates.whenSessionCommitted(this.#visit, done, isEvent ? 'event' : 'http'),
+    );
   }
 
   whenCommitted(done: (outcome: Outcome) => void): void {
+    const gate = this.#parts.gates.gateOf({ key: this.key, opener: this.#visit });
     // A handler may write just after it has sent its message.
-    void Promise.resolve().then(() => this.#parts.gates.whenCommitted(done));
+    void Promise.resolve(done).then(gate);
   }
 
   async #serve(request: RequestParts, handler: Handler): Promise<EmbeddedHttpResponse> {

@@ -100,12 +100,12 @@ export class InternalRequests {
   async #prepare(request: Request, session: Session | undefined): Promise<Buffer | Failure> {
     const { gates } = this.#options;
     const key = session ? keyOf(session) : undefined;
+    const gate = gates.gateOf({ key });
     const body = await this.#bodyOf(request);
     await this.#pacer.turn();
-    const outcome = await new Promise<Outcome>((done) => {
-      if (key === undefined) gates.whenCommitted(done);
-      else gates.whenSynced(key, done);
-    });
+    let outcome = await new Promise<Outcome>(gate);
+    if (outcome === 'kept' && key !== undefined)
+      outcome = await new Promise<Outcome>((done) => gates.whenSynced(key, done));
     return outcome === 'kept' ? body : outcome;
   }
 

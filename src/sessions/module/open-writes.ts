@@ -1,0 +1,119 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import type { SessionStore } from '../replication/store.ts';
+import { storeLimits } from '../store/limits.ts';
+import { Round, type Confirmation } from '../store/round.ts';
+import { ReplicaConfirmation } from './replica-confirmation.ts';
+import type { StoredSessions } from './stored-sessions.ts';
+import type { Visit } from './visit.ts';
+
+/*
+ * The callback of a pooled client or an emitter runs in the asynchronous context of the code that opened the connection.
+ * The output gate (`gates.ts`) therefore cannot rely on that context to find the writes that an output reports. This file
+ * lists the unconfirmed writes of a whole instance, whichever code has made them.
+ */
+
+export type Wait = Pick<Confirmation, 'wait'>;
+
+export interface OpenWritesOptions {
+  readonly store: SessionStore;
+  /** Undefined if all values are in replicated memory. */
+  readonly stored: StoredSessions | undefined;
+  readonly now: () => number;
+}
+
+/** The outputs that wait for the same writes, and for those of all earlier places in the line. */
+interface Place {
+  writesLeft: number;
+  readonly outputs: (() => void)[];
+}
+
+/** The number of writes after which the lists are cleared of those that are confirmed. */
+const writesPerSweep = 1_024;
+
+export class OpenWrites {
+  /** Waits until every write so far is confirmed or has failed. It does not wait for a database that is down. */
+  readonly all: Wait = { wait: (done) => this.#joinLine(() => done('kept')) };
+  readonly #options: OpenWritesOptions;
+  /** The sessions that have been written since the last place in the line was taken. */
+  readonly #keys = new Set<KeyDigest>();
+  readonly #line: Place[] = [];
+  /** The requests and WebSocket listeners that have sent nothing since their last write. */
+  readonly #unreported = new Set<Visit>();
+  #writeCount = 0;
+
+  constructor(options: OpenWritesOptions) {
+    this.#options = options;
+  }
+
+  /** Must be called before each write of the module, for each visit to which it belongs. */
+  add(visit: Visit, key: KeyDigest, confirmation: Confirmation): void {
+    if (++this.#writeCount % writesPerSweep === 0) queueMicrotask(() => this.#sweep());
+    this.#keys.add(key);
+    visit.lastWrite = confirmation;
+    if (visit.hasClient || (visit.isListener && visit.isRunning)) this.#unreported.add(visit);
+  }
+
+  /** Must be called when an output of a visit reaches the gate, where it waits for that visit's writes. */
+  reported(visit: Visit): void {
+    this.#unreported.delete(visit);
+  }
+
+  /** Returns the confirmation of a session's writes, unless it has none or its database is down. */
+  of(key: KeyDigest): Confirmation | undefined {
+    const { store, stored } = this.#options;
+    if (stored?.for(key) === undefined) {
+      const mayBeOpen = this.#line.length > 0 || this.#keys.has(key);
+      return mayBeOpen ? new ReplicaConfirmation(store, key, Infinity) : undefined;
+    }
+    const round = stored.find(key)?.lastWrite;
+    return round?.isCommit && round.outcome === undefined && !stored.isDown ? round : undefined;
+  }
+
+  /**
+   * Returns the pending and the lost writes whose handlers may have left their report to a callback. A callback can outlast
+   * its handler, and gets as long for that as the database gets for its reply.
+   *
+   * @param key limits the result to the handlers of one session
+   */
+  unreported(key?: KeyDigest): Confirmation[] {
+    const open: Confirmation[] = [];
+    for (const visit of this.#unreported) {
+      const { lastWrite, endedMs = Infinity } = visit;
+      if (lastWrite!.outcome === 'kept' || this.#options.now() - endedMs > storeLimits.downMs)
+        this.#unreported.delete(visit);
+      else if (key === undefined || visit.key === key) open.push(lastWrite!);
+    }
+    return open;
+  }
+
+  #sweep(): void {
+    this.#joinLine(() => undefined);
+    this.unreported();
+  }
+
+  /** Each write is awaited only once, so an output costs the same however many sessions wait for their commits. */
+  #joinLine(output: () => void): void {
+    const open = [...this.#keys].flatMap((key) => this.of(key) ?? []);
+    this.#keys.clear();
+    if (open.length === 0)
+      return this.#line.length === 0 ? output() : void this.#line.at(-1)!.outputs.push(output);
+    const place = { writesLeft: open.length, outputs: [output] };
+    this.#line.push(place);
+    for (const confirmation of open)
+      delayBy(confirmation).wait(() => {
+        place.writesLeft--;
+        while (this.#line[0]?.writesLeft === 0)
+          for (const release of this.#line.shift()!.outputs) release();
+      });
+  }
+}
+
+/** Returns a wait that lasts as long as a confirmation, and succeeds even if that fails. */
+export function delayBy(confirmation: Confirmation): Wait {
+  return {
+    wait: (done) => {
+      if (confirmation instanceof Round) confirmation.watch(() => done('kept'));
+      else confirmation.wait(() => done('kept'));
+    },
+  };
+}
