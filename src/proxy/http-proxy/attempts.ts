@@ -29,6 +29,11 @@ export class HttpAttempts {
     return this.#candidates[this.#asked - 1] ?? '';
   }
 
+  /** Whether {@link instance} is an embedded module, whose handlers run in the process of its peer. */
+  get isAtModule(): boolean {
+    return this.route.view.instances.get(this.instance)?.sessions === 'module';
+  }
+
   /** Whether another candidate was tried before the current one. */
   get isRepeated(): boolean {
     return this.#asked > 1;

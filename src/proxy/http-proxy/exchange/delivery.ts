@@ -39,7 +39,8 @@ export interface DeliveryOwner extends ResponseReceiver {
  * start of the request body, so that a failed attempt can be replayed.
  *
  * A request is never retried once any response, even a 1xx, has been passed to the client. A retry of a request that
- * may already have been processed is charged to the retry budget.
+ * may already have been processed is charged to the retry budget. A request that has broken off at a module is not
+ * retried, because it may have crashed that peer, and the next candidate has the replicas of that peer's calls.
  */
 export class Delivery implements MovableRequest {
   readonly body = new ReplayBody();
@@ -138,7 +139,8 @@ export class Delivery implements MovableRequest {
     this.connection = undefined;
     this.#host.context.counters.count('http_resets', code);
     this.#observer.attemptFailed(code);
-    const verdict = this.#mayTryAgain(code) ? this.#verdictOn(cause) : 'reject';
+    const mayBeFatal = code === 'broken' && this.attempts?.isAtModule === true;
+    const verdict = !mayBeFatal && this.#mayTryAgain(code) ? this.#verdictOn(cause) : 'reject';
     if (verdict === 'reject')
       return this.#held === undefined ? this.#owner.fail(statusOfReset[code]) : this.#forwardHeld();
     if (verdict === 'stay') this.attempts?.repeat();
