@@ -295,6 +295,7 @@ export class EmbeddedCalls implements DialogActions {
     const content = checkedContent(call);
     const givenKey = (call.session as KeyedSession | undefined)?.key;
     const key = givenKey ?? this.#keyOfNewCall();
+    this.gates.current.beforeEffect();
     const gate = this.gates.gateOf({ key: givenKey, isOfCall: true });
     if (this.#heldResponse !== undefined) await this.#heldResponse;
     const passed = this.#passGate(gate);

@@ -301,7 +301,10 @@ export class Gates {
     if (!copy.isLoaded || isRefused) throw this.refuse('down', own);
     if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
       return false;
-    for (const visit of visits) if (isWrite || !visit.hasChecked(copy)) visit.see(key, copy.next);
+    for (const visit of visits) {
+      visit.hasUsedCopy ||= visit.key === key;
+      if (isWrite || !visit.hasChecked(copy)) visit.see(key, copy.next);
+    }
     if (!isWrite) return true;
     for (const visit of visits) this.#writes.add(visit, key, copy.next);
     if (own !== undefined) own.lastWrite = copy.next;

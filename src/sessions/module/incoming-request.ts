@@ -259,9 +259,10 @@ export class IncomingRequest implements EmbeddedSipRequest {
     visit.session = visit.refusal = undefined;
     gates.afterStep(visit, () => {
       // The rest of the step has failed to use a value.
-      if (visit.storeFailure !== undefined) passed(visit.storeFailure);
-      else if (isSuccess) gates.whenSessionCommitted(visit, passed, 'sip');
-      else this.gate()(passed);
+      if (visit.storeFailure !== undefined) return passed(visit.storeFailure);
+      if (!isSuccess) return this.gate()(passed);
+      visit.beforeEffect();
+      gates.whenSessionCommitted(visit, passed, 'sip');
     });
   }
 

@@ -53,6 +53,10 @@ export class Visit {
   awaitsAnswer = false;
   /** Decides whether a write of `alarm`, `ended` or an INVITE is applied. It may add a receipt, or throw to end the handler. */
   admitsWrite: (() => boolean) | undefined;
+  /** Whether the handler has read or written its own session's `copy`. */
+  hasUsedCopy = false;
+  /** Adds the receipt of an INVITE to the next commit. It is undefined once that is done, and for other visits. */
+  addReceipt: (() => void) | undefined;
   /** The latest confirmation for each session, oldest first. It is kept only if all earlier ones are. */
   #seen: Map<KeyDigest, Seen> | undefined;
   readonly #now: () => number;
@@ -75,9 +79,14 @@ export class Visit {
   end(): void {
     this.endedMs ??= this.#now();
     this.hasClient = this.isChecked = this.awaitsAnswer = false;
-    this.session = this.admitsWrite = undefined;
+    this.session = this.admitsWrite = this.addReceipt = undefined;
     if (this.#seen !== undefined)
       for (const seen of this.#seen.values()) seen.atMs ??= this.endedMs;
+  }
+
+  /** Must be called before a 2xx or an outgoing INVITE passes the output gate, which a second run must not repeat. */
+  beforeEffect(): void {
+    if (this.hasUsedCopy) this.addReceipt?.();
   }
 
   /** Returns whether a read of a copy needs no further confirmation. */

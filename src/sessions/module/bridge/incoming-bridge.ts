@@ -93,6 +93,7 @@ export class IncomingBridge {
     const message = { ...direction, method: 'INVITE', status: undefined, type: 'offer' } as const;
     relay.sdp(content.body, message, (body) => {
       if (body === undefined) return this.#fail(500);
+      request.visit.beforeEffect();
       gate((outcome) => this.#passed(outcome, { ...content, body }));
     });
     return this.#result.promise;

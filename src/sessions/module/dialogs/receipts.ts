@@ -15,7 +15,8 @@ import type { DialogRecord, StoredDialog } from './stored-dialog.ts';
  * A dialog is in replicated memory and the values are in a database, so no single write can change both. A receipt joins
  * them at both ends of a call. It is committed with the module's writes, and any instance can ask for it.
  *
- * - The first step in which the handler of an INVITE writes has a receipt, so that a second run at another instance fails.
+ * - The handler of an INVITE commits a receipt with its first write, so that a second run at another instance fails. If it
+ *   only reads, it does so before its first 2xx or outgoing INVITE. If it uses no value, it needs no database.
  * - The step that accepts a call commits a receipt before the 2xx is sent. A successor repeats the 2xx only if it finds
  *   that receipt. Without it, the call is rejected, and its `ended` cannot write.
  * - The end of a dialog leaves a debt in replicated memory. `ended` runs until its first writes are committed with a receipt,
@@ -91,12 +92,14 @@ export class Receipts {
    */
   invited(visit: Visit, { callId, fromTag, topVia }: SipMessage): void {
     const period = Math.floor(this.#options.unixMs() / applicationLimits.repeatedInviteMs);
-    visit.admitsWrite = () => {
+    visit.addReceipt = visit.admitsWrite = (): boolean => {
+      const { key, copy } = visit;
+      visit.addReceipt = visit.admitsWrite = undefined;
+      // A handler that has read a lost state fails anyway, and its receipt would fail the other run too.
+      if (copy === undefined || visit.hasConflict(key)) return true;
       const id = hash('sha256', [callId, fromTag, topVia?.branch].join('\n'), 'base64url');
-      visit.copy
-        ?.commit()
-        .receipts.push(...[period, period + 1].map((it) => `${id.slice(0, 22)}.${it}`));
-      visit.admitsWrite = undefined;
+      copy.commit().receipts.push(...[period, period + 1].map((it) => `${id.slice(0, 22)}.${it}`));
+      visit.see(key, copy.next);
       return true;
     };
   }

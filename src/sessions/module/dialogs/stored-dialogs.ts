@@ -238,6 +238,7 @@ export class StoredDialogs implements SessionOwner {
     gates.afterStep(visit, () => {
       // The call must not go on without the values that the rest of its step has failed to set.
       visit.loss ??= visit.storeFailure;
+      if (visit.loss === undefined) visit.beforeEffect();
       if (visit.copy !== undefined) this.#receipts?.accepted(dialog, visit);
       this.label(visit.key, visit.label);
       if (dialog.method === 'INVITE' && !dialog.isOver)
