@@ -32,6 +32,7 @@ describe('the chaos test with a database', { skip: 'SAILRING_CHAOS_SEEDS' in pro
   const consequences: Record<Safeguard, ViolationKind> = {
     fence: 'write-lost',
     gate: 'write-lost',
+    'callback-gate': 'write-lost',
     'ended-receipt': 'charged-twice',
     'answer-receipt': 'write-without-cause',
   };

@@ -29,7 +29,7 @@ import type { Safeguard } from './database/safeguards.ts';
  *   --embedded     plays the embedded layout, with one fault for each seed
  *   --overlapping  plays that layout with several faults for each seed
  *   --database     plays that layout with a database, and several faults for each seed
- *   --without NAME removes a safeguard of the database: fence, gate, ended-receipt or answer-receipt
+ *   --without NAME removes a safeguard of the database: fence, gate, callback-gate, ended-receipt or answer-receipt
  *   --fault NAME   plays only the seeds that have this fault
  *   --seed N       plays one seed, and prints its violations with the trace of the first one
  *   --trace ID     prints the trace of this call, request or routing key instead

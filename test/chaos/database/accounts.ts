@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type {
   ApplicationContext,
@@ -49,6 +50,8 @@ export interface Order {
   readonly target?: string;
   /** The time after which an alarm appends to the list, and hangs up if a call has set it. */
   readonly alarmMs?: number;
+  /** The time after which the callback of a pooled client sends the report of a write. */
+  readonly callbackMs?: number;
 }
 
 /** The name of an alarm is this plan as JSON. */
@@ -79,6 +82,8 @@ export function accounts(journal: Journal, hasResumed: boolean): CreateApplicati
 class Accounts {
   readonly #journal: Journal;
   readonly #context: ApplicationContext;
+  /** Runs code in the asynchronous context in which the module has opened its pool. */
+  readonly #inPool = AsyncLocalStorage.snapshot();
 
   constructor(journal: Journal, context: ApplicationContext) {
     this.#journal = journal;
@@ -103,7 +108,9 @@ class Accounts {
         socket.onMessage(async (message) => {
           const sent = JSON.parse(message as string) as Order;
           const report = await this.#serve(session, sent, sent.id);
-          for (const each of new Set([socket, ...session.webSockets])) each.send(report);
+          await this.#report(sent, () => {
+            for (const each of new Set([socket, ...session.webSockets])) each.send(report);
+          });
         }),
     };
   }
@@ -138,6 +145,15 @@ class Accounts {
   /** A MESSAGE may run again at another primary, so each run is an effect of its own. */
   #effectOfSip({ id }: Order): string {
     return `${id} in run ${this.#journal.writes.length} at ${this.#context.instance}`;
+  }
+
+  /** Sends a report, from a callback if the order asks for that. */
+  #report<Result>({ callbackMs }: Order, send: () => Result): Result | Promise<Result> {
+    if (callbackMs === undefined) return send();
+    return sleep(callbackMs).then(() => {
+      this.#journal.callbackCount++;
+      return this.#inPool(send);
+    });
   }
 
   #append(session: Session, write: Omit<Write, 'entry' | 'atMs'>): string {
@@ -180,7 +196,9 @@ class Accounts {
     this.#write(session, order, order.id);
     const inner: Order = { ...order, id: `${order.id}-inner`, key: order.target!, action: 'write' };
     const headers = { 'x-order': JSON.stringify(inner), 'x-report': reportOf(session, order) };
-    const response = await this.#context.fetch(inner.key, '/', { method: 'POST', headers });
+    const response = await this.#report(order, () =>
+      this.#context.fetch(inner.key, '/', { method: 'POST', headers }),
+    );
     // The body of a response breaks off if its instance fails.
     const body = await response.text().catch(() => undefined);
     return body === undefined ? { status: 502 } : { status: response.status, body };
@@ -215,7 +233,7 @@ class Accounts {
     if (action === 'accept') return;
     const headers = [['X-Report', reportOf(session, order)]] as const;
     const call = { uri: target!, headers, ringMs: 10_000 };
-    const { dialog } = await (accepted ?? request).connect(call);
+    const { dialog } = await this.#report(order, () => (accepted ?? request).connect(call));
     if (dialog !== undefined) legs.set(dialog.id, { id, key });
     else await accepted?.end();
   }

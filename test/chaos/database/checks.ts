@@ -1,4 +1,5 @@
 import { dialogName } from '../../../src/protocol/sip/index.ts';
+import { storeLimits } from '../../../src/sessions/store/limits.ts';
 import type { Violation, ViolationKind } from '../evidence.ts';
 import { databaseFaults, type Outage } from '../faults.ts';
 import { keysWithGuests } from '../guests.ts';
@@ -135,9 +136,10 @@ function hasOnlyDatabaseFaults({ outages }: Evidence): boolean {
   return outages.every(({ kind }) => databaseFaults.includes(kind));
 }
 
-/** Any request may be a long poll, whose response reports what another handler has written to its session meanwhile. */
+/** Any response may report what another handler has written to its session, until the database counts as down. */
 function mayReportWrite({ key, fromMs, toMs = 0 }: Request, { writes }: Journal): boolean {
-  return writes.some((it) => it.key === key && fromMs < it.atMs && it.atMs <= toMs);
+  const sinceMs = fromMs - storeLimits.downMs;
+  return writes.some((it) => it.key === key && sinceMs < it.atMs && it.atMs <= toMs);
 }
 
 /** The module itself hangs up when its alarm fires, and when a transfer fails. */
@@ -179,6 +181,7 @@ export function totalsOf(evidence: Evidence): Record<string, number> {
     'of those, failed behind the write of another handler': free.filter((it) => it.status !== 200)
       .length,
     'reports that were checked': journal.reports.length,
+    'reports that were sent from a callback': journal.callbackCount,
     'writes that were kept': kept.length,
     'writes that were discarded': journal.writes.length - kept.length,
     'kept writes of routing keys that share a digest': kept.filter(({ key }) =>

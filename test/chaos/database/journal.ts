@@ -44,6 +44,8 @@ export class Journal {
   readonly legs = new Map<string, Leg>();
   /** The Call-IDs of the calls that use no value. */
   readonly freeCalls = new Set<string>();
+  /** The number of reports that the module has sent from a callback. */
+  callbackCount = 0;
   readonly #lines: (readonly [key: string, line: string])[] = [];
   readonly #now: () => number;
 

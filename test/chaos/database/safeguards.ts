@@ -1,6 +1,6 @@
 import { mock } from 'node:test';
 import type { StoreOperations } from '../../../src/host/io/store/sqlite-tables.ts';
-import { Gates } from '../../../src/sessions/module/gates.ts';
+import { Gates, type Gate, type Output } from '../../../src/sessions/module/gates.ts';
 import type { Outcome } from '../../../src/sessions/store/round.ts';
 
 /* Removes one safeguard of the store from outside the product, to show that the checks notice its absence. */
@@ -23,6 +23,18 @@ export const removals = {
     const open = (_visit: unknown, done: (outcome: Outcome) => void): void => done('kept');
     const opened = mock.method(Gates.prototype, 'whenSessionCommitted', open);
     return [() => opened.mock.restore()];
+  },
+  /** A message waits only for what its asynchronous context has seen. */
+  'callback-gate'() {
+    const narrowed = mock.method(
+      Gates.prototype,
+      'gateOf',
+      function (this: Gates, { own }: Output): Gate {
+        const visit = own ?? this.current;
+        return (done) => this.run(visit, () => this.whenConfirmed(done));
+      },
+    );
+    return [() => narrowed.mock.restore()];
   },
   /** The writes of `ended` are committed without their receipt, which is the only one without a suffix. */
   'ended-receipt'(tables) {

@@ -62,6 +62,8 @@ export class AccountWorkload {
   readonly #journal: Journal;
   readonly #web: WebClient;
   readonly #dice: Dice;
+  /** Separate dice leave the other choices of a seed as they are. */
+  readonly #callbackDice: Dice;
   readonly #callers: Party[];
   #hasRecovered = false;
 
@@ -72,6 +74,7 @@ export class AccountWorkload {
     this.#journal = journal;
     this.#web = new WebClient(site, journal, headerLines(rig.plan.headers.initial));
     this.#dice = new Dice(history.seed, 'workload');
+    this.#callbackDice = new Dice(history.seed, 'callbacks');
     this.#callers = Array.from({ length: 7 }, () => rig.caller());
     const length = busyKeyCount + quietKeyCount;
     // The first pair is busy, and the second one has a busy and a quiet routing key.
@@ -141,6 +144,11 @@ export class AccountWorkload {
     return dice.chance(0.1) ? 2_500 : dice.between(1, 400);
   }
 
+  #anyCallback(): Pick<Order, 'callbackMs'> {
+    const dice = this.#callbackDice;
+    return dice.chance(0.5) ? { callbackMs: dice.pick([1, 1, 20, 300]) } : {};
+  }
+
   /** Returns the time from one moment to a later one of the workload. */
   #anyDelayMs(atMs: number): number {
     const delayMs = this.#anyTimeMs() - atMs;
@@ -205,6 +213,7 @@ export class AccountWorkload {
       target: this.#anyKey(),
       ...(dice.chance(0.2) && { alarmMs: this.#anyDelayMs(atMs) }),
     };
+    if (plan.action !== 'read') Object.assign(plan, this.#anyCallback());
     const [{ agent }, position] = [dice.pick(this.#callers), dice.between(0, 60)];
     this.#after(atMs, () => {
       if (channel === 'http') return this.#fetch(this.#begin(plan), position);
@@ -237,6 +246,7 @@ export class AccountWorkload {
       waitMs: dice.chance(0.7) ? 0 : this.#anyWaitMs(),
       target: uri,
       ...(dice.chance(0.2) && { alarmMs: this.#anyDelayMs(atMs) }),
+      ...this.#anyCallback(),
     };
     const forMs = dice.chance(0.15) ? undefined : this.#anyDelayMs(atMs);
     const [from, isEndedByCallee] = [dice.pick(this.#callers), dice.chance(0.5)];
