@@ -149,9 +149,7 @@ export class Gates {
     const context = this.current;
     const handler = own ?? (context.isRunning ? context : undefined);
     const key = givenKey ?? handler?.key ?? noDigest;
-    const isOfAnySession = handler === undefined && !(isOfCall && stored?.isDown === true);
-    const unreported =
-      isOfCall && handler ? [] : this.#writes.unreported(isOfAnySession ? undefined : key);
+    const unreported = this.#unreported(handler, key, isOfCall);
     return (done) => {
       const open: Wait[] = [...this.#unconfirmed(own, context), ...unreported];
       const [pending, write] = [this.#writes.of(key), opener?.lastWrite];
@@ -171,7 +169,7 @@ export class Gates {
   whenSessionCommitted(
     visit: Visit,
     done: (outcome: Outcome) => void,
-    kind: 'http' | 'event' | 'sip' = 'http',
+    kind: 'http' | 'event' | 'sip',
   ): void {
     const { store, stored } = this.#options;
     const { key, copy, mark } = visit;
@@ -194,12 +192,12 @@ export class Gates {
   /** The output gate of a hang-up, which no write can fail. It returns no promise if there is nothing to wait for. */
   whenSettled(): Promise<void> | undefined {
     const { promise, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
-    let isSettled = false;
+    let settled: Promise<void> | undefined = promise;
     this.#writes.all.wait(() => {
-      isSettled = true;
+      settled = undefined;
       resolve();
     });
-    return isSettled ? undefined : promise;
+    return settled;
   }
 
   /** The output gate of a 2xx that creates a dialog, which must be replicated too. */
@@ -301,14 +299,14 @@ export class Gates {
     if (!copy.isLoaded || isRefused) throw this.refuse('down', own);
     if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
       return false;
-    for (const visit of visits) {
-      visit.hasUsedCopy ||= visit.key === key;
-      if (isWrite || !visit.hasChecked(copy)) visit.see(key, copy.next);
-    }
-    if (!isWrite) return true;
-    for (const visit of visits) this.#writes.add(visit, key, copy.next);
-    if (own !== undefined) own.lastWrite = copy.next;
+    for (const visit of visits) visit.use(copy, isWrite);
+    if (isWrite) this.#written(copy, visits, own);
     return true;
+  }
+
+  #written({ key, next }: Copy, visits: readonly Visit[], own: Visit | undefined): void {
+    for (const visit of visits) this.#writes.add(visit, key, next);
+    if (own !== undefined) own.lastWrite = next;
   }
 
   /** Returns the error for code that cannot have its session's values. A module may catch it, so its visit records it too. */
@@ -320,6 +318,13 @@ export class Gates {
   /** Whether a handler of a session is among the running code. It may go on although the session has moved. */
   isVisiting(key: KeyDigest, own: Visit | undefined): boolean {
     return this.#visits(own).some((visit) => visit.isRunning && visit.key === key);
+  }
+
+  /** Returns the writes of other handlers that a message may report for them, and whose fate it therefore shares. */
+  #unreported(handler: Visit | undefined, key: KeyDigest, isOfCall: boolean): Confirmation[] {
+    if (handler !== undefined) return isOfCall ? [] : this.#writes.unreported(key);
+    const mustGoOn = isOfCall && this.#options.stored?.isDown === true;
+    return this.#writes.unreported(mustGoOn ? key : undefined);
   }
 
   #visits(own: Visit | undefined): readonly Visit[] {

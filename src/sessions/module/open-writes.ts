@@ -47,7 +47,8 @@ export class OpenWrites {
 
   /** Must be called before each write of the module, for each visit to which it belongs. */
   add(visit: Visit, key: KeyDigest, confirmation: Confirmation): void {
-    if (++this.#writeCount % writesPerSweep === 0) queueMicrotask(() => this.#sweep());
+    // The sweep must not wait for a round before its write has been applied.
+    if (++this.#writeCount % writesPerSweep === 0) void Promise.resolve().then(() => this.#sweep());
     this.#keys.add(key);
     visit.lastWrite = confirmation;
     if (visit.hasClient || (visit.isListener && visit.isRunning)) this.#unreported.add(visit);

@@ -54,7 +54,7 @@ export class Visit {
   /** Decides whether a write of `alarm`, `ended` or an INVITE is applied. It may add a receipt, or throw to end the handler. */
   admitsWrite: (() => boolean) | undefined;
   /** Whether the handler has read or written its own session's `copy`. */
-  hasUsedCopy = false;
+  #hasUsedCopy = false;
   /** Adds the receipt of an INVITE to the next commit. It is undefined once that is done, and for other visits. */
   addReceipt: (() => void) | undefined;
   /** The latest confirmation for each session, oldest first. It is kept only if all earlier ones are. */
@@ -86,12 +86,14 @@ export class Visit {
 
   /** Must be called before a 2xx or an outgoing INVITE passes the output gate, which a second run must not repeat. */
   beforeEffect(): void {
-    if (this.hasUsedCopy) this.addReceipt?.();
+    if (this.#hasUsedCopy) this.addReceipt?.();
   }
 
-  /** Returns whether a read of a copy needs no further confirmation. */
-  hasChecked(copy: Copy): boolean {
-    return this.isChecked && this.copy === copy && !copy.isDirty;
+  /** Records a read or a write. A read needs no further confirmation if the copy has just been checked. */
+  use(copy: Copy, isWrite: boolean): void {
+    this.#hasUsedCopy ||= copy.key === this.key;
+    const isConfirmed = this.isChecked && this.copy === copy && !copy.isDirty;
+    if (isWrite || !isConfirmed) this.see(copy.key, copy.next);
   }
 
   seenOf(key: KeyDigest): Confirmation | undefined {

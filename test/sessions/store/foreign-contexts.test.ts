@@ -25,9 +25,16 @@ type Opener = (typeof openers)[number];
 async function site(store: 'database' | 'memory', opener: Opener = 'nobody') {
   let runForeign = AsyncLocalStorage.snapshot();
   let onInvite = (request: EmbeddedSipRequest): unknown => request.accept();
-  const started = await storedSite(() => ({ sip: async (it) => void (await onInvite(it)) }), {
-    store,
-  });
+  const started = await storedSite(
+    () => ({
+      sip: async (it) => {
+        await onInvite(it);
+      },
+    }),
+    {
+      store,
+    },
+  );
   const { cluster, simulation, pathOf, act } = started;
   const bob = cluster.phone(bobUri);
   const call = bob.call(account);
@@ -100,22 +107,30 @@ const hasRequest = (it: Site) => it.bob.requests.length > 0;
 
 const ofSession: Record<string, Output> = {
   'a WebSocket message': [
-    (it) => it.sockets.own.own.send('paid'),
+    (it) => {
+      it.sockets.own.own.send('paid');
+    },
     (it) => it.sockets.own.client.messages.length > 0,
   ],
   'a WebSocket close': [
-    (it) => it.sockets.own.own.close(4_000),
+    (it) => {
+      it.sockets.own.own.close(4_000);
+    },
     (it) => it.sockets.own.client.closeCode === 4_000,
   ],
   'dialog.send': [(it) => it.dialog.send({ method: 'INFO' }), hasRequest],
 };
 const ofOthers: Record<string, Output> = {
   "a message on another session's WebSocket": [
-    (it) => it.sockets.board.own.send('paid'),
+    (it) => {
+      it.sockets.board.own.send('paid');
+    },
     (it) => it.sockets.board.client.messages.length > 0,
   ],
   "an event of another session's stream": [
-    (it) => it.events.enqueue(Buffer.from('data: paid\n\n')),
+    (it) => {
+      it.events.enqueue(Buffer.from('data: paid\n\n'));
+    },
     (it) => it.arrived.event,
   ],
   'context.fetch': [(it) => it.context.fetch(it.sink, it.target), (it) => it.arrived.fetch],
@@ -210,9 +225,13 @@ describe('A report from a foreign asynchronous context', () => {
   });
 
   const responses: Record<number, (request: EmbeddedSipRequest) => unknown> = {
-    183: (request) => request.respond({ status: 183 }),
+    183: (request) => {
+      request.respond({ status: 183 });
+    },
     200: (request) => request.accept(),
-    486: (request) => request.respond({ status: 486 }),
+    486: (request) => {
+      request.respond({ status: 486 });
+    },
   };
   for (const [status, respond] of Object.entries(responses))
     it(`waits as a SIP ${status} for the write of a shared promise`, async () => {

@@ -13,7 +13,9 @@ type Effect = (request: EmbeddedSipRequest, context: ApplicationContext) => unkn
 
 const effects: Record<string, Effect> = {
   accept: (request) => request.accept(),
-  respond: (request) => request.respond({ status: 200, headers: [['Contact', `<${account}>`]] }),
+  respond: (request) => {
+    request.respond({ status: 200, headers: [['Contact', `<${account}>`]] });
+  },
   connect: (request) => request.connect({ uri }),
   'context.call': async (request, context) => {
     await context.call({ uri });
@@ -25,8 +27,12 @@ const effects: Record<string, Effect> = {
 async function site(onInvite: Effect, seed = 1) {
   const started = await storedSite(
     (context) => ({
-      sip: async (it) => void (it.toTag === undefined && (await onInvite(it, context))),
-      ended: ({ session, isCaller }) => void (isCaller && add(session, 'charges')),
+      sip: async (it) => {
+        if (it.toTag === undefined) await onInvite(it, context);
+      },
+      ended: ({ session, isCaller }) => {
+        if (isCaller) add(session, 'charges');
+      },
       resumed: () => undefined,
     }),
     { seed },

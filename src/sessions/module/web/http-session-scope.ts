@@ -157,7 +157,7 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
       if (this.#session !== undefined) this.#dialogs.expiry.settle(this.key);
       visit.session = undefined;
       const outcome = await new Promise<Outcome>((resolve) =>
-        this.#parts.gates.whenSessionCommitted(visit, resolve),
+        this.#parts.gates.whenSessionCommitted(visit, resolve, 'http'),
       );
       if (outcome !== 'kept') return await closeUnread(response.body).then(() => refusals[outcome]);
       ofCookie?.committed();
