@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import type { DeepReadonly } from '../../base/deep-readonly.ts';
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { endOfDigest, hashInDigest, isDigestOfCall } from '../../protocol/ring/index.ts';
+import { endOfDigest, hashInDigest } from '../../protocol/ring/index.ts';
 import { alarmNames, readAlarm, writeAlarm } from '../module/alarms/stored-alarm.ts';
 import { applicationLimits } from '../module/limits.ts';
 import {
@@ -118,7 +118,6 @@ export function importData(
 export function importErrorOf(data: SessionData): string | undefined {
   const { digest, name, values = [], alarms = [] } = data;
   const { alarmsPerSessionMax } = applicationLimits;
-  if (isDigestOfCall(digest)) return `${digest} is the digest of a Call-ID, which is never stored`;
   if (
     name !== undefined &&
     !hashOf({ name })!.endsWith(hashInDigest(digest) ?? endOfDigest(digest))

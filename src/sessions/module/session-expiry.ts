@@ -76,6 +76,7 @@ export class SessionExpiry {
     if (held === undefined) return;
     const expiryMs = expireValues(held, unixMs(), knownExpiryMs);
     if (this.#isEmpty(held)) return store.release(held);
+    stored?.calls.changed(held);
     if (stored?.for(key) !== undefined) return sweepLater();
     if (expiryMs !== undefined) this.#timed.set(key, expiryMs);
     else if (hasDialog(key) || alarms.keepsAlive(held)) return;

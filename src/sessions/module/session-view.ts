@@ -146,10 +146,15 @@ export class SessionView implements Session {
   }
 
   async sync(): Promise<void> {
-    const outcome = await new Promise<Outcome>((resolve) =>
-      this.#parts.gates.whenSynced(this.key, resolve, this.#visit),
-    );
-    if (outcome !== 'kept') throw this.#parts.gates.refuse(outcome, this.#visit);
+    const { stored, gates } = this.#parts;
+    const outcome = await new Promise<Outcome>((resolve) => {
+      const synced = (first: Outcome): void => {
+        if (first !== 'kept' || stored === undefined || this.#copy !== undefined) resolve(first);
+        else stored.calls.save(this.key, resolve);
+      };
+      gates.whenSynced(this.key, synced, this.#visit);
+    });
+    if (outcome !== 'kept') throw gates.refuse(outcome, this.#visit);
   }
 
   /** Returns the entries behind the values and alarms of a session, for `SessionAccess`. */

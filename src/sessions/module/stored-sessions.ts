@@ -2,16 +2,17 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { own } from '../../base/own-text.ts';
 import { isDigestOfCall } from '../../protocol/ring/index.ts';
 import { sessionLimits } from '../replication/limits.ts';
-import { hasRoom, type SessionStore } from '../replication/store.ts';
+import { hasRoom } from '../replication/store.ts';
 import type { Copy } from '../store/copy.ts';
 import type { DueSession } from '../store/driver.ts';
 import { storeLimits } from '../store/limits.ts';
 import type { Round } from '../store/round.ts';
 import type { CopyOwner, SessionDatabase } from '../store/session-database.ts';
 import { applicationLimits } from './limits.ts';
-import { completedLabel, type SessionEntries } from './session-entries.ts';
+import { completedLabel } from './session-entries.ts';
 import { PendingTimers } from './pending-timers.ts';
 import { labelEntry, writeLabel } from './session-label.ts';
+import { StoredCalls, type StoredCallsOptions } from './stored-calls.ts';
 import { StoredExpiry } from './stored-expiry.ts';
 import type { Visit } from './visit.ts';
 
@@ -23,24 +24,17 @@ import type { Visit } from './visit.ts';
  * themselves for the primary, the database keeps the writes of only one.
  */
 
-export interface StoredSessionsOptions {
-  readonly database: SessionDatabase;
-  readonly store: SessionStore;
-  /** Called when a session's alarms must be scheduled anew. */
-  readonly loaded: (entries: SessionEntries) => void;
+export interface StoredSessionsOptions extends StoredCallsOptions {
   /** Called when another instance has written to a session, so that the clients of this one have missed a change. */
   readonly changedElsewhere: (key: KeyDigest) => void;
   readonly unloaded: (key: KeyDigest) => void;
-  /** Returns whether a session has a dialog, a debt or a WebSocket. */
-  readonly isInUse: (key: KeyDigest) => boolean;
-  /** Lists the keys of the sessions that have a running handler or a ringing call. */
-  readonly handlers: () => Iterable<KeyDigest>;
   /** Lists the keys of the sessions that have any request in progress, or a connection. */
   readonly busyKeys: () => Iterable<KeyDigest>;
 }
 
 export class StoredSessions implements CopyOwner {
   readonly timers: PendingTimers = new PendingTimers();
+  readonly calls: StoredCalls;
   readonly #options: StoredSessionsOptions;
   readonly #database: SessionDatabase;
   readonly #expiry: StoredExpiry;
@@ -50,9 +44,11 @@ export class StoredSessions implements CopyOwner {
   constructor(options: StoredSessionsOptions) {
     this.#options = options;
     this.#database = options.database;
+    this.calls = new StoredCalls(options);
     this.#expiry = new StoredExpiry(options.database, {
       isInUse: options.isInUse,
-      woken: (copy) => this.loaded(copy, false),
+      woken: (copy) =>
+        isDigestOfCall(copy.key) ? this.calls.woken(copy) : this.loaded(copy, false),
     });
     options.database.attach(this);
   }
@@ -61,7 +57,7 @@ export class StoredSessions implements CopyOwner {
     return this.#database.isDown;
   }
 
-  /** Returns this object if a session's values belong in the database. Those of a Call-ID end with the call's dialogs. */
+  /** Returns this object if a session's values belong in the database. Those of a Call-ID have at most a backup there. */
   for(key: KeyDigest): this | undefined {
     return key === '' || isDigestOfCall(key) ? undefined : this;
   }
@@ -95,6 +91,7 @@ export class StoredSessions implements CopyOwner {
   *uncommitted(): Generator<KeyDigest> {
     for (const { key, lastWrite } of this.#database.copies())
       if (lastWrite?.isCommit === true && lastWrite.outcome === undefined) yield key;
+    yield* this.calls.unsaved();
   }
 
   /** Calls back once a visit may use its session's copy, or cannot get it. {@link label} must follow. */
@@ -205,6 +202,7 @@ export class StoredSessions implements CopyOwner {
   // --- The callbacks of the database
 
   loaded(copy: Copy, hasChanged: boolean): void {
+    if (isDigestOfCall(copy.key)) return;
     if (copy.size > 0) this.mark(copy);
     this.#options.loaded(copy);
     if (hasChanged) this.#options.changedElsewhere(copy.key);
@@ -224,7 +222,7 @@ export class StoredSessions implements CopyOwner {
   /** A pending timer counts as a use, and marks even a session that has no value yet. */
   scanning(): void {
     for (const key of this.timers.keys())
-      if (this.find(key) !== undefined) this.mark(this.copyOf(key));
+      if (this.for(key)?.find(key) !== undefined) this.mark(this.copyOf(key));
   }
 
   inUse(): (key: KeyDigest) => boolean {
@@ -235,6 +233,7 @@ export class StoredSessions implements CopyOwner {
 
   unloaded(key: KeyDigest): void {
     const { store, unloaded } = this.#options;
+    if (isDigestOfCall(key)) return;
     store.findUnlessLeft(key)?.set(labelEntry, undefined);
     unloaded(key);
   }

@@ -120,7 +120,7 @@ export const clusterCounters: CounterTexts = {
     resumed handed-over lost merged ended unclaimed postponed passed-on looked-for passed-over late unsure full characters-full copies-full forgotten too-large
     set-late gated gate-full keyless key-too-long digest-collision unreadable field-full unwaited listing-dropped`,
   session_store: `Operations and events of the session store: loads, version checks, commits, their failures, and sessions that were woken, expired or unloaded.
-    load check commit conflict rejected down failed-operation loads-full unloaded-for-room woken expired too-large rewound`,
+    load check commit conflict rejected down failed-operation loads-full unloaded-for-room woken call-restored expired too-large rewound`,
   state_files: `Writes and errors of the cluster state file and the login file in dataDir.
     ${storedFiles}`,
   overview_hops: `Calls between servers that the status no longer considers, because their table was full.

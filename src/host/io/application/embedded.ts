@@ -49,6 +49,11 @@ import type {
 import type { Clock } from '../../../base/clock.ts';
 import type { ResponseTarget } from '../../../proxy/sip-proxy/sip-target.ts';
 
+interface Durable {
+  readonly database: SessionDatabase;
+  readonly places: SessionPlaces;
+}
+
 export interface EmbeddedApplicationHostOptions {
   /** The name of the instance that the module serves. */
   readonly instance: string;
@@ -65,9 +70,7 @@ export interface EmbeddedApplicationHostOptions {
   /** The replicated store for the state that must survive this instance. */
   readonly sessions: SessionStore;
   /** The database of the values and alarms, and the places of its sessions; undefined if they are in `sessions` too. */
-  readonly durable?:
-    | { readonly database: SessionDatabase; readonly places: SessionPlaces }
-    | undefined;
+  readonly durable?: Durable | undefined;
   /** The setting `application.idleMs`. */
   readonly idleMs?: number | undefined;
   /** Lists the names of the cluster's sessions. */
@@ -148,7 +151,7 @@ export class EmbeddedApplicationHost implements Application {
     const { pacer = new BodyPacer(clock.now, (next) => schedule(clock.now() + 1, next)) } = options;
     this.#options = options;
     this.#errors = errors;
-    const stored = (this.#stored = options.durable && this.#store(options.durable.database));
+    const stored = (this.#stored = options.durable && this.#store(options.durable));
     const gates = (this.#gates = new Gates({ store: sessions, stored, keys, now: clock.now }));
     this.#web = new EmbeddedWeb({
       ...clock,
@@ -190,9 +193,11 @@ export class EmbeddedApplicationHost implements Application {
     });
   }
 
-  #store(database: SessionDatabase): StoredSessions {
+  #store(durable: Durable): StoredSessions {
+    const settle = (key: KeyDigest): void => this.#calls?.dialogs.expiry.settle(key);
     return new StoredSessions({
-      database,
+      ...durable,
+      settle,
       store: this.#options.sessions,
       loaded: (entries) => this.#alarms.load(entries),
       changedElsewhere: (key) =>
@@ -201,7 +206,7 @@ export class EmbeddedApplicationHost implements Application {
         }),
       unloaded: (key) => {
         this.#alarms.unload(key);
-        this.#calls?.dialogs.expiry.settle(key);
+        settle(key);
       },
       isInUse: (key) => this.#calls?.dialogs.isOccupied(key) === true,
       handlers: () => [...this.#handlers(), ...(this.#sip?.keys(true) ?? [])],
@@ -279,6 +284,7 @@ export class EmbeddedApplicationHost implements Application {
     this.sessions = new SessionEditor({ ...parts, stored, gates }, calls.dialogs);
     if (durable !== undefined)
       startWaking(durable.database, durable.places, (due) => stored?.wake(due));
+    stored?.calls.restoreAll();
     const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
     sessions.observe({
       // During an outage, only this instance has the values and alarms that its calls need.

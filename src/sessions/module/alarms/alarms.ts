@@ -13,10 +13,18 @@ import type { Gates } from '../gates.ts';
 import type { EmbeddedApplication, Session } from '../interface.ts';
 import { applicationLimits } from '../limits.ts';
 import type { SessionEntries } from '../session-entries.ts';
+import { hasBackup } from '../stored-calls.ts';
 import type { StoredSessions } from '../stored-sessions.ts';
 import type { Visit } from '../visit.ts';
 import { AlarmQueue, type AlarmClock } from './alarm-queue.ts';
-import { alarmCount, alarmNames, readAlarm, writeAlarm, type StoredAlarm } from './stored-alarm.ts';
+import {
+  alarmCount,
+  alarmNames,
+  readAlarm,
+  retryDelayMs,
+  writeAlarm,
+  type StoredAlarm,
+} from './stored-alarm.ts';
 
 /*
  * Fires the alarms of the sessions for which this instance is the primary.
@@ -157,7 +165,7 @@ export class Alarms {
   }
 
   #confirm(key: KeyDigest, name: string): void {
-    const { store, stored, gates, count } = this.#options;
+    const { store, stored, gates, places, hasDialog, count } = this.#options;
     const entries = this.#heldOf(key);
     if (entries === undefined) return;
     if (!this.#hasHandler) {
@@ -172,6 +180,9 @@ export class Alarms {
       const visit = gates.visit(key);
       return gates.whenLoaded(visit, () => this.#claim(visit, name));
     }
+    // The backup lets such an alarm wait for an instance that can place calls.
+    if (hasBackup(held) && !hasDialog(key) && places?.hasReadyInstance === false)
+      return this.#arm(entries, name, applicationLimits.rerunMs);
     store.confirmRole(held!, (isConfirmed) => {
       if (!held!.isHeld) return;
       const firing = this.#begin(gates.visit(key), name, isConfirmed, sessionLimits.gatePollMs);
@@ -329,11 +340,6 @@ export class Alarms {
     hasRoom(() => writeAlarm(held, name, { ...alarm, atUnixMs, failures: alarm.failures + 1 }));
     this.#arm(held, name, delayMs);
   }
-}
-
-function retryDelayMs(attempts: number): number {
-  const { alarmRetryMs, alarmRetryMsMax } = applicationLimits;
-  return Math.min(alarmRetryMs * 2 ** attempts, alarmRetryMsMax);
 }
 
 function beginStep(firing: Firing): void {

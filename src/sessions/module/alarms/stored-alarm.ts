@@ -1,4 +1,5 @@
-import type { SessionUse } from '../../replication/store.ts';
+import { hasRoom, type SessionUse } from '../../replication/store.ts';
+import { applicationLimits } from '../limits.ts';
 import { entryPrefixes, type SessionEntries } from '../session-entries.ts';
 
 /* An alarm is one entry of its session. */
@@ -36,6 +37,21 @@ export function writeAlarm(
 ): void {
   const fields = alarm && [alarm.atUnixMs, alarm.id, alarm.failures, alarm.runs, alarm.setBy];
   held.set(prefix + name, fields && JSON.stringify(fields.filter((it) => it !== undefined)), use);
+}
+
+export function retryDelayMs(attempts: number): number {
+  const { alarmRetryMs, alarmRetryMsMax } = applicationLimits;
+  return Math.min(alarmRetryMs * 2 ** attempts, alarmRetryMsMax);
+}
+
+/** Counts a run of each due alarm, and delays all but the first, so that an alarm which crashes its peers backs off. */
+export function postponeDueAlarms(held: SessionEntries, unixMs: number): void {
+  for (const name of alarmNames(held)) {
+    const { runs = 0, ...alarm } = readAlarm(held, name)!;
+    if (alarm.atUnixMs > unixMs) continue;
+    const atUnixMs = runs === 0 ? alarm.atUnixMs : Math.ceil(unixMs + retryDelayMs(runs));
+    hasRoom(() => writeAlarm(held, name, { ...alarm, atUnixMs, runs: runs + 1 }));
+  }
 }
 
 export function alarmNames(held: SessionEntries): string[] {
