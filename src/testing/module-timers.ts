@@ -19,7 +19,7 @@ class ModuleTimer {
   #cancel: (() => void) | undefined;
   #hasRef = true;
 
-  constructor(clock: Clock, delayMs: number, ring: () => void) {
+  constructor(clock: Clock, delayMs: number, ring: () => void, isInterval = false) {
     this.#clock = clock;
     this.#delayMs = delayMs >= 1 ? delayMs : 1;
     // As a real timer does, it runs in the asynchronous context in which it was set.
@@ -29,7 +29,11 @@ class ModuleTimer {
     });
     this.#schedule = scheduleIn(clock);
     this.refresh();
-    timerStarted(() => this.#hasRef && this.#cancel !== undefined);
+    timerStarted({
+      delayMs: isInterval ? Infinity : this.#delayMs,
+      isPending: () => this.#cancel !== undefined,
+      hasRef: () => this.#hasRef,
+    });
   }
 
   refresh(): this {
@@ -103,10 +107,11 @@ function replaceAll(clock: Clock): () => void {
   const once = (callback: Callback, delayMs = 1, ...args: unknown[]): ModuleTimer =>
     new ModuleTimer(clock, delayMs, () => callback(...args));
   const repeatedly = (callback: Callback, delayMs = 1, ...args: unknown[]): ModuleTimer => {
-    const timer = new ModuleTimer(clock, delayMs, () => {
+    const ring = (): void => {
       timer.refresh();
       callback(...args);
-    });
+    };
+    const timer = new ModuleTimer(clock, delayMs, ring, true);
     return timer;
   };
   const clear = (timer: unknown): void => {

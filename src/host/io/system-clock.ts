@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '../../base/clock.ts';
+import { setOwnTimeout } from './node-internals/timer-watch.ts';
 
 /** The longest delay that `setTimeout` accepts. */
 const delayMsMax = 2_147_483_647;
@@ -11,7 +12,7 @@ export const systemClock: Clock = {
   schedule(atMs, callback) {
     const wait = (): NodeJS.Timeout => {
       const delayMs = Math.min(Math.max(Math.ceil(atMs - performance.now()), 0), delayMsMax);
-      return setTimeout(check, delayMs).unref();
+      return setOwnTimeout(check, delayMs).unref();
     };
     // Node's timers can fire a fraction of a millisecond early, and a very long wait takes several timeouts.
     const check = (): void => {

@@ -1,4 +1,5 @@
 import type { WorldClock } from '../core/world.ts';
+import { setOwnTimeout } from '../io/node-internals/timer-watch.ts';
 import { systemClock } from '../io/system-clock.ts';
 import { atTurnEnd } from '../io/turn.ts';
 
@@ -12,7 +13,7 @@ export const peerClock: WorldClock = {
     const fire = (): void => {
       if (!isCancelled) callback();
     };
-    const timer = delayMs === 0 ? undefined : setTimeout(fire, delayMs).unref();
+    const timer = delayMs === 0 ? undefined : setOwnTimeout(fire, delayMs).unref();
     if (timer === undefined) atTurnEnd(fire);
     return () => {
       isCancelled = true;

@@ -7,35 +7,59 @@ import type { Visit } from './visit.ts';
  * A timer belongs to the session of the handler that started it, directly or through other timers.
  */
 
-type IsPending = () => boolean;
+export interface ModuleTimerState {
+  /** Infinity for an interval, which has no last run. */
+  readonly delayMs: number;
+  isPending(): boolean;
+  hasRef(): boolean;
+}
 
-const starter = new AsyncLocalStorage<(isPending: IsPending) => void>();
+export interface PendingTimer {
+  readonly state: ModuleTimerState;
+  readonly startedMs: number;
+}
+
+const starter = new AsyncLocalStorage<(state: ModuleTimerState) => void>();
 
 /** Must be called by `setTimeout` and its relatives. It does nothing outside the code of a module. */
-export function timerStarted(isPending: IsPending): void {
-  starter.getStore()?.(isPending);
+export function timerStarted(state: ModuleTimerState): void {
+  starter.getStore()?.(state);
 }
 
 /** The timers of one instance's module, by session. */
 export class PendingTimers {
-  readonly #timers = new Map<KeyDigest, IsPending[]>();
+  readonly #timers = new Map<KeyDigest, PendingTimer[]>();
+  readonly #now: () => number;
+
+  constructor(now: () => number) {
+    this.#now = now;
+  }
 
   /** Runs code whose timers belong to the session of a visit. */
   run<Result>(visit: Visit, call: () => Result): Result {
-    return starter.run((isPending) => {
-      const timers = this.#timers.get(visit.key);
-      if (timers === undefined) this.#timers.set(visit.key, [isPending]);
-      else timers.push(isPending);
+    return starter.run((state) => {
+      const timers = this.#timers.get(visit.key) ?? [];
+      timers.push({ state, startedMs: this.#now() });
+      this.#timers.set(visit.key, timers);
     }, call);
   }
 
-  /** Lists the sessions that have a pending timer, and forgets the timers that have ended. */
-  keys(): KeyDigest[] {
+  /** Returns whether a session has a pending timer whose last run is after a time. */
+  has(key: KeyDigest, afterMs = -Infinity): boolean {
+    const isLater = ({ state, startedMs }: PendingTimer): boolean =>
+      state.isPending() && startedMs + state.delayMs > afterMs;
+    return this.#timers.get(key)?.some(isLater) === true;
+  }
+
+  /** Lists the sessions that have a selected pending timer, and forgets the timers that have ended. */
+  keys(isSelected: (timer: PendingTimer, key: KeyDigest) => boolean): KeyDigest[] {
+    const keys: KeyDigest[] = [];
     for (const [key, timers] of this.#timers) {
-      const pending = timers.filter((isPending) => isPending());
+      const pending = timers.filter(({ state }) => state.isPending());
       if (pending.length === 0) this.#timers.delete(key);
       else this.#timers.set(key, pending);
+      if (pending.some((timer) => isSelected(timer, key))) keys.push(key);
     }
-    return [...this.#timers.keys()];
+    return keys;
   }
 }

@@ -196,11 +196,13 @@ export class SessionView implements Session {
   /** A running handler goes on after its session has left, because the database decides whose writes count. */
   #usableCopy(isWrite: boolean): Copy | undefined {
     const { store, stored, gates } = this.#parts;
-    if (store.hasLeft(this.key) && !gates.isVisiting(this.key, this.#visit)) {
+    const isVisiting = gates.isVisiting(this.key, this.#visit);
+    if (store.hasLeft(this.key) && !isVisiting) {
       gates.usesDeparted(this.key, isWrite);
       return undefined;
     }
     const copy = stored!.copyOf(this.key);
+    if (!isVisiting) stored!.ties.usedOutside(copy);
     return gates.usesCopy(copy, this.#visit, isWrite) ? copy : undefined;
   }
 

@@ -12,6 +12,7 @@ import { applicationLimits } from './limits.ts';
 import { completedLabel } from './session-entries.ts';
 import { PendingTimers } from './pending-timers.ts';
 import { labelEntry, writeLabel } from './session-label.ts';
+import { SessionTies, type SessionTiesOptions } from './session-ties.ts';
 import { StoredCalls, type StoredCallsOptions } from './stored-calls.ts';
 import { StoredExpiry } from './stored-expiry.ts';
 import type { Visit } from './visit.ts';
@@ -24,7 +25,7 @@ import type { Visit } from './visit.ts';
  * themselves for the primary, the database keeps the writes of only one.
  */
 
-export interface StoredSessionsOptions extends StoredCallsOptions {
+export interface StoredSessionsOptions extends StoredCallsOptions, SessionTiesOptions {
   /** Called when another instance has written to a session, so that the clients of this one have missed a change. */
   readonly changedElsewhere: (key: KeyDigest) => void;
   readonly unloaded: (key: KeyDigest) => void;
@@ -33,7 +34,8 @@ export interface StoredSessionsOptions extends StoredCallsOptions {
 }
 
 export class StoredSessions implements CopyOwner {
-  readonly timers: PendingTimers = new PendingTimers();
+  readonly timers: PendingTimers;
+  readonly ties: SessionTies;
   readonly calls: StoredCalls;
   readonly #options: StoredSessionsOptions;
   readonly #database: SessionDatabase;
@@ -44,6 +46,8 @@ export class StoredSessions implements CopyOwner {
   constructor(options: StoredSessionsOptions) {
     this.#options = options;
     this.#database = options.database;
+    this.timers = new PendingTimers(options.database.clock.now);
+    this.ties = new SessionTies(options, this.timers);
     this.calls = new StoredCalls(options);
     this.#expiry = new StoredExpiry(options.database, {
       isInUse: options.isInUse,
@@ -196,7 +200,7 @@ export class StoredSessions implements CopyOwner {
 
   /** Loads a session whose alarm or expiry is due soon. Local timers then fire its alarms. */
   wake(due: DueSession): void {
-    this.#expiry.wake(due);
+    if (!this.#options.store.isMoving(due.key)) this.#expiry.wake(due);
   }
 
   // --- The callbacks of the database
@@ -219,9 +223,9 @@ export class StoredSessions implements CopyOwner {
     else store.whenReplicated(held, done);
   }
 
-  /** A pending timer counts as a use, and marks even a session that has no value yet. */
+  /** A pending timer counts as a use unless it is unreferenced, and marks even a session that has no value yet. */
   scanning(): void {
-    for (const key of this.timers.keys())
+    for (const key of this.timers.keys(({ state }) => state.hasRef()))
       if (this.for(key)?.find(key) !== undefined) this.mark(this.copyOf(key));
   }
 

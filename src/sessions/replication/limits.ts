@@ -134,6 +134,13 @@ export const sessionLimits = {
   handoverPatienceMs: 10_000,
   /** The time for which a drain waits for a session to have no caller who waits for an answer. */
   ringingPatienceMs: 60_000,
+  /** A drain waits for the timers of a session that are due within this time after its start. */
+  handoverTimersMs: 60_000,
+  /** The number of sessions that begin to return to their owners at a time, four times a second. */
+  returnBatchSessions: 25,
+  /** The time for which such a session waits for its running handlers, and the time after which it then tries again. */
+  returnWaitMs: 250,
+  returnRetryMs: 30_000,
   /** The time for which a session's requests wait for its replica to take over. The handover is then tried again. */
   handoverMs: 1_000,
   /** The number of sessions that are selected for a handover at a time, four times a second. */

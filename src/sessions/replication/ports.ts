@@ -38,6 +38,8 @@ export interface SessionPorts {
   hasLeft(instance: string): boolean;
   /** Returns whether the ring maps a routing key to another instance that is unavailable. */
   standsIn?(key: KeyDigest): boolean;
+  /** Returns the owner of a routing key, provided that the ring is stable and that instance accepts new sessions. */
+  homeOf?(key: KeyDigest): string | undefined;
   /**
    * Sends updates to another instance. Messages to one instance arrive in order or not at all.
    *

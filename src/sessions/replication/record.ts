@@ -49,6 +49,8 @@ export class PrimaryRole extends SendingRole {
   conflictMs = 0;
   /** The time until which a replica is expected to take the session over. */
   offeredUntilMs = 0;
+  /** Whether the latest offer returns the session to its owner (`session-returns.ts`). */
+  isReturning = false;
   /** Whether the module's `resumed` handler and alarms are postponed. */
   isPostponed = false;
   /** Set while they only wait for the replication of the takeover. It ends that wait. */

@@ -1,5 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { ringsWithout, type ClusterView } from '../../cluster/view/index.ts';
+import { acceptsNewSessions, ringsWithout, type ClusterView } from '../../cluster/view/index.ts';
 import { locateLeased, type KeyOverrides } from '../../cluster/affinity/key-overrides.ts';
 import type { Key } from '../../cluster/routing/routing-key.ts';
 import {
@@ -51,6 +51,17 @@ export class ReplicaPlacement {
       if (next !== undefined) placement.push(next);
     }
     return [...new Set(placement)];
+  }
+
+  /**
+   * Returns the owner of a routing key by the pins and the ring, if the ring is stable and that instance accepts new
+   * sessions. A lease does not count, because it lasts for as long as its instance serves the session.
+   */
+  homeOf(key: KeyDigest, nowMs: number): string | undefined {
+    const view = this.#view();
+    if (nowMs < view.convergingUntilMs) return undefined;
+    const owner = this.#keyOverrides.ownerOf(key, view);
+    return owner !== undefined && acceptsNewSessions(view, owner) ? owner : undefined;
   }
 
   #located(key: KeyDigest, homes: readonly string[], view: ClusterView): readonly Located[] {

@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { LimitedLog } from '../../base/limited-log.ts';
 import { sessionLimits } from './limits.ts';
 import { Replicator } from './replicator.ts';
 import type { ReplicationMessage, ReplicationReply } from './messages.ts';
@@ -61,6 +62,7 @@ export interface SessionRoom {
 /** The sessions of one instance: those for which it is the primary, and its replicas of other instances' sessions. */
 export class ReplicatedStore implements SessionStore {
   readonly #ports: SessionPorts;
+  readonly #log: LimitedLog;
   readonly #records = new Map<KeyDigest, SessionRecord>();
   readonly #admission: Admission;
   readonly #crashGuard: CrashGuard;
@@ -78,6 +80,7 @@ export class ReplicatedStore implements SessionStore {
 
   constructor(ports: SessionPorts) {
     this.#ports = ports;
+    this.#log = new LimitedLog(ports.log, () => ports.now());
     this.#scanner = new SessionScanner(ports, this.#records, {
       begun: () => this.#replicator.probe(),
       check: (record) => this.#check(record),
@@ -202,6 +205,10 @@ export class ReplicatedStore implements SessionStore {
     if (this.holderOf(key) === undefined) this.#departures.returned(key);
   }
 
+  isMoving(key: KeyDigest): boolean {
+    return this.obstacleTo(key, false) === 'moving';
+  }
+
   hasLeft(key: KeyDigest): boolean {
     return this.leftAtMs(key) !== undefined || this.holderOf(key) !== undefined;
   }
@@ -213,6 +220,10 @@ export class ReplicatedStore implements SessionStore {
 
   discarded(key: KeyDigest): void {
     this.#writes.discard(key);
+    this.#log.warn(
+      { keyDigest: key },
+      'discarded a write of the module, because its session has moved to another instance; use an alarm instead of a timer for work that must not be lost',
+    );
   }
 
   mark(): number {
@@ -328,8 +339,7 @@ export class ReplicatedStore implements SessionStore {
 
   confirmRole(session: HeldSession, done: (isConfirmed: boolean) => void): void {
     const primary = this.#roleOf(session);
-    if (primary === undefined || this.obstacleTo(session.key, false) === 'moving')
-      return done(false);
+    if (primary === undefined || this.isMoving(session.key)) return done(false);
     const isOpen = (): boolean =>
       session.isHeld && this.obstacleTo(session.key, false, -Infinity) === undefined;
     // The reply may bring a demotion or a merge, which must be complete before the caller acts.
@@ -387,6 +397,7 @@ export class ReplicatedStore implements SessionStore {
   /** Rechecks all sessions, because a change of membership can move their replicas. */
   viewChanged(): void {
     this.#replicator.viewChanged();
+    this.#attached.handover?.returns?.viewChanged();
     this.#scanner.scanAll();
   }
 

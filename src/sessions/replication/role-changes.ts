@@ -83,6 +83,7 @@ export class RoleChanges {
     primary.addReplicas(successors);
     primary.copies.delete(ports.self);
     if (hasReturned) attached.handover?.returned(primary);
+    if (isOffered) attached.handover?.returns?.received(primary);
     record.entries.tick(roles.stampOf(primary));
     replicator.changed(record);
     ports.counters.count('sessions', 'resumed');
@@ -107,7 +108,8 @@ export class RoleChanges {
     departures.left(record.key, ports.now());
     if (!isHandedOver && !isKept) departures.discarded(record.key, record.lastWrite);
     replicator.lost(primary);
-    ports.counters.count('sessions', isHandedOver ? 'handed-over' : 'lost');
+    const planned = primary.isReturning ? 'returned' : 'handed-over';
+    ports.counters.count('sessions', isHandedOver ? planned : 'lost');
     attached.owner?.lost(primary.held);
     attached.activity?.moved(record.key);
   }

@@ -1,9 +1,8 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { sessionLimits } from './limits.ts';
 import { recallOf } from './messages.ts';
-import type { SessionPorts } from './ports.ts';
 import type { PrimaryRole, SessionRecord } from './record.ts';
-import type { Replicator } from './replicator.ts';
+import { SessionReturns, type SessionReturnsParts } from './session-returns.ts';
 import type { SessionActivity } from './store.ts';
 
 /*
@@ -19,15 +18,14 @@ import type { SessionActivity } from './store.ts';
  * A drain first moves the sessions that are idle, which delays no request. A session that is never idle, such as a busy
  * queue, moves once the work from the start of the drain has ended, preferably while no call rings. Ringing calls stay
  * behind. If one is answered, the former primary recalls the session, which comes back in the same three steps.
+ *
+ * Outside a drain, sessions return to their owners (`session-returns.ts`). Such a move is given up rather than forced.
  */
 
 /** `ending` means that the instance is about to be disabled, so that all its sessions must move. */
 export type DrainStage = 'none' | 'draining' | 'ending';
 
-export interface SessionHandoverParts {
-  readonly records: ReadonlyMap<string, SessionRecord>;
-  readonly ports: SessionPorts;
-  readonly replicator: Replicator;
+export interface SessionHandoverParts extends SessionReturnsParts {
   readonly activity: SessionActivity;
 }
 
@@ -45,11 +43,14 @@ interface Drain {
 interface Closing {
   /** The instance that has recalled the session, if one has. */
   readonly to: string | undefined;
+  readonly isReturning?: boolean;
   /** The time since which somebody waits for the move. Until then, the handlers may take as long as they need. */
   awaitedSinceMs: number;
 }
 
 export class SessionHandover {
+  /** Undefined if all values are in replicated memory. */
+  readonly returns: SessionReturns | undefined;
   readonly #parts: SessionHandoverParts;
   /** The sessions that wait for their handlers. */
   readonly #closing = new Map<SessionRecord, Closing>();
@@ -61,16 +62,23 @@ export class SessionHandover {
   #drain: Drain | undefined;
 
   constructor(parts: SessionHandoverParts) {
+    const { stored } = parts.activity;
     this.#parts = parts;
+    this.returns = stored && new SessionReturns(parts, stored);
   }
 
   get isDraining(): boolean {
     return this.#drain !== undefined;
   }
 
-  /** A draining instance declines an offer that it has not asked for, because two of them would pass a session back and forth. */
-  declines(key: KeyDigest): boolean {
-    return this.#drain !== undefined && !this.#recalled.has(key);
+  /**
+   * A draining instance declines an offer that it has not asked for, because two of them would pass a session back and forth.
+   * An instance that cannot reach its database takes only the sessions that have to move.
+   */
+  declines(key: KeyDigest, sender: string): boolean {
+    const { ports, activity } = this.#parts;
+    const isUnfit = activity.stored?.isDown() === true && !ports.hasLeft(sender);
+    return (this.#drain !== undefined || isUnfit) && !this.#recalled.has(key);
   }
 
   /**
@@ -112,7 +120,10 @@ export class SessionHandover {
     this.#drain =
       stage === 'none' ? undefined : (this.#drain ?? { beganMs: ports.now(), batch: [] });
     const drain = this.#drain;
-    if (drain === undefined) return false;
+    if (drain === undefined) {
+      this.#beginReturns();
+      return false;
+    }
     const elapsedMs = ports.now() - drain.beganMs;
     const isEarly = stage === 'draining';
     if (isEarly && elapsedMs < sessionLimits.handoverDelayMs) return false;
@@ -128,13 +139,48 @@ export class SessionHandover {
   }
 
   /** Returns the keys of the sessions whose work a drain awaits with an open gate. */
-  #awaited({ beganMs, earlyWork, isEnding }: Drain): ReadonlySet<KeyDigest> {
+  #awaited(drain: Drain): ReadonlySet<KeyDigest> {
+    const { beganMs, earlyWork, isEnding } = drain;
     if (isEnding === true) return new Set();
     const isPatient = this.#parts.ports.now() - beganMs < sessionLimits.handoverPatienceMs;
     const work = [...this.#parts.activity.work()].filter(
       ([, each]) => isPatient || earlyWork?.has(each) === true,
     );
-    return new Set(work.map(([key]) => key));
+    return new Set([...work.map(([key]) => key), ...this.#timed(drain)]);
+  }
+
+  #timed(drain: Drain | undefined): Iterable<KeyDigest> {
+    if (drain === undefined || drain.isEnding === true) return [];
+    return this.#parts.activity.stored?.timed(drain.beganMs) ?? [];
+  }
+
+  #beginReturns(): void {
+    const awaitedSinceMs = this.#parts.ports.now();
+    for (const { record } of this.returns?.nextBatch() ?? [])
+      if (!this.#closing.has(record))
+        this.#closing.set(record, { to: undefined, isReturning: true, awaitedSinceMs });
+    this.#offerSettled();
+  }
+
+  /** Offers the returning sessions that have no work left. Any other one stays once its requests have waited for long enough. */
+  #offerReturning(): void {
+    const { ports, activity } = this.#parts;
+    const returning = [...this.#closing].filter(([, { isReturning }]) => isReturning === true);
+    if (returning.length === 0) return;
+    const stored = activity.stored!;
+    const working = Array.from(activity.work(), ([key]) => key);
+    const busy = new Set([...activity.handlers(), ...stored.connected(), ...working]);
+    for (const [record, { awaitedSinceMs }] of returning) {
+      const { key, primary } = record;
+      const to = this.#drain === undefined ? primary && this.returns!.targetOf(primary) : undefined;
+      const hasWork = busy.has(key) || stored.isBusy(key) || stored.isTied(key);
+      const isBusy = hasWork || (primary?.waits.length ?? 0) > 0;
+      const mayWait = ports.now() - awaitedSinceMs < sessionLimits.returnWaitMs;
+      if (to !== undefined && isBusy && mayWait) continue;
+      this.#closing.delete(record);
+      if (to !== undefined && !isBusy) this.#offer(primary!, to, true);
+      else ports.counters.count('sessions', 'return-postponed');
+    }
   }
 
   /** Moves a session to its former primary, at which a call has been answered. */
@@ -188,13 +234,15 @@ export class SessionHandover {
     const nowMs = this.#parts.ports.now();
     // After an offer that was not taken, the gate stays open for a while.
     const wasOffered = offeredUntilMs > 0 && nowMs < offeredUntilMs + sessionLimits.handoverMs;
-    if (wasOffered || this.#closing.has(record)) return;
+    const known = this.#closing.get(record);
+    if (wasOffered || (known !== undefined && known.isReturning !== true)) return;
     this.#closing.set(record, { to, awaitedSinceMs: to === undefined ? Infinity : nowMs });
   }
 
   /** Offers the settled sessions once their WebSockets have closed, because `onClose` may still write. */
   #offerSettled(): void {
     if (this.#closing.size === 0) return;
+    this.#offerReturning();
     const settled = this.#settled();
     const open = this.#parts.activity.closeWebSockets(new Set(settled.map(([{ key }]) => key)));
     for (const [record, closing] of settled) {
@@ -212,16 +260,21 @@ export class SessionHandover {
     const bridging = [...activity.bridging()];
     const ringing = new Set([...bridging, ...activity.ringing()]);
     const running = new Set([...activity.handlers(), ...bridging, ...this.#recalled.keys()]);
+    const spared = new Set([
+      ...(this.#drain?.sparesRinging === true ? ringing : []),
+      ...this.#timed(this.#drain),
+    ]);
     const isDrained = ({ key }: SessionRecord): boolean =>
-      this.#drain !== undefined && !(this.#drain.sparesRinging === true && ringing.has(key));
-    for (const [record, { to }] of this.#closing) {
+      this.#drain !== undefined && !spared.has(key);
+    for (const [record, { to, isReturning }] of this.#closing) {
       const isWanted = record.primary !== undefined && (to !== undefined || isDrained(record));
-      if (!isWanted) this.#closing.delete(record);
+      if (!isWanted && isReturning !== true) this.#closing.delete(record);
     }
     const isBusy = ({ key, primary }: SessionRecord): boolean =>
       running.has(key) || (primary?.waits.length ?? 0) > 0;
     return [...this.#closing].filter(
-      ([record, closing]) => !isBusy(record) || this.#isOverdue(closing),
+      ([record, closing]) =>
+        closing.isReturning !== true && (!isBusy(record) || this.#isOverdue(closing)),
     );
   }
 
@@ -229,11 +282,12 @@ export class SessionHandover {
     return this.#parts.ports.now() - awaitedSinceMs >= sessionLimits.handlersMs;
   }
 
-  #offer(primary: PrimaryRole, to: string | undefined): void {
+  #offer(primary: PrimaryRole, to: string | undefined, isReturning = false): void {
     const { ports, replicator } = this.#parts;
     if (to === undefined) return;
     replicator.offer(primary, to);
     this.#offered.push(primary);
+    primary.isReturning = isReturning;
     primary.offeredUntilMs = ports.now() + sessionLimits.handoverMs;
   }
 

@@ -84,6 +84,7 @@ export type SessionTime = Pick<SessionPorts, 'originMs' | 'after'> & { readonly 
  */
 export class SessionRouter {
   readonly store: ReplicatedStore;
+  readonly placement: ReplicaPlacement;
   /** The values that an upstream server stores in its sessions; undefined if the application is an embedded module. */
   readonly values: StoredValues | undefined;
   readonly forwarded: ForwardedRequests = new ForwardedRequests();
@@ -93,7 +94,6 @@ export class SessionRouter {
   readonly #time: SessionTime;
   readonly #startedMs: number;
   readonly #gate: SessionGate;
-  readonly #placement: ReplicaPlacement;
   /** The process to which each recent initial request was forwarded. Its transaction stays there if the session moves. */
   readonly #passedTo = new BoundedCache<{ instance: string; epoch: number | undefined }>(
     sessionLimits.requestsRemembered,
@@ -127,7 +127,7 @@ export class SessionRouter {
         if (!this.#isStopped) callback();
       });
     this.#time = { now: time.now, originMs: time.originMs, after };
-    this.#placement = new ReplicaPlacement(() => cluster.view, options.keyOverrides);
+    this.placement = new ReplicaPlacement(() => cluster.view, options.keyOverrides);
     this.store = new ReplicatedStore({
       self,
       epoch,
@@ -157,6 +157,7 @@ export class SessionRouter {
         const owner = ownerOf(key, cluster.view) ?? self;
         return owner !== self && cluster.view.unavailable.has(owner);
       },
+      homeOf: (key) => this.placement.homeOf(key, time.now()),
       send: (instance, keeps, answered) => this.#send(instance, keeps, answered),
       ...this.#time,
     });
@@ -207,9 +208,9 @@ export class SessionRouter {
     homes: readonly string[],
     without: readonly string[],
   ): readonly string[] {
-    const places = this.#placement.of(key, homes, without);
+    const places = this.placement.of(key, homes, without);
     if (!places.some((name) => this.#sameHost.includes(name))) return places;
-    const elsewhere = this.#placement.of(key, homes, [...without, ...this.#sameHost]);
+    const elsewhere = this.placement.of(key, homes, [...without, ...this.#sameHost]);
     return [...new Set([...places, ...elsewhere])];
   }
 
@@ -244,7 +245,7 @@ export class SessionRouter {
    * @param done gets undefined if no instance accepts sessions of that key
    */
   locate(key: KeyDigest, done: (instance: string | undefined) => void): void {
-    this.find(key, (instance) => done(instance ?? this.#placement.of(key, [], [])[0]));
+    this.find(key, (instance) => done(instance ?? this.placement.of(key, [], [])[0]));
   }
 
   get hasReadyInstance(): boolean {
@@ -261,7 +262,7 @@ export class SessionRouter {
     if (known !== undefined) return known === self ? 'here' : 'none';
     const isOfPool = tagOfDigest(key) === tagOfPool(instances.get(self)?.pool ?? defaultPool);
     if (!isOfPool || this.#status !== 'ready') return 'none';
-    return this.#placement.of(key, [], [])[0] === self ? 'owner' : 'stand-in';
+    return this.placement.of(key, [], [])[0] === self ? 'owner' : 'stand-in';
   }
 
   /** Gives a request in a local dialog the key of that dialog's session. Without a stamp, the rules may have given it another. */

@@ -41,8 +41,23 @@ export interface SessionOwner {
   isInUse(session: HeldSession): boolean;
 }
 
+/** What keeps the sessions of a module with a database at this instance. */
+export interface StoredActivity {
+  isDown(): boolean;
+  /** Lists the keys of the sessions with a timer for which a drain should wait. */
+  timed(drainBeganMs: number): Iterable<KeyDigest>;
+  /** Lists the keys of the sessions that have a WebSocket or an event stream. */
+  connected(): Iterable<KeyDigest>;
+  /** Returns whether a session has a dialog, a long timer or values in replicated memory, or is used outside its handlers. */
+  isTied(key: KeyDigest): boolean;
+  /** Returns whether a session has any pending timer, or a load or a commit is under way. */
+  isBusy(key: KeyDigest): boolean;
+}
+
 /** The part of an application's state that is not replicated, which stays here when a session moves. */
 export interface SessionActivity {
+  /** Undefined if all values are in replicated memory. */
+  readonly stored?: StoredActivity | undefined;
   /** Whether the application can restart a session's timers at another instance. If not, its sessions stay in a drain. */
   canResume(): boolean;
   /** Lists the ringing calls and the requests in progress, each with the key of its session. */
@@ -99,6 +114,8 @@ export interface SessionStore {
   admitted(key: KeyDigest): void;
   /** Returns whether another instance has the session, so that this one must not act for it. */
   hasLeft(key: KeyDigest): boolean;
+  /** Returns whether a session is about to move, so that no work should begin for it. */
+  isMoving(key: KeyDigest): boolean;
   /** Records that the application has tried to write to a session that has left. */
   discarded(key: KeyDigest): void;
   /** Returns a mark of the present moment for {@link hasDiscardedSince}. */

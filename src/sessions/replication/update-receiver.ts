@@ -35,7 +35,7 @@ export class UpdateReceiver {
       if (item.order === 'give' && role.kind === 'primary')
         attached.handover?.giveBack(role, instance);
       const isOffered = item.order === 'take' && reply.result === 'kept' && role.kind === 'replica';
-      if (isOffered && attached.handover?.declines(item.key) !== true)
+      if (isOffered && attached.handover?.declines(item.key, instance) !== true)
         this.#changes.promote(record, role, true);
       return reply;
     });

@@ -117,7 +117,7 @@ export const clusterCounters: CounterTexts = {
   servers_left_out: `Remote servers that were ignored because the server limit was reached.
     full`,
   sessions: `Session replication events and errors of the embedded application. A full instance rejects writes (full, characters-full) and replicas (copies-full), and drops sessions whose cookie never came back (unclaimed) or that a call has left in its reserve (ended).
-    resumed handed-over lost merged ended unclaimed postponed passed-on looked-for passed-over late unsure full characters-full copies-full forgotten too-large
+    resumed handed-over returned returns-limit return-postponed lost merged ended unclaimed postponed passed-on looked-for passed-over late unsure full characters-full copies-full forgotten too-large
     set-late gated gate-full keyless key-too-long digest-collision unreadable field-full unwaited listing-dropped`,
   session_store: `Operations and events of the session store: loads, version checks, commits, their failures, and sessions that were woken, expired or unloaded.
     load check commit conflict rejected down failed-operation loads-full unloaded-for-room woken call-restored expired too-large rewound`,

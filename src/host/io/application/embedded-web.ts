@@ -136,6 +136,12 @@ export class EmbeddedWeb {
     for (const scope of this.#exchanges.values()) if (scope !== undefined) yield scope.key;
   }
 
+  /** Lists the session keys of the WebSockets and event streams. */
+  *connected(): Generator<KeyDigest> {
+    for (const [exchange, scope] of this.#exchanges)
+      if (exchange.isConnection && scope !== undefined) yield scope.key;
+  }
+
   *handlers(): Generator<KeyDigest> {
     for (const { key } of this.#handling) yield key;
   }

@@ -210,6 +210,7 @@ export class EmbeddedApplicationHost implements Application {
       },
       isInUse: (key) => this.#calls?.dialogs.isOccupied(key) === true,
       handlers: () => [...this.#handlers(), ...(this.#sip?.keys(true) ?? [])],
+      connected: () => this.#web.connected(),
       busyKeys: () => [...Array.from(this.#work(), ([key]) => key), ...this.#web.keys()],
     });
   }
@@ -287,6 +288,7 @@ export class EmbeddedApplicationHost implements Application {
     stored?.calls.restoreAll();
     const shared = { application, schedule, now: () => clock.now(), errors: this.#errors };
     sessions.observe({
+      stored: stored?.ties,
       // During an outage, only this instance has the values and alarms that its calls need.
       canResume: () =>
         (application.resumed !== undefined || this.#alarms.isInUse) && stored?.isDown !== true,
@@ -435,7 +437,20 @@ export class EmbeddedApplicationHost implements Application {
     } finally {
       await database?.whenIdle();
       database?.stop();
+      this.#reportTimers();
     }
+  }
+
+  /** An unreferenced interval is normally the housekeeping of a library. */
+  #reportTimers(): void {
+    const keys = this.#stored?.timers.keys(
+      ({ state }) => state.hasRef() || state.delayMs < Infinity,
+    );
+    if (keys === undefined || keys.length === 0) return;
+    this.#options.log(
+      'warn',
+      `the peer stops with pending timers in ${keys.length} sessions, and their writes are lost; use alarms for such work, or clear the timers in the stop handler`,
+    );
   }
 
   /** Calls into the module as a visit, which then ends. It logs an exception or a rejection instead of passing it on. */

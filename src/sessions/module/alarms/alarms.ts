@@ -176,6 +176,7 @@ export class Alarms {
     const held = store.find(key);
     if (held !== undefined && store.isPostponed(held))
       return this.#arm(entries, name, sessionLimits.retryMs);
+    if (store.isMoving(key)) return this.#arm(entries, name, sessionLimits.gatePollMs);
     if (stored?.for(key) !== undefined) {
       const visit = gates.visit(key);
       return gates.whenLoaded(visit, () => this.#claim(visit, name));
@@ -211,10 +212,11 @@ export class Alarms {
    * that time. The alarms of a session with dialogs fire nevertheless, because they may have to end a call.
    */
   #claim(visit: Visit, name: string): void {
-    const { stored, hasDialog, places, unixMs } = this.#options;
+    const { store, stored, hasDialog, places, unixMs } = this.#options;
     const { key, copy } = visit;
     const waitMs = this.#headStartLeftMs(key, readAlarm(copy, name));
     if (waitMs > 0) return this.#arm(copy!, name, waitMs);
+    if (store.isMoving(key)) return this.#arm(copy!, name, sessionLimits.gatePollMs);
     const { isDown } = stored!;
     const mayRun = hasDialog(key) || (!isDown && places!.hasReadyInstance);
     const firing = this.#begin(visit, name, mayRun, mayRun ? 0 : applicationLimits.rerunMs);

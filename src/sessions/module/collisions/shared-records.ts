@@ -54,8 +54,21 @@ export class SharedRecords implements SessionStore {
     const keysOf = (short: KeyDigest): KeyDigest[] => [short, ...this.#localGuestsOf(short)];
     const shortened = (keys: Iterable<KeyDigest>): Iterable<KeyDigest> =>
       Iterator.from(keys).map(shortDigest);
+    const isAny = (short: KeyDigest, test: (key: KeyDigest) => boolean): boolean => {
+      const record = this.#store.find(short);
+      const stored = record === undefined ? [] : this.#sessionsIn(record).map(({ key }) => key);
+      return [...stored, ...keysOf(short)].some(test);
+    };
+    const { stored } = activity;
     this.#store.observe({
       ...activity,
+      stored: stored && {
+        isDown: () => stored.isDown(),
+        timed: (drainBeganMs) => shortened(stored.timed(drainBeganMs)),
+        connected: () => shortened(stored.connected()),
+        isTied: (short) => isAny(short, (key) => stored.isTied(key)),
+        isBusy: (short) => isAny(short, (key) => stored.isBusy(key)),
+      },
       work: () => Iterator.from(activity.work()).map(([key, work]) => [shortDigest(key), work]),
       handlers: () => shortened(activity.handlers()),
       ringing: () => shortened(activity.ringing()),
@@ -131,6 +144,10 @@ export class SharedRecords implements SessionStore {
 
   hasLeft(key: KeyDigest): boolean {
     return this.#store.hasLeft(shortDigest(key));
+  }
+
+  isMoving(key: KeyDigest): boolean {
+    return this.#store.isMoving(shortDigest(key));
   }
 
   discarded(key: KeyDigest): void {

@@ -10,27 +10,29 @@ const program = `
 import { setInterval } from 'node:timers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { watchTimers } from '${watcher}';
+import { setOwnTimeout, watchTimers } from '${watcher}';
 const started = [];
-watchTimers((isPending) => started.push(isPending));
-const show = () => console.log(started.map((isPending) => Number(isPending())).join(''));
+watchTimers((state) => started.push(state));
+const show = () => console.log(started.map((state) => Number(state.isPending())).join(''));
 setTimeout(() => {}, 1);
 const cleared = setTimeout(() => {}, 1e9);
 setInterval(() => {}, 1);
 setTimeout(() => {}, 1e9).unref();
+setOwnTimeout(() => {}, 1e9);
 void sleep(1e9);
 const slept = promisify(setTimeout)(1);
 show();
 await slept;
 clearTimeout(cleared);
 show();
+console.log(started.map((state) => state.delayMs * (state.hasRef() ? 1 : -1)).join());
 process.exit();`;
 
-it('a timer is pending until it has fired or was cleared, unless it is unreferenced', async () => {
+it('a timer is pending until it has fired or was cleared, and those of the peer are not reported', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [
     '--input-type=module',
     '-e',
     program,
   ]);
-  assert.equal(stdout, '111011\n001010\n');
+  assert.equal(stdout, '111111\n001110\n1,1000000000,Infinity,-1000000000,1000000000,1\n');
 });

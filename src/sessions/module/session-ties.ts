@@ -1,0 +1,68 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
+import { isDigestOfCall } from '../../protocol/ring/index.ts';
+import { sessionLimits } from '../replication/limits.ts';
+import type { StoredActivity } from '../replication/store.ts';
+import type { Copy } from '../store/copy.ts';
+import { storeLimits } from '../store/limits.ts';
+import type { SessionDatabase } from '../store/session-database.ts';
+import type { PendingTimers } from './pending-timers.ts';
+
+export interface SessionTiesOptions {
+  readonly database: SessionDatabase;
+  /** Returns whether a session has a dialog, a debt or a WebSocket. */
+  readonly isInUse: (key: KeyDigest) => boolean;
+  /** Lists the keys of the sessions that have a WebSocket or an event stream. */
+  readonly connected: () => Iterable<KeyDigest>;
+}
+
+/**
+ * Reports what ties the sessions of a module with a database to this instance. A former primary discards the writes of
+ * timers, because `resumed` may have restarted them, so a session waits for its timers before it moves.
+ */
+export class SessionTies implements StoredActivity {
+  readonly connected: () => Iterable<KeyDigest>;
+  readonly #options: SessionTiesOptions;
+  readonly #timers: PendingTimers;
+  readonly #usedOutsideMs = new WeakMap<Copy, number>();
+
+  constructor(options: SessionTiesOptions, timers: PendingTimers) {
+    this.#options = options;
+    this.#timers = timers;
+    this.connected = options.connected;
+  }
+
+  isDown(): boolean {
+    return this.#options.database.isDown;
+  }
+
+  /** Records that code outside a session's handlers has used it. Such code may do so again, and no timer shows that. */
+  usedOutside(copy: Copy): void {
+    this.#usedOutsideMs.set(copy, this.#options.database.clock.now());
+  }
+
+  /** A drain waits for the calls and connections of a session, so the timers that such a session starts later do not count. */
+  timed(drainBeganMs: number): Iterable<KeyDigest> {
+    const { database, isInUse, connected } = this.#options;
+    const untilMs = drainBeganMs + sessionLimits.handoverTimersMs;
+    if (database.clock.now() > untilMs) return [];
+    const streaming = new Set(connected());
+    return this.#timers.keys(
+      ({ state, startedMs }, key) =>
+        startedMs + state.delayMs <= untilMs &&
+        (startedMs <= drainBeganMs || !(isInUse(key) || streaming.has(key))),
+    );
+  }
+
+  isTied(key: KeyDigest): boolean {
+    const { database, isInUse } = this.#options;
+    const copy = database.peek(key);
+    const usedMs = (copy && this.#usedOutsideMs.get(copy)) ?? -Infinity;
+    const nowMs = database.clock.now();
+    if (isDigestOfCall(key) || isInUse(key) || nowMs - usedMs < storeLimits.unloadMs) return true;
+    return this.#timers.has(key, nowMs + sessionLimits.returnWaitMs);
+  }
+
+  isBusy(key: KeyDigest): boolean {
+    return this.#options.database.peek(key)?.isBusy === true || this.#timers.has(key);
+  }
+}
