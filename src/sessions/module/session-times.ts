@@ -1,3 +1,4 @@
+import { isDigestOfCall } from '../../protocol/ring/index.ts';
 import type { ScanTimes } from '../store/driver.ts';
 import { storeLimits } from '../store/limits.ts';
 import { applicationLimits } from './limits.ts';
@@ -8,9 +9,12 @@ import { entryPrefixes, lastUseOf, type SessionEntries } from './session-entries
  * present value of `application.idleMs`, which is the parameter `idleMs` here, applies to all sessions.
  */
 
-/** Returns the time by which a use is rounded up, so that not every request has to write it. */
-export function lastUseStepMs(isCookie: boolean, idleMs: number | undefined): number {
-  const lifeMs = isCookie ? applicationLimits.sessionIdleMs : idleMs;
+/**
+ * Returns the time by which a use is rounded up, so that not every request has to write it.
+ * @param hasFixedLife whether the session is that of a cookie or a Call-ID
+ */
+export function lastUseStepMs(hasFixedLife: boolean, idleMs: number | undefined): number {
+  const lifeMs = hasFixedLife ? applicationLimits.sessionIdleMs : idleMs;
   if (lifeMs === undefined) return storeLimits.lastingUseStepMs;
   return Math.min(storeLimits.lastUseStepMs, Math.ceil(lifeMs / 10));
 }
@@ -22,7 +26,7 @@ export function idleDelayMs(idleMs: number): number {
 
 /** A session is not idle while it has an alarm or a timed value. */
 export function scanTimesOf(
-  entries: Pick<SessionEntries, 'get' | 'namesWith'>,
+  entries: Pick<SessionEntries, 'key' | 'get' | 'namesWith'>,
   idleMs: number | undefined,
 ): ScanTimes {
   let nextMs = Infinity;
@@ -33,7 +37,8 @@ export function scanTimesOf(
   if (nextMs !== Infinity) return { wakeUnixMs: storableTime(nextMs) };
   const [usedUnixMs, isCookie] = lastUseOf(entries) ?? [];
   if (usedUnixMs === undefined) return { wakeUnixMs: undefined };
-  if (isCookie) return { wakeUnixMs: storableTime(usedUnixMs + applicationLimits.sessionIdleMs) };
+  if (isCookie || isDigestOfCall(entries.key))
+    return { wakeUnixMs: storableTime(usedUnixMs + applicationLimits.sessionIdleMs) };
   const idleSinceUnixMs = storableTime(usedUnixMs - lastUseStepMs(false, idleMs));
   return { wakeUnixMs: undefined, idleSinceUnixMs };
 }

@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { isDigestOfCall } from '../../protocol/ring/index.ts';
 import { hasRoom } from '../replication/store.ts';
 import type { Copy } from '../store/copy.ts';
 import type { DueSession } from '../store/driver.ts';
@@ -83,9 +84,12 @@ export class StoredExpiry {
     hasRoom(() => copy.set(lastUseEntry, JSON.stringify(lastUse)));
   }
 
-  #roundedUnixMs({ label }: Copy): number {
+  #roundedUnixMs({ key, label }: Copy): number {
     const { clock, idleMs } = this.#database;
-    return Math.ceil(clock.unixMs()) + lastUseStepMs(label.isCookie === true, idleMs);
+    return (
+      Math.ceil(clock.unixMs()) +
+      lastUseStepMs(label.isCookie === true || isDigestOfCall(key), idleMs)
+    );
   }
 }
 
