@@ -53,6 +53,12 @@ export class SessionTies implements StoredActivity {
     );
   }
 
+  isActive(key: KeyDigest): boolean {
+    const { database } = this.#options;
+    const { usedMs = -Infinity } = database.peek(key) ?? {};
+    return database.clock.now() - usedMs < storeLimits.unloadMs / 2;
+  }
+
   isTied(key: KeyDigest): boolean {
     const { database, isInUse } = this.#options;
     const copy = database.peek(key);

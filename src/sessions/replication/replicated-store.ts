@@ -206,7 +206,8 @@ export class ReplicatedStore implements SessionStore {
   }
 
   isMoving(key: KeyDigest): boolean {
-    return this.obstacleTo(key, false) === 'moving';
+    const primary = this.#records.get(key)?.primary;
+    return primary !== undefined && this.#attached.handover?.isLeaving(primary) === true;
   }
 
   hasLeft(key: KeyDigest): boolean {
@@ -339,7 +340,8 @@ export class ReplicatedStore implements SessionStore {
 
   confirmRole(session: HeldSession, done: (isConfirmed: boolean) => void): void {
     const primary = this.#roleOf(session);
-    if (primary === undefined || this.isMoving(session.key)) return done(false);
+    if (primary === undefined || this.obstacleTo(session.key, false) === 'moving')
+      return done(false);
     const isOpen = (): boolean =>
       session.isHeld && this.obstacleTo(session.key, false, -Infinity) === undefined;
     // The reply may bring a demotion or a merge, which must be complete before the caller acts.

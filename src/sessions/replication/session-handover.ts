@@ -106,6 +106,12 @@ export class SessionHandover {
     check();
   }
 
+  /** See `SessionStore.isMoving`. */
+  isLeaving({ record, offeredUntilMs }: PrimaryRole): boolean {
+    const isReturning = this.#closing.get(record)?.isReturning === true;
+    return isReturning || this.#parts.ports.now() < offeredUntilMs;
+  }
+
   /** Returns whether a new request must wait because its session is closing, and then starts the limit on that wait. */
   holdsBack(record: SessionRecord): boolean {
     const closing = this.#closing.get(record);

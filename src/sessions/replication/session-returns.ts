@@ -55,7 +55,8 @@ export class SessionReturns {
       }
       const { key, primary } = next.value;
       if (primary === undefined || ports.now() < (this.#notBeforeMs.get(primary) ?? 0)) continue;
-      if (this.targetOf(primary) === undefined || this.#stored.isTied(key)) continue;
+      if (this.targetOf(primary) === undefined) continue;
+      if (!this.#stored.isActive(key) || this.#stored.isTied(key)) continue;
       if ((connected ??= new Set(this.#stored.connected())).has(key)) continue;
       this.#notBeforeMs.set(primary, ports.now() + sessionLimits.returnRetryMs);
       if (batch.push(primary) < sessionLimits.returnBatchSessions) continue;

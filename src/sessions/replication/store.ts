@@ -48,6 +48,8 @@ export interface StoredActivity {
   timed(drainBeganMs: number): Iterable<KeyDigest>;
   /** Lists the keys of the sessions that have a WebSocket or an event stream. */
   connected(): Iterable<KeyDigest>;
+  /** Returns whether a session has been used so lately that it may never leave memory. */
+  isActive(key: KeyDigest): boolean;
   /** Returns whether a session has a dialog, a long timer or values in replicated memory, or is used outside its handlers. */
   isTied(key: KeyDigest): boolean;
   /** Returns whether a session has any pending timer, or a load or a commit is under way. */
@@ -114,7 +116,7 @@ export interface SessionStore {
   admitted(key: KeyDigest): void;
   /** Returns whether another instance has the session, so that this one must not act for it. */
   hasLeft(key: KeyDigest): boolean;
-  /** Returns whether a session is about to move, so that no work should begin for it. */
+  /** Returns whether a session is on offer or about to return to its owner, so that no alarm may begin here. */
   isMoving(key: KeyDigest): boolean;
   /** Records that the application has tried to write to a session that has left. */
   discarded(key: KeyDigest): void;

@@ -65,12 +65,12 @@ it('code at a former primary cannot report that the session is empty', async () 
   const seen: unknown[] = [];
   const target = pathOf(() => 0, 'accother');
   await act((session, _, context) => {
-    void sleep(5_000).then(async () =>
+    void sleep(100_000).then(async () =>
       seen.push(session.get('n'), (await context.fetch('accother', target)).status),
     );
   });
   cluster.drain(holder);
-  await cluster.run(6_000);
+  await cluster.run(101_000);
   assert.deepEqual(seen, [undefined, 503]);
 });
 

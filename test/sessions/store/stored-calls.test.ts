@@ -39,7 +39,7 @@ async function site(more: EmbeddedApplication = {}, options?: ClusterOptions) {
   };
   const rows = () => database.tables.list('', undefined, 100).length;
   const held = () => simulation.running.filter(({ core }) => core.sessions!.store.status.held > 0);
-  return { ...started, ann, call, fired, rows, held };
+  return { ...started, call, fired, rows, held };
 }
 
 describe('The session of a call without a routing key', () => {
@@ -121,18 +121,20 @@ describe('The session of a call without a routing key', () => {
   });
 
   it('has its confirmed values for the next request with its Call-ID after a restart', async () => {
-    const { cluster, ann, restartAll } = await site({
+    const { cluster, call, restartAll } = await site({
       async sip(request) {
+        if (request.method === 'ACK') return;
         const count = Number(request.session.get('count') ?? 0) + 1;
         request.session.set('count', count);
         await request.session.sync();
-        request.respond({ status: 200, headers: [['X-Count', String(count)]] });
+        if (request.method === 'INVITE') request.accept();
+        else request.respond({ status: 200, headers: [['X-Count', String(count)]] });
       },
     });
-    await ann.register();
+    const first = await call();
     await restartAll();
     await cluster.run(1_000);
-    assert.equal((await ann.register()).header('X-Count'), '2');
+    assert.equal((await first.send({ method: 'INFO' })).header('X-Count'), '2');
   });
 
   for (const isRestarted of [false, true])

@@ -66,6 +66,7 @@ export class SharedRecords implements SessionStore {
         isDown: () => stored.isDown(),
         timed: (drainBeganMs) => shortened(stored.timed(drainBeganMs)),
         connected: () => shortened(stored.connected()),
+        isActive: (short) => isAny(short, (key) => stored.isActive(key)),
         isTied: (short) => isAny(short, (key) => stored.isTied(key)),
         isBusy: (short) => isAny(short, (key) => stored.isBusy(key)),
       },
