@@ -18,6 +18,7 @@ import { accounts } from './accounts.ts';
 import { check, totalsOf } from './checks.ts';
 import { Journal } from './journal.ts';
 import { watchLostDialogs } from './lost-dialogs.ts';
+import { hastenReturns } from './returns.ts';
 import { removals } from './safeguards.ts';
 import { AccountWorkload } from './workload.ts';
 
@@ -85,10 +86,12 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
 
   cluster.database!.delayMs = delayMs;
   const repairs = without === undefined ? [] : removals[without](cluster.database!.tables);
+  const returns = hastenReturns(seed);
   // An uncaught exception would end a real peer.
   await play().catch((error: unknown) => violations.push({ kind: 'defect', text: inspect(error) }));
   await deployment.stop();
   for (const repair of repairs) repair();
+  returns.restore();
   for (const text of deployment.defects()) violations.push({ kind: 'defect', text });
   const lists = new Map(
     [...digests].map(([key, digest]) => [key, storedListOf(cluster, key, digest)]),
@@ -102,7 +105,7 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
     excused: [],
     callIds: [],
     lostWithServer: [],
-    totals: totalsOf(evidence),
+    totals: { ...totalsOf(evidence), ...returns.totals },
     trace: (id) => journal.describe(id) || cluster.trace.ofCall(id),
   };
 }
