@@ -282,7 +282,7 @@ describe('A module with calls', () => {
       };
       return {
         sip(request) {
-          request.session.set('atMs', Date.now() + 20_000);
+          request.session.set('atMs', Date.now() + 100_000);
           void arm(request.accept().session);
         },
         resumed: (session) => void arm(session),
@@ -292,7 +292,7 @@ describe('A module with calls', () => {
     const [call, bob] = [cluster.phone('sip:ann@192.0.2.1').call(room), cluster.phone(uri)];
     await cluster.run(500);
     cluster.drain(cluster.holderOf(call));
-    await cluster.run(21_000);
+    await cluster.run(101_000);
     assert.deepEqual(
       [results, bob.calls.length],
       [

@@ -17,6 +17,7 @@ export interface ModuleTimerState {
 export interface PendingTimer {
   readonly state: ModuleTimerState;
   readonly startedMs: number;
+  readonly visit: Visit;
 }
 
 const starter = new AsyncLocalStorage<(state: ModuleTimerState) => void>();
@@ -39,7 +40,7 @@ export class PendingTimers {
   run<Result>(visit: Visit, call: () => Result): Result {
     return starter.run((state) => {
       const timers = this.#timers.get(visit.key) ?? [];
-      timers.push({ state, startedMs: this.#now() });
+      timers.push({ state, startedMs: this.#now(), visit });
       this.#timers.set(visit.key, timers);
     }, call);
   }

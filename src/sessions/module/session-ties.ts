@@ -40,14 +40,17 @@ export class SessionTies implements StoredActivity {
     this.#usedOutsideMs.set(copy, this.#options.database.clock.now());
   }
 
-  /** A drain waits for the calls and connections of a session, so the timers that such a session starts later do not count. */
+  /**
+   * A drain waits for the calls and connections of a session, so the timers that such a session starts later do not count.
+   * Neither do those of a running handler, which has limits of its own and can still write after a move.
+   */
   timed(drainBeganMs: number): Iterable<KeyDigest> {
-    const { database, isInUse, connected } = this.#options;
+    const { isInUse, connected } = this.#options;
     const untilMs = drainBeganMs + sessionLimits.handoverTimersMs;
-    if (database.clock.now() > untilMs) return [];
     const streaming = new Set(connected());
     return this.#timers.keys(
-      ({ state, startedMs }, key) =>
+      ({ state, startedMs, visit }, key) =>
+        !visit.isRunning &&
         startedMs + state.delayMs <= untilMs &&
         (startedMs <= drainBeganMs || !(isInUse(key) || streaming.has(key))),
     );

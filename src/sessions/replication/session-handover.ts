@@ -2,8 +2,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { sessionLimits } from './limits.ts';
 import { recallOf } from './messages.ts';
 import type { PrimaryRole, SessionRecord } from './record.ts';
-import { SessionReturns, type SessionReturnsParts } from './session-returns.ts';
-import type { SessionActivity } from './store.ts';
+import { SessionReturns, type SessionHandoverParts } from './session-returns.ts';
 
 /*
  * Moves sessions to other instances without failing a request, so that a drain need not wait for calls to end.
@@ -25,10 +24,6 @@ import type { SessionActivity } from './store.ts';
 /** `ending` means that the instance is about to be disabled, so that all its sessions must move. */
 export type DrainStage = 'none' | 'draining' | 'ending';
 
-export interface SessionHandoverParts extends SessionReturnsParts {
-  readonly activity: SessionActivity;
-}
-
 interface Drain {
   readonly beganMs: number;
   /** The work that was in progress when the first sessions were offered. */
@@ -36,6 +31,8 @@ interface Drain {
   /** Whether a session stays for as long as one of its callers waits for an answer. */
   sparesRinging?: boolean;
   isEnding?: boolean;
+  /** The sessions that wait for their timers, each with the time at which it last had such a timer or any work. */
+  readonly timed: Map<KeyDigest, number>;
   /** The rest of the current batch, whose gates stay open until there is room for further offers. */
   batch: PrimaryRole[];
 }
@@ -124,7 +121,9 @@ export class SessionHandover {
   step(stage: DrainStage): boolean {
     const { ports, activity } = this.#parts;
     this.#drain =
-      stage === 'none' ? undefined : (this.#drain ?? { beganMs: ports.now(), batch: [] });
+      stage === 'none'
+        ? undefined
+        : (this.#drain ?? { beganMs: ports.now(), batch: [], timed: new Map() });
     const drain = this.#drain;
     if (drain === undefined) {
       this.#beginReturns();
@@ -155,9 +154,18 @@ export class SessionHandover {
     return new Set([...work.map(([key]) => key), ...this.#timed(drain)]);
   }
 
+  /** The code that a timer begins may place a call and write later, so its session stays until it has been quiet for a while. */
   #timed(drain: Drain | undefined): Iterable<KeyDigest> {
-    if (drain === undefined || drain.isEnding === true) return [];
-    return this.#parts.activity.stored?.timed(drain.beganMs) ?? [];
+    const { ports, activity } = this.#parts;
+    if (drain === undefined || drain.isEnding === true || activity.stored === undefined) return [];
+    const { beganMs, timed } = drain;
+    const nowMs = ports.now();
+    if (nowMs <= beganMs + sessionLimits.handoverTimersMs) {
+      for (const key of activity.stored.timed(beganMs)) timed.set(key, nowMs);
+      for (const [key] of activity.work()) if (timed.has(key)) timed.set(key, nowMs);
+    }
+    for (const [key, atMs] of timed) if (nowMs - atMs > sessionLimits.handlersMs) timed.delete(key);
+    return timed.keys();
   }
 
   #beginReturns(): void {
@@ -170,19 +178,16 @@ export class SessionHandover {
 
   /** Offers the returning sessions that have no work left. Any other one stays once its requests have waited for long enough. */
   #offerReturning(): void {
-    const { ports, activity } = this.#parts;
+    const { ports } = this.#parts;
     const returning = [...this.#closing].filter(([, { isReturning }]) => isReturning === true);
     if (returning.length === 0) return;
-    const stored = activity.stored!;
-    const working = Array.from(activity.work(), ([key]) => key);
-    const busy = new Set([...activity.handlers(), ...stored.connected(), ...working]);
+    const hasWork = this.returns!.workTest();
     for (const [record, { awaitedSinceMs }] of returning) {
-      const { key, primary } = record;
+      const { primary } = record;
       const to = this.#drain === undefined ? primary && this.returns!.targetOf(primary) : undefined;
-      const hasWork = busy.has(key) || stored.isBusy(key) || stored.isTied(key);
-      const isBusy = hasWork || (primary?.waits.length ?? 0) > 0;
+      const isBusy = to !== undefined && hasWork(primary!);
       const mayWait = ports.now() - awaitedSinceMs < sessionLimits.returnWaitMs;
-      if (to !== undefined && isBusy && mayWait) continue;
+      if (isBusy && mayWait) continue;
       this.#closing.delete(record);
       if (to !== undefined && !isBusy) this.#offer(primary!, to, true);
       else ports.counters.count('sessions', 'return-postponed');

@@ -3,7 +3,7 @@ import { sessionLimits } from './limits.ts';
 import type { SessionPorts } from './ports.ts';
 import type { PrimaryRole, SessionRecord } from './record.ts';
 import type { Replicator } from './replicator.ts';
-import type { StoredActivity } from './store.ts';
+import type { SessionActivity, StoredActivity } from './store.ts';
 
 /*
  * A session in a database begins at its owner on the ring whenever it is loaded. A busy one never leaves memory, so a peer
@@ -14,20 +14,21 @@ import type { StoredActivity } from './store.ts';
  * owner therefore cannot pass it back and forth.
  */
 
-export interface SessionReturnsParts {
+export interface SessionHandoverParts {
   readonly records: ReadonlyMap<string, SessionRecord>;
   readonly ports: SessionPorts;
   readonly replicator: Replicator;
+  readonly activity: SessionActivity;
 }
 
 export class SessionReturns {
-  readonly #parts: SessionReturnsParts;
+  readonly #parts: SessionHandoverParts;
   readonly #stored: StoredActivity;
   /** The time before which a session must not be selected. */
   #notBeforeMs = new WeakMap<PrimaryRole, number>();
   #round: Iterator<SessionRecord> | undefined;
 
-  constructor(parts: SessionReturnsParts, stored: StoredActivity) {
+  constructor(parts: SessionHandoverParts, stored: StoredActivity) {
     this.#parts = parts;
     this.#stored = stored;
   }
@@ -54,9 +55,7 @@ export class SessionReturns {
         break;
       }
       const { key, primary } = next.value;
-      if (primary === undefined || ports.now() < (this.#notBeforeMs.get(primary) ?? 0)) continue;
-      if (this.targetOf(primary) === undefined) continue;
-      if (!this.#stored.isActive(key) || this.#stored.isTied(key)) continue;
+      if (primary === undefined || !this.#shouldMove(primary)) continue;
       if ((connected ??= new Set(this.#stored.connected())).has(key)) continue;
       this.#notBeforeMs.set(primary, ports.now() + sessionLimits.returnRetryMs);
       if (batch.push(primary) < sessionLimits.returnBatchSessions) continue;
@@ -64,6 +63,23 @@ export class SessionReturns {
       break;
     }
     return batch;
+  }
+
+  #shouldMove(primary: PrimaryRole): boolean {
+    const { key } = primary.record;
+    if (this.#parts.ports.now() < (this.#notBeforeMs.get(primary) ?? 0)) return false;
+    if (this.targetOf(primary) === undefined) return false;
+    return this.#stored.isActive(key) && !this.#stored.isTied(key);
+  }
+
+  /** Returns a function that tells whether a move would disturb anything that a session is doing now. */
+  workTest(): (primary: PrimaryRole) => boolean {
+    const { activity } = this.#parts;
+    const stored = this.#stored;
+    const working = Array.from(activity.work(), ([key]) => key);
+    const busy = new Set([...activity.handlers(), ...stored.connected(), ...working]);
+    return ({ record: { key }, waits }) =>
+      busy.has(key) || waits.length > 0 || stored.isBusy(key) || stored.isTied(key);
   }
 
   /** Returns the instance to which a session could move now. */

@@ -12,7 +12,10 @@ import { add, storedSite, type Step } from './stored-site.ts';
 
 const names = Array.from({ length: 12 }, (_, at) => `acc${at}`);
 const remind = (session: Session): void => session.setAlarm('a', Date.now() + 300);
-const begin: Step = (session) => (add(session, 'n'), remind(session));
+const begin: Step = (session) => {
+  add(session, 'n');
+  remind(session);
+};
 
 /** Starts one peer with sessions that have frequent alarms, and then a second one. */
 async function site(options: ClusterOptions = {}, step: Step = begin) {
@@ -24,7 +27,7 @@ async function site(options: ClusterOptions = {}, step: Step = begin) {
         await sleep(15);
         runs.set(session.name, (runs.get(session.name) ?? 0) + 1);
         add(session, 'alarms');
-        if (session.get('isOver') !== true) remind(session);
+        if (session.get('ends') === undefined) remind(session);
       },
     }),
     { peers: 1, ...options },
@@ -57,7 +60,7 @@ describe('A busy session in a database', () => {
         await cluster.run(25);
       }
       const statuses = (await Promise.all(responses)).map(({ status }) => status);
-      for (const name of names) await act((it) => it.set('isOver', true), name);
+      for (const name of names) await act((it) => add(it, 'ends'), name);
       await cluster.run(3_000);
       assert.deepEqual(new Set(statuses), new Set([200]));
       assert.deepEqual([moved(), count('returned', 'sessions')], [owned(), owned().length]);
@@ -96,7 +99,10 @@ describe('A busy session in a database', () => {
   });
 
   it('stays while it has a pending timer', async () => {
-    const step: Step = (it) => (remind(it), void setTimeout(() => add(it, 'n'), 600_000).unref());
+    const step: Step = (it) => {
+      remind(it);
+      setTimeout(() => add(it, 'n'), 600_000).unref();
+    };
     const { cluster, moved } = await site({}, step);
     await cluster.run(60_000);
     assert.deepEqual(moved(), []);

@@ -70,7 +70,10 @@ describe('The session of a call without a routing key', () => {
   for (const fault of ['kill', 'drain', 'leave'] as const)
     it(`fires its alarm once after a ${fault}, and then leaves the database`, async () => {
       const { cluster, call, fired, rows, held } = await site({
-        alarm: (session) => void (fired.push(session.get('number')), session.clear()),
+        alarm(session) {
+          fired.push(session.get('number'));
+          session.clear();
+        },
       });
       await call();
       cluster[fault](held()[0]!.name);
@@ -196,7 +199,12 @@ describe('The session of a call without a routing key', () => {
   it('delays an alarm that crashes its only peer again and again', async () => {
     let runs = 0;
     const { cluster, call } = await site(
-      { alarm: () => void (runs++, cluster.kill(cluster.instances[0]!)) },
+      {
+        alarm() {
+          runs++;
+          cluster.kill(cluster.instances[0]!);
+        },
+      },
       { peers: 1 },
     );
     const [name] = cluster.instances;

@@ -21,7 +21,10 @@ async function drainAfter(
   const { cluster, simulation, act } = site;
   if (hasCall) cluster.phone('sip:ann@192.0.2.1').call(account);
   await cluster.run(200);
-  await act((it) => void (it.set('n', 0), start(it)));
+  await act((it) => {
+    it.set('n', 0);
+    start(it);
+  });
   const holder = cluster.holderOf('acc');
   const warnings: string[] = [];
   const peer = simulation.peer(holder);
@@ -54,6 +57,35 @@ describe('A drain', () => {
     assert.equal(stored('n'), 1);
   });
 
+  it('waits for the call that a timer places, and for the write that follows', async () => {
+    const uri = 'sip:bob@192.0.2.2';
+    const { cluster, stored } = await storedSite((context) => {
+      const start = async (session: Session): Promise<void> => {
+        if (session.get('n') !== undefined) return;
+        await sleep(20_000);
+        await context.call({ uri, session });
+        add(session, 'n');
+      };
+      return {
+        sip: (request) => void start(request.accept().session),
+        resumed: (session) => void start(session),
+      };
+    });
+    const bob = cluster.phone(uri);
+    bob.whenCalled = 'ring';
+    cluster.phone('sip:ann@192.0.2.1').call(account);
+    await cluster.run(200);
+    const holder = cluster.holderOf('acc');
+    cluster.drain(holder);
+    await cluster.run(30_000);
+    bob.calls[0]!.answer();
+    await cluster.run(60_000);
+    assert.deepEqual(
+      [stored('n'), bob.calls.length, cluster.holderOf('acc') === holder],
+      [1, 1, false],
+    );
+  });
+
   it('does not wait for an interval, whose former run ends', async () => {
     let running = 0;
     const start: Start = (it) => {
@@ -70,10 +102,10 @@ describe('A drain', () => {
   });
 
   for (const hasCall of [false, true])
-    it(`follows a chain of timers ${hasCall ? 'for one step during a call' : 'up to its limit'}`, async () => {
+    it(`follows a chain of timers ${hasCall ? 'only briefly during a call' : 'up to its limit'}`, async () => {
       const start: Start = (it) => setTimeout(() => it.get('n') === 0 && start(it), 2_000);
       const { cluster, holder } = await drainAfter(start, { hasCall });
-      await cluster.run(5_000);
+      await cluster.run(8_000);
       assert.equal(cluster.holderOf('acc') === holder, !hasCall);
       await cluster.run(sessionLimits.handoverTimersMs);
       assert.notEqual(cluster.holderOf('acc'), holder);
@@ -100,6 +132,6 @@ for (const isPending of [true, false])
     });
     cluster.leave(cluster.holderOf('acc'));
     await cluster.run(100_000);
-    const lines = cluster.logs.filter(({ message }) => /pending timers/.test(message));
+    const lines = cluster.logs.filter(({ message }) => message.includes('pending timers'));
     assert.equal(lines.length, Number(isPending));
   });
