@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { LimitedLog } from '../../../src/base/limited-log.ts';
 import { parseRequestHead } from '../../../src/protocol/http/index.ts';
 import type {
   ApplicationContext,
@@ -216,6 +217,17 @@ describe('A report from a foreign asynchronous context', () => {
     assert.deepEqual([client.messages, client.closeCode], [[], 1013]);
   });
 
+  it('waits for a write that many others have followed', async () => {
+    const it = await site('database', 'a running neighbour');
+    const [send, hasArrived] = ofOthers['context.send']!;
+    it.slowDown();
+    void it.act(async (session) => {
+      for (let count = 0; count < 5_000; count++) add(session, 'n');
+      await it.query(() => send(it));
+    });
+    await assertHeld(it, hasArrived);
+  });
+
   it('waits as a response for a write that is older than its request', async () => {
     const it = await site('database');
     it.slowDown();
@@ -278,6 +290,18 @@ describe('Code that uses no value', () => {
       await it.cluster.run(100);
       assert.equal(hasArrived(it), true);
     });
+
+  it("does not keep the loss of a timer's write out of the log", async (t) => {
+    const warn = t.mock.method(LimitedLog.prototype, 'warn');
+    const it = await site('database');
+    it.slowDown();
+    it.writeBehind('n', 10);
+    await it.act((session) => void sleep(10).then(() => add(session, 'n')));
+    await it.cluster.run(15);
+    await it.act(() => it.context.fetch(it.sink, it.target).then(() => 'sent'), it.neighbour);
+    assert.deepEqual([it.arrived.fetch, it.count('conflict')], [true, 1]);
+    assert.ok(warn.mock.calls.some((call) => call.arguments[1].includes('were lost')));
+  });
 
   it("replies on its own WebSocket without waiting for another session's write", async () => {
     const it = await site('database');
