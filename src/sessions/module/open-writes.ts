@@ -37,8 +37,8 @@ export class OpenWrites {
   /** The sessions that have been written since the last place in the line was taken. */
   readonly #keys = new Set<KeyDigest>();
   readonly #line: Place[] = [];
-  /** The requests and WebSocket listeners that have sent nothing since their last write. */
-  readonly #unreported = new Set<Visit>();
+  /** Includes the visits that owe a report. Most leave within microseconds, which is dearer in a `Set`. */
+  #writers: Visit[] = [];
   #writeCount = 0;
 
   constructor(options: OpenWritesOptions) {
@@ -51,12 +51,15 @@ export class OpenWrites {
     if (++this.#writeCount % writesPerSweep === 0) void Promise.resolve().then(() => this.#sweep());
     this.#keys.add(key);
     visit.lastWrite = confirmation;
-    if (visit.hasClient || (visit.isListener && visit.isRunning)) this.#unreported.add(visit);
+    if (visit.owesReport || !(visit.hasClient || (visit.isListener && visit.isRunning))) return;
+    visit.owesReport = true;
+    this.#writers.push(visit);
   }
 
   /** Must be called when an output of a visit reaches the gate, where it waits for that visit's writes. */
   reported(visit: Visit): void {
-    this.#unreported.delete(visit);
+    visit.owesReport = false;
+    while (this.#writers.at(-1)?.owesReport === false) this.#writers.pop();
   }
 
   /** Returns the confirmation of a session's writes, unless it has none or its database is down. */
@@ -77,18 +80,20 @@ export class OpenWrites {
    * @param key limits the result to the handlers of one session
    */
   unreported(key?: KeyDigest): Confirmation[] {
-    const open: Confirmation[] = [];
-    for (const visit of this.#unreported) {
+    if (this.#writers.length === 0) return [];
+    const oldMs = this.#options.now() - storeLimits.downMs;
+    this.#writers = this.#writers.filter((visit) => {
       const { lastWrite, endedMs = Infinity } = visit;
-      if (lastWrite!.outcome === 'kept' || this.#options.now() - endedMs > storeLimits.downMs)
-        this.#unreported.delete(visit);
-      else if (key === undefined || visit.key === key) open.push(lastWrite!);
-    }
-    return open;
+      visit.owesReport &&= lastWrite!.outcome !== 'kept' && endedMs >= oldMs;
+      return visit.owesReport;
+    });
+    return this.#writers.flatMap((it) =>
+      key === undefined || it.key === key ? it.lastWrite! : [],
+    );
   }
 
   #sweep(): void {
-    this.#joinLine(() => undefined);
+    if (this.#keys.size >= writesPerSweep) this.#joinLine(() => undefined);
     this.unreported();
   }
 

@@ -30,6 +30,8 @@ export class Visit {
   endedMs: number | undefined;
   /** Whether the handler is a listener of a WebSocket. */
   isListener = false;
+  /** Whether the handler of a request or a WebSocket has sent nothing since its last write (`open-writes.ts`). */
+  owesReport = false;
   /** The confirmation of the latest write in this visit's context, or through its `Session` object. */
   lastWrite: Confirmation | undefined;
   /** The position in the writes of replicated memory, and in those of `copy`, up to which the output gate has looked. */
