@@ -61,6 +61,7 @@ export class SimulatedDatabase {
       list: (...page) => send(() => tables.list(...page)),
       prune: (...page) => send(() => tables.prune(...page), true),
       register: (...token) => send(() => tables.register(...token), true),
+      pools: (used) => send(() => tables.pools(used), used !== undefined),
       close: () => Promise.resolve(),
     };
   }

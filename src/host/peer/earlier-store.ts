@@ -79,14 +79,20 @@ async function earlierStore(
 }
 
 /** One file can serve several peers through environment variables, which then differ in name and address. */
-function isSamePeer(earlier: Origin, own: Origin): boolean {
-  const hasAddress = own.admin !== '' && earlier.admin === own.admin;
-  return hasSameFile(earlier, own) && (earlier.peer === own.peer || hasAddress);
+function hasSameIdentity(earlier: Origin, own: Origin): boolean {
+  return earlier.peer === own.peer || (own.admin !== '' && earlier.admin === own.admin);
 }
 
+function isSamePeer(earlier: Origin, own: Origin): boolean {
+  return hasSameFile(earlier, own) && hasSameIdentity(earlier, own);
+}
+
+/** A file that is gone may also have belonged to a retired peer of the same module. */
 function wasMoved(earlier: Origin, own: Origin): boolean {
   if (earlier.file === undefined || existsSync(earlier.file)) return false;
-  return hasSameFile(earlier, own) || earlier.module === own.module;
+  return (
+    hasSameFile(earlier, own) || (earlier.module === own.module && hasSameIdentity(earlier, own))
+  );
 }
 
 /** Whether two of the name, the admin address and the file match, and the module may be the same. */

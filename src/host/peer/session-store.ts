@@ -6,10 +6,9 @@ import {
   memoryStore,
   newStoreBeside,
 } from '../../base/store-address.ts';
-import { StoreFault } from '../../sessions/store/driver.ts';
+import { StoreFault, type StoredPool } from '../../sessions/store/driver.ts';
 import { storeOf, type Config } from '../config/index.ts';
 import { openStore, type StoreConnection } from '../io/store/open-store.ts';
-import type { StoredPool } from '../io/store/store-connection.ts';
 import { formerPool, moveCommand, poolText } from './stranded-pools.ts';
 
 /** A peer's database, as a service that starts before the application and stops after it. */
@@ -48,7 +47,8 @@ export async function peerStore(
   const reportFormer = (former: StoredPool): void => {
     const cause = `has sessions of ${poolText(former)}, but none of this peer's pool ${pool}`;
     const command = moveCommand(former, pool);
-    if (isAlone)
+    // A peer's own pool can be empty too, so only a change of the pool since the previous start is evidence.
+    if (isAlone && former.isLatest)
       throw new StoreFault(
         'unfit',
         `it ${cause}; to keep them, run "${command} --offline -c FILE" with this configuration file, or to begin empty, set application.store${anotherStore(address)}`,
@@ -58,7 +58,7 @@ export async function peerStore(
   const start = async (): Promise<void> => {
     try {
       for (const risk of await driver.check()) log.warn({ store }, risk);
-      const former = formerPool(await driver.pools(pool), config);
+      const former = formerPool(await driver.pools(), config);
       if (former !== undefined) reportFormer(former);
       log.info({ store }, 'opened the session store');
     } catch (error) {

@@ -2,8 +2,9 @@ import { defaultPool } from '../../base/pool.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import { plainNotice, type Notice } from '../../observability/status/notice.ts';
 import { tagOfPool } from '../../protocol/ring/index.ts';
+import type { StoredPool } from '../../sessions/store/driver.ts';
 import type { Config } from '../config/index.ts';
-import type { StoreConnection, StoredPool } from '../io/store/store-connection.ts';
+import type { StoreConnection } from '../io/store/store-connection.ts';
 import { peerLimits } from '../core/limits.ts';
 
 /*
@@ -11,7 +12,7 @@ import { peerLimits } from '../core/limits.ts';
  * their alarms never fire. This file recognises such sessions.
  */
 
-/** Reports the stored sessions that no instance serves. */
+/** Records this peer's pool in the store, and reports the stored sessions that no instance serves. */
 export class StrandedPools {
   readonly #driver: StoreConnection;
   readonly #node: { readonly config: Config; view(): ClusterView };
@@ -45,8 +46,9 @@ export class StrandedPools {
 
   /** Queries the database again only while there is a notice, which must end when the sessions have been moved. */
   async #watch(): Promise<void> {
-    if (this.#stored === undefined || this.#stranded().length > 0)
-      this.#stored = await this.#driver.pools(this.#node.config.pool).catch(() => this.#stored);
+    const used = this.#stored === undefined ? (this.#node.config.pool ?? defaultPool) : undefined;
+    if (used !== undefined || this.#stranded().length > 0)
+      this.#stored = await this.#driver.pools(used).catch(() => this.#stored);
     if (!this.#isStopped)
       this.#timer = setTimeout(() => void this.#watch(), peerLimits.strandedPoolsPollMs).unref();
   }
@@ -60,7 +62,8 @@ export class StrandedPools {
 /** Returns a pool whose sessions may have been this peer's, because its own pool has none. */
 export function formerPool(stored: readonly StoredPool[], config: Config): StoredPool | undefined {
   const own = tagOfPool(config.pool ?? defaultPool);
-  return stored.some(({ tag }) => tag === own) ? undefined : otherPools(stored, config)[0];
+  const others = stored.some(({ tag }) => tag === own) ? [] : otherPools(stored, config);
+  return others.find(({ isLatest }) => isLatest) ?? others[0];
 }
 
 /** Returns the pools with sessions, except this peer's and those that may be served by another pool or by none. */

@@ -71,6 +71,7 @@ interface Row {
 export async function moveStep(parts: MoveParts, order: MoveOrder): Promise<MoveStep> {
   const { from, to, after } = order;
   const { pageSessions, parallelSessions } = catalogLimits;
+  if (after === undefined) await parts.driver.pools(to);
   const start = after && { key: after.digest, name: after.name };
   const listed = await parts.driver.list('', start, pageSessions);
   const wanted = listed.filter(({ key }) => tagOfDigest(key) === tagOfPool(from));

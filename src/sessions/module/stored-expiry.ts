@@ -25,6 +25,8 @@ export interface ExpiryHooks {
 export class StoredExpiry {
   readonly #database: SessionDatabase;
   readonly #hooks: ExpiryHooks;
+  /** The sessions whose latest visit the database may not have. */
+  readonly #visited = new Set<Copy>();
 
   constructor(database: SessionDatabase, hooks: ExpiryHooks) {
     this.#database = database;
@@ -43,19 +45,48 @@ export class StoredExpiry {
       if (found === undefined || !isOverdue()) return;
       // The row is the truth, so no alarm depends on a local timer that was dropped while the session was away.
       this.#hooks.woken(copy);
-      this.expire(copy);
+      if (database.isDown) return;
+      this.#expire(copy);
       if (copy.wakeUnixMs !== wakeUnixMs && !copy.isDirty) this.#correctTimes(copy);
     };
     database.check(copy, { receipts: [], done }, false);
   }
 
-  expire(copy: Copy): void {
+  /** Must be called before each handler of a loaded session. */
+  visited(copy: Copy): void {
+    if (!this.#database.isDown) this.#expire(copy);
+    copy.visitedUnixMs = this.#database.clock.unixMs();
+    if (!this.#isUnrecorded(copy)) return;
+    this.#visited.add(copy);
+    this.#storeUse(copy);
+  }
+
+  /** Tries again to store the uses that the database has not taken. */
+  scanning(): void {
+    for (const copy of this.#visited) {
+      if (this.#isUnrecorded(copy) && this.#database.peek(copy.key) === copy) this.#storeUse(copy);
+      else this.#visited.delete(copy);
+    }
+  }
+
+  #isUnrecorded(copy: Copy): boolean {
+    return (
+      (lastUseOf(copy)?.[0] ?? 0) < copy.visitedUnixMs &&
+      hasAny(copy, entryPrefixes.value, entryPrefixes.alarm)
+    );
+  }
+
+  #storeUse(copy: Copy): void {
+    if (!this.#database.isDown) copy.storeUse(this.#useText(copy));
+  }
+
+  #expire(copy: Copy): void {
     const { clock, idleMs, count } = this.#database;
     const unixMs = clock.unixMs();
     const isDue = (wakeUnixMs = Infinity): boolean => wakeUnixMs <= unixMs;
     if (!isDue(copy.wakeUnixMs) || !isDue(dueTimeOf(scanTimesOf(copy, idleMs), idleMs))) return;
     const { value, expiry, alarm } = entryPrefixes;
-    if (hasAny(copy, expiry, alarm) || this.#hooks.isInUse(copy.key)) {
+    if (hasAny(copy, expiry, alarm) || this.#hooks.isInUse(copy.key) || this.#isUnrecorded(copy)) {
       expireValues(copy, unixMs);
       return this.recordUse(copy);
     }
@@ -78,10 +109,14 @@ export class StoredExpiry {
   }
 
   #writeUse(copy: Copy): void {
+    hasRoom(() => copy.set(lastUseEntry, this.#useText(copy)));
+  }
+
+  #useText(copy: Copy): string {
     const { isCookie = false, hash } = copy.label;
     const atUnixMs = this.#roundedUnixMs(copy);
     const lastUse: LastUse = hash === undefined ? [atUnixMs, isCookie] : [atUnixMs, isCookie, hash];
-    hasRoom(() => copy.set(lastUseEntry, JSON.stringify(lastUse)));
+    return JSON.stringify(lastUse);
   }
 
   #roundedUnixMs({ key, label }: Copy): number {

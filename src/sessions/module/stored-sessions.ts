@@ -225,6 +225,7 @@ export class StoredSessions implements CopyOwner {
 
   /** A pending timer counts as a use unless it is unreferenced, and marks even a session that has no value yet. */
   scanning(): void {
+    this.#expiry.scanning();
     for (const key of this.timers.keys(({ state }) => state.hasRef()))
       if (this.for(key)?.find(key) !== undefined) this.mark(this.copyOf(key));
   }
@@ -250,10 +251,7 @@ export class StoredSessions implements CopyOwner {
 
   #begin(visit: Visit, copy: Copy): void {
     if (!visit.isChecked) copy.missedCheck();
-    if (copy.isLoaded && !this.isDown) {
-      this.#expiry.expire(copy);
-      this.#expiry.recordUse(copy);
-    }
+    if (copy.isLoaded) this.#expiry.visited(copy);
     visit.writeCount = copy.writeCount;
   }
 }

@@ -3,6 +3,7 @@ import {
   ageOfRow,
   completedLabel,
   entryPrefixes,
+  lastUseEntry,
   mayBeSameOwner,
   storedLabelOf,
   type SessionEntries,
@@ -84,6 +85,8 @@ export class Copy implements SessionEntries {
   /** The number of times that the database has replaced the entries. */
   generation = 0;
   usedMs = 0;
+  /** The time at which a handler last began, which the database may not have yet. */
+  visitedUnixMs = 0;
   /** The time until which another writer is likely. */
   contendedUntilMs = -Infinity;
   /** Whether the copy has been out of use, so that the next handler must wait for a check. */
@@ -93,6 +96,8 @@ export class Copy implements SessionEntries {
   #version: Version | undefined;
   #times: ScanTimes = { wakeUnixMs: undefined };
   #checks: Check[] = [];
+  /** The text of the last use, while it waits for {@link storeUse}. */
+  #use: string | undefined;
   #sent: Sent | undefined;
   #wasLastLoad = false;
   /** Whether the copy has been unloaded since its last operation. It exists only because nothing has collected it yet. */
@@ -175,6 +180,13 @@ export class Copy implements SessionEntries {
     this.#parts.written(this);
   }
 
+  /** Stores the last use once the session has no other operation. No handler waits for it, so a full database serves reads. */
+  storeUse(text: string): void {
+    if (this.#entries.errorOf(lastUseEntry, text) !== undefined) return;
+    this.#use = text;
+    this.#parts.due(this);
+  }
+
   unloaded(): void {
     this.isInDoubt = this.#isLeftOver = true;
   }
@@ -197,7 +209,8 @@ export class Copy implements SessionEntries {
 
   /** Begins the next operation. Checks and commits take turns, so that neither can starve the other. */
   send(): void {
-    if (this.#sent !== undefined || !this.#hasWork) return;
+    if (this.#sent !== undefined) return;
+    if (!this.#hasWork) return this.#sendUse();
     const isLoad = !this.next.isCommit || (this.#checks.length > 0 && !this.#wasLastLoad);
     this.#wasLastLoad = isLoad;
     if (isLoad) this.#sendLoad();
@@ -250,12 +263,51 @@ export class Copy implements SessionEntries {
     return true;
   }
 
+  #sendUse(): void {
+    const { commits: lane, idleMs, count } = this.#parts;
+    const text = this.#use;
+    this.#use = undefined;
+    if (text === undefined || lane.isDown) return;
+    const get = (name: string): string | undefined =>
+      name === lastUseEntry ? text : this.get(name);
+    const times = scanTimesOf(
+      { key: this.key, get, namesWith: (it) => this.namesWith(it) },
+      idleMs,
+    );
+    const item = this.#commitOf([[lastUseEntry, text]], [], times);
+    this.#sent = { lane, round: undefined, checks: [] };
+    count('commit');
+    lane.add({
+      item,
+      characters: charactersOf(item),
+      stalled: () => this.giveUp(),
+      done: (snapshot) => {
+        this.#version = item.to;
+        this.#times = times;
+        if (!this.next.changes.has(lastUseEntry)) this.#entries.set(lastUseEntry, text, 0);
+        this.#end(snapshot);
+      },
+      // After any other failure the commit may have been applied, and only its result shows the session's version.
+      abandon: ({ kind }) => {
+        if (kind === 'unreachable' || lane.isDown) return false;
+        this.#endRounds('kept');
+        return true;
+      },
+      rejected: () => this.#endRounds('kept'),
+    });
+  }
+
   #sendCommit(): void {
     const parts = this.#parts;
     const { commits: lane } = parts;
     if (this.next.changes.size > 0) parts.committing(this);
     const round = this.#takeRound();
-    const item = this.#commitOf(round);
+    const changes = [...round.changes];
+    round.changes.clear();
+    if (changes.length > 0) this.#use = undefined;
+    if (changes.some(([name]) => !name.startsWith(entryPrefixes.value)))
+      this.#times = scanTimesOf(this, parts.idleMs);
+    const item = this.#commitOf(changes, round.receipts, this.#times);
     this.#sent = { lane, round, checks: [] };
     parts.count('commit');
     const add = (): void =>
@@ -274,12 +326,8 @@ export class Copy implements SessionEntries {
     else parts.whenReplicated(this.key, add);
   }
 
-  #commitOf({ changes: changed, receipts }: Round): Commit {
-    const { idleMs, newVersion, unixMs } = this.#parts;
-    const changes = [...changed];
-    changed.clear();
-    if (changes.some(([name]) => !name.startsWith(entryPrefixes.value)))
-      this.#times = scanTimesOf(this, idleMs);
+  #commitOf(changes: Commit['changes'], receipts: readonly string[], times: ScanTimes): Commit {
+    const { newVersion, unixMs } = this.#parts;
     const { key, label } = this;
     const versions = { from: this.#version!, to: newVersion() };
     return {
@@ -288,7 +336,7 @@ export class Copy implements SessionEntries {
       ...versions,
       changes,
       receipts,
-      ...this.#times,
+      ...times,
       ...ageOfRow(this, unixMs()),
     };
   }
@@ -313,7 +361,8 @@ export class Copy implements SessionEntries {
     if (lost.length > 0) this.#parts.count('conflict');
     if (lost.some((round) => round === this.lastWrite && !round.isAwaited)) this.#parts.lost(this);
     this.#sent = undefined;
-    if (this.#hasWork) this.#parts.due(this);
+    if (outcome === 'conflict') this.#use = undefined;
+    if (this.#hasWork || this.#use !== undefined) this.#parts.due(this);
     return rounds;
   }
 

@@ -75,6 +75,14 @@ export interface IdleSession {
   readonly sinceUnixMs: number;
 }
 
+export interface StoredPool {
+  readonly tag: string;
+  /** Undefined until the pool has been recorded. */
+  readonly name: string | undefined;
+  /** Whether no other pool has been recorded since this one. */
+  readonly isLatest: boolean;
+}
+
 export interface NamedSession {
   readonly key: KeyDigest;
   readonly name: string | undefined;
@@ -121,6 +129,11 @@ export interface StoreDriver {
   prune(beforeUnixMs: number, size: number): Promise<number>;
   /** Stores the tokens that this peer sees in its row, and returns the rows of all peers by name. */
   register(peer: string, token: string): Promise<ReadonlyMap<string, string>>;
+  /**
+   * Returns the pools that have sessions.
+   * @param used a pool to record, because a peer has begun to serve it or sessions move there
+   */
+  pools(used?: string): Promise<readonly StoredPool[]>;
   close(): Promise<void>;
 }
 

@@ -12,7 +12,7 @@ export interface Operation<Item, Result> {
   /** Called if the database is down. */
   readonly stalled: () => void;
   /** Called after a failure. It returns true if nobody needs the result any more, and the operation then ends. */
-  readonly abandon?: () => boolean;
+  readonly abandon?: (fault: StoreFault) => boolean;
 }
 
 export interface LaneOptions<Item, Result> {
@@ -96,9 +96,8 @@ export class Lane<Item extends { readonly key: string }, Result> {
     const half = Math.ceil(batch.length / 2);
     this.#options.failed();
     if (rejected === undefined) {
-      this.fault = fault;
       this.#lengthMax = half;
-      this.#retryLater(batch);
+      this.#retryLater(batch, fault);
     } else if (batch.length > 1) this.#replied(batch, half);
     else {
       this.#replied([], Infinity);
@@ -106,10 +105,13 @@ export class Lane<Item extends { readonly key: string }, Result> {
     }
   }
 
-  #retryLater(batch: readonly Operation<Item, Result>[]): void {
+  #retryLater(batch: readonly Operation<Item, Result>[], fault: StoreFault): void {
     this.#batch = [];
     // The batch goes to the end of the queue, because it may fail again where other sessions would succeed.
-    this.#queue = [...this.#queue, ...batch].filter(({ abandon }) => abandon?.() !== true);
+    this.#queue = [...this.#queue, ...batch].filter(({ abandon }) => abandon?.(fault) !== true);
+    // A failure that has kept nobody waiting is no outage.
+    this.fault = this.#queue.length > 0 || this.isDown ? fault : undefined;
+    if (this.fault === undefined) this.#waitedMs = 0;
     this.#options.after(storeLimits.retryMs, () => {
       this.#batch = undefined;
       this.#options.advanced();

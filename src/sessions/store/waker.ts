@@ -48,8 +48,11 @@ export function startWaking(
   pruneAfter(database, storeLimits.pruneMs);
 }
 
-function idlePages({ driver, poolTag }: SessionDatabase, delayMs: number): ReadPage {
+/** Reads one page in each interval of a scan, because a new setting can make millions of sessions due at once. */
+function idlePages({ driver, poolTag, clock }: SessionDatabase, delayMs: number): ReadPage {
   return async (byUnixMs, after, size) => {
+    if (after !== undefined)
+      await new Promise<void>((done) => void clock.after(storeLimits.scanMs, done));
     const last = after && { key: after.key, sinceUnixMs: after.wakeUnixMs - delayMs };
     const page = await driver.idle(poolTag, byUnixMs - delayMs, last, size);
     return page.map(({ key, sinceUnixMs }) => ({ key, wakeUnixMs: sinceUnixMs + delayMs }));

@@ -61,10 +61,10 @@ describe('A peer whose SQLite store does not exist', () => {
     'a file with a relative store is moved': [{ store: 'own.db' }, (it) => (move(it), [b])],
     'dataDir is edited': [{ dataDir: 'data' }, (it) => (it.write(a, { dataDir: 'other' }), [a])],
     'application.store is removed': [{ store: 'own.db' }, (it) => (it.write(a, {}), [a])],
-    'the file is replaced elsewhere, with another name and port': [
+    'the file is replaced elsewhere, with another port': [
       {},
       ({ write, path }) => {
-        write(b, { name: 'new', port: 1 });
+        write(b, { port: 1 });
         fs.rmSync(path(a));
         return [b];
       },
@@ -83,6 +83,15 @@ describe('A peer whose SQLite store does not exist', () => {
       host.write(file, { ...keys, store: fresh! });
       assert.equal(await host.start(file, env), fresh);
     });
+
+  it('starts beside the store of a retired peer of the same module', async (t) => {
+    const host = account(t);
+    host.write(a, {});
+    const earlier = await host.start(a);
+    host.write(b, { name: 'new', port: 1 });
+    fs.rmSync(host.path(a));
+    assert.notEqual(await host.start(b), earlier);
+  });
 
   const others: Record<string, readonly [first: Keys, second: Keys, file: string]> = {
     'another module with the same name and port': [{}, { module: 'other.mjs' }, b],

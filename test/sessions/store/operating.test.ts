@@ -17,6 +17,7 @@ async function restartedWith(
   former: Site,
   ...settings: Parameters<typeof siteWith>
 ): Promise<Site> {
+  await former.cluster.run(100);
   const unixMs = former.cluster.now();
   const site = await siteWith(...settings);
   site.cluster.kill('p1');
@@ -69,6 +70,35 @@ describe('The present application.idleMs', () => {
       await cluster.run(3 * minuteMs);
       assert.equal(stored('n'), 1);
     }
+  });
+});
+
+describe('A full database', () => {
+  it('serves the first read of a day, and stores that use when it has room', async () => {
+    const { act, cluster, database, writeBehind, snapshotOf, count } = await siteWith(undefined);
+    writeBehind('n', 1);
+    database.isFull = true;
+    for (let step = 0; step < 5; step++) {
+      assert.equal(await act((it) => it.get('n')), 1);
+      await cluster.run(1_000);
+    }
+    database.isFull = false;
+    await cluster.run(2_000);
+    assert.deepEqual([count('down'), new Map(snapshotOf('acc').entries).has('u:')], [0, true]);
+  });
+
+  it('lets no session expire that is being read', async () => {
+    const { act, cluster, database, stored } = await siteWith(5_000);
+    await act((it) => add(it, 'n'));
+    database.isFull = true;
+    assert.equal(await act((it) => add(it, 'n'), 'accother'), '503');
+    for (let step = 0; step < 20; step++) {
+      assert.equal(await act((it) => it.get('n')), 1);
+      await cluster.run(1_000);
+    }
+    database.isFull = false;
+    await cluster.run(3_000);
+    assert.equal(stored('n'), 1);
   });
 });
 

@@ -18,7 +18,17 @@ export function poolsQuery(prefix: string): string {
   const endOfPool = `CASE WHEN seen.key < '${poolMarker}' THEN '${poolMarker}' ELSE ${tagOf('seen.key')} || '~' END`;
   return `WITH RECURSIVE seen (key) AS (
       SELECT ${keyAfter("''")} UNION ALL SELECT ${keyAfter(endOfPool)} FROM seen WHERE seen.key IS NOT NULL)
-    SELECT DISTINCT ${tagOf('seen.key')} AS tag, ${poolNameOf('seen.key', prefix)} AS name FROM seen WHERE seen.key IS NOT NULL`;
+    SELECT DISTINCT ${tagOf('seen.key')} AS tag, ${poolNameOf('seen.key', prefix)} AS name,
+      coalesce(${tagOf('seen.key')} = ${latestTag(prefix)}, false) AS "isLatest" FROM seen WHERE seen.key IS NOT NULL`;
+}
+
+export function latestTag(prefix: string): string {
+  return `(SELECT tag FROM ${prefix}pools ORDER BY turn DESC LIMIT 1)`;
+}
+
+export function recordPoolQuery(prefix: string, tag: string, name: string): string {
+  return `INSERT INTO ${prefix}pools VALUES (${tag}, ${name}, (SELECT coalesce(max(turn), 0) + 1 FROM ${prefix}pools))
+    ON CONFLICT (tag) DO UPDATE SET turn = excluded.turn`;
 }
 
 /** Gives each session a row in the table `idle`, so that it is examined once it may have been unused for long enough. */

@@ -1,5 +1,4 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { defaultPool } from '../../../base/pool.ts';
 import type { PostgresAddress } from '../../../base/store-address.ts';
 import { tagOfPool } from '../../../protocol/ring/index.ts';
 import {
@@ -12,6 +11,7 @@ import {
   type NamedSession,
   type Snapshot,
   type StoredEntry,
+  type StoredPool,
 } from '../../../sessions/store/driver.ts';
 import { storeDriverLimits } from './limits.ts';
 import { factsQuery, risksOf, type ServerFacts } from './postgres-facts.ts';
@@ -23,7 +23,6 @@ import {
   formatFault,
   storeFormat,
   type StoreConnection,
-  type StoredPool,
   type StoreOptions,
 } from './store-connection.ts';
 import { nameIn, storedName, storedPrefix } from './stored-name.ts';
@@ -105,10 +104,13 @@ export class PostgresDriver implements StoreConnection {
     return new Map(await this.#run<[string, string][]>('register', { peer, token }));
   }
 
-  async pools(own: string = defaultPool): Promise<readonly StoredPool[]> {
-    const input = { tag: tagOfPool(own), name: own };
-    const rows = await this.#run<{ tag: string; name: string | null }[]>('pools', input);
-    return rows.map(({ tag, name }) => ({ tag, name: name ?? undefined }));
+  async pools(used?: string): Promise<readonly StoredPool[]> {
+    const input = used === undefined ? {} : { tag: tagOfPool(used), name: used };
+    const rows = await this.#run<(Omit<StoredPool, 'name'> & { name: string | null })[]>(
+      'pools',
+      input,
+    );
+    return rows.map((row) => ({ ...row, name: row.name ?? undefined }));
   }
 
   close(): Promise<void> {

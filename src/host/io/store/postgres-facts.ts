@@ -41,7 +41,7 @@ export const factsQuery = `SELECT ${storeExists} AS "exists", pg_is_in_recovery(
   current_setting('fsync') AS fsync, current_setting('synchronous_standby_names') AS "synchronousStandbys",
   (SELECT count(*)::integer FROM pg_stat_replication) AS standbys`;
 
-/** Returns the ways in which a server's settings can lose or hide a commit that it has confirmed. */
+/** Returns the ways in which a server's settings can lose, hide or block a commit. */
 export function risksOf(facts: ServerFacts): string[] {
   const { fsync, synchronousStandbys, standbys, schema, hiddenStores } = facts;
   return [
@@ -50,6 +50,9 @@ export function risksOf(facts: ServerFacts): string[] {
         `this cluster uses the store in the schema ${schema}, and not the one in ${hidden}; if ${hidden} has this cluster's values, set search_path to ${hidden}, and otherwise remove ${hidden} from search_path`,
     ),
     fsync === 'off' && 'fsync is off, so a power failure loses acknowledged writes; set it to on',
+    standbys === 0 &&
+      synchronousStandbys !== '' &&
+      'commits wait for a standby, but none is connected; start it, or clear synchronous_standby_names',
     standbys > 0 &&
       synchronousStandbys === '' &&
       'commits wait for no standby, so a failover loses acknowledged writes; set synchronous_standby_names',

@@ -76,6 +76,14 @@ export function postgresFault(error: unknown): StoreFault {
   if (!('severity' in (error as object)) || code === '08P01')
     return connectionFault(message || code, syscall);
   if (code === standbyCode) return standbyFault();
+  if (
+    code === '55P03' &&
+    (error as { where?: string }).where?.includes('relation "sailring_writers"')
+  )
+    return new StoreFault(
+      'unreachable',
+      'an earlier commit is still waiting, usually for a synchronous standby; start that standby, or clear synchronous_standby_names',
+    );
   if (code === formatCode) return formatFault(message);
   if (code === revisionCode)
     return new StoreFault(

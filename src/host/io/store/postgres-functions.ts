@@ -1,5 +1,5 @@
 import { storeLimits } from '../../../sessions/store/limits.ts';
-import { poolsQuery, tagOf } from './common-sql.ts';
+import { latestTag, poolsQuery, recordPoolQuery, tagOf } from './common-sql.ts';
 import { storeFormat, storeRevision } from './store-connection.ts';
 
 /*
@@ -155,8 +155,8 @@ BEGIN
       ON CONFLICT (name) DO UPDATE SET token = excluded.token;
     results := ARRAY(SELECT json_build_array(name, token) FROM sailring_peers);
   WHEN 'pools' THEN
-    IF input->>'tag' <> '' AND NOT EXISTS (SELECT FROM sailring_pools WHERE tag = input->>'tag') THEN
-      INSERT INTO sailring_pools VALUES (input->>'tag', input->>'name') ON CONFLICT DO NOTHING;
+    IF input ? 'tag' AND input->>'tag' IS DISTINCT FROM ${latestTag('sailring_')} THEN
+      ${recordPoolQuery('sailring_', "input->>'tag'", "input->>'name'")};
     END IF;
     results := ARRAY(SELECT to_json(used) FROM (${poolsQuery('sailring_')}) used);
   WHEN 'check' THEN NULL;

@@ -48,7 +48,7 @@ const values = valuesQuery({
  */
 const secondRevision = `
 CREATE TABLE IF NOT EXISTS sailring_writers (name text PRIMARY KEY, count bigint NOT NULL);
-CREATE TABLE IF NOT EXISTS sailring_pools (tag text COLLATE "C" PRIMARY KEY, name text NOT NULL);
+CREATE TABLE IF NOT EXISTS sailring_pools (tag text COLLATE "C" PRIMARY KEY, name text NOT NULL, turn bigint NOT NULL);
 DROP TABLE IF EXISTS sailring_idle;
 CREATE TABLE sailring_idle (key text COLLATE "C", tag text COLLATE "C" NOT NULL, since bigint NOT NULL);
 ${fillIdleQuery('sailring_', unixMs)};

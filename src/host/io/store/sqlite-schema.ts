@@ -29,7 +29,7 @@ const values = valuesQuery({
 
 const secondRevision = `
 CREATE TABLE writers (name TEXT PRIMARY KEY, count INTEGER NOT NULL) WITHOUT ROWID;
-CREATE TABLE pools (tag TEXT PRIMARY KEY, name TEXT NOT NULL) WITHOUT ROWID;
+CREATE TABLE pools (tag TEXT PRIMARY KEY, name TEXT NOT NULL, turn INTEGER NOT NULL) WITHOUT ROWID;
 CREATE TABLE idle (key TEXT PRIMARY KEY, tag TEXT NOT NULL, since INTEGER NOT NULL) WITHOUT ROWID;
 ${fillIdleQuery('', unixMs)};
 CREATE INDEX idle_since ON idle (tag, since, key);

@@ -1,6 +1,5 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { defaultPool } from '../../../base/pool.ts';
 import { tagOfPool } from '../../../protocol/ring/index.ts';
 import {
   noVersion,
@@ -12,11 +11,11 @@ import {
   type NamedSession,
   type Snapshot,
   type StoreDriver,
+  type StoredPool,
 } from '../../../sessions/store/driver.ts';
 import { storeLimits } from '../../../sessions/store/limits.ts';
-import { poolsQuery, tagOf } from './common-sql.ts';
+import { latestTag, poolsQuery, recordPoolQuery, tagOf } from './common-sql.ts';
 import { completeSchema } from './sqlite-schema.ts';
-import type { StoredPool } from './store-connection.ts';
 import { nameIn, storedName, storedPrefix } from './stored-name.ts';
 
 /** The operations of a driver, as synchronous functions. */
@@ -40,8 +39,8 @@ const statements = {
     WHERE tag = ? AND since <= ? AND (since, key) > (?, ?) ORDER BY since, key LIMIT ?`,
   count: 'SELECT count FROM writers WHERE name = ?',
   increment: 'INSERT INTO writers VALUES (?, 1) ON CONFLICT DO UPDATE SET count = count + 1',
-  poolName: 'SELECT 1 FROM pools WHERE tag = ?',
-  putPool: 'INSERT OR IGNORE INTO pools VALUES (?, ?)',
+  latestPool: `SELECT ${latestTag('')} AS tag`,
+  putPool: recordPoolQuery('', '?', '?'),
   pools: poolsQuery(''),
   due: `SELECT key, wake_at AS wakeUnixMs FROM sessions
     WHERE wake_at <= ? AND (wake_at, key) > (?, ?) ORDER BY wake_at, key LIMIT ?`,
@@ -133,11 +132,16 @@ export class SqliteTables implements StoreOperations {
     return new Map(this.#sql.peers.all().map((row) => [String(row['name']), String(row['token'])]));
   }
 
-  pools(own: string = defaultPool): readonly StoredPool[] {
-    const tag = tagOfPool(own);
-    if (tag !== '' && !this.#sql.poolName.get(tag)) this.#sql.putPool.run(tag, own);
-    const rows = this.#sql.pools.all() as { tag: string; name: string | null }[];
-    return rows.map((row) => ({ tag: row.tag, name: row.name ?? undefined }));
+  pools(used?: string): readonly StoredPool[] {
+    const { pools, latestPool, putPool } = this.#sql;
+    if (used !== undefined && latestPool.get()!['tag'] !== tagOfPool(used))
+      putPool.run(tagOfPool(used), used);
+    const rows = pools.all() as { tag: string; name: string | null; isLatest: number }[];
+    return rows.map(({ tag, name, isLatest }) => ({
+      tag,
+      name: name ?? undefined,
+      isLatest: isLatest === 1,
+    }));
   }
 
   #apply(commit: Commit): Snapshot | undefined {

@@ -9,18 +9,10 @@ export const storeFormat = 1;
  */
 export const storeRevision = 2;
 
-export interface StoredPool {
-  readonly tag: string;
-  /** Undefined until a peer of that pool has recorded it. */
-  readonly name: string | undefined;
-}
-
 /** A driver of a real database. It connects when an operation needs it. */
 export interface StoreConnection extends StoreDriver {
   /** Connects and verifies the store, without writing if it must exist. Returns the ways in which it can lose a commit. */
   check(): Promise<readonly string[]>;
-  /** Records the name of this peer's pool, and returns the pools that have sessions. */
-  pools(own?: string): Promise<readonly StoredPool[]>;
 }
 
 export interface StoreOptions {

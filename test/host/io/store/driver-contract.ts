@@ -60,7 +60,7 @@ export async function checkFixture(driver: StoreConnection): Promise<void> {
   ]);
   assert.deepEqual(await driver.due(9_000, undefined, 9), [{ key: 'k', wakeUnixMs: 5_000 }]);
   assert.deepEqual(await driver.list('al', undefined, 9), [{ key: 'k', name: 'alice' }]);
-  assert.deepEqual(await driver.pools(), [{ tag: '', name: 'default' }]);
+  assert.deepEqual(await driver.pools(), [{ tag: '', name: 'default', isLatest: false }]);
   // The last use of such a session is unknown, so it is idle since the upgrade.
   assert.deepEqual(await driver.idle('', Date.now() - 3_600_000, undefined, 9), []);
   assert.equal((await driver.idle('', Date.now() + 1, undefined, 9))[0]?.key, 'k');
@@ -245,6 +245,13 @@ export function driverContract(
     assert.deepEqual(await names(), { [billing]: 'billing', [chat]: undefined });
     await driver.commit([commitOf('zz', '', 'v')]);
     assert.deepEqual(await names(), { [billing]: 'billing', [chat]: undefined, '': 'default' });
+    for (const used of ['default', 'chat', 'billing', 'billing', 'left']) {
+      const latest = (await driver.pools(used)).filter(({ isLatest }) => isLatest);
+      assert.deepEqual(
+        latest.map(({ name }) => name),
+        used === 'left' ? [] : [used],
+      );
+    }
   });
 
   it('says that it has created a store only if it has', async (t) => {

@@ -150,11 +150,11 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
     const driver = await opened(t, url);
     const load = (key: string, known?: string) =>
       driver.load([{ key: keyOf(key), known, receipts: [] }], 'p1');
-    for (const text of [/not respond/u, /lock timeout/u])
+    for (const text of [/not respond/u, /synchronous standby/u])
       await Promise.all(
         [driver.commit([commit], 'p1'), load('k')].map((it) => fails(it, 'unreachable', text)),
       );
-    await fails(load(''), 'unreachable', /lock timeout/u);
+    await fails(load(''), 'unreachable', /synchronous standby/u);
     await Promise.all([load('k', 'v'), load('new')]);
     assert.equal(await driver.prune(9e9, 9), 1);
     const waiting = await primary.query(
@@ -193,7 +193,11 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
     await standby.crash();
     await standby.resume(['synchronous_standby_names=*']);
     await standby.query('SELECT pg_promote()');
-    assert.deepEqual(await (await opened(t, withPort(url, standby.port))).check(), []);
+    const promoted = await opened(t, withPort(url, standby.port));
+    assert.match(
+      (await promoted.check()).join(),
+      /^commits wait for a standby, but none[^,]*, or clear \w+$/u,
+    );
   });
 
   it('starts while the server is down, and connects again after a crash', async (t) => {
