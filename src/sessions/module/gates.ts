@@ -149,7 +149,7 @@ export class Gates {
     const context = this.current;
     const handler = own ?? (context.isRunning ? context : undefined);
     const key = givenKey ?? handler?.key ?? noDigest;
-    const unreported = this.#unreported(handler, key, isOfCall);
+    const unreported = this.#unreported(handler, givenKey, isOfCall);
     return (done) => {
       const open: Wait[] = [...this.#unconfirmed(own, context), ...unreported];
       const [pending, write] = [this.#writes.of(key), opener?.lastWrite];
@@ -177,7 +177,7 @@ export class Gates {
     const open: Wait[] = this.#unconfirmed(visit);
     const pending = seen === undefined ? this.#writes.of(key) : undefined;
     if (pending !== undefined) open.push(kind === 'sip' ? delayBy(pending) : pending);
-    if (kind === 'event') open.push(this.#writes.all, ...this.#writes.unreported());
+    if (kind === 'event') open.push(this.#writes.all, ...this.#writes.unreportedFor(key));
     if (stored !== undefined) open.push(...stored.reportableWrites(visit, kind === 'event'));
     visit.writeCount = copy?.writeCount ?? 0;
     visit.mark = store.mark();
@@ -321,10 +321,20 @@ export class Gates {
   }
 
   /** Returns the writes of other handlers that a message may report for them, and whose fate it therefore shares. */
-  #unreported(handler: Visit | undefined, key: KeyDigest, isOfCall: boolean): Confirmation[] {
-    if (handler !== undefined) return isOfCall ? [] : this.#writes.unreported(key);
-    const mustGoOn = isOfCall && this.#options.stored?.isDown === true;
-    return this.#writes.unreported(mustGoOn ? key : undefined);
+  #unreported(
+    handler: Visit | undefined,
+    key: KeyDigest | undefined,
+    isOfCall: boolean,
+  ): Confirmation[] {
+    const { stored } = this.#options;
+    if (handler !== undefined)
+      return isOfCall ? [] : this.#writes.unreported((it) => it.key === (key ?? handler.key));
+    if (key === undefined)
+      return isOfCall && stored?.isDown === true ? [] : this.#writes.unreported();
+    // The callback may run after its handler has failed.
+    return stored?.find(key)?.hasJustLostWrite === true
+      ? [lostState]
+      : this.#writes.unreportedFor(key);
   }
 
   #visits(own: Visit | undefined): readonly Visit[] {

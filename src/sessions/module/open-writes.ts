@@ -76,10 +76,8 @@ export class OpenWrites {
   /**
    * Returns the pending and the lost writes whose handlers may have left their report to a callback. A callback can outlast
    * its handler, and gets as long for that as the database gets for its reply.
-   *
-   * @param key limits the result to the handlers of one session
    */
-  unreported(key?: KeyDigest): Confirmation[] {
+  unreported(isSelected: (writer: Visit) => boolean = () => true): Confirmation[] {
     if (this.#writers.length === 0) return [];
     const oldMs = this.#options.now() - storeLimits.downMs;
     this.#writers = this.#writers.filter((visit) => {
@@ -87,8 +85,21 @@ export class OpenWrites {
       visit.owesReport &&= lastWrite!.outcome !== 'kept' && endedMs >= oldMs;
       return visit.owesReport;
     });
-    return this.#writers.flatMap((it) =>
-      key === undefined || it.key === key ? it.lastWrite! : [],
+    return this.#writers.filter(isSelected).map(({ lastWrite }) => lastWrite!);
+  }
+
+  /**
+   * Returns those whose fate a callback's message to a session shares. A failure closes a connection that may have nothing
+   * to do with them, so of other sessions only a waiting request counts, and only until its failure is 2 s old.
+   */
+  unreportedFor(key: KeyDigest): Confirmation[] {
+    const { stored } = this.#options;
+    const isRecent = (writer: Visit): boolean =>
+      writer.lastWrite!.outcome === undefined
+        ? stored?.isDown !== true
+        : stored?.find(writer.key)?.hasJustLostWrite !== false;
+    return this.unreported(
+      (writer) => writer.key === key || (writer.hasClient && isRecent(writer)),
     );
   }
 

@@ -30,6 +30,7 @@ export function timerStarted(state: ModuleTimerState): void {
 /** The timers of one instance's module, by session. */
 export class PendingTimers {
   readonly #timers = new Map<KeyDigest, PendingTimer[]>();
+  readonly #starters = new WeakSet<Visit>();
   readonly #now: () => number;
 
   constructor(now: () => number) {
@@ -42,7 +43,12 @@ export class PendingTimers {
       const timers = this.#timers.get(visit.key) ?? [];
       timers.push({ state, startedMs: this.#now(), visit });
       this.#timers.set(visit.key, timers);
+      this.#starters.add(visit);
     }, call);
+  }
+
+  hasStartedAny(visit: Visit): boolean {
+    return this.#starters.has(visit);
   }
 
   /** Returns whether a session has a pending timer whose last run is after a time. */

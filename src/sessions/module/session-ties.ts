@@ -6,6 +6,7 @@ import type { Copy } from '../store/copy.ts';
 import { storeLimits } from '../store/limits.ts';
 import type { SessionDatabase } from '../store/session-database.ts';
 import type { PendingTimers } from './pending-timers.ts';
+import type { Visit } from './visit.ts';
 
 export interface SessionTiesOptions {
   readonly database: SessionDatabase;
@@ -24,6 +25,8 @@ export class SessionTies implements StoredActivity {
   readonly #options: SessionTiesOptions;
   readonly #timers: PendingTimers;
   readonly #usedOutsideMs = new WeakMap<Copy, number>();
+  /** Whether the module has written from code that is neither a handler nor its timer. Any session may have such work pending. */
+  #hasHiddenWork = false;
 
   constructor(options: SessionTiesOptions, timers: PendingTimers) {
     this.#options = options;
@@ -36,7 +39,8 @@ export class SessionTies implements StoredActivity {
   }
 
   /** Records that code outside a session's handlers has used it. Such code may do so again, and no timer shows that. */
-  usedOutside(copy: Copy): void {
+  usedOutside(copy: Copy, context: Visit, isWrite: boolean): void {
+    this.#hasHiddenWork ||= isWrite && !this.#timers.hasStartedAny(context);
     this.#usedOutsideMs.set(copy, this.#options.database.clock.now());
   }
 
@@ -63,6 +67,7 @@ export class SessionTies implements StoredActivity {
   }
 
   isTied(key: KeyDigest): boolean {
+    if (this.#hasHiddenWork) return true;
     const { database, isInUse } = this.#options;
     const copy = database.peek(key);
     const usedMs = (copy && this.#usedOutsideMs.get(copy)) ?? -Infinity;

@@ -202,7 +202,7 @@ export class SessionView implements Session {
       return undefined;
     }
     const copy = stored!.copyOf(this.key);
-    if (!isVisiting) stored!.ties.usedOutside(copy);
+    if (!isVisiting) stored!.ties.usedOutside(copy, gates.current, isWrite);
     return gates.usesCopy(copy, this.#visit, isWrite) ? copy : undefined;
   }
 

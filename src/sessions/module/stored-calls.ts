@@ -196,22 +196,28 @@ export class StoredCalls {
     else restore('kept');
   }
 
-  /** Gives a session the marker, and the entries of an earlier backup that it lacks. Returns false if it has no room. */
+  /**
+   * Gives a session the marker, and the entries of an earlier backup. Those have been confirmed, so they replace what was
+   * written without knowledge of them. Returns false if they have, or if the session has no room.
+   */
   #adopt(held: HeldSession, copy: Copy): boolean {
     const { loaded, settle } = this.#options;
     const { value, expiry } = entryPrefixes;
-    const ownerOf = (name: string): string =>
-      name.startsWith(expiry) ? value + name.slice(expiry.length) : name;
-    const missing = namesIn(copy).filter((name) => held.get(ownerOf(name)) === undefined);
+    const differing = namesIn(copy).filter((name) => held.get(name) !== copy.get(name));
+    const isReplacing = differing.some((name) => held.get(name) !== undefined);
     const isAdopted = hasRoom(() => {
-      for (const name of missing) held.set(name, copy.get(name), 'call');
+      for (const name of differing) {
+        const ofExpiry = expiry + name.slice(value.length);
+        if (name.startsWith(value)) held.set(ofExpiry, copy.get(ofExpiry), 'call');
+        held.set(name, copy.get(name), 'call');
+      }
       held.set(marker, '1', 'dialog');
     });
-    if (missing.length > 0) {
+    if (differing.length > 0) {
       loaded(held);
       settle(held.key);
     }
-    return isAdopted;
+    return isAdopted && !isReplacing;
   }
 }
 

@@ -100,6 +100,7 @@ export class Copy implements SessionEntries {
   #use: string | undefined;
   #sent: Sent | undefined;
   #wasLastLoad = false;
+  #lostWriteMs = -Infinity;
   /** Whether the copy has been unloaded since its last operation. It exists only because nothing has collected it yet. */
   #isLeftOver = false;
   #isWithheld = false;
@@ -129,6 +130,11 @@ export class Copy implements SessionEntries {
   /** Whether the entries include a write that is not committed yet. */
   get isDirty(): boolean {
     return this.lastCommit !== undefined && this.lastCommit.outcome === undefined;
+  }
+
+  /** Whether a conflict has undone a write of the module so lately that a callback may still report it. */
+  get hasJustLostWrite(): boolean {
+    return this.#parts.now() - this.#lostWriteMs < storeLimits.downMs;
   }
 
   get hasChecks(): boolean {
@@ -180,7 +186,7 @@ export class Copy implements SessionEntries {
     this.#parts.written(this);
   }
 
-  /** Stores the last use once the session has no other operation. No handler waits for it, so a full database serves reads. */
+  /** Stores the last use in a commit of its own. No handler shares its fate, so a full database serves reads. */
   storeUse(text: string): void {
     if (this.#entries.errorOf(lastUseEntry, text) !== undefined) return;
     this.#use = text;
@@ -210,7 +216,8 @@ export class Copy implements SessionEntries {
   /** Begins the next operation. Checks and commits take turns, so that neither can starve the other. */
   send(): void {
     if (this.#sent !== undefined) return;
-    if (!this.#hasWork) return this.#sendUse();
+    const isTurnOfUse = !this.#hasWork || (this.#wasLastLoad && !this.next.isCommit);
+    if ((isTurnOfUse && this.#sendUse()) || !this.#hasWork) return;
     const isLoad = !this.next.isCommit || (this.#checks.length > 0 && !this.#wasLastLoad);
     this.#wasLastLoad = isLoad;
     if (isLoad) this.#sendLoad();
@@ -263,11 +270,13 @@ export class Copy implements SessionEntries {
     return true;
   }
 
-  #sendUse(): void {
+  /** Returns whether there was a use to send. */
+  #sendUse(): boolean {
     const { commits: lane, idleMs, count } = this.#parts;
     const text = this.#use;
     this.#use = undefined;
-    if (text === undefined || lane.isDown) return;
+    if (text === undefined || lane.isDown) return false;
+    this.#wasLastLoad = false;
     const get = (name: string): string | undefined =>
       name === lastUseEntry ? text : this.get(name);
     const times = scanTimesOf(
@@ -295,6 +304,7 @@ export class Copy implements SessionEntries {
       },
       rejected: () => this.#endRounds('kept'),
     });
+    return true;
   }
 
   #sendCommit(): void {
@@ -357,13 +367,18 @@ export class Copy implements SessionEntries {
     const rounds = this.#sent?.round === undefined ? [] : [this.#sent.round];
     if (outcome === 'conflict') rounds.push(this.#takeRound());
     for (const round of rounds) round.outcome = outcome;
-    const lost = outcome === 'conflict' ? rounds.filter(({ isCommit }) => isCommit) : [];
-    if (lost.length > 0) this.#parts.count('conflict');
-    if (lost.some((round) => round === this.lastWrite && !round.isAwaited)) this.#parts.lost(this);
+    if (outcome === 'conflict') this.#countLosses(rounds.filter(({ isCommit }) => isCommit));
     this.#sent = undefined;
-    if (outcome === 'conflict') this.#use = undefined;
     if (this.#hasWork || this.#use !== undefined) this.#parts.due(this);
     return rounds;
+  }
+
+  #countLosses(commits: readonly Round[]): void {
+    this.#use = undefined;
+    if (commits.length > 0) this.#parts.count('conflict');
+    if (this.lastWrite === undefined || !commits.includes(this.lastWrite)) return;
+    this.#lostWriteMs = this.#parts.now();
+    if (!this.lastWrite.isAwaited) this.#parts.lost(this);
   }
 
   #replace({ version, name, entries }: Snapshot): void {

@@ -191,16 +191,17 @@ describe('A report from a foreign asynchronous context', () => {
   }
 
   for (const [name, [send, hasArrived]] of Object.entries({ ...ofSession, ...ofOthers }))
-    it(`is not sent as ${name} after a listener has written during an outage`, async () => {
-      const it = await site('database');
-      const { own, client, session } = it.sockets.own;
-      own.onMessage(() => void (add(session, 'n'), it.query(() => send(it))));
-      it.cluster.stopDatabase();
-      await it.cluster.run(5_000);
-      client.send('pay');
-      await it.cluster.run(5_000);
-      assert.equal(hasArrived(it), false);
-    });
+    if (!name.includes('another session'))
+      it(`is not sent as ${name} after a listener has written during an outage`, async () => {
+        const it = await site('database');
+        const { own, client, session } = it.sockets.own;
+        own.onMessage(() => void (add(session, 'n'), it.query(() => send(it))));
+        it.cluster.stopDatabase();
+        await it.cluster.run(5_000);
+        client.send('pay');
+        await it.cluster.run(5_000);
+        assert.equal(hasArrived(it), false);
+      });
 
   it('is not sent on a WebSocket whose session was written in a callback during an outage', async () => {
     const it = await site('database');
@@ -215,6 +216,17 @@ describe('A report from a foreign asynchronous context', () => {
     client.send('pay');
     await it.cluster.run(5_000);
     assert.deepEqual([client.messages, client.closeCode], [[], 1013]);
+  });
+
+  it('is not sent in its dialog after its handler has failed', async () => {
+    const it = await site('database');
+    it.writeBehind('n', 10);
+    assert.equal(await it.act((session) => add(session, 'n')), '503');
+    for (const hasLeft of [false, true]) {
+      await it.act(() => it.query(() => it.dialog.send({ method: 'INFO' })), it.neighbour);
+      await it.cluster.run(3_000);
+      assert.equal(hasRequest(it), hasLeft);
+    }
   });
 
   it('waits for a write that many others have followed', async () => {
@@ -289,6 +301,22 @@ describe('Code that uses no value', () => {
       await it.act(() => it.query(() => send(it)));
       await it.cluster.run(100);
       assert.equal(hasArrived(it), true);
+    });
+
+  for (const fault of ['conflict', 'outage'])
+    it(`keeps its connections in a ${fault} of a listener that never replies`, async () => {
+      const it = await site('database');
+      const { own, client, session } = it.sockets.own;
+      own.onMessage(() => void add(session, 'n'));
+      it.slowDown();
+      if (fault === 'outage') it.cluster.stopDatabase();
+      else it.writeBehind('n', 10);
+      client.send('position');
+      await it.cluster.run(20);
+      const [message, event] = Object.values(ofOthers) as [Output, Output];
+      void it.act(() => it.query(() => [message[0](it), event[0](it)]), it.neighbour);
+      await it.cluster.run(3_000);
+      assert.deepEqual([message[1](it), event[1](it)], [true, true]);
     });
 
   it("does not keep the loss of a timer's write out of the log", async (t) => {

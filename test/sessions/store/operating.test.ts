@@ -73,6 +73,22 @@ describe('The present application.idleMs', () => {
   });
 });
 
+it('Overlapping reads do not keep the last use from being stored', async () => {
+  const { act, cluster, database, pathOf, snapshotOf } = await siteWith(10_000);
+  await act((it) => add(it, 'n'));
+  const before = snapshotOf('acc').version;
+  database.delayMs = 50;
+  const path = pathOf((it) => it.get('n'));
+  const reads: Promise<Response>[] = [];
+  for (let step = 0; step < 100; step++) {
+    reads.push(cluster.fetch(path));
+    await cluster.run(30);
+  }
+  const after = snapshotOf('acc').version;
+  await Promise.all(reads);
+  assert.notEqual(after, before);
+});
+
 describe('A full database', () => {
   it('serves the first read of a day, and stores that use when it has room', async () => {
     const { act, cluster, database, writeBehind, snapshotOf, count } = await siteWith(undefined);

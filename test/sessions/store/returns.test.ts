@@ -118,6 +118,15 @@ describe('A busy session in a database', () => {
     assert.deepEqual(moved(), []);
   });
 
+  it('stays if the module writes from work that no handler awaits', async () => {
+    const { cluster, act, moved } = await site();
+    const work = Promise.withResolvers<undefined>();
+    await act((it) => void work.promise.then(() => add(it, 'n')), names[0]);
+    work.resolve(undefined);
+    await cluster.run(45_000);
+    assert.deepEqual(moved(), []);
+  });
+
   it('stays while it has a call, a stream or a slow handler, and moves afterwards', async () => {
     const { cluster, pathOf, act, owned, moved } = await site();
     await cluster.run(5_000);

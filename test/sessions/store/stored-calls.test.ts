@@ -123,21 +123,37 @@ describe('The session of a call without a routing key', () => {
     assert.deepEqual(fired, []);
   });
 
+  const counting: EmbeddedApplication = {
+    async sip(request) {
+      if (request.method === 'ACK') return;
+      const count = Number(request.session.get('count') ?? 0) + 1;
+      request.session.set('count', count);
+      await request.session.sync();
+      if (request.method === 'INVITE') request.accept();
+      else request.respond({ status: 200, headers: [['X-Count', String(count)]] });
+    },
+  };
+
   it('has its confirmed values for the next request with its Call-ID after a restart', async () => {
-    const { cluster, call, restartAll } = await site({
-      async sip(request) {
-        if (request.method === 'ACK') return;
-        const count = Number(request.session.get('count') ?? 0) + 1;
-        request.session.set('count', count);
-        await request.session.sync();
-        if (request.method === 'INVITE') request.accept();
-        else request.respond({ status: 200, headers: [['X-Count', String(count)]] });
-      },
-    });
+    const { cluster, call, restartAll } = await site(counting);
     const first = await call();
     await restartAll();
     await cluster.run(1_000);
     assert.equal((await first.send({ method: 'INFO' })).header('X-Count'), '2');
+  });
+
+  it('does not overwrite its backup after its primary and its replica have failed together', async () => {
+    const { cluster, simulation, call } = await site(counting);
+    const first = await call();
+    await first.send({ method: 'INFO' });
+    const hasCopy = ({ core }: (typeof simulation.running)[0]): boolean => {
+      const { held, copies } = core.sessions!.store.status;
+      return held + copies > 0;
+    };
+    for (const { name } of simulation.running.filter(hasCopy)) cluster.kill(name);
+    await cluster.run(20_000);
+    assert.equal((await first.send({ method: 'INFO' })).status, 481);
+    assert.equal((await first.send({ method: 'INFO' })).header('X-Count'), '3');
   });
 
   for (const isRestarted of [false, true])

@@ -441,15 +441,13 @@ export class EmbeddedApplicationHost implements Application {
     }
   }
 
-  /** An unreferenced interval is normally the housekeeping of a library. */
+  /** An unreferenced timer is normally the housekeeping of a library. */
   #reportTimers(): void {
-    const keys = this.#stored?.timers.keys(
-      ({ state }) => state.hasRef() || state.delayMs < Infinity,
-    );
+    const keys = this.#stored?.timers.keys(({ state }) => state.hasRef());
     if (keys === undefined || keys.length === 0) return;
     this.#options.log(
       'warn',
-      `the peer stops with pending timers in ${keys.length} sessions, and their writes are lost; use alarms for such work, or clear the timers in the stop handler`,
+      `the peer stops with pending timers in ${keys.length} sessions, and any writes that they would make are lost; use alarms for such work, or clear the timers in the stop handler`,
     );
   }
 

@@ -25,6 +25,9 @@ const wrongUrl =
 /** The SQLSTATE codes with which a server rejects the `options` of a URL. */
 const wrongOptions = /^(?:22|55P02)/u;
 
+const waitsForStandby =
+  'an earlier commit is still waiting, usually for a synchronous standby; start that standby, or clear synchronous_standby_names';
+
 const withoutTls = 'or add sslmode=disable on a trusted network';
 
 /** The failures of TLS that only an operator can repair, by Node's error code or message, the most specific first. */
@@ -76,14 +79,7 @@ export function postgresFault(error: unknown): StoreFault {
   if (!('severity' in (error as object)) || code === '08P01')
     return connectionFault(message || code, syscall);
   if (code === standbyCode) return standbyFault();
-  if (
-    code === '55P03' &&
-    (error as { where?: string }).where?.includes('relation "sailring_writers"')
-  )
-    return new StoreFault(
-      'unreachable',
-      'an earlier commit is still waiting, usually for a synchronous standby; start that standby, or clear synchronous_standby_names',
-    );
+  if (isBehindOwnCommit(error as object)) return new StoreFault('unreachable', waitsForStandby);
   if (code === formatCode) return formatFault(message);
   if (code === revisionCode)
     return new StoreFault(
@@ -107,6 +103,11 @@ export function loginFault(error: unknown): StoreFault {
   const [, remedy] = tlsRemedies.find(([cause]) => cause.test(code) || cause.test(message)) ?? [];
   if (isNetwork || remedy === undefined) return connectionFault(message || code, syscall);
   return new StoreFault('unfit', `TLS failed: ${message.trim()}; ${remedy}`);
+}
+
+/** Whether the lock of this process's row in `sailring_writers` has timed out. */
+function isBehindOwnCommit({ code, where = '' }: { code?: string; where?: string }): boolean {
+  return code === '55P03' && where.includes('relation "sailring_writers"');
 }
 
 function stateFault(code: string, message: string): StoreFault {
