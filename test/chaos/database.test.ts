@@ -11,12 +11,15 @@ import { outcomeOf, report, seedsOf, shrink } from './play.ts';
 const returningAlarmSeed = 50_324;
 /** In this seed, one of two peers restarts, and then has no link for 80 s. */
 const unlinkedStartSeed = 270_108_318;
+/** In this seed, a write is still waiting from one outage when a request without values meets the next. */
+const stalledWriteSeed = 270_111_220;
 
 describe('a module with a database loses nothing in overlapping faults', () => {
   for (const seed of [
     ...seedsOf(bySuite({ full: 15, release: 60 })),
     returningAlarmSeed,
     unlinkedStartSeed,
+    stalledWriteSeed,
   ]) {
     const history = databaseHistory(seed);
     it(describeSite(history), async () => {

@@ -62,7 +62,7 @@ export class OpenWrites {
     while (this.#writers.at(-1)?.owesReport === false) this.#writers.pop();
   }
 
-  /** Returns the confirmation of a session's writes, unless it has none or its database is down. */
+  /** Returns the confirmation of a session's writes, unless it has none or they are held up by an outage. */
   of(key: KeyDigest): Confirmation | undefined {
     const { store, stored } = this.#options;
     if (stored?.for(key) === undefined) {
@@ -70,7 +70,8 @@ export class OpenWrites {
       return mayBeOpen ? new ReplicaConfirmation(store, key, Infinity) : undefined;
     }
     const round = stored.find(key)?.lastWrite;
-    return round?.isCommit && round.outcome === undefined && !stored.isDown ? round : undefined;
+    const isPending = round?.isCommit === true && round.outcome === undefined;
+    return isPending && !round.hasStalled && !stored.isDown ? round : undefined;
   }
 
   /**

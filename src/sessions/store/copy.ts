@@ -182,6 +182,7 @@ export class Copy implements SessionEntries {
   /** Must be called after each write of the module. */
   written(): void {
     this.lastWrite = this.next;
+    this.next.hasStalled = this.#parts.commits.isDown;
     this.writeCount++;
     this.#parts.written(this);
   }

@@ -17,6 +17,8 @@ export interface Confirmation {
 export class Round implements Confirmation {
   outcome: Confirmation['outcome'];
   isCommit = false;
+  /** Whether the database has been down since the round's latest write. */
+  hasStalled = false;
   readonly changes: Map<string, string | null> = new Map<string, string | null>();
   readonly receipts: string[] = [];
   readonly #awaited: () => void;
@@ -47,6 +49,7 @@ export class Round implements Confirmation {
   /** Calls the waiters with the outcome, or with `down` if there is none yet. */
   release(): void {
     const waiters = this.#waiters;
+    this.hasStalled = this.outcome === undefined;
     this.#waiters = [];
     this.#watcherCount = 0;
     for (const done of waiters) done(this.outcome ?? 'down');
