@@ -1,5 +1,5 @@
 import { storeLimits } from '../../../sessions/store/limits.ts';
-import { latestTag, poolsQuery, recordPoolQuery, tagOf } from './common-sql.ts';
+import { latestTag, poolsQuery, recordPoolQuery, tagOf } from './portable-sql.ts';
 import { storeFormat, storeRevision } from './store-connection.ts';
 
 /*

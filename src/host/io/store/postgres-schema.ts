@@ -1,4 +1,4 @@
-import { fillIdleQuery, valuesQuery } from './common-sql.ts';
+import { fillIdleQuery, valuesQuery } from './portable-sql.ts';
 import { storeExists, storeSchema } from './postgres-facts.ts';
 import { functions, hashOf } from './postgres-functions.ts';
 import { storeFormat, storeRevision } from './store-connection.ts';

@@ -1,5 +1,5 @@
 import type { DatabaseSync } from 'node:sqlite';
-import { fillIdleQuery, valuesQuery } from './common-sql.ts';
+import { fillIdleQuery, valuesQuery } from './portable-sql.ts';
 import { storeFormat, storeRevision } from './store-connection.ts';
 
 const firstTables = `

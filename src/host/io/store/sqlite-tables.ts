@@ -14,7 +14,7 @@ import {
   type StoredPool,
 } from '../../../sessions/store/driver.ts';
 import { storeLimits } from '../../../sessions/store/limits.ts';
-import { latestTag, poolsQuery, recordPoolQuery, tagOf } from './common-sql.ts';
+import { latestTag, poolsQuery, recordPoolQuery, tagOf } from './portable-sql.ts';
 import { completeSchema } from './sqlite-schema.ts';
 import { nameIn, storedName, storedPrefix } from './stored-name.ts';
 
