@@ -70,6 +70,8 @@ export class SessionTies implements StoredActivity {
     if (this.#hasHiddenWork) return true;
     const { database, isInUse } = this.#options;
     const copy = database.peek(key);
+    // The stamp in a cookie names the instance of its session, whichever owns its digest.
+    if (copy?.label.isCookie === true) return true;
     const usedMs = (copy && this.#usedOutsideMs.get(copy)) ?? -Infinity;
     const nowMs = database.clock.now();
     if (isDigestOfCall(key) || isInUse(key) || nowMs - usedMs < storeLimits.unloadMs) return true;
