@@ -58,6 +58,7 @@ export function hostModule(
       outlet: {
         legs: core.sip.legs,
         pages: core.sip.pages,
+        running: core.sip.running,
         sipResponse: write,
         sipRequest: write,
         publicAddress: () => core.sip.publicAddress(),

@@ -5,6 +5,8 @@ export {
   answerOf,
   keyStateAnswer,
   keyStateOf,
+  runnerAnswer,
+  runnerOf,
   trunkVerdictAnswer,
   trunkVerdictOf,
 } from './queries.ts';

@@ -4,6 +4,7 @@ import type { DialogState, SipMessage } from '../../protocol/sip/index.ts';
 import type { ResponseTarget } from '../../proxy/sip-proxy/sip-target.ts';
 import type { SessionAccess } from '../../sessions/module/session-access.ts';
 import type { ClosedFlows } from '../../sessions/module/supervision/call-supervisor.ts';
+import type { RunningRequests } from '../../sessions/replication/running-requests.ts';
 
 /**
  * The application of the local instance: an embedded module, or upstream servers in sidecar mode. It receives messages
@@ -55,6 +56,7 @@ export interface PageOutlet {
 export interface ApplicationOutlet {
   readonly legs?: LegOutlet;
   readonly pages?: PageOutlet;
+  readonly running?: Pick<RunningRequests, 'interruptedAt' | 'ended'> | undefined;
   /** Receives a response, whose top Via is the one that the ingress peer added. */
   sipResponse(message: Buffer): void;
   /** Receives a request. Its responses return through `answer`, or through `deliverResponse` after a failover. */

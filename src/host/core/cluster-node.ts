@@ -8,6 +8,7 @@ import type { Dialogs } from '../../cluster/calls/dialogs.ts';
 import { TrunkCalls } from '../../cluster/calls/trunk-calls.ts';
 import {
   answerOf,
+  runnerAnswer,
   createMessenger,
   MessageDispatcher,
   type Messenger,
@@ -439,6 +440,8 @@ export class ClusterNode {
     dispatcher.on('web-unreachable', ({ peer }) => this.life.webServerUnreachable(peer));
     dispatcher.answer('read-clock', () => answerOf(String(this.world.clock.unixMs())));
     dispatcher.answer('find-primary', (query) => answerOf(store?.findPrimary(query), query.digest));
+    dispatcher.answer('begin-request', (query) => runnerAnswer(sessions?.running.witness(query)));
+    dispatcher.on('request-ended', (report) => sessions?.running.witnessEnd(report));
     dispatcher.serve(replicationRequest, sessions && ((message) => sessions.receive(message)));
     dispatcher.serve(catalogRequest, catalog && ((order) => catalog.serve(order)));
     dispatcher.serve(logReportsRequest, (batch) => sipLogs?.receive(batch) ?? false);

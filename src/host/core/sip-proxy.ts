@@ -68,6 +68,7 @@ export class SipProxy implements ApplicationOutlet {
   readonly recovery: Recovery;
   readonly legs: ModuleLegs;
   readonly pages: ClosedPages;
+  readonly running: ApplicationOutlet['running'];
   readonly features: readonly SipFeature[];
   readonly services: StageServices;
   readonly #node: ClusterNode;
@@ -100,6 +101,7 @@ export class SipProxy implements ApplicationOutlet {
     const movedFlows = new MovedFlows({ tables: node.tables, clock, counters });
     const flowRegistry = new SharedFlows({ tables: node.tables, clock, counters });
     this.pages = new ClosedPages(node, movedFlows, flowRegistry);
+    this.running = sessions?.running;
     this.features = [
       this.trunks,
       this.media,

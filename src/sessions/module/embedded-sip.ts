@@ -13,6 +13,7 @@ import type { DialogRequests } from './dialogs/dialog-requests.ts';
 import type { DigestAuthenticator } from './authentication/digest-authenticator.ts';
 import type { EmbeddedCalls } from './embedded-calls.ts';
 import { UnknownDialogError, UnknownDialogs } from './dialogs/unknown-dialogs.ts';
+import type { RunningRequests } from '../replication/running-requests.ts';
 import { InstanceFullError } from '../replication/store.ts';
 import { SessionStoreError } from '../store/store-error.ts';
 import type { Visit } from './visit.ts';
@@ -29,7 +30,10 @@ import { Timer } from '../../base/timer.ts';
 
 export interface EmbeddedSipOptions {
   readonly application: EmbeddedApplication;
-  readonly outlet: { sipResponse(message: Buffer): void };
+  readonly outlet: {
+    sipResponse(message: Buffer): void;
+    readonly running?: Pick<RunningRequests, 'interruptedAt' | 'ended'> | undefined;
+  };
   /** Handles requests in stored dialogs before they reach the module. */
   readonly dialogs: DialogRequests;
   readonly authenticator: DigestAuthenticator;
@@ -188,13 +192,15 @@ export class EmbeddedSip {
   }
 
   #deliver(message: SipMessage, transaction: ServerTransaction | undefined, visit: Visit): void {
-    const { application, dialogs, gates } = this.#options;
+    const { application, dialogs, gates, outlet } = this.#options;
+    const dealtWith = (): void => outlet.running?.ended(message);
     const request: IncomingRequest = new IncomingRequest({
       message,
       visit,
       gates,
       toTag: () => transaction?.toTag ?? '',
       send: (response) => this.#send(request, transaction, response),
+      dealtWith,
       ownHeaders: application.sipHeaders ?? [],
       actions: dialogs,
       authenticator: this.#options.authenticator,
@@ -205,7 +211,10 @@ export class EmbeddedSip {
     if (disposition === 'late' && transaction !== undefined) this.#forget(transaction);
     if (disposition === 'bridged') {
       const intercept = (): unknown => application.intercept?.(request);
-      return this.#handle(request, intercept, () => dialogs.relay(request));
+      return this.#handle(request, intercept, () => {
+        dealtWith();
+        dialogs.relay(request);
+      });
     }
     if (disposition !== 'for-module') return request.handled();
     if (request.isDialogUnknown) gates.move(visit, ...this.#unknownDialogs.sessionOf(request));
@@ -231,13 +240,31 @@ export class EmbeddedSip {
 
   /** Runs a handler once its session is loaded, unless the request has been cancelled by then. */
   #handle(request: IncomingRequest, handler: () => unknown, done: () => void): void {
+    const failed = this.#options.outlet.running?.interruptedAt(request.message);
     this.#options.gates.whenLoaded(request.visit, () => {
       if (this.#isStopped || request.isCancelled) return request.handled();
+      if (failed !== undefined) return this.#rejectInterrupted(request, failed);
       this.#guard(request, handler, (hasFailed) => {
         request.handled();
         if (!hasFailed) done();
       });
     });
+  }
+
+  /**
+   * Rejects a request that may have stopped another process. That process may only be paused, so an INVITE's receipt keeps it
+   * from answering later.
+   */
+  #rejectInterrupted(request: IncomingRequest, instance: string): void {
+    const { method, visit } = request;
+    this.#count('interrupted');
+    this.#options.log(
+      'warn',
+      `rejected a retransmitted ${method} with 500, because it was running at ${instance} when that peer failed; read the log of that peer`,
+    );
+    if (visit.copy?.isLoaded === true) visit.addReceipt?.();
+    request.respond({ status: 500, reason: 'Request Interrupted' });
+    request.handled();
   }
 
   /** Responds with 481, unless a module that keeps its dialogs in a database responds from a callback first. */

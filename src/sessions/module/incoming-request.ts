@@ -48,6 +48,8 @@ export interface IncomingRequestParts {
   /** Returns the To tag for responses, unless the module supplies its own. */
   readonly toTag: () => string;
   readonly send: (response: ResponseParts) => void;
+  /** Called when the handler has responded and returned, or has left the response to a callee. */
+  readonly dealtWith: () => void;
   /** The headers to add to responses that the peer generates. */
   readonly ownHeaders: readonly Field[];
   readonly actions: RequestActions;
@@ -335,6 +337,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   connecting(): void {
     this.#connecting++;
     this.visit.hasRung = true;
+    this.#parts.dealtWith();
   }
 
   /** Records that an outgoing call from `connect` has failed, with no response if it could not be placed. */
@@ -348,6 +351,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   handled(): void {
     this.#isHandled = true;
     if (this.#isClosed || this.method === 'ACK') this.visit.end();
+    if (this.#isAccepted || this.#state !== 'open') this.#parts.dealtWith();
     this.#settle();
   }
 

@@ -15,10 +15,12 @@ export const sessionLimits = {
   fieldCharactersMax: 8_000,
   /**
    * The number of SIP requests whose routing key is cached, so that the server's response to a request can be matched
-   * to its session, or whose forwarding to a primary is cached, and the number of cached session cookies that have come
-   * back. Each cache holds up to twice this number.
+   * to its session, or whose forwarding to a primary or report to a witness is cached, and the number of cached session
+   * cookies that have come back. Each cache holds up to twice this number.
    */
   requestsRemembered: 16_384,
+  /** The time for which a witness keeps a running request. Its client retransmits for that long (RFC 3261 section 17.1). */
+  runningRequestMs: 32_000,
   /**
    * The maximum number of tombstones in one session, which keep another primary from reviving removed entries. Above
    * it, the oldest is discarded.

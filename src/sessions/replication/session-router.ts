@@ -33,6 +33,7 @@ import {
 } from './messages.ts';
 import type { SessionPorts } from './ports.ts';
 import { ReplicatedStore } from './replicated-store.ts';
+import { RunningRequests } from './running-requests.ts';
 import { SessionGate } from './session-gate.ts';
 import { StoredValues } from './stored-values.ts';
 import type { SipMessage } from '../../protocol/sip/index.ts';
@@ -61,7 +62,7 @@ export interface SessionRouterOptions {
   readonly links: () => Pick<RelayLinks, 'isUp' | 'sendSipRequest' | 'openHttp'>;
   /** The ways through a third peer, which keep a session at its primary while one link is down. */
   readonly detours: Pick<Detours, 'viaForHttp' | 'isSearching' | 'mayBeAlive' | 'sendRequest'>;
-  readonly messenger: Pick<Messenger, 'query'>;
+  readonly messenger: Messenger;
   /** The calls of the local application. */
   readonly dialogs: Pick<Dialogs, 'has' | 'isRinging'>;
 }
@@ -88,6 +89,7 @@ export class SessionRouter {
   /** The values that an upstream server stores in its sessions; undefined if the application is an embedded module. */
   readonly values: StoredValues | undefined;
   readonly forwarded: ForwardedRequests = new ForwardedRequests();
+  readonly running: RunningRequests;
   /** See `SessionPlaces.deadPeers`. */
   deadPeers: ReadonlySet<string> = new Set();
   readonly #options: SessionRouterOptions;
@@ -108,6 +110,7 @@ export class SessionRouter {
   #unable: readonly string[] = [];
   /** The other instances that have this instance's gossip address, and therefore fail together with its host. */
   #sameHost: readonly string[] = [];
+  #otherModules: readonly string[] = [];
   /**
    * The fingerprint ({@link stateOf}) of the cluster at the last call of {@link viewChanged}, kept to detect changes.
    */
@@ -162,6 +165,15 @@ export class SessionRouter {
       ...this.#time,
     });
     this.#gate = new SessionGate(this.store, { counters, ...this.#time });
+    this.running = new RunningRequests({
+      self,
+      epoch,
+      now: time.now,
+      messenger: options.messenger,
+      witnesses: () => this.#otherModules.filter((name) => options.links().isUp(name)),
+      isRunning: ({ instance, epoch: started }) =>
+        started === this.#epochOf(instance) && options.links().isUp(instance),
+    });
     const count = (reason: string): void => counters.count('sessions', reason);
     const isActive = (callId: string): boolean => options.dialogs.has(callName(callId));
     this.values = options.isUpstream
@@ -196,6 +208,10 @@ export class SessionRouter {
     this.#sameHost = known
       .filter(({ name, address }) => address === host && name !== self && instances.has(name))
       .map(({ name }) => name);
+    this.#otherModules = [...instances.values()]
+      .filter(({ name, sessions }) => sessions === 'module' && name !== self)
+      .map(({ name }) => name)
+      .filter((name) => !this.#unable.includes(name));
     this.store.viewChanged();
   }
 
@@ -288,10 +304,12 @@ export class SessionRouter {
     const isInDialog = request.toTag !== undefined;
     const route = (): boolean => this.#toPrimary(message, envelope, request, here);
     if (this.#gate.isOpen(envelope.keyDigest, isInDialog)) return route();
-    const proceed = (): void => {
-      if (!route()) this.#drop('application-lost');
-    };
-    return this.#gate.hold(envelope.keyDigest, { isInDialog, proceed });
+    return this.#gate.hold(envelope.keyDigest, { isInDialog, proceed: () => this.#resume(route) });
+  }
+
+  /** Routes a request that has waited, and whose sender can therefore no longer be given a refusal. */
+  #resume(route: () => boolean): void {
+    if (!route()) this.#drop('application-lost');
   }
 
   /** Returns the instance to which a transaction was forwarded, unless a restart has ended the transaction there. */
@@ -331,6 +349,7 @@ export class SessionRouter {
     const again = (): boolean => this.sip(message, envelope, request, here);
     const serve = (): boolean => {
       if (this.#gate.hasShut(keyDigest, request.toTag !== undefined)) return again();
+      if (this.running.hold(request, () => this.#resume(again))) return true;
       if (request.toTag === undefined) this.store.admitted(keyDigest);
       return here();
     };

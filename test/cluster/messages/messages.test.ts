@@ -153,7 +153,9 @@ describe('The messenger', () => {
 
   it('sends each released kind to the previous release', () => {
     const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
-    assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds)]);
+    const unreleased = new Set(['request-ended', 'begin-request']);
+    assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds).difference(unreleased)]);
+    assert.deepEqual(sentAt(ownLevel), [...new Set(kinds)]);
   });
 
   it('sends nothing that the tables withhold, and still completes each query', (t) => {

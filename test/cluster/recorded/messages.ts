@@ -38,6 +38,10 @@ export const notifications: readonly (readonly [Notification, hex: string])[] = 
   ],
   [{ kind: 'page-closed', peer: 'b', flow: 'w1-42' }, '0a0f520d0a067077312d343212030a0162'],
   [{ kind: 'cancel-missed', leg: 'iaujth1sb9ta8' }, '0a1252100a0e6d6961756a7468317362397461381200'],
+  [
+    { kind: 'request-ended', request: '0123456789abc', instance },
+    '0a1752150a0e623031323334353637383961626312030a0162',
+  ],
   [{ kind: 'server-adopted', instance }, '0a0b52090a026f6112030a0162'],
   [
     { kind: 'gateway-health', trunk: hash64('carrier'), address: '203.0.113.5:5060', isUp: true },
@@ -246,6 +250,10 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
   [
     { kind: 'find-dialog', call: '0123456789abc', dialog: 'defghijklmnop' },
     '0a215a1f0801121b65303132333435363738396162636465666768696a6b6c6d6e6f70',
+  ],
+  [
+    { kind: 'begin-request', request: '0123456789abc', instance, epoch: 1_800_000_000 },
+    '0a255a230801120e62303132333435363738396162631a0f0a0162120a31383030303030303030',
   ],
   [{ kind: 'read-clock' }, '0a075a050801120177'],
   [{ kind: 'find-offer', offer: '0123456789abc' }, '0a145a120801120e6f30313233343536373839616263'],

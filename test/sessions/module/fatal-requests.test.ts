@@ -1,6 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { add, storedSite } from '../store/stored-site.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Call, Phone } from '../../../src/testing/interface.ts';
+import type { ModuleCluster } from '../../../src/testing/module-cluster.ts';
+import { account, add, storedSite } from '../store/stored-site.ts';
+
+interface Site {
+  cluster: ModuleCluster;
+  ann: Phone;
+  calls: Call[];
+}
 
 const never = new Promise<never>(() => undefined);
 
@@ -34,5 +43,84 @@ describe('A request whose handler stops its peer', () => {
     cluster.kill(cluster.holderOf('acc'));
     await cluster.run(100);
     assert.equal(await act((session) => add(session, 'n')), 2);
+  });
+});
+
+describe('A SIP request over UDP whose handler stops its peer', () => {
+  const fatal = { headers: [['Subject', 'fatal']] } as const;
+  /** Each sends the fatal request, and returns its final status. */
+  const senders: Record<string, (site: Site) => Promise<number | undefined>> = {
+    async INVITE({ cluster, ann }) {
+      const call = ann.call(account, fatal);
+      await cluster.run(32_000);
+      return call.responses.at(-1)?.status;
+    },
+    MESSAGE: async ({ ann }) =>
+      (await ann.send({ method: 'MESSAGE', uri: account, ...fatal })).status,
+    'MESSAGE without a routing key': async ({ ann }) =>
+      (await ann.send({ method: 'MESSAGE', uri: 'sip:other@sailring.test', ...fatal })).status,
+    INFO: async ({ calls }) => (await calls[0]!.send({ method: 'INFO', ...fatal })).status,
+  };
+
+  for (const [fault, store, peers] of [
+    ['crash', 'database', 3],
+    ['crash', 'memory', 5],
+    ['loop', 'memory', 2],
+  ] as const)
+    for (const [name, send] of Object.entries(senders))
+      it(`stops one of ${peers} peers and no call: ${name}, ${fault}, ${store}`, async () => {
+        const victims: string[] = [];
+        const { cluster, count } = await storedSite(
+          ({ instance }) => ({
+            async sip(request) {
+              if (request.header('Subject') !== 'fatal') return void request.accept();
+              await sleep(5);
+              victims.push(instance);
+              if (fault === 'crash') cluster.kill(instance);
+              else cluster.standStill(instance, 600_000);
+              return never;
+            },
+            resumed: () => undefined,
+          }),
+          { peers, store, seed: peers },
+        );
+        const ann = cluster.phone('sip:ann@192.0.2.1');
+        const calls = ['', 1, 2, 3, 4, 5].map((it) => ann.call(`sip:acc${it}@sailring.test`));
+        await cluster.run(3_000);
+        const status = await send({ cluster, ann, calls });
+        await cluster.run(32_000);
+        assert.deepEqual([victims.length, status], [1, 500]);
+        assert.equal(count('interrupted', 'application_sip'), 1);
+        for (const call of calls) assert.equal((await call.send({ method: 'BYE' })).status, 200);
+      });
+
+  it('is run again if its handler had left the response to a callee', async () => {
+    const uri = 'sip:bob@192.0.2.2';
+    const runs: string[] = [];
+    const { cluster } = await storedSite(({ instance }) => ({
+      sip(request) {
+        runs.push(instance);
+        return request.connect({ uri });
+      },
+    }));
+    cluster.phone(uri).whenCalled = 'silent';
+    cluster.phone('sip:ann@192.0.2.1').call(account);
+    await cluster.run(200);
+    cluster.kill(runs[0]!);
+    await cluster.run(5_000);
+    assert.equal(runs.length, 2);
+  });
+
+  it('is run at the next instance after a 503 from a callback', async () => {
+    const runs: string[] = [];
+    const { cluster } = await storedSite(({ instance }) => ({
+      sip(request) {
+        if (runs.push(instance) > 1) request.accept();
+        else setTimeout(() => request.respond({ status: 503 }), 1);
+      },
+    }));
+    const call = cluster.phone('sip:ann@192.0.2.1').call('sip:other@sailring.test');
+    await cluster.run(5_000);
+    assert.equal(call.state, 'established');
   });
 });

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
 import { FalseCluster } from '../replication/false-cluster.ts';
+import { RunningRequests } from '../../../src/sessions/replication/running-requests.ts';
 import { account, add, storedSite } from './stored-site.ts';
 
 /* Each test has two faults, or a fault and a slow handler, in an order that the chaos test reaches only in rare seeds. */
@@ -88,7 +89,9 @@ describe('The start of a call', () => {
     assert.deepEqual([refused.status, counts()], [500, [undefined, undefined]]);
   });
 
-  it('counts once if a paused primary and its successor both run the INVITE', async () => {
+  it('counts once if a paused primary and its successor both run the INVITE', async (t) => {
+    // The witness has not got the report of the first run.
+    t.mock.method(RunningRequests.prototype, 'interruptedAt', () => undefined);
     const runs = new Set<number>();
     for (let seed = 1; seed <= 4; seed++) {
       // The paused handler goes on either before or after its instance has learned of the successor.

@@ -5,6 +5,7 @@ import type {
   ApplicationContext,
   EmbeddedSipRequest,
 } from '../../../src/sessions/module/interface.ts';
+import { RunningRequests } from '../../../src/sessions/replication/running-requests.ts';
 import { account, add, storedSite } from './stored-site.ts';
 
 const uri = 'sip:bob@192.0.2.2';
@@ -43,32 +44,45 @@ async function site(onInvite: Effect, seed = 1) {
   return { ...started, ann, bob };
 }
 
+/** Pauses the primary in the handler of a call, and counts the answers, the outgoing calls and the charges. */
+async function pausedCall(effect: Effect, seed: number) {
+  let runs = 0;
+  const it = await site(async (request, context) => {
+    if (++runs === 1) {
+      it.cluster.standStill(context.instance, 10_000);
+      await sleep(seed % 2 === 0 ? 50 : 12_000);
+    }
+    request.session.get('credit');
+    return effect(request, context);
+  }, seed);
+  const call = it.ann.call(account);
+  await it.cluster.run(20_000);
+  if (call.state === 'established') await call.hangUp();
+  await it.cluster.run(200_000);
+  const answers = new Set(
+    call.responses.filter(({ status }) => status === 200).map((each) => each.header('To')),
+  );
+  const counts = [answers.size, it.bob.calls.length, it.stored('charges') ?? 0];
+  return { runs, counts, status: call.responses.at(-1)?.status };
+}
+
 describe('The handler of an INVITE', () => {
   for (const [name, effect] of Object.entries(effects)) {
-    it(`that only reads has one ${name}, although a paused primary and its successor both run it`, async () => {
+    it(`that only reads has one ${name}, although a paused primary and its successor both run it`, async (t) => {
+      // The witness has not got the report of the first run.
+      t.mock.method(RunningRequests.prototype, 'interruptedAt', () => undefined);
       let mostRuns = 0;
       for (let seed = 1; seed <= 4; seed++) {
-        let runs = 0;
-        const it = await site(async (request, context) => {
-          if (++runs === 1) {
-            it.cluster.standStill(context.instance, 10_000);
-            await sleep(seed % 2 === 0 ? 50 : 12_000);
-          }
-          request.session.get('credit');
-          return effect(request, context);
-        }, seed);
-        const call = it.ann.call(account);
-        await it.cluster.run(20_000);
-        if (call.state === 'established') await call.hangUp();
-        await it.cluster.run(200_000);
-        const answers = new Set(
-          call.responses.filter(({ status }) => status === 200).map((each) => each.header('To')),
-        );
-        const counts = [answers.size, it.bob.calls.length, it.stored('charges') ?? 0];
+        const { runs, counts } = await pausedCall(effect, seed);
         assert.equal(Math.max(...counts), 1, `seed ${seed} has ${counts.join()}`);
         mostRuns = Math.max(mostRuns, runs);
       }
       assert.equal(mostRuns, 2, 'no seed has run the INVITE twice');
+    });
+
+    it(`that only reads has no ${name} after the successor of its paused primary has rejected it`, async () => {
+      const { runs, counts, status } = await pausedCall(effect, 1);
+      assert.deepEqual([runs, status, counts], [1, 500, [0, 0, 0]]);
     });
 
     it(`commits nothing for ${name} unless it has used a stored value`, async () => {

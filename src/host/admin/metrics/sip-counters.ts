@@ -27,7 +27,7 @@ export const sipCounters: CounterTexts = {
     tcp-accept tcp-backlog tcp-broken tcp-limit tcp-unreachable udp-answer udp-shared-source udp-too-large udp-unreachable
     ${tcpErrors}`,
   application_sip: `SIP messages that an embedded application did not receive or failed to handle.
-    ack-missing answer-missing handler-error not-a-request retransmission merged-request transaction-limit
+    ack-missing answer-missing handler-error interrupted not-a-request retransmission merged-request transaction-limit
     sdp-timeout early-response-limit ringing-copy-limit own-dialog-limit session-full
     bye-failed bye-timeout transfer-timeout page-closed call-vanished callee-silent prack-missing retry-limit registration-limit glare-limit offer-limit offer-timeout
     credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable ${badMessages}`,
