@@ -303,7 +303,7 @@ export const knownDefects: Readonly<Record<string, readonly KnownDefect[]>> = {
       module: { hasResumed: true, hasVisitors: true, worker: { handler: 'http', hasAlarms: true } },
       busyMs: 16395,
       row: 'instances=embedded,key=rule',
-      faults: [['partition', 4147, 8248, 2, 3]],
+      faults: [['partition', 4147, 8228, 2, 3]],
     },
     {
       name: 'ended runs again because its peer loses power a millisecond later',
