@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import timers, { type TimerOptions } from 'node:timers';
 import promises from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { timerStarted } from '../sessions/module/pending-timers.ts';
+import { timerFired, timerStarted } from '../sessions/module/pending-timers.ts';
 import { originMs, type Clock } from './clock.ts';
 import { watchConversations } from './real-work/conversations.ts';
 import { isWaiting } from './real-work/pending.ts';
@@ -25,6 +25,7 @@ class ModuleTimer {
     // As a real timer does, it runs in the asynchronous context in which it was set.
     this.#ring = AsyncLocalStorage.bind(() => {
       this.#cancel = undefined;
+      timerFired();
       ring();
     });
     this.#schedule = scheduleIn(clock);

@@ -6,7 +6,7 @@ import { BodyPacer } from '../io/application/body-pacer.ts';
 import { paceHiddenProducers } from '../io/application/hidden-producers.ts';
 import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
 import { watchTimers } from '../io/node-internals/timer-watch.ts';
-import { timerStarted } from '../../sessions/module/pending-timers.ts';
+import { timerFired, timerStarted } from '../../sessions/module/pending-timers.ts';
 import { UpstreamApplication } from '../io/application/upstream.ts';
 import { atTurnEnd } from '../io/turn.ts';
 import { peerClock } from './clock.ts';
@@ -46,7 +46,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
     // The end of this turn would come before the next read of the sockets.
     const pacer = new BodyPacer(peerClock.now, (next) => atTurnEnd(() => atTurnEnd(next)));
     paceHiddenProducers(pacer);
-    if (core.database !== undefined) watchTimers(timerStarted);
+    if (core.database !== undefined) watchTimers(timerStarted, timerFired);
     return new EmbeddedApplicationHost({
       instance: core.config.name,
       pool: core.config.pool,

@@ -20,35 +20,54 @@ export interface PendingTimer {
   readonly visit: Visit;
 }
 
-const starter = new AsyncLocalStorage<(state: ModuleTimerState) => void>();
+/** The timers of an instance, and the visit to which the running code belongs. */
+const starter = new AsyncLocalStorage<readonly [PendingTimers, Visit]>();
 
 /** Must be called by `setTimeout` and its relatives. It does nothing outside the code of a module. */
 export function timerStarted(state: ModuleTimerState): void {
-  starter.getStore()?.(state);
+  const [timers, visit] = starter.getStore() ?? [];
+  timers?.started(visit!, state);
+}
+
+/** Must be called when a timer fires, in the asynchronous context in which it was started. */
+export function timerFired(): void {
+  const [timers, visit] = starter.getStore() ?? [];
+  timers?.fired(visit!);
 }
 
 /** The timers of one instance's module, by session. */
 export class PendingTimers {
   readonly #timers = new Map<KeyDigest, PendingTimer[]>();
-  readonly #starters = new WeakSet<Visit>();
+  readonly #outlasted = new WeakSet<Visit>();
   readonly #now: () => number;
+  readonly #firedLate: (key: KeyDigest) => void;
 
-  constructor(now: () => number) {
+  /** @param firedLate called when a timer fires after its handler has ended */
+  constructor(now: () => number, firedLate: (key: KeyDigest) => void) {
     this.#now = now;
+    this.#firedLate = firedLate;
   }
 
   /** Runs code whose timers belong to the session of a visit. */
   run<Result>(visit: Visit, call: () => Result): Result {
-    return starter.run((state) => {
-      const timers = this.#timers.get(visit.key) ?? [];
-      timers.push({ state, startedMs: this.#now(), visit });
-      this.#timers.set(visit.key, timers);
-      this.#starters.add(visit);
-    }, call);
+    return starter.run([this, visit], call);
   }
 
-  hasStartedAny(visit: Visit): boolean {
-    return this.#starters.has(visit);
+  started(visit: Visit, state: ModuleTimerState): void {
+    const timers = this.#timers.get(visit.key) ?? [];
+    timers.push({ state, startedMs: this.#now(), visit });
+    this.#timers.set(visit.key, timers);
+  }
+
+  fired(visit: Visit): void {
+    if (visit.isRunning) return;
+    this.#outlasted.add(visit);
+    this.#firedLate(visit.key);
+  }
+
+  /** Returns whether a timer of a visit has fired after its handler had ended. */
+  hasFiredLate(visit: Visit): boolean {
+    return this.#outlasted.has(visit);
   }
 
   /** Returns whether a session has a pending timer whose last run is after a time. */

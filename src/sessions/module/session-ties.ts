@@ -40,8 +40,15 @@ export class SessionTies implements StoredActivity {
 
   /** Records that code outside a session's handlers has used it. Such code may do so again, and no timer shows that. */
   usedOutside(copy: Copy, context: Visit, isWrite: boolean): void {
-    this.#hasHiddenWork ||= isWrite && !this.#timers.hasStartedAny(context);
+    this.#hasHiddenWork ||= isWrite && !this.#timers.hasFiredLate(context);
     this.#usedOutsideMs.set(copy, this.#options.database.clock.now());
+  }
+
+  /** The callback of a timer may await other work before it writes, so it counts as a use of the session outside a handler. */
+  timerFired(key: KeyDigest): void {
+    const { database } = this.#options;
+    const copy = database.peek(key);
+    if (copy !== undefined) this.#usedOutsideMs.set(copy, database.clock.now());
   }
 
   /**

@@ -28,7 +28,7 @@ export interface StoredCallsOptions {
   readonly database: SessionDatabase;
   readonly store: SessionStore;
   readonly places: SessionPlaces;
-  /** Called when a session's alarms must be scheduled anew. */
+  /** Called when a session's alarms must be scheduled again. */
   readonly loaded: (entries: SessionEntries) => void;
   /** Updates the expiry of a session in replicated memory. */
   readonly settle: (key: KeyDigest) => void;

@@ -17,7 +17,7 @@ import { expireValues } from './session-values.ts';
 export interface ExpiryHooks {
   /** Returns whether a session has a dialog, a debt or a WebSocket. */
   readonly isInUse: (key: KeyDigest) => boolean;
-  /** Called when a due session has been checked, so that its alarms must be scheduled anew. */
+  /** Called when a due session has been checked, so that its alarms must be scheduled again. */
   readonly woken: (copy: Copy) => void;
 }
 

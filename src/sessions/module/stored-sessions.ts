@@ -46,7 +46,7 @@ export class StoredSessions implements CopyOwner {
   constructor(options: StoredSessionsOptions) {
     this.#options = options;
     this.#database = options.database;
-    this.timers = new PendingTimers(options.database.clock.now);
+    this.timers = new PendingTimers(options.database.clock.now, (key) => this.ties.timerFired(key));
     this.ties = new SessionTies(options, this.timers);
     this.calls = new StoredCalls(options);
     this.#expiry = new StoredExpiry(options.database, {

@@ -108,6 +108,20 @@ describe('A busy session in a database', () => {
     assert.deepEqual(moved(), []);
   });
 
+  it('stays for the work that its timer has begun, and moves a minute later', async () => {
+    const work = Promise.withResolvers<undefined>();
+    const { cluster, stored, owned, moved } = await site({}, (it) => {
+      remind(it);
+      setTimeout(() => void work.promise.then(() => add(it, 'n')), 45_000);
+    });
+    await cluster.run(55_000);
+    work.resolve(undefined);
+    await cluster.run(1_000);
+    for (const name of names) assert.equal(stored('n', name), 1);
+    await cluster.run(65_000);
+    assert.deepEqual(moved(), owned());
+  });
+
   it('stays while code outside its handlers uses it', async () => {
     const kept: Session[] = [];
     const { cluster, moved } = await site({}, (...given) => (kept.push(given[0]), begin(...given)));
@@ -118,10 +132,13 @@ describe('A busy session in a database', () => {
     assert.deepEqual(moved(), []);
   });
 
-  it('stays if the module writes from work that no handler awaits', async () => {
+  it('stays if the module writes from work that no handler awaits, although that work has had a timeout', async () => {
     const { cluster, act, moved } = await site();
     const work = Promise.withResolvers<undefined>();
-    await act((it) => void work.promise.then(() => add(it, 'n')), names[0]);
+    await act((it) => {
+      const timeout = setTimeout(work.reject, 5_000);
+      void work.promise.then(() => clearTimeout(timeout)).then(() => add(it, 'n'));
+    }, names[0]);
     work.resolve(undefined);
     await cluster.run(45_000);
     assert.deepEqual(moved(), []);

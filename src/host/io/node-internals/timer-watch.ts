@@ -15,10 +15,10 @@ export function setOwnTimeout(callback: () => void, delayMs: number): NodeJS.Tim
 }
 
 /**
- * Reports each timer that this process starts from now on. Only the private `_destroyed` shows that a timer has
- * fired or was cleared. If Node drops that member, no timer counts as pending.
+ * Reports each timer that this process starts from now on, and each time that one fires. Only the private `_destroyed` shows
+ * that a timer was cleared. If Node drops that member, no timer counts as pending.
  */
-export function watchTimers(started: (state: ModuleTimerState) => void): void {
+export function watchTimers(started: (state: ModuleTimerState) => void, fired: () => void): void {
   if (isWatching) return;
   isWatching = true;
   const watch = (timer: NodeJS.Timeout, delayMs: number): void =>
@@ -28,8 +28,8 @@ export function watchTimers(started: (state: ModuleTimerState) => void): void {
       hasRef: () => timer.hasRef(),
     });
   const watched = {
-    setTimeout: observed(timers.setTimeout, watch),
-    setInterval: observed(timers.setInterval, (timer) => watch(timer, Infinity)),
+    setTimeout: observed(timers.setTimeout, watch, fired),
+    setInterval: observed(timers.setInterval, (timer) => watch(timer, Infinity), fired),
   };
   const sleep: typeof promises.setTimeout = promises.setTimeout;
   const watchedSleep: typeof sleep = (delayMs, value, options) => {
@@ -39,7 +39,9 @@ export function watchTimers(started: (state: ModuleTimerState) => void): void {
       isPending: () => isPending,
       hasRef: () => options?.ref !== false,
     });
-    return sleep(delayMs, value, options).finally(() => (isPending = false));
+    const slept = sleep(delayMs, value, options);
+    slept.then(fired, () => undefined);
+    return slept.finally(() => (isPending = false));
   };
   Object.assign(globalThis, watched);
   Object.assign(timers, watched);
@@ -51,9 +53,16 @@ export function watchTimers(started: (state: ModuleTimerState) => void): void {
 function observed<Start extends object>(
   start: Start,
   watch: (timer: NodeJS.Timeout, delayMs: number) => void,
+  fired: () => void,
 ): Start {
   return new Proxy(start, {
-    apply(target, self, parameters): NodeJS.Timeout {
+    apply(target, self, parameters: unknown[]): NodeJS.Timeout {
+      const [callback] = parameters;
+      if (!isOwn && typeof callback === 'function')
+        parameters[0] = function (this: NodeJS.Timeout, ...given: unknown[]): void {
+          fired();
+          Reflect.apply(callback, this, given);
+        };
       const timer = Reflect.apply(target as () => unknown, self, parameters) as NodeJS.Timeout;
       if (!isOwn) watch(timer, Number(parameters[1]) || 1);
       return timer;
