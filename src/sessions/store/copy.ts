@@ -67,7 +67,7 @@ export interface Check {
 
 /** The operation that is under way. */
 interface Sent {
-  readonly lane: Pick<Lane<Load, Loaded>, 'isDown'>;
+  readonly lane: Pick<Lane<Load, Loaded>, 'holdsUp'>;
   readonly round: Round | undefined;
   readonly checks: Check[];
 }
@@ -145,9 +145,9 @@ export class Copy implements SessionEntries {
     return this.#sent !== undefined || this.#hasWork;
   }
 
-  /** Whether the operation that is under way waits for a database that is down. */
+  /** Whether the operation that is under way waits for a database that is down, or keeps failing. */
   get isStalled(): boolean {
-    return this.#sent?.lane.isDown === true;
+    return this.#sent?.lane.holdsUp(this.key) === true;
   }
 
   get #hasWork(): boolean {
@@ -182,7 +182,7 @@ export class Copy implements SessionEntries {
   /** Must be called after each write of the module. */
   written(): void {
     this.lastWrite = this.next;
-    this.next.hasStalled = this.#parts.commits.isDown;
+    this.next.hasStalled = this.#parts.commits.holdsUp(this.key);
     this.writeCount++;
     this.#parts.written(this);
   }
@@ -299,7 +299,7 @@ export class Copy implements SessionEntries {
       },
       // After any other failure the commit may have been applied, and only its result shows the session's version.
       abandon: ({ kind }) => {
-        if (kind === 'unreachable' || lane.isDown) return false;
+        if (kind === 'unreachable' || this.isStalled) return false;
         this.#endRounds('kept');
         return true;
       },

@@ -101,7 +101,7 @@ export interface StoreDriver {
   /**
    * Applies commits durably, and increments the count of their writer. They are sorted by key, so that two batches cannot
    * deadlock. Returns undefined for each commit that has succeeded, and the present state of the session for each one that
-   * has met another version.
+   * has met another version. An empty batch fails if no commit at all could succeed.
    */
   commit(batch: readonly Commit[], writer?: string): Promise<readonly (Snapshot | undefined)[]>;
   /** Returns the number of batches that have been committed under the name of a writer. */

@@ -15,8 +15,8 @@ export interface Operation<Item, Result> {
   readonly abandon?: (fault: StoreFault) => boolean;
 }
 
-export interface LaneOptions<Item, Result> {
-  /** Resolves with the results of the first items, and of at least one. */
+export interface LaneOptions<Item extends { readonly key: string }, Result> {
+  /** Resolves with the results of the first items, and of at least one unless the batch is empty. */
   readonly send: (batch: readonly Item[]) => Promise<readonly Result[]>;
   readonly after: (delayMs: number, callback: () => void) => unknown;
   /** Called when the next batch may leave. It leaves only with the next call of {@link Lane.flush}. */
@@ -24,6 +24,10 @@ export interface LaneOptions<Item, Result> {
   readonly failed: () => void;
   /** Called when the lane has gone down or has come back. */
   readonly changed: () => void;
+  /** The lane that takes over the operations which keep failing. This lane flushes it. */
+  readonly siding?: Lane<Item, Result>;
+  /** Whether each operation is sent alone. */
+  readonly isSingle?: boolean;
 }
 
 /**
@@ -31,6 +35,10 @@ export interface LaneOptions<Item, Result> {
  *
  * A batch may fail because it takes too long, or because of one of its items. Each failure therefore halves the next
  * batch, and each success doubles it.
+ *
+ * A timeout does not show whether the database hangs or only one row is locked, and the operation may have been applied.
+ * A lane with a siding therefore first sends an empty batch, whose reply proves that the database works. Operations that
+ * have failed twice, or for long, are repeated on the siding, where they hold up no new operation.
  */
 export class Lane<Item extends { readonly key: string }, Result> {
   /** The latest failure since the last reply. */
@@ -39,6 +47,7 @@ export class Lane<Item extends { readonly key: string }, Result> {
   #queue: Operation<Item, Result>[] = [];
   /** The batch that is under way. It is empty in the pause after a failure. */
   #batch: readonly Operation<Item, Result>[] | undefined;
+  readonly #failedOnce = new WeakSet<Operation<Item, Result>>();
   #lengthMax = Infinity;
   #waitedMs = 0;
   #isCounting = false;
@@ -53,7 +62,20 @@ export class Lane<Item extends { readonly key: string }, Result> {
 
   /** The number of operations that have no result yet. */
   get size(): number {
-    return (this.#batch?.length ?? 0) + this.#queue.length;
+    return (this.#batch?.length ?? 0) + this.#queue.length + (this.#options.siding?.size ?? 0);
+  }
+
+  get operations(): readonly Operation<Item, Result>[] {
+    return [...(this.#batch ?? []), ...this.#queue, ...(this.#options.siding?.operations ?? [])];
+  }
+
+  /** Whether the operation of a session waits in a lane that is down. */
+  holdsUp(key: string): boolean {
+    const { siding } = this.#options;
+    return (
+      this.isDown ||
+      (siding?.isDown === true && siding.operations.some((it) => it.item.key === key))
+    );
   }
 
   add(operation: Operation<Item, Result>): void {
@@ -63,9 +85,15 @@ export class Lane<Item extends { readonly key: string }, Result> {
 
   /** Sends the next batch, unless one is under way. */
   flush(): void {
-    if (this.#batch !== undefined || this.#queue.length === 0) return;
-    const length = batchLength(this.#queue, ({ characters }) => characters);
-    const batch = this.#queue.splice(0, Math.min(length, this.#lengthMax));
+    const { siding, isSingle = false } = this.#options;
+    if (this.fault === undefined) siding?.flush();
+    const isProbe =
+      siding !== undefined &&
+      this.fault !== undefined &&
+      (this.fault.kind === 'unreachable' || this.#queue.length === 0);
+    if (this.#batch !== undefined || (this.#queue.length === 0 && !isProbe)) return;
+    const length = isSingle ? 1 : batchLength(this.#queue, ({ characters }) => characters);
+    const batch = this.#queue.splice(0, isProbe ? 0 : Math.min(length, this.#lengthMax));
     this.#batch = batch.sort((a, b) => (a.item.key < b.item.key ? -1 : 1));
     this.#countTime();
     this.#options.send(batch.map(({ item }) => item)).then(
@@ -92,8 +120,8 @@ export class Lane<Item extends { readonly key: string }, Result> {
   #failed(batch: readonly Operation<Item, Result>[], error: unknown): void {
     const fault =
       error instanceof StoreFault ? error : new StoreFault('unreachable', String(error));
-    const rejected = fault.kind === 'data' ? batch[0]!.rejected : undefined;
-    const half = Math.ceil(batch.length / 2);
+    const rejected = fault.kind === 'data' ? batch[0]?.rejected : undefined;
+    const half = Math.max(1, Math.ceil(batch.length / 2));
     this.#options.failed();
     if (rejected === undefined) {
       this.#lengthMax = half;
@@ -107,10 +135,17 @@ export class Lane<Item extends { readonly key: string }, Result> {
 
   #retryLater(batch: readonly Operation<Item, Result>[], fault: StoreFault): void {
     this.#batch = [];
-    // The batch goes to the end of the queue, because it may fail again where other sessions would succeed.
-    this.#queue = [...this.#queue, ...batch].filter(({ abandon }) => abandon?.(fault) !== true);
+    const siding = fault.kind === 'unreachable' ? this.#options.siding : undefined;
+    for (const operation of batch) {
+      const isStuck = this.isDown || this.#failedOnce.has(operation);
+      this.#failedOnce.add(operation);
+      if (siding !== undefined && isStuck) siding.add(operation);
+      // An operation goes to the end of the queue, because it may fail again where other sessions would succeed.
+      else this.#queue.push(operation);
+    }
+    this.#queue = this.#queue.filter(({ abandon }) => abandon?.(fault) !== true);
     // A failure that has kept nobody waiting is no outage.
-    this.fault = this.#queue.length > 0 || this.isDown ? fault : undefined;
+    this.fault = this.size > 0 || this.isDown ? fault : undefined;
     if (this.fault === undefined) this.#waitedMs = 0;
     this.#options.after(storeLimits.retryMs, () => {
       this.#batch = undefined;
@@ -127,7 +162,7 @@ export class Lane<Item extends { readonly key: string }, Result> {
       this.#waitedMs += storeLimits.downStepMs;
       if (this.#waitedMs < storeLimits.downMs) return this.#countTime();
       this.#options.changed();
-      for (const { stalled } of [...(this.#batch ?? []), ...this.#queue]) stalled();
+      for (const { stalled } of this.operations) stalled();
     });
   }
 }

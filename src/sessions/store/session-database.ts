@@ -6,7 +6,7 @@ import type { Log } from '../../base/log.ts';
 import { own } from '../../base/own-text.ts';
 import type { SessionPorts } from '../replication/ports.ts';
 import { Copy, type Check, type CopyParts } from './copy.ts';
-import type { StoreDriver, StoreFaultKind } from './driver.ts';
+import type { Commit, Snapshot, StoreDriver, StoreFaultKind } from './driver.ts';
 import { Lane, type LaneOptions } from './lane.ts';
 import { storeLimits } from './limits.ts';
 import { WriteCount } from './write-count.ts';
@@ -94,18 +94,31 @@ export class SessionDatabase {
     this.clock = { now: clock.now, unixMs: clock.unixMs, after };
     this.count = (reason) => counters.count('session_store', reason);
     this.#log = log;
-    const events: Omit<LaneOptions<never, never>, 'send'> = {
+    const events: Omit<LaneOptions<never, never>, 'send' | 'siding'> = {
       after,
       advanced: () => this.#flushSoon(),
       failed: () => this.count('failed-operation'),
       changed: () => this.#outageChanged(),
     };
+    const send: StoreDriver['commit'] = (batch) => this.#writes.commit(batch);
+    const siding: Lane<Commit, Snapshot | undefined> = new Lane({
+      ...events,
+      send,
+      isSingle: true,
+      changed: () => {
+        if (!siding.isDown || this.isDown || this.#parts.commits.fault !== undefined) return;
+        limitedLog.warn(
+          { keyDigest: siding.operations[0]?.item.key, cause: siding.fault?.message },
+          "the session store does not confirm the commit of a session, whose requests fail until it does; look for an open transaction that locks the session's rows, or for a slow trigger",
+        );
+      },
+    });
     this.#parts = {
       ...this.clock,
       idleMs,
       count: this.count,
       loads: new Lane({ ...events, send: (batch) => driver.load(batch, name) }),
-      commits: new Lane({ ...events, send: (batch) => this.#writes.commit(batch) }),
+      commits: new Lane({ ...events, send, siding }),
       newVersion: () => `${processToken}.${(++commitCount).toString(36)}`,
       due: (copy) => this.#sendSoon(copy),
       written: (copy) => {

@@ -85,7 +85,10 @@ BEGIN
   RETURN NULL;
 END $$;`;
 
-/** While a backend waits for a standby, it keeps the lock of this row. Retries then fail, and leave no further backend behind. */
+/**
+ * While a backend waits for a standby, it keeps the lock of this row. Retries then fail, and leave no further backend behind.
+ * An operation takes this lock last, so that one which waits for a session's row does not block the others of its process.
+ */
 const count = (writer: string): string => `INSERT INTO sailring_writers AS w VALUES (${writer}, 1)
       ON CONFLICT (name) DO UPDATE SET count = w.count + 1`;
 
@@ -101,7 +104,7 @@ const batch = (
 /**
  * A connection keeps its plans, so one that was made for a small table must not scan or sort the table once it has grown.
  * Pruning skips locked rows, because it does not lock them in the order of the commits. A load of the empty key is a probe,
- * which must fail whenever the load of a row would.
+ * which must fail whenever the load of a row would. An empty batch of commits is the probe for writes.
  */
 const run = `
 CREATE OR REPLACE FUNCTION ${runFunction}(lock_ms integer, operation text, input jsonb) RETURNS json LANGUAGE plpgsql
@@ -124,8 +127,9 @@ BEGIN
       END IF;
     END IF;
   WHEN 'commit' THEN
-    ${count("input->>'writer'")};
+    IF input->'batch' = '[]' THEN LOCK sailring_sessions, sailring_entries, sailring_idle IN ROW EXCLUSIVE MODE; END IF;
     ${batch(`${named('commit')}(item)`)};
+    ${count("input->>'writer'")};
   WHEN 'count' THEN
     RETURN to_json(coalesce((SELECT count FROM sailring_writers WHERE name = input->>'writer'), 0));
   WHEN 'due' THEN

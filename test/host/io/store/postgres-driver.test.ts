@@ -241,6 +241,25 @@ describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, 
     await blocked;
   });
 
+  it('commits other sessions of a writer while one waits for a lock, and probes the tables', async (t) => {
+    const url = await server.database();
+    const driver = await opened(t, url);
+    await driver.commit([commitOf('k', '', 'v')], 'p1');
+    const holder = await server.connect(url);
+    t.after(() => holder.end());
+    await holder.query('BEGIN; SELECT FROM sailring_sessions FOR UPDATE');
+    const blocked = driver.commit([commitOf('k', 'v', 'w')], 'p1');
+    const waits = "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock'";
+    await asked(async () => (await server.query(waits, url)).length > 0);
+    assert.deepEqual(await driver.commit([], 'p1'), []);
+    assert.deepEqual(await driver.commit([commitOf('other', '', 'v')], 'p1'), [undefined]);
+    await holder.query('COMMIT');
+    assert.deepEqual(await blocked, [undefined]);
+    lowerLimits(t, storeDriverLimits, { lockTimeoutMs: 50 });
+    await holder.query('BEGIN; LOCK sailring_entries IN SHARE MODE');
+    await fails(driver.commit([], 'p1'), 'unreachable', /lock timeout/u);
+  });
+
   it('reads few rows for each operation, also with plans that were made for empty tables', async (t) => {
     const url = await server.database();
     const driver = await opened(t, url);
