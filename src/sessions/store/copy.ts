@@ -1,49 +1,40 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import {
-  ageOfRow,
   completedLabel,
-  entryPrefixes,
   lastUseEntry,
   mayBeSameOwner,
   storedLabelOf,
   type SessionEntries,
   type SessionLabel,
 } from '../module/session-entries.ts';
-import { dueTimeOf, scanTimesOf } from '../module/session-times.ts';
-import { Entries } from '../replication/entries.ts';
 import { charactersOf } from './batches.ts';
+import { CachedRow, type RowParts } from './cached-row.ts';
 import {
   noVersion,
   type Commit,
   type Load,
   type Loaded,
-  type ScanTimes,
   type Snapshot,
   type StoreFault,
-  type Version,
 } from './driver.ts';
-import type { Lane } from './lane.ts';
+import type { Lane, Operation } from './lane.ts';
 import { storeLimits } from './limits.ts';
 import { Round } from './round.ts';
 
 /*
  * A copy is this process's cache of one stored session. Handlers read and write it synchronously, and the database
  * confirms their work afterwards, one round at a time: by a commit if the round has writes, and otherwise by a check of
- * the version.
+ * the version. This file orders those operations, and `cached-row.ts` has the data.
  *
  * A copy claims nothing, so any number of processes may have one. If the database has another version, the copy takes
  * the stored state, and all its unconfirmed rounds end in a conflict.
  */
 
 /** What a copy needs from its `SessionDatabase`. */
-export interface CopyParts {
+export interface CopyParts extends RowParts {
   readonly loads: Lane<Load, Loaded>;
   readonly commits: Lane<Commit, Snapshot | undefined>;
-  /** The setting `application.idleMs`. */
-  readonly idleMs: number | undefined;
   now(): number;
-  readonly unixMs: () => number;
-  readonly newVersion: () => Version;
   readonly count: (reason: string) => void;
   /** Asks for a call of {@link Copy.send} at the end of this turn, which therefore never divides a step of a handler. */
   due(copy: Copy): void;
@@ -92,9 +83,7 @@ export class Copy implements SessionEntries {
   /** Whether the copy has been out of use, so that the next handler must wait for a check. */
   isInDoubt = true;
   readonly #parts: CopyParts;
-  #entries = new Entries();
-  #version: Version | undefined;
-  #times: ScanTimes = { wakeUnixMs: undefined };
+  readonly #row: CachedRow;
   #checks: Check[] = [];
   /** The text of the last use, while it waits for {@link storeUse}. */
   #use: string | undefined;
@@ -108,23 +97,24 @@ export class Copy implements SessionEntries {
   constructor(key: KeyDigest, parts: CopyParts) {
     this.key = key;
     this.#parts = parts;
+    this.#row = new CachedRow(key, parts);
   }
 
   get isLoaded(): boolean {
-    return this.#version !== undefined && !this.#isWithheld;
+    return this.#row.version !== undefined && !this.#isWithheld;
   }
 
   get size(): number {
-    return this.#entries.size;
+    return this.#row.entries.size;
   }
 
   get characters(): number {
-    return this.#entries.characters;
+    return this.#row.entries.characters;
   }
 
   /** The time of the next alarm or expiry, as of the last load or commit. */
   get wakeUnixMs(): number | undefined {
-    return dueTimeOf(this.#times, this.#parts.idleMs);
+    return this.#row.wakeUnixMs;
   }
 
   /** Whether the entries include a write that is not committed yet. */
@@ -155,21 +145,21 @@ export class Copy implements SessionEntries {
   }
 
   get(name: string): string | undefined {
-    return this.#entries.get(name);
+    return this.#row.entries.get(name);
   }
 
   namesWith(prefix: string): ReadonlySet<string> {
-    return this.#entries.namesWith(prefix);
+    return this.#row.entries.namesWith(prefix);
   }
 
   /** @throws {RangeError} if a limit of the session would be exceeded */
   set(name: string, text: string | undefined): void {
-    const error = text === undefined ? undefined : this.#entries.errorOf(name, text);
+    const error = text === undefined ? undefined : this.#row.entries.errorOf(name, text);
     if (error !== undefined) {
       this.#parts.count('too-large');
       throw new RangeError(error);
     }
-    if (this.#entries.set(name, text, 0)) this.commit().changes.set(name, text ?? null);
+    if (this.#row.entries.set(name, text, 0)) this.commit().changes.set(name, text ?? null);
   }
 
   /** Makes the next round a commit. Even one without changes fences every other writer that has the present version. */
@@ -189,7 +179,7 @@ export class Copy implements SessionEntries {
 
   /** Stores the last use in a commit of its own. No handler shares its fate, so a full database serves reads. */
   storeUse(text: string): void {
-    if (this.#entries.errorOf(lastUseEntry, text) !== undefined) return;
+    if (this.#row.entries.errorOf(lastUseEntry, text) !== undefined) return;
     this.#use = text;
     this.#parts.due(this);
   }
@@ -205,7 +195,7 @@ export class Copy implements SessionEntries {
 
   /** Skips the load of a session whose key has just been made up. */
   beginEmpty(): void {
-    this.#version ??= noVersion;
+    this.#row.version ??= noVersion;
     this.isInDoubt = false;
   }
 
@@ -250,7 +240,7 @@ export class Copy implements SessionEntries {
     this.#sent = { lane, checks, round: this.next.isCommit ? undefined : this.#takeRound() };
     count(isLoaded ? 'check' : 'load');
     lane.add({
-      item: { key, known: this.#version, receipts: checks.flatMap(({ receipts }) => receipts) },
+      item: { key, known: this.#row.version, receipts: checks.flatMap(({ receipts }) => receipts) },
       characters: storeLimits.sessionCharacters,
       abandon: () => this.#abandonLoad(),
       stalled: () => this.giveUp(),
@@ -266,36 +256,24 @@ export class Copy implements SessionEntries {
 
   /** A large session may be the reason why a batch fails, so a first load is repeated only while a caller waits. */
   #abandonLoad(): boolean {
-    if (this.#version !== undefined || this.hasChecks || this.#hasWork) return false;
+    if (this.#row.version !== undefined || this.hasChecks || this.#hasWork) return false;
     this.#sent = undefined;
     return true;
   }
 
   /** Returns whether there was a use to send. */
   #sendUse(): boolean {
-    const { commits: lane, idleMs, count } = this.#parts;
     const text = this.#use;
     this.#use = undefined;
-    if (text === undefined || lane.isDown) return false;
+    if (text === undefined || this.#parts.commits.isDown) return false;
     this.#wasLastLoad = false;
-    const get = (name: string): string | undefined =>
-      name === lastUseEntry ? text : this.get(name);
-    const times = scanTimesOf(
-      { key: this.key, get, namesWith: (it) => this.namesWith(it) },
-      idleMs,
-    );
-    const item = this.#commitOf([[lastUseEntry, text]], [], times);
-    this.#sent = { lane, round: undefined, checks: [] };
-    count('commit');
-    lane.add({
-      item,
-      characters: charactersOf(item),
-      stalled: () => this.giveUp(),
+    const item = this.#row.commitOfUse(this.label.name, text);
+    const operation = this.#beginCommit(item, undefined);
+    this.#parts.commits.add({
+      ...operation,
       done: (snapshot) => {
-        this.#version = item.to;
-        this.#times = times;
-        if (!this.next.changes.has(lastUseEntry)) this.#entries.set(lastUseEntry, text, 0);
-        this.#end(snapshot);
+        this.#row.useStored(item, this.next.changes.has(lastUseEntry) ? undefined : text);
+        operation.done(snapshot);
       },
       // After any other failure the commit may have been applied, and only its result shows the session's version.
       abandon: ({ kind }) => {
@@ -310,45 +288,31 @@ export class Copy implements SessionEntries {
 
   #sendCommit(): void {
     const parts = this.#parts;
-    const { commits: lane } = parts;
     if (this.next.changes.size > 0) parts.committing(this);
     const round = this.#takeRound();
-    const changes = [...round.changes];
+    const item = this.#row.commitOf(this.label.name, [...round.changes], round.receipts);
     round.changes.clear();
-    if (changes.length > 0) this.#use = undefined;
-    if (changes.some(([name]) => !name.startsWith(entryPrefixes.value)))
-      this.#times = scanTimesOf(this, parts.idleMs);
-    const item = this.#commitOf(changes, round.receipts, this.#times);
-    this.#sent = { lane, round, checks: [] };
-    parts.count('commit');
-    const add = (): void =>
-      lane.add({
-        item,
-        characters: charactersOf(item),
-        stalled: () => this.giveUp(),
-        done: (snapshot) => {
-          this.#version = item.to;
-          this.#end(snapshot);
-        },
-        rejected: (fault) => this.#rejected(fault),
-      });
+    if (item.changes.length > 0) this.#use = undefined;
+    const operation = this.#beginCommit(item, round);
+    const add = (): void => parts.commits.add(operation);
     // A receipt speaks of a dialog, which must survive this process if the commit does.
     if (round.receipts.length === 0) add();
     else parts.whenReplicated(this.key, add);
   }
 
-  #commitOf(changes: Commit['changes'], receipts: readonly string[], times: ScanTimes): Commit {
-    const { newVersion, unixMs } = this.#parts;
-    const { key, label } = this;
-    const versions = { from: this.#version!, to: newVersion() };
+  /** Makes a commit the operation that is under way. The caller adds the result to the lane. */
+  #beginCommit(item: Commit, round: Round | undefined): Operation<Commit, Snapshot | undefined> {
+    this.#sent = { lane: this.#parts.commits, round, checks: [] };
+    this.#parts.count('commit');
     return {
-      key,
-      name: label.name,
-      ...versions,
-      changes,
-      receipts,
-      ...times,
-      ...ageOfRow(this, unixMs()),
+      item,
+      characters: charactersOf(item),
+      stalled: () => this.giveUp(),
+      done: (snapshot) => {
+        this.#row.version = item.to;
+        this.#end(snapshot);
+      },
+      rejected: (fault) => this.#rejected(fault),
     };
   }
 
@@ -382,12 +346,10 @@ export class Copy implements SessionEntries {
     if (!this.lastWrite.isAwaited) this.#parts.lost(this);
   }
 
-  #replace({ version, name, entries }: Snapshot): void {
+  #replace(snapshot: Snapshot): void {
+    const { name } = snapshot;
     this.generation++;
-    this.#version = version;
-    this.#entries = new Entries();
-    this.#entries.merge(entries.map(([entry, text]) => [entry, 1, text]));
-    this.#times = scanTimesOf(this, this.#parts.idleMs);
+    this.#row.replace(snapshot);
     const stored = storedLabelOf(name, this);
     this.label = mayBeSameOwner(stored, this.label) ? completedLabel(stored, this.label) : stored;
     if (this.label.name !== name && this.size > 0) this.commit();
@@ -395,8 +357,7 @@ export class Copy implements SessionEntries {
 
   #rejected(fault: StoreFault): void {
     const rounds = this.#endRounds('conflict');
-    this.#version = undefined;
-    this.#entries = new Entries();
+    this.#row.forget();
     this.isInDoubt = true;
     this.#parts.rejected(this, fault);
     for (const round of rounds) round.release();
