@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { callCountLimits, probeLimits } from '../../src/cluster/calls/limits.ts';
+import { sessionLimits } from '../../src/sessions/replication/limits.ts';
 import { banDefaults, banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
 import { transactionLimits } from '../../src/protocol/sip/limits.ts';
 import { collidingKeys } from '../sim/own-sessions/site.ts';
@@ -9,7 +10,7 @@ import type { TextMessage } from '../sim/site/text-message.ts';
 import type { Row } from './options.ts';
 import type { Member, Party } from './rig/deployment.ts';
 import { hasFailedOver } from './rig/journal.ts';
-import { closeLaterMs } from './rig/module-agent.ts';
+import { callback, closeLaterMs } from './rig/module-agent.ts';
 import { Office } from './rig/office.ts';
 import type { Plan } from './rig/plan.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
@@ -1024,6 +1025,51 @@ scenario(
   },
   { hasDatabase: true },
 ).without(...similar, { instances: 'sidecar' }, { instances: 'remote' });
+
+scenario(
+  'database-restart',
+  async (rig) => {
+    const { deployment, journal } = rig;
+    const { call } = rig.dial(rig.caller(), rig.inside(busy, callback.user));
+    await rig.finish('a call that asks for a callback', [call], 486);
+    await rig.pass(100);
+    for (const peer of deployment.peers) rig.killPeer(peer);
+    await Promise.all(deployment.peers.map((peer) => deployment.startPeer(peer)));
+    journal.deadServers.clear();
+    await rig.pass(callback.delayMs + spreadMs);
+
+    /** Keeps the sessions busy, and returns the instances that have served them last. */
+    const use = async (durationMs: number, page = 'owned'): Promise<string> => {
+      const instances: (string | undefined)[] = [];
+      for (const endMs = deployment.nowMs + durationMs; deployment.nowMs < endMs;) {
+        for (let at = 0; at < several; at++)
+          instances[at] = await rig.browser().visit(`/${page}/${at}`, `?room=account${at}`);
+        await rig.pass(1_000);
+      }
+      return instances.join();
+    };
+    const homes = await use(1, 'own');
+    for (const peer of deployment.peers) {
+      let hasStopped = false;
+      void deployment.terminatePeer(peer, Infinity).then(() => (hasStopped = true));
+      await use(spreadMs);
+      await rig.until(`${peer} has stopped`, () => hasStopped);
+      await deployment.startPeer(peer);
+      await use(spreadMs);
+    }
+    const now = await use(sessionLimits.returnRetryMs + 2 * spreadMs);
+    rig.expect(now === homes, `the sessions are at ${now} instead of ${homes}`);
+    const { length } = journal.internalRequests;
+    rig.expect(length === 1, `the alarm of the call has fired ${length} times`);
+  },
+  { hasDatabase: true },
+).without(
+  ...sipOnly,
+  { instances: 'sidecar' },
+  { instances: 'remote' },
+  { key: 'rule' },
+  { web: 'rules' },
+);
 
 // Every browser forges X-Forwarded-For and X-Forwarded-Host.
 scenario('client-address', async (rig) => {

@@ -139,7 +139,7 @@ function* httpLines({ plan, journal, records, browserHost }: Evidence): Iterable
     yield* compare(`the access log line of ${path}`, found, {
       ...common,
       status,
-      instance,
+      instance: instance && loggedInstance(journal, instance),
       end: 'completed',
     });
   }
@@ -178,6 +178,14 @@ function* compare(name: string, found: readonly Line[], expected: Line): Iterabl
   }
 }
 
+/** A module that has handed its sessions over is still named for the requests that it forwards. */
+function loggedInstance(journal: Evidence['journal'], instance: string): unknown {
+  const drained = [...journal.replaced].flatMap((it) =>
+    journal.deadServers.has(it) ? [] : it.name,
+  );
+  return drained.length === 0 ? instance : (it: string) => [instance, ...drained].includes(it);
+}
+
 /** Returns the members that say where a request came from and where it went. */
 function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
   const from = exchange.sent!.party;
@@ -189,10 +197,6 @@ function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
   const isOutgoing =
     to === undefined ? isLimited || exchange.setsResumePoint : to.role !== 'server';
   const instance = isOutgoing ? from.name : to?.name;
-  // A module that has handed its sessions over is still named for the requests that it forwards.
-  const drained = [...journal.replaced].flatMap((it) =>
-    journal.deadServers.has(it) ? [] : it.name,
-  );
   // No party sees an attempt at a dead server, or at the dead gateway with which a route begins.
   const isRouted =
     isOutgoing && exchange.message.uri.endsWith(`@${domain}`) && plan.hasRoutes === true;
@@ -202,10 +206,7 @@ function routingOf({ plan, journal }: Evidence, exchange: Exchange): Line {
     status: final?.message.status,
     direction: isIncoming ? 'incoming' : isOutgoing ? 'outgoing' : 'internal',
     trunk: isFromTrunk(plan, exchange) || to?.role === 'gateway' ? plan.trunk : lastTrunk,
-    ...(instance !== undefined && {
-      instance:
-        drained.length === 0 ? instance : (it: string) => [instance, ...drained].includes(it),
-    }),
+    ...(instance !== undefined && { instance: loggedInstance(journal, instance) }),
     attempts:
       unseenMax === 0
         ? receivers.length

@@ -8,6 +8,8 @@ import { pageHeaders, type Agent, type Observer } from './deployment.ts';
 import { domain } from './plan.ts';
 
 export const closeLaterMs = 7_000;
+/** A call to this user sets an alarm, which requests a page with `context.fetch`. The response waits for `sync()`. */
+export const callback = { user: 'callback', delayMs: 30_000 } as const;
 
 /** A call of a module. The agent and the handle change when another instance takes the session over. */
 interface Leg {
@@ -57,7 +59,13 @@ export class ModuleAgent implements Agent {
   readonly module: embedded.CreateApplication = (context) => {
     this.#context = context;
     return {
-      sip: (request) => this.#serve(request),
+      sip: (request) => {
+        const { method, session } = request;
+        if (method !== 'INVITE' || !request.header('to')!.includes(`:${callback.user}@`))
+          return this.#serve(request);
+        session.setAlarm(callback.user, Date.now() + callback.delayMs);
+        return session.sync().then(() => this.#serve(request));
+      },
       http: (request) => this.#serveWeb(request),
       async alarm(session, room) {
         await context.fetch(room, '/close', { session });
