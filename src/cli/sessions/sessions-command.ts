@@ -49,7 +49,7 @@ export function addSessions(program: Command, out: CliOutput, done: Done): void 
       add(
         'list',
         'list the sessions that have values or alarms',
-        'Prints one line for each session, with its digest and its routing key. A session of a cookie has no routing key.',
+        'Prints one line for each session, with its digest and its routing key. A session of a cookie or of a Call-ID has no routing key.',
       ),
     )
       .argument('[prefix]', 'only the routing keys that start with this text')

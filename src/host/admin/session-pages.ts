@@ -3,7 +3,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import { isPoolKnown, poolOfInstance } from '../../cluster/routing/instance-pool.ts';
 import type { KeyDeriver } from '../../cluster/routing/routing-key.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
-import { digestInPool, isDigestOfCall, isSessionDigest } from '../../protocol/ring/index.ts';
+import { digestInPool, isSessionDigest } from '../../protocol/ring/index.ts';
 import type { SessionCatalog } from '../../sessions/catalog/catalog.ts';
 import { catalogLimits } from '../../sessions/catalog/limits.ts';
 import { CatalogError } from '../../sessions/catalog/listings.ts';
@@ -129,13 +129,7 @@ function sessionAt(
   { key, digest, pool }: Record<'key' | 'digest' | 'pool', string | undefined>,
 ): { readonly digest: KeyDigest; readonly name?: string } {
   if (key === undefined) {
-    if (
-      pool === undefined &&
-      digest !== undefined &&
-      isSessionDigest(digest) &&
-      !isDigestOfCall(digest)
-    )
-      return { digest };
+    if (pool === undefined && digest !== undefined && isSessionDigest(digest)) return { digest };
     throw new CatalogError(
       400,
       'name the session by its routing key, or without a pool by a digest from "sailring sessions list"',

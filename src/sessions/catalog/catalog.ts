@@ -9,7 +9,7 @@ import type { SessionAccess } from '../module/session-access.ts';
 import type { SessionLabel } from '../module/session-entries.ts';
 import type { SessionRouter } from '../replication/session-router.ts';
 import { SessionStoreError } from '../store/store-error.ts';
-import type { DatabaseCatalog } from './database-catalog.ts';
+import type { BackupChange, DatabaseCatalog } from './database-catalog.ts';
 import { catalogLimits } from './limits.ts';
 import {
   CatalogError,
@@ -117,6 +117,40 @@ export class SessionCatalog {
 
   /** Applies a change at the session's instance, and resolves once it is committed or replicated. */
   async edit(
+    key: KeyDigest,
+    label: SessionLabel,
+    change: SessionChange,
+  ): Promise<SessionData | Outcome> {
+    if (!isDigestOfCall(key) || change.kind === 'import')
+      return this.#editAtInstance(key, label, change);
+    if (change.kind === 'set')
+      throw new CatalogError(
+        409,
+        `the session ${key} belongs to a Call-ID, so only its module can set values; use "get" or "delete", or give the call a routing key`,
+      );
+    return this.#editOfCall(key, change);
+  }
+
+  /**
+   * The session of a Call-ID lives in memory, where a change also updates its backup. The database may have a backup that no
+   * instance has restored, so it gets the change too.
+   */
+  async #editOfCall(key: KeyDigest, change: BackupChange): Promise<SessionData | Outcome> {
+    const inMemory = (): Promise<SessionData | Outcome | CatalogError> =>
+      this.#editAtInstance(key, {}, change).catch((error: unknown) => {
+        if (error instanceof CatalogError && error.status === 404) return error;
+        throw error;
+      });
+    const held = await inMemory();
+    const backup = await this.#options.database?.edit(key, change);
+    // An instance may have restored the backup between the two steps.
+    if (backup !== undefined && change.kind === 'delete') await inMemory();
+    const result = held instanceof CatalogError ? (backup ?? held) : held;
+    if (result instanceof CatalogError) throw result;
+    return result;
+  }
+
+  #editAtInstance(
     key: KeyDigest,
     label: SessionLabel,
     change: SessionChange,

@@ -26,9 +26,10 @@ import {
   type Version,
 } from '../store/driver.ts';
 import { catalogLimits } from './limits.ts';
-import { inPages, type Page, type Selection } from './listings.ts';
+import { CatalogError, inPages, type Page, type Selection } from './listings.ts';
 import { moveStep } from './pool-move.ts';
 import type { HashedSession, MoveOrder, MoveParts, MoveStep } from './pool-move.ts';
+import { applyChange, type SessionChange } from './session-change.ts';
 import {
   dataOf,
   DetachedEntries,
@@ -46,6 +47,8 @@ export interface DatabaseCatalogOptions {
   readonly unixMs: () => number;
   readonly random: () => number;
 }
+
+export type BackupChange = Extract<SessionChange, { kind: 'get' | 'delete' }>;
 
 const absent: Snapshot = { version: noVersion, name: undefined, entries: [] };
 
@@ -82,6 +85,20 @@ export class DatabaseCatalog {
     for (const data of sessions)
       all.push(outcomes.get(data) ?? (await this.#writeColliding(data, mayOverwrite)));
     return all;
+  }
+
+  /** Reads or deletes in the backup of a Call-ID's session. Returns undefined if the backup lacks what the change names. */
+  async edit(key: KeyDigest, change: BackupChange): Promise<SessionData | undefined> {
+    const { driver, unixMs } = this.#options;
+    let [{ snapshot: stored } = {}] = await driver.load([{ key, known: undefined, receipts: [] }]);
+    for (let round = 0; round < commitsPerSessionMax; round++) {
+      const data = applyChange(new DetachedEntries(key, stored!.entries), change, unixMs());
+      if (typeof data === 'string' || data instanceof CatalogError) return undefined;
+      const commit = change.kind === 'get' ? 'same' : this.#importOf(data, stored!, true);
+      [stored] = typeof commit === 'string' ? [] : await driver.commit([commit]);
+      if (stored === undefined) return data;
+    }
+    throw new CatalogError(503, `an instance keeps changing the session ${key}; try again`);
   }
 
   /** Moves some sessions to another pool. */

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { importErrorOf } from '../../../src/sessions/catalog/session-data.ts';
+import { sessionPages } from '../../../src/host/admin/session-pages.ts';
+import type { Page } from '../../../src/sessions/catalog/listings.ts';
+import { importErrorOf, type SessionData } from '../../../src/sessions/catalog/session-data.ts';
 import type { EmbeddedApplication, Session } from '../../../src/sessions/module/interface.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import type { ClusterOptions } from '../../../src/testing/interface.ts';
@@ -231,6 +233,41 @@ describe('The session of a call without a routing key', () => {
     }
     assert.ok(runs >= 3 && runs <= 8, `${runs} runs`);
   });
+
+  for (const isHeld of [true, false])
+    it(`can be read and deleted by its listed digest, ${isHeld ? 'in memory' : 'as a mere backup'}`, async () => {
+      const { cluster, simulation, call, fired, rows, restartAll } = await site();
+      await call();
+      if (!isHeld) {
+        for (const { name, core } of simulation.running) {
+          const { held, copies } = core.sessions!.store.status;
+          if (held + copies > 0) cluster.kill(name);
+        }
+        await cluster.run(20_000);
+      }
+      const { catalog, view } = simulation.running[0]!.core;
+      const routes = sessionPages({ catalog, view, keys: () => assert.fail() }, () => undefined);
+      await import('../../../src/host/admin/openapi/shapes.ts');
+      const post = async (action: string, body: object) => {
+        const { serve } = routes.find(({ path }) => path === `/sessions/${action}`)!;
+        const request = { by: 'test', body: () => Promise.resolve(JSON.stringify(body)) };
+        const reply = serve(request as Parameters<typeof serve>[0]);
+        await cluster.run(2_000);
+        const { status, body: text } = await reply;
+        return { status, ...(JSON.parse(String(text)) as SessionData & { sessions: Page }) };
+      };
+      const { digest } = (await post('list', {})).sessions[0]!;
+      assert.deepEqual((await post('get', { digest })).values, [{ name: 'number', value: 42 }]);
+      assert.equal((await post('set', { digest, name: 'number', value: 1 })).status, 409);
+      const { values, alarms } = await post('delete', { digest, name: 'number' });
+      assert.deepEqual([values, alarms!.length, rows()], [[], 1, 1]);
+      assert.deepEqual([(await post('delete', { digest })).status, rows()], [200, 0]);
+      assert.equal((await post('get', { digest })).status, 404);
+      await cluster.run(60_000);
+      await restartAll();
+      await cluster.run(60_000);
+      assert.deepEqual([fired, rows()], [[], 0]);
+    });
 
   it('can be exported and imported', async () => {
     const { cluster, simulation, call, fired, database } = await site();
