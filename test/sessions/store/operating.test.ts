@@ -145,7 +145,8 @@ describe('A database that goes back in time', () => {
     await write();
     assert.deepEqual([count('rewound'), notices()], [0, '']);
     const countOf = database.tables.countOf.bind(database.tables);
-    database.tables.countOf = (writer) => countOf(writer) - 1;
+    // A commit that overlaps a check makes up for one lost batch.
+    database.tables.countOf = (writer) => countOf(writer) - 2;
     await write();
     assert.equal(count('rewound'), 1);
     assert.match(notices(), /go back in time/u);
