@@ -101,11 +101,11 @@ export class SessionDatabase {
       changed: () => this.#outageChanged(),
     };
     const send: StoreDriver['commit'] = (batch) => this.#writes.commit(batch);
-    const siding: Lane<Commit, Snapshot | undefined> = new Lane({
+    const siding = new Lane<Commit, Snapshot | undefined>({
       ...events,
       send,
       isSingle: true,
-      changed: () => {
+      changed: (): void => {
         if (!siding.isDown || this.isDown || this.#parts.commits.fault !== undefined) return;
         limitedLog.warn(
           { keyDigest: siding.operations[0]?.item.key, cause: siding.fault?.message },

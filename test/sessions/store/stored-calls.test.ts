@@ -249,12 +249,12 @@ describe('The session of a call without a routing key', () => {
       const routes = sessionPages({ catalog, view, keys: () => assert.fail() }, () => undefined);
       await import('../../../src/host/admin/openapi/shapes.ts');
       const post = async (action: string, body: object) => {
-        const { serve } = routes.find(({ path }) => path === `/sessions/${action}`)!;
+        const route = routes.find(({ path }) => path === `/sessions/${action}`)!;
         const request = { by: 'test', body: () => Promise.resolve(JSON.stringify(body)) };
-        const reply = serve(request as Parameters<typeof serve>[0]);
+        const reply = route.serve(request as Parameters<typeof route.serve>[0]);
         await cluster.run(2_000);
         const { status, body: text } = await reply;
-        return { status, ...(JSON.parse(String(text)) as SessionData & { sessions: Page }) };
+        return { status, ...(JSON.parse(text) as SessionData & { sessions: Page }) };
       };
       const { digest } = (await post('list', {})).sessions[0]!;
       assert.deepEqual((await post('get', { digest })).values, [{ name: 'number', value: 42 }]);
