@@ -252,8 +252,8 @@ export class EmbeddedSip {
   }
 
   /**
-   * Rejects a request that may have stopped another process. That process may only be paused, so an INVITE's receipt keeps it
-   * from answering later.
+   * Rejects a request that may have stopped another process. That process may only be paused. If its handler of an INVITE uses
+   * a stored value, the receipt keeps it from answering later.
    */
   #rejectInterrupted(request: IncomingRequest, instance: string): void {
     const { method, visit } = request;

@@ -295,7 +295,8 @@ export class Gates {
     const visits = this.#visits(own);
     if (visits.some((visit) => visit.hasConflict(key))) throw this.refuse('conflict', own);
     if (!copy.isLoaded) stored!.load(copy);
-    const isRefused = isWrite && stored!.isDown && visits.some(({ hasClient }) => hasClient);
+    const isRefused =
+      isWrite && (stored!.isDown || copy.isStalled) && visits.some(({ hasClient }) => hasClient);
     if (!copy.isLoaded || isRefused) throw this.refuse('down', own);
     if (isWrite && visits.some((it) => it.key === key && it.admitsWrite?.() === false))
       return false;

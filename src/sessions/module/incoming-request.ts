@@ -48,7 +48,7 @@ export interface IncomingRequestParts {
   /** Returns the To tag for responses, unless the module supplies its own. */
   readonly toTag: () => string;
   readonly send: (response: ResponseParts) => void;
-  /** Called when the handler has responded and returned, or has left the response to a callee. */
+  /** Called when the module has responded and its handler has finished, although the response may still wait at the gate. */
   readonly dealtWith: () => void;
   /** The headers to add to responses that the peer generates. */
   readonly ownHeaders: readonly Field[];
@@ -305,7 +305,10 @@ export class IncomingRequest implements EmbeddedSipRequest {
     this.#isClosed = true;
     this.visit.session = undefined;
     this.visit.awaitsAnswer = this.visit.hasClient = false;
-    if (this.#isHandled) this.visit.end();
+    if (this.#isHandled) {
+      this.visit.end();
+      this.#parts.dealtWith();
+    }
     this.closed?.();
   }
 
@@ -337,7 +340,6 @@ export class IncomingRequest implements EmbeddedSipRequest {
   connecting(): void {
     this.#connecting++;
     this.visit.hasRung = true;
-    this.#parts.dealtWith();
   }
 
   /** Records that an outgoing call from `connect` has failed, with no response if it could not be placed. */

@@ -1,5 +1,6 @@
 import { BoundedCache } from '../../base/bounded-cache.ts';
 import { fnv1aText } from '../../base/fnv1a.ts';
+import type { KeyDigest } from '../../base/key-digest.ts';
 import {
   runnerOf,
   type Messenger,
@@ -25,9 +26,11 @@ export interface RunningRequestsOptions {
   /** The start time of this process in seconds. */
   readonly epoch: number;
   readonly now: () => number;
+  /** The Unix time at which `now` was 0. */
+  readonly originMs: number;
   readonly messenger: Messenger;
   /** Lists the other processes that run a module and have a link to this one. */
-  readonly witnesses: () => readonly string[];
+  readonly witnesses: () => readonly Runner[];
   readonly isRunning: (process: Runner) => boolean;
 }
 
@@ -39,12 +42,10 @@ interface OwnRequest {
 }
 
 interface Waiting {
+  readonly request: SipMessage;
   readonly proceed: () => void;
   isReady: boolean;
 }
-
-/** The peer responds to these requests itself, or they belong to another request's transaction. */
-const methodsWithoutHandler = new Set(['ACK', 'BYE', 'CANCEL']);
 
 export class RunningRequests {
   readonly #options: RunningRequestsOptions;
@@ -52,20 +53,24 @@ export class RunningRequests {
   readonly #witnessed = new BoundedCache<Runner & { untilMs: number }>(
     sessionLimits.requestsRemembered,
   );
-  /** The requests that wait for their witness, and those that must not overtake them. */
-  readonly #line: Waiting[] = [];
-  #isReleasing = false;
+  /** The requests of each session that wait for their witness, and those that must not overtake them. */
+  readonly #lines = new Map<KeyDigest, Waiting[]>();
+  /** The request that is leaving its line. */
+  #released: SipMessage | undefined;
 
   constructor(options: RunningRequestsOptions) {
     this.#options = options;
   }
 
-  /** Returns false if the module may get a request now. Otherwise it calls `proceed` later, in the order of arrival. */
-  hold(request: SipMessage, proceed: () => void): boolean {
-    const waiting = { proceed, isReady: false };
-    waiting.isReady = !this.#report(request, () => this.#release(waiting));
-    if (waiting.isReady && (this.#isReleasing || this.#line.length === 0)) return false;
-    this.#line.push(waiting);
+  /** Returns false if the module may get a request now. Otherwise it calls `proceed` later, in the session's order of arrival. */
+  hold(key: KeyDigest, request: SipMessage, proceed: () => void): boolean {
+    if (request === this.#released) return false;
+    const waiting = { request, proceed, isReady: false };
+    waiting.isReady = !this.#report(request, () => this.#release(key, waiting));
+    const line = this.#lines.get(key) ?? [];
+    if (waiting.isReady && line.length === 0) return false;
+    line.push(waiting);
+    this.#lines.set(key, line);
     return true;
   }
 
@@ -105,11 +110,16 @@ export class RunningRequests {
 
   /** Returns false if the request needs no report, or has had it. Otherwise it calls `done` later. */
   #report(request: SipMessage, done: () => void): boolean {
-    if (methodsWithoutHandler.has(request.method) || !isRetransmitted(request)) return false;
-    const { messenger, witnesses, self, epoch } = this.#options;
+    // These two follow an INVITE, which no other process has.
+    if (request.method === 'ACK' || request.method === 'CANCEL' || !isRetransmitted(request))
+      return false;
+    const { messenger, witnesses, self, epoch, originMs, now } = this.#options;
     const id = idOf(request);
     if (this.#own.peek(id) !== undefined) return false;
-    const own = { witness: witnessOf(id, witnesses()), former: this.#unfinishedAt(id) };
+    const own = {
+      witness: witnessOf(id, witnesses(), originMs + now()),
+      former: this.#unfinishedAt(id),
+    };
     this.#own.setComputed(id, own);
     if (own.witness === undefined) return false;
     const query = { kind: 'begin-request', request: id, instance: self, epoch } as const;
@@ -120,13 +130,15 @@ export class RunningRequests {
     return true;
   }
 
-  #release(waiting: Waiting): void {
+  #release(key: KeyDigest, waiting: Waiting): void {
+    const line = this.#lines.get(key)!;
     waiting.isReady = true;
-    this.#isReleasing = true;
-    try {
-      while (this.#line[0]?.isReady === true) this.#line.shift()!.proceed();
-    } finally {
-      this.#isReleasing = false;
+    while (line[0]?.isReady === true) {
+      const { request, proceed } = line.shift()!;
+      if (line.length === 0) this.#lines.delete(key);
+      this.#released = request;
+      proceed();
+      this.#released = undefined;
     }
   }
 }
@@ -136,11 +148,16 @@ function idOf({ callId, fromTag = '', cseqNumber, method }: SipMessage): string 
   return hash64(callId, ` ${fromTag} ${cseqNumber} ${method}`);
 }
 
-/** Uses rendezvous hashing, so the failure of one process changes no other's rank. */
-function witnessOf(id: string, candidates: readonly string[]): string | undefined {
-  const rankOf = (name: string): number => fnv1aText(id, fnv1aText(name));
-  return candidates.reduce<string | undefined>(
-    (best, name) => (best === undefined || rankOf(name) > rankOf(best) ? name : best),
-    undefined,
-  );
+/**
+ * Uses rendezvous hashing, so the failure of one process changes no other's rank. A process that has just started ranks
+ * last, because it has missed the earlier reports.
+ */
+function witnessOf(id: string, candidates: readonly Runner[], unixMs: number): string | undefined {
+  const rankOf = ({ instance, epoch }: Runner): number => {
+    const isNew = unixMs - epoch * 1_000 < sessionLimits.runningRequestMs;
+    return fnv1aText(id, fnv1aText(instance)) - (isNew ? 2 ** 32 : 0);
+  };
+  let best = candidates[0];
+  for (const candidate of candidates) if (rankOf(candidate) > rankOf(best!)) best = candidate;
+  return best?.instance;
 }

@@ -45,7 +45,7 @@ import {
   type ClusterView,
   type InstanceStatus,
 } from '../../cluster/view/index.ts';
-import type { Messenger } from '../../cluster/messages/index.ts';
+import type { Messenger, Runner } from '../../cluster/messages/index.ts';
 import { callName } from '../../cluster/calls/call-names.ts';
 import { digestAt } from '../../cluster/routing/instance-pool.ts';
 
@@ -110,7 +110,7 @@ export class SessionRouter {
   #unable: readonly string[] = [];
   /** The other instances that have this instance's gossip address, and therefore fail together with its host. */
   #sameHost: readonly string[] = [];
-  #otherModules: readonly string[] = [];
+  #otherModules: readonly Runner[] = [];
   /**
    * The fingerprint ({@link stateOf}) of the cluster at the last call of {@link viewChanged}, kept to detect changes.
    */
@@ -168,9 +168,9 @@ export class SessionRouter {
     this.running = new RunningRequests({
       self,
       epoch,
-      now: time.now,
+      ...this.#time,
       messenger: options.messenger,
-      witnesses: () => this.#otherModules.filter((name) => options.links().isUp(name)),
+      witnesses: () => this.#otherModules.filter(({ instance }) => options.links().isUp(instance)),
       isRunning: ({ instance, epoch: started }) =>
         started === this.#epochOf(instance) && options.links().isUp(instance),
     });
@@ -210,8 +210,8 @@ export class SessionRouter {
       .map(({ name }) => name);
     this.#otherModules = [...instances.values()]
       .filter(({ name, sessions }) => sessions === 'module' && name !== self)
-      .map(({ name }) => name)
-      .filter((name) => !this.#unable.includes(name));
+      .filter(({ name }) => !this.#unable.includes(name))
+      .map(({ name }) => ({ instance: name, epoch: this.#epochOf(name) ?? 0 }));
     this.store.viewChanged();
   }
 
@@ -298,7 +298,8 @@ export class SessionRouter {
   sip(message: Buffer, envelope: Envelope, request: SipMessage, here: () => boolean): boolean {
     // An upstream server responds only to its own peer, so its requests are never forwarded.
     if (this.values !== undefined) return here();
-    if (this.#isForRingingCall(request)) return here();
+    if (this.#isForRingingCall(request))
+      return this.running.hold(envelope.keyDigest, request, () => this.#resume(here)) || here();
     const former = envelope.hop < 2 ? this.#instanceWith(envelope.transaction) : undefined;
     if (former !== undefined && this.#sendSip(former, message, envelope)) return true;
     const isInDialog = request.toTag !== undefined;
@@ -347,9 +348,15 @@ export class SessionRouter {
     const primary = this.#primaryFor(envelope);
     if (primary !== undefined && this.#passSip(primary, message, envelope)) return true;
     const again = (): boolean => this.sip(message, envelope, request, here);
+    const witnessed = (): void =>
+      this.#resume(
+        this.store.holderOf(keyDigest) === undefined && !this.store.hasLeft(keyDigest)
+          ? serve
+          : again,
+      );
     const serve = (): boolean => {
       if (this.#gate.hasShut(keyDigest, request.toTag !== undefined)) return again();
-      if (this.running.hold(request, () => this.#resume(again))) return true;
+      if (this.running.hold(keyDigest, request, witnessed)) return true;
       if (request.toTag === undefined) this.store.admitted(keyDigest);
       return here();
     };

@@ -94,21 +94,21 @@ describe('A SIP request over UDP whose handler stops its peer', () => {
         for (const call of calls) assert.equal((await call.send({ method: 'BYE' })).status, 200);
       });
 
-  it('is run again if its handler had left the response to a callee', async () => {
+  it('stops one peer if that happens after a callee has rejected the call', async () => {
     const uri = 'sip:bob@192.0.2.2';
-    const runs: string[] = [];
+    const victims: string[] = [];
     const { cluster } = await storedSite(({ instance }) => ({
-      sip(request) {
-        runs.push(instance);
-        return request.connect({ uri });
+      async sip(request) {
+        await request.connect({ uri });
+        await sleep(30);
+        victims.push(instance);
+        cluster.kill(instance);
       },
     }));
-    cluster.phone(uri).whenCalled = 'silent';
+    cluster.phone(uri).whenCalled = 486;
     cluster.phone('sip:ann@192.0.2.1').call(account);
-    await cluster.run(200);
-    cluster.kill(runs[0]!);
-    await cluster.run(5_000);
-    assert.equal(runs.length, 2);
+    await cluster.run(40_000);
+    assert.equal(victims.length, 1);
   });
 
   it('is run at the next instance after a 503 from a callback', async () => {
@@ -123,4 +123,32 @@ describe('A SIP request over UDP whose handler stops its peer', () => {
     await cluster.run(5_000);
     assert.equal(call.state, 'established');
   });
+});
+
+it('The requests of a new session keep their order just after a peer has joined', async () => {
+  const seen: string[] = [];
+  const { cluster, simulation } = await storedSite(() => ({
+    sip(request) {
+      seen.push(`${request.user} ${request.header('Subject')}`);
+      request.respond({ status: 200 });
+    },
+  }));
+  await cluster.start();
+  const ann = cluster.phone('sip:ann@192.0.2.1');
+  const users = Array.from({ length: 30 }, (_, at) => `acc${at}`);
+  const send = (user: string, subject: string) =>
+    ann.send({
+      method: 'MESSAGE',
+      uri: `sip:${user}@sailring.test`,
+      headers: [['Subject', subject]],
+    });
+  for (const from of cluster.instances)
+    for (const to of cluster.instances) simulation.congest(from, to, 2);
+  for (const [at, user] of users.entries()) {
+    void send(user, 'first');
+    await cluster.run(8 + (at % 12));
+    await send(user, 'second');
+  }
+  const swapped = users.filter((it) => seen.indexOf(`${it} first`) > seen.indexOf(`${it} second`));
+  assert.deepEqual([seen.length, swapped], [60, []]);
 });
