@@ -193,14 +193,14 @@ export class EmbeddedSip {
 
   #deliver(message: SipMessage, transaction: ServerTransaction | undefined, visit: Visit): void {
     const { application, dialogs, gates, outlet } = this.#options;
-    const dealtWith = (): void => outlet.running?.ended(message);
+    const finished = (): void => outlet.running?.ended(message);
     const request: IncomingRequest = new IncomingRequest({
       message,
       visit,
       gates,
       toTag: () => transaction?.toTag ?? '',
       send: (response) => this.#send(request, transaction, response),
-      dealtWith,
+      finished,
       ownHeaders: application.sipHeaders ?? [],
       actions: dialogs,
       authenticator: this.#options.authenticator,
@@ -212,7 +212,7 @@ export class EmbeddedSip {
     if (disposition === 'bridged') {
       const intercept = (): unknown => application.intercept?.(request);
       return this.#handle(request, intercept, () => {
-        dealtWith();
+        finished();
         dialogs.relay(request);
       });
     }

@@ -48,8 +48,8 @@ export interface IncomingRequestParts {
   /** Returns the To tag for responses, unless the module supplies its own. */
   readonly toTag: () => string;
   readonly send: (response: ResponseParts) => void;
-  /** Called when the module has responded and its handler has finished, although the response may still wait at the gate. */
-  readonly dealtWith: () => void;
+  /** Called when the final response has left and the handler has ended. */
+  readonly finished: () => void;
   /** The headers to add to responses that the peer generates. */
   readonly ownHeaders: readonly Field[];
   readonly actions: RequestActions;
@@ -305,11 +305,13 @@ export class IncomingRequest implements EmbeddedSipRequest {
     this.#isClosed = true;
     this.visit.session = undefined;
     this.visit.awaitsAnswer = this.visit.hasClient = false;
-    if (this.#isHandled) {
-      this.visit.end();
-      this.#parts.dealtWith();
-    }
+    if (this.#isHandled) this.#finish();
     this.closed?.();
+  }
+
+  #finish(): void {
+    this.visit.end();
+    this.#parts.finished();
   }
 
   onCancel(listener: () => void): void {
@@ -352,8 +354,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
   /** Records that the module's handler has finished. */
   handled(): void {
     this.#isHandled = true;
-    if (this.#isClosed || this.method === 'ACK') this.visit.end();
-    if (this.#isAccepted || this.#state !== 'open') this.#parts.dealtWith();
+    if (this.#isClosed || this.method === 'ACK') this.#finish();
     this.#settle();
   }
 
