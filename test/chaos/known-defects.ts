@@ -319,7 +319,7 @@ export const knownDefects: Readonly<Record<string, readonly KnownDefect[]>> = {
       },
       busyMs: 20381,
       row: 'instances=embedded,sprayer=per-packet,key=rule',
-      faults: [['power-cut', 4381, 70000, 0, 1]],
+      faults: [['power-cut', 4382, 70000, 0, 1]],
     },
   ],
   'The recovery of a call fails': [

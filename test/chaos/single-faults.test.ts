@@ -151,7 +151,7 @@ describe('one fault loses no write and no call of an embedded module', () => {
     const history = singleFaultHistory(80129);
     const outcome = await outcomeOf({
       ...history,
-      faults: [{ ...history.faults[0]!, atMs: 2_960 }],
+      faults: [{ ...history.faults[0]!, atMs: 2_970 }],
     });
     const kinds = new Set(outcome.violations.map(({ kind }) => kind));
     assert.deepEqual([...kinds], ['alarm-repeated'], report(outcome));
