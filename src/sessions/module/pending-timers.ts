@@ -35,6 +35,11 @@ export function timerFired(): void {
   timers?.fired(visit!);
 }
 
+/** Runs a library for the peer. Its timers belong to no session, although a handler may have caused the call. */
+export function outsideModule<Result>(call: () => Result): Result {
+  return starter.exit(call);
+}
+
 /** The timers of one instance's module, by session. */
 export class PendingTimers {
   readonly #timers = new Map<KeyDigest, PendingTimer[]>();

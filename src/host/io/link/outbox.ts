@@ -3,6 +3,7 @@ import type { Counters } from '../../../base/counters.ts';
 import type { Envelope } from '../../../cluster/routing/envelope.ts';
 import type { SipTarget } from '../../../proxy/sip-proxy/sip-target.ts';
 import type { Assignment } from '../../../protocol/sip/index.ts';
+import { setOwnTimeout } from '../node-internals/timer-watch.ts';
 import { withinTurn } from '../turn.ts';
 import { BatchEncoder } from './batch-encoder.ts';
 import type { HttpFrame, NoticeFrame } from './frame.ts';
@@ -125,8 +126,8 @@ export class Outbox {
     if (!this.#takesSmall('link_note_drops', this.#limits.laneQueueNoteBytesMax)) return false;
     const { noteDelayMs, sharedNoteDelayMs, framesPerBatch } = this.#limits;
     if (this.#notes.push({ transaction, assignment }) >= framesPerBatch) this.flush();
-    else if (isShared) this.#sharedNoteTimer ??= setTimeout(this.#endTurn, sharedNoteDelayMs);
-    else this.#noteTimer ??= setTimeout(this.#endTurn, noteDelayMs);
+    else if (isShared) this.#sharedNoteTimer ??= setOwnTimeout(this.#endTurn, sharedNoteDelayMs);
+    else this.#noteTimer ??= setOwnTimeout(this.#endTurn, noteDelayMs);
     return true;
   }
 

@@ -1,6 +1,7 @@
 import { Socket } from 'node:net';
 import pg from 'pg';
 import type { PostgresAddress } from '../../../base/store-address.ts';
+import { outsideModule } from '../../../sessions/module/pending-timers.ts';
 import { storeDriverLimits } from './limits.ts';
 import { PostgresClient } from './postgres-client.ts';
 import { postgresFault } from './postgres-faults.ts';
@@ -43,7 +44,7 @@ export class PostgresPool {
     if (this.#isClosed) throw closedFault();
     const query = { text, values, query_timeout: timeoutMs };
     try {
-      const results = await (this.#pool ??= this.#createPool()).query(query);
+      const results = await outsideModule(() => (this.#pool ??= this.#createPool()).query(query));
       // A text with several statements has a list of results.
       return [results].flat()[0]!.rows[0] as Row;
     } catch (error) {

@@ -1,6 +1,7 @@
 import { Worker } from 'node:worker_threads';
 import { StoreFault, type StoreFaultKind } from '../../../sessions/store/driver.ts';
 import { programFile } from '../../package.ts';
+import { setOwnTimeout } from '../node-internals/timer-watch.ts';
 import { storeDriverLimits } from './limits.ts';
 import { closedFault, type StoreConnection, type StoreOptions } from './store-connection.ts';
 
@@ -80,7 +81,7 @@ export class SqliteDriver implements StoreConnection {
         resolve(result);
       };
       const fault = { kind: 'unreachable', message: 'the disk does not respond' } as const;
-      const timer = setTimeout(settle, storeDriverLimits.replyTimeoutMs, { fault });
+      const timer = setOwnTimeout(() => settle({ fault }), storeDriverLimits.replyTimeoutMs);
       this.#waiting.set(id, settle);
     });
   }
