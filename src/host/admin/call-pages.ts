@@ -34,8 +34,12 @@ export function callPages(source: CallsSource, audit: AuditLog): readonly Route[
       audit(`admin: ${found.count} calls of ${filter} forgotten by ${request.by}`);
     return json(200, found);
   };
+  const publicPart = async (): Promise<object> => {
+    const { count, silentPeers } = await gather(source, { action: 'list' });
+    return { count, silentPeers };
+  };
   return [
-    { method: 'GET', path: '/calls', isPrivate: true, serve: serving('list') },
+    { method: 'GET', path: '/calls', isPrivate: true, publicPart, serve: serving('list') },
     { method: 'POST', path: '/calls/check', serve: serving('check') },
     { method: 'DELETE', path: '/calls', serve: serving('forget') },
   ];

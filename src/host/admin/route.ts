@@ -45,6 +45,8 @@ export interface Route {
   readonly isOpen?: boolean;
   /** Whether a GET route shows users' data, such as routing keys or callers, so that it always needs a token. */
   readonly isPrivate?: boolean;
+  /** Returns the part of a private route's body that shows no users' data, for a client without the generated token. */
+  readonly publicPart?: () => Promise<object>;
   /** Whether the route is read-only although its method is not GET. */
   readonly isReading?: boolean;
   /**

@@ -156,7 +156,7 @@ export class AdminServer {
     const pages = this.#routes.filter((route) => isAt(route, path));
     const rejection = this.#access.check(request, rightFor(request, pages));
     if (rejection !== undefined && !pages.some(({ isOpen }) => isOpen === true))
-      return this.#rejected(request, rejection);
+      return this.#publicPart(request, pages, rejection) ?? this.#rejected(request, rejection);
     if (pages.length === 0) {
       const all = new Set(this.#routes.map((route) => route.path));
       return json(404, { error: 'unknown path', pages: [...all] });
@@ -169,6 +169,19 @@ export class AdminServer {
     );
     const headers = { allow: allowed.join(', ') };
     return { ...json(405, { error: `method not allowed; use ${headers.allow}` }), headers };
+  }
+
+  /** A command gets the rejection instead, because that is how it finds the token. */
+  #publicPart(
+    request: IncomingMessage,
+    pages: readonly Route[],
+    { message }: Rejection,
+  ): Promise<Answer> | undefined {
+    const { method, url, headers } = request;
+    const isGuest = (headers[challengeHeader] ?? headers.authorization) === undefined;
+    if (!isGuest || this.#access.check(request, 'public') !== undefined) return undefined;
+    const page = pages.find((route) => route.method === method && route.path === url);
+    return page?.publicPart?.().then((part) => json(200, { ...part, withheld: message }));
   }
 
   #rejected(request: IncomingMessage, { status, message }: Rejection): Answer {

@@ -44,11 +44,18 @@ describe('A peer without admin.token', () => {
         if (response.status !== 401) served.push(`${method} ${path.replace('{name}', '')}`);
       }
     const open =
-      '/ /config /engines/ /gossip/keys /instances /livez /locate /log /metrics /openapi.json /overview /policy /readyz /rules /state /status';
+      '/ /calls /config /engines/ /gossip/keys /instances /livez /locate /log /metrics /openapi.json /overview /policy /readyz /rules /state /status';
     assert.deepEqual(
       served.sort(),
       open.split(' ').map((path) => `get ${path}`),
     );
+  });
+
+  it('shows only the number of calls without the token', async (t) => {
+    const { admin } = await start(t);
+    const body = (await (await fetch(`${admin}/calls`)).json()) as object;
+    assert.deepEqual(Object.keys(body), ['count', 'silentPeers', 'withheld']);
+    assert.equal((await fetch(`${admin}/calls?key=42`)).status, 401);
   });
 
   it("shows only the dashboard's overview without the token, and lets a browser log in", async (t) => {

@@ -21,7 +21,7 @@ export function openApiDocument(): Readonly<Record<string, unknown>> {
       version: '1',
       license: { name: 'Apache-2.0', url: 'https://www.apache.org/licenses/LICENSE-2.0' },
       description:
-        'Later releases may add routes and object members, but do not remove any. Without `admin.token`, the peer generates a token in the file `admin-token` of its data folder. GET requests other than /bans, /calls, /pins and /trace then need none, but their Host header must name a loopback address or the address of the admin server.',
+        'Later releases may add routes and object members, but do not remove any. Without `admin.token`, the peer generates a token in the file `admin-token` of its data folder. GET requests other than /bans, /calls, /pins and /trace then need none, but their Host header must name a loopback address or the address of the admin server. Without that token and without a filter, /calls returns only `count`, `silentPeers` and the reason in `withheld`.',
     },
     servers: [{ url: 'http://127.0.0.1:7948' }],
     paths,
