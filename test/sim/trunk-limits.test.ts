@@ -638,3 +638,41 @@ describe("incoming calls to the country's emergency numbers", () => {
     assert.match(await explain(), /486 Trunk Call Limit Reached/u);
   });
 });
+
+describe('a call whose server sends from its other port', () => {
+  /** Fills the trunk's only channel, and returns both ends of that call. */
+  function answered(options: Partial<SiteOptions>) {
+    const site = new Trunked({ callsMax: 1 }, { remoteServers: 2, ...options });
+    const [call] = site.place('incoming', 1);
+    const own = site.servers.find(({ received }) => received.length > 0)!;
+    const other = site.servers.find((server) => server !== own)!;
+    own.transactions.request = (request, ...rest) =>
+      other.transactions.request({ ...request, source: other.address }, ...rest);
+    const counted = () => {
+      const sizes = site.site.cluster.running.flatMap(({ core }) =>
+        ['s1', 's2'].map((name) => core.tracker.of(name).size),
+      );
+      return Math.max(...sizes);
+    };
+    return { site, call: call!, dialog: own.received[0]!, counted };
+  }
+
+  for (const peers of [3, 9])
+    it(`stops counting at that server's BYE, with ${peers} peers`, () => {
+      const { site, dialog, counted } = answered({ peers });
+      dialog.hangUp();
+      site.run(1_000);
+      assert.deepEqual([dialog.byeStatus, counted()], [200, 0]);
+      assert.deepEqual(tally(site.place('incoming', 1)), { 200: 1 });
+    });
+
+  it("stops counting at both ports at the carrier's BYE after a re-INVITE", () => {
+    const { site, call, dialog, counted } = answered({ hasOneHost: true });
+    let status = 0;
+    dialog.send('INVITE', [], (latest) => (status = latest));
+    site.run(1_000);
+    hangUp([call]);
+    site.run(1_000);
+    assert.deepEqual([status, counted()], [200, 0]);
+  });
+});

@@ -1,5 +1,5 @@
 import { Timer } from '../../base/timer.ts';
-import { callName, dialogOf } from '../../cluster/calls/call-names.ts';
+import { callName, callOf, dialogOf } from '../../cluster/calls/call-names.ts';
 import type { CallTracker } from '../../cluster/calls/call-tracker.ts';
 import type { Direction } from '../../cluster/calls/dialogs.ts';
 import { callCountLimits } from '../../cluster/calls/limits.ts';
@@ -9,7 +9,9 @@ import { hostOf, type SharedTables } from '../../cluster/tables/index.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import { isOfStandIn } from '../../sessions/recovery/messages.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
-import type { SipMessage } from '../../protocol/sip/index.ts';
+import type { Stamper } from '../../cluster/routing/stamp.ts';
+import { otherOwnerOf } from '../../proxy/sip-proxy/rewrite/route-owner.ts';
+import { splitHostPort, type SipMessage } from '../../protocol/sip/index.ts';
 import type { LifeCycle } from './life-cycle.ts';
 import type { RemoteServers } from './remote-servers.ts';
 import type { World } from './world.ts';
@@ -24,6 +26,7 @@ export interface TrackingNode {
   readonly servers: RemoteServers;
   readonly life: LifeCycle;
   readonly presence: Presence;
+  readonly stamper: Stamper;
 }
 
 /** Passes the messages of all instances, and the changes of their health, to the call tracker. */
@@ -41,6 +44,8 @@ export class CallTracking {
   readonly #closed = new Set<string>();
   /** For each instance whose SIP port is closed, the time at which this peer first found it so. */
   readonly #closedSinceMs = new Map<string, number>();
+  /** For each remote server, the names of all that have its IP address. */
+  #neighbours = new Map<string, readonly string[]>();
   /** Whether this process has joined with a server of its own. */
   #hasServed = false;
 
@@ -59,6 +64,21 @@ export class CallTracking {
     const dialogs = instance === own ? tracker.own : tracker.of(instance);
     tracker.probeSafety.observe(dialogs, message, direction);
     dialogs.observe(message, direction, envelope);
+    if (message.isRequest && message.method === 'BYE')
+      this.#endAtOtherPorts(instance, message, direction);
+  }
+
+  /**
+   * Each port of a server is an instance. The server may hang up from another port than the one that has the call, and a
+   * re-INVITE from there makes the call count at both.
+   */
+  #endAtOtherPorts(instance: string, bye: SipMessage, direction: Direction): void {
+    const { tracker, stamper, view } = this.#node;
+    const owner = direction === 'from' ? otherOwnerOf(bye, instance, stamper) : undefined;
+    if (owner !== undefined && view().instances.has(owner)) this.missedBye(owner, bye);
+    for (const other of this.#neighbours.get(instance) ?? [])
+      if (other !== instance && tracker.of(other).get(callOf(bye)) !== undefined)
+        this.missedBye(other, bye);
   }
 
   /** Observes that a request could not be delivered to an instance after all. */
@@ -129,6 +149,11 @@ export class CallTracking {
   viewChanged(): void {
     const { instance: own, tracker, servers, life, view } = this.#node;
     const remote = servers.servers.map((server) => server.name);
+    const byHost = Map.groupBy(
+      remote,
+      (name) => splitHostPort(view().instances.get(name)?.applications[0] ?? name)?.host,
+    );
+    this.#neighbours = new Map([...byHost.values()].flatMap((all) => all.map((it) => [it, all])));
     for (const name of life.hasJoined ? [own, ...remote] : remote) {
       const { health, applications = [] } = view().instances.get(name) ?? {};
       if (health === 'gone') this.#down.add(name);

@@ -8,6 +8,7 @@ import type { PipelineOptions, RecoveryStages } from '../../proxy/sip-proxy/port
 import type { SipRequest } from '../../proxy/sip-proxy/request.ts';
 import { readCallingServer } from '../../proxy/sip-proxy/rewrite/calling-server.ts';
 import { readReturnPath, type ReturnPath } from '../../proxy/sip-proxy/rewrite/return-path.ts';
+import { otherOwnerOf } from '../../proxy/sip-proxy/rewrite/route-owner.ts';
 import {
   handled,
   type Outcome,
@@ -66,7 +67,7 @@ export function recoveryStages(options: PipelineOptions, parts: StageParts): Rec
   return {
     edge: {
       name: 'recovery-edge',
-      request: (request) => fromServer(request, parts),
+      request: (request) => fromServer(request, options, parts),
       response: (response) => {
         const message = parts.edge.responseFromServer(response.message);
         return message === response.message ? response : { ...response, message };
@@ -121,7 +122,11 @@ function isReturned({ message, arrival }: SipRequest): boolean {
   return arrival.flow === moduleFlow && standInOf(message.topVia) !== undefined;
 }
 
-function fromServer(request: SipRequest, { edge, saving }: StageParts): Outcome<SipRequest> {
+function fromServer(
+  request: SipRequest,
+  { stamper }: PipelineOptions,
+  { edge, saving }: StageParts,
+): Outcome<SipRequest> {
   const { message, sender, arrival } = request;
   if (isReturned(request)) return handled;
   if (sender === undefined || message.toTag === undefined) return request;
@@ -134,6 +139,8 @@ function fromServer(request: SipRequest, { edge, saving }: StageParts): Outcome<
   if (waitingMethods.has(message.method) && edge.lacksTranslation(message))
     return arrival.transport === 'UDP' ? waitForInstance : tryLater;
   if (saving.appliesTo(sender)) saving.requestOfServer(sender, message);
+  const owner = message.method === 'BYE' ? otherOwnerOf(message, sender, stamper) : undefined;
+  if (owner !== undefined && saving.appliesTo(owner)) saving.requestOfServer(owner, message);
   return request;
 }
 

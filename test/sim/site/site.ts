@@ -29,6 +29,8 @@ export interface SiteOptions {
   readonly remoteServers: number;
   /** Whether the remote servers are named after their addresses, instead of `s1`, `s2` and so on. */
   readonly namesByAddress?: boolean;
+  /** Whether the remote servers are the ports of one host. */
+  readonly hasOneHost?: boolean;
   /** Whether each sidecar server and its peer reach each other on 127.0.0.1. */
   readonly isLoopback?: boolean | undefined;
   readonly serverTransport: 'UDP' | 'TCP';
@@ -96,7 +98,7 @@ export class Site {
           ? [`p${index + 1}`, `${insideOf(index + 1, options)}:5080`]
           : [
               options.namesByAddress === true ? `10.0.2.${index + 1}_5080` : `s${index + 1}`,
-              `10.0.2.${index + 1}:5080`,
+              options.hasOneHost === true ? `10.0.2.1:${5080 + index}` : `10.0.2.${index + 1}:5080`,
             ],
       ),
     );
