@@ -138,9 +138,9 @@ function fromServer(
   }
   if (waitingMethods.has(message.method) && edge.lacksTranslation(message))
     return arrival.transport === 'UDP' ? waitForInstance : tryLater;
-  if (saving.appliesTo(sender)) saving.requestOfServer(sender, message);
   const owner = message.method === 'BYE' ? otherOwnerOf(message, sender, stamper) : undefined;
-  if (owner !== undefined && saving.appliesTo(owner)) saving.requestOfServer(owner, message);
+  for (const instance of owner === undefined ? [sender] : [sender, owner])
+    if (saving.appliesTo(instance)) saving.requestOfServer(instance, message);
   return request;
 }
 

@@ -265,10 +265,13 @@ export class PeerSockets {
     const { serverSockets, internal } = this.#peer;
     const { transport } = channel;
     const source = splitAddress(channel.remote);
+    const servers = [...this.#options.servers];
     const [instance] =
       source.address === loopback
         ? [hostOf(this.#peer.name)]
-        : ([...this.#options.servers].find(([, at]) => at.startsWith(`${source.address}:`)) ?? []);
+        : (servers.find(([, at]) => at === channel.remote) ??
+          servers.find(([, at]) => at.startsWith(`${source.address}:`)) ??
+          []);
     if (bytes.toString('latin1', 0, 4) === 'SIP/')
       return serverSockets.receiveResponse(bytes, instance, transport);
     const flow =
