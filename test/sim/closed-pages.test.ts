@@ -152,3 +152,17 @@ for (const transport of ['WS', 'TCP'] as const)
     await time.run(60_000);
     assert.deepEqual(deskStates(), ['established']);
   });
+
+for (const [transport, state] of [
+  ['WS', 'ended'],
+  ['TCP', 'established'],
+] as const)
+  it(`a call is ${state} after its probes have missed a broken ${transport} connection`, async () => {
+    const { site, time, page, call, disconnect, deskStates } = await start(transport);
+    await call(page, 'desk');
+    disconnect();
+    // A phone behind NAT accepts no connection at its Contact.
+    site.wire.barriers.add((_, to) => (to === page.name ? 'refused' : undefined));
+    await time.run(applicationLimits.probeIntervalMsDefault + 150_000);
+    assert.deepEqual(deskStates(), [state]);
+  });

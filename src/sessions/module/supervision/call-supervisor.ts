@@ -8,6 +8,7 @@ import {
 } from '../../../protocol/sip/index.ts';
 import { transactionLimits } from '../../../protocol/sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../../protocol/sip/transaction-timers.ts';
+import { unverifiedWebSocketIn } from '../../../proxy/sip-proxy/flows/flow-token.ts';
 import { isSuccess } from '../dialogs/call-answer.ts';
 import type { DialogClient } from '../dialogs/dialog-client.ts';
 import { plainAcknowledgement } from '../dialogs/invitation.ts';
@@ -65,7 +66,7 @@ interface Watch extends Timed {
 const probeMethods = ['OPTIONS', 'UPDATE', 'INFO'] as const;
 
 /** The statuses that mean that the remote party cannot be reached or has lost the call (RFC 5057 section 5.1). */
-const goneStatuses: ReadonlySet<number> = new Set([404, 408, 410, 430, 477, 480, 481, 502, 604]);
+const goneStatuses: ReadonlySet<number> = new Set([404, 410, 477, 480, 481, 502, 604]);
 
 /** The statuses after which a refresh can succeed soon: UPDATE is not supported, or two re-INVITEs have crossed. */
 const transientStatuses: ReadonlySet<number> = new Set([405, 491, 501]);
@@ -243,8 +244,7 @@ export class CallSupervisor {
       return this.#refresh(watch, timer);
     const isDefault = this.#options.probeIntervalMs() === undefined;
     this.#options.client.probe(dialog, probeMethods[watch.method] ?? 'OPTIONS', (response) => {
-      // A NAT binding can close while the parties still talk, so only the module or a session timer may end such a call.
-      if (response === undefined && isDefault && timer === undefined && usesFlow(dialog))
+      if (isDefault && timer === undefined && mayStillTalk(dialog, response))
         return this.#alive(watch, 0);
       if (isGone(response)) {
         watch.method = (watch.method + 1) % probeMethods.length;
@@ -319,13 +319,23 @@ export class CallSupervisor {
   }
 }
 
-/** Returns whether the route set has a flow token, which a party behind NAT or on a connection gets (RFC 5626 section 5.3). */
-function usesFlow({ record }: StoredDialog): boolean {
-  return record.state.routes.some((route) => (readRouteUri(route)?.user ?? '') !== '');
+/**
+ * A phone's NAT binding or connection can close while the parties still talk, and the phone may repair it only with its next
+ * REGISTER. Only the module or a session timer may end such a call. A browser, in contrast, reconnects within seconds.
+ */
+function mayStillTalk({ record }: StoredDialog, response: SipMessage | undefined): boolean {
+  // A party behind NAT or on a connection has a flow token in its route set (RFC 5626 section 5.3).
+  const flows = record.state.routes.filter((route) => (readRouteUri(route)?.user ?? '') !== '');
+  if (flows.length === 0) return false;
+  if (response === undefined) return true;
+  return isUndelivered(response) && !flows.some((it) => unverifiedWebSocketIn(it) !== undefined);
 }
 
 function isGone(response: SipMessage | undefined): boolean {
-  if (response === undefined || goneStatuses.has(response.status)) return true;
-  // The peer's own proxy reports a failed connection in this way. Any other 500 may come from a live phone.
-  return response.text.startsWith('SIP/2.0 500 Unreachable\r');
+  return response === undefined || goneStatuses.has(response.status) || isUndelivered(response);
+}
+
+/** The peer's own proxy reports a failed connection with this reason phrase. Any other 500 may come from a live phone. */
+function isUndelivered({ status, text }: SipMessage): boolean {
+  return status === 408 || status === 430 || text.startsWith('SIP/2.0 500 Unreachable\r');
 }
