@@ -291,6 +291,62 @@ describe('a default ban', () => {
     rig.assertBans([`automatic ${stranger} bruno`]);
   });
 
+  for (const transport of clientTransports) {
+    test(`leaves a new carrier on ${transport} alone whose calls are forbidden`, () => {
+      const rig = siteOf();
+      const carrier = rig.phone(stranger, transport);
+      const call = { user: 'carrier', method: 'INVITE' };
+      for (let at = 0; at < 60; at++)
+        assert.equal(rig.status(carrier, { ...call, callee: '900' }), 403);
+      rig.assertBans([]);
+      assert.equal(rig.status(carrier, call), 200);
+    });
+
+    test(`lets new phones on ${transport} pass clients that keep failing with their account`, () => {
+      const rig = siteOf();
+      rig.office(1);
+      const [guesser, forgotten] = [rig.phone(office), rig.phone(office, 'TCP')];
+      for (let round = 0; round < 25; round++) {
+        rig.send(forgotten, { user: 'u0', password: 'old' });
+        rig.repeat(guesser, 10, 200, (at) => ({ ...guess(at), user: 'u0' }));
+      }
+      for (let count = 0; count < 3; count++) rig.assertWorking([rig.phone(office, transport)]);
+      assert.ok(rig.check.wrongCount <= 14, String(rig.check.wrongCount));
+    });
+  }
+
+  test('gives a guesser that keeps changing its User-Agent no further tries, and lets the owner pass it', () => {
+    const rig = siteOf();
+    const guesser = rig.phone(office, 'TCP');
+    for (let at = 0; at < 300; at++)
+      rig.repeat({ ...guesser, userAgent: `tool${at}` }, 1, 200, () => guess(at));
+    assert.equal(rig.check.wrongCount, 13);
+    assert.equal(rig.status(rig.phone(office), { user: 'bruno' }), 200);
+  });
+
+  test('slows a guesser down whose wrong passwords get 403', () => {
+    for (const [method, checked] of [
+      ['REGISTER', ban.failures],
+      ['INVITE', ban.failures * banLimits.forbiddenPerFailure],
+    ] as const) {
+      const rig = siteOf();
+      rig.check.wrongStatus = 403;
+      rig.repeat(rig.phone(stranger, 'TCP'), checked + 25, 200, (at) => ({ ...guess(at), method }));
+      assert.equal(rig.check.wrongCount, checked + 1);
+    }
+  });
+
+  test('responds to each request that it holds back on a connection', () => {
+    for (const transport of clientTransports.filter((it) => it !== 'UDP')) {
+      const rig = siteOf();
+      const phone = rig.phone(stranger, transport);
+      rig.repeat(phone, 25, 200, guess);
+      for (const method of ['REGISTER', 'INVITE'])
+        assert.equal(rig.status(phone, { ...guess(0), method }), 503);
+      assert.equal(rig.count('sip_drops', 'banned-account'), 0);
+    }
+  });
+
   test('spares private addresses, unless the file has the group', () => {
     for (const [protection, kind, checked] of [
       [{}, 'reported', 30],
@@ -334,7 +390,7 @@ describe('a default ban', () => {
     const phone = rig.phone(office, 'TCP');
     const emergency = { method: 'INVITE', callee: '112' };
     for (const source of [phone, rig.phone(stranger, 'TCP')]) rig.repeat(source, 100, 200, guess);
-    assert.equal(rig.status(phone, { user: 'bruno' }), 0);
+    assert.equal(rig.status(phone, { user: 'bruno' }), 503);
     assert.equal(rig.status(phone, { user: 'bruno', ...emergency }), 200);
     rig.check.wrongCount = 0;
     rig.repeat(rig.phone(stranger, 'TCP'), 100, 200, (at) => ({ ...guess(at), ...emergency }));

@@ -130,7 +130,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Remembered logins, each an account at a source', `${count(banLimits.loginsMax)}, for ${days(banLimits.loginMs)}`, 'New bans do not spare the oldest account until it logs in again.', 'sip_bans{logins-full}'],
     ['Phones of one account at a source', count(banLimits.phonesMax), 'A new ban of the account does not spare the phone that registered least recently.', 'sip_bans{phones-full}'],
     ['Account name', `${banLimits.accountCharactersMax} characters`, 'A hash replaces the rest of the name in logs and in `ban list`.', 'sip_bans{long-account}'],
-    ['Attempts that pass a default ban, at each process', `one after ${time(banLimits.firstPauseMs)}, and later one in ${time(banLimits.pauseMsMax)}, each with one retry`, 'Further requests with credentials are dropped. Emergency calls have as many attempts of their own.', 'sip_bans{attempt-passed}'],
+    ['Attempts that pass a default ban, at each process', `one after ${time(banLimits.firstPauseMs)}, and later one in ${time(banLimits.pauseMsMax)}, each with one retry`, 'Further requests with credentials get 503 on a connection, and are dropped over UDP. Other clients than the failing ones, and emergency calls, get [further attempts](bans.md#attempts-under-a-default-ban).', 'sip_bans{attempt-passed}'],
     ['Log lines about a guesser that is not banned', `one in ${time(banLimits.reportMs)}`, 'Further failures are only counted.', 'sip_auth_failures{challenged} sip_auth_failures{forbidden}'],
   ],
   calls: [

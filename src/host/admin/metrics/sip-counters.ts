@@ -82,6 +82,7 @@ export const sipCounters: CounterTexts = {
   sip_received: `SIP messages received by transport, and keep-alives.
     udp tcp tls ws wss keep-alive pong stun`,
   sip_refusals: `SIP requests to which the peer responded itself, by cause.
+    banned-account banned-source
     options options-not-ready shutting-down heartbeat cancel no-response call-recovered call-recovering resume-point bad-resume-point subscription-moved trunk-challenge trunk-nonce trunk-password trunk-register trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
   sip_resends: `Requests on a broken outgoing connection that were resent or failed again, or were not kept for resending.
     resent failed limit`,

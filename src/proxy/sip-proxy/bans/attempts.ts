@@ -57,7 +57,7 @@ export class Attempts implements Partial<SipEvents> {
     const { logins, evidence } = this.#parts;
     const attempt = this.#attemptOf(request);
     if (attempt === undefined) return;
-    if (!isRight) evidence.failed(attempt, true);
+    if (!isRight) evidence.failed(attempt, 'verified');
     // One trunk's password must not buy free guesses for another user in the same request.
     else if (claimsOf(request.message)?.users.length === 1)
       logins.add(attempt.source, attempt.account, loginOf(attempt));
@@ -143,7 +143,7 @@ export class Attempts implements Partial<SipEvents> {
     counters.count('sip_auth_failures', status === 403 ? 'forbidden' : 'challenged');
     if (attempt.account.length > banLimits.accountCharactersMax)
       counters.count('sip_bans', 'long-account');
-    evidence.failed(attempt);
+    evidence.failed(attempt, status === 403 ? 'forbidden' : 'challenged');
   }
 }
 

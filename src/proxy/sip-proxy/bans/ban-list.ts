@@ -1,11 +1,10 @@
 import { NetworkMap, networksOverlap } from '../../../base/network.ts';
 import { globalShard, type SharedTable } from '../../../cluster/tables/index.ts';
-import type { SipMessage } from '../../../protocol/sip/index.ts';
 import { isAmong, keyOf, sourceIn, type Identity } from './identity.ts';
 import { banDefaults, banLimits } from './limits.ts';
 import type { Logins } from './logins.ts';
 import type { BanParts } from './parts.ts';
-import { Trickle } from './trickle.ts';
+import { Trickle, type Applicant } from './trickle.ts';
 
 /** A ban, or a source that guesses passwords but is not banned. */
 export interface Ban {
@@ -53,7 +52,7 @@ interface BanListParts extends BanParts {
 
 /** What the pipeline reads to enforce bans. */
 export interface BanScreen {
-  readonly list: Pick<BanList, 'isEmpty' | 'covering' | 'manualAround' | 'letsTry'>;
+  readonly list: Pick<BanList, 'isEmpty' | 'covering' | 'manualAround' | 'takeTurn'>;
   /** Whether a guesser at an address is banned, and not only reported. */
   isEnforcedAt(address: string): boolean;
   /** Whether the file has the group `sip.protection.ban`, so that a ban lets nothing pass. */
@@ -118,19 +117,15 @@ export class BanList {
     return own?.isEnforced === isEnforced && !isAmong(own.spared, identity) ? own : undefined;
   }
 
-  /**
-   * Returns whether a request may try its password in spite of a default ban. Emergency calls have their own turns, so
-   * that a phone's REGISTERs cannot use them up.
-   */
-  letsTry(source: string, ban: Listed, request: SipMessage, isEmergency: boolean): boolean {
+  /** Returns 0 if a request may try its password in spite of a default ban, or else the time until the next turn. */
+  takeTurn(source: string, ban: Listed, applicant: Applicant): number {
     const key = keyOf(source, ban.account);
     // `review` rewrites an entry with its remaining duration.
     const remainingMs = ban.forMs - this.#automatic.ageMs(globalShard, key);
     const ageMs = ban.untilUnixMs - ban.sinceUnixMs - remainingMs;
-    if (!isEmergency && ageMs < banLimits.firstPauseMs) return false;
-    const isAdmitted = this.#trickle.admits(`${Number(isEmergency)} ${key}`, ageMs, request);
-    if (isAdmitted) this.#parts.counters.count('sip_bans', 'attempt-passed');
-    return isAdmitted;
+    const waitMs = this.#trickle.take({ key, ageMs, spared: ban.spared }, applicant);
+    if (waitMs === 0) this.#parts.counters.count('sip_bans', 'attempt-passed');
+    return waitMs;
   }
 
   /** Whether a further failure would add nothing, because it falls under a ban or under a recent report. */

@@ -8,7 +8,7 @@ import { followsAnother } from '../classify.ts';
 import { isEmergencyCall } from '../emergency-call.ts';
 import type { SipRequest } from '../request.ts';
 import { setHeader } from '../rewrite/trusted-headers.ts';
-import type { SipStage } from '../stage.ts';
+import type { SipStage, Verdict } from '../stage.ts';
 import type { BanScreen } from './ban-list.ts';
 import { identityOf, sourceText, type Identity } from './identity.ts';
 import { banLimits } from './limits.ts';
@@ -21,7 +21,7 @@ import { banLimits } from './limits.ts';
  * 2. It writes failures (evidence.ts) and successes (logins.ts) into the shared tables, where those of one source meet.
  * 3. The owner of that shard counts the failures, and publishes a ban to all peers (ban-list.ts).
  * 4. This stage drops the requests that a ban covers. A default ban covers only requests that try a password, and lets
- *    a few of those pass (trickle.ts).
+ *    a few of those pass (trickle.ts). On a connection it rejects the others, because nothing is retransmitted there.
  *
  * Anybody can forge an address over UDP, so a failure needs proof that its sender receives at that address. An office
  * shares one address, so a source with successes gets only bans of single accounts, which spare the registered phones.
@@ -41,13 +41,11 @@ export function banStage(bans?: BanScreen): SipStage | undefined {
       const isRead = hasCredentials(request.message) && bans.isEnforcedAt(request.arrival.address);
       const claims = isRead ? claimsOf(request.message) : undefined;
       if ((bans.list.isEmpty && isCountable(claims)) || isSpared(request, bans)) return request;
-      const reason = banOf(request, claims && identityOf(request, claims.users), bans);
-      if (reason === undefined && isCountable(claims)) return request;
+      const verdict = banOf(request, claims && identityOf(request, claims.users), bans);
+      if (verdict === undefined && isCountable(claims)) return request;
       if (request.message.method === 'BYE' && isInDialog(request))
         return { ...request, isBanned: true };
-      return reason === undefined
-        ? { kind: 'answer', answer: ambiguous }
-        : { kind: 'drop', reason };
+      return verdict ?? { kind: 'answer', answer: ambiguous };
     },
     edit: (edits, { message, isBanned }) => {
       if (!isBanned) return;
@@ -71,19 +69,36 @@ function banOf(
   request: SipRequest,
   identity: Identity | undefined,
   bans: BanScreen,
-): string | undefined {
+): Verdict | undefined {
   const { arrival, message } = request;
   if (!isInDialog(request) && bans.list.manualAround(arrival.address).length > 0)
-    return 'banned-manually';
+    return { kind: 'drop', reason: 'banned-manually' };
   const isStrict = bans.isStrict();
   if (identity === undefined && (!isStrict || isInDialog(request) || isEmergencyCall(request)))
     return undefined;
   const source = sourceText(arrival.address);
   const ban = bans.list.covering(source, identity);
   if (ban === undefined || !bans.isEnforcedAt(source)) return undefined;
-  if (!isStrict && bans.list.letsTry(source, ban, message, isEmergencyCall(request)))
-    return undefined;
-  return ban.account === undefined ? 'banned-source' : 'banned-account';
+  const reason = ban.account === undefined ? 'banned-source' : 'banned-account';
+  if (isStrict) return { kind: 'drop', reason };
+  const applicant = { request, identity: identity!, isEmergency: isEmergencyCall(request) };
+  return heldBack(request, reason, bans.list.takeTurn(source, ban, applicant));
+}
+
+/** Only a REGISTER gets Retry-After, because a PBX would otherwise withhold all its calls (RFC 3261 section 21.5.4). */
+function heldBack(
+  { message, arrival }: SipRequest,
+  cause: string,
+  waitMs: number,
+): Verdict | undefined {
+  if (waitMs === 0) return undefined;
+  if (arrival.transport === 'UDP') return { kind: 'drop', reason: cause };
+  const retryAfter = ['Retry-After', String(Math.ceil(waitMs / 1_000))] as const;
+  const headers = message.method === 'REGISTER' ? [retryAfter] : [];
+  return {
+    kind: 'answer',
+    answer: { status: 503, reason: 'Too Many Failed Logins', cause, headers },
+  };
 }
 
 /** A REGISTER belongs to no dialog, whatever its To tag says. */

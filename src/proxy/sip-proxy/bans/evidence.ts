@@ -25,9 +25,12 @@ interface Failure extends Pick<Attempt, 'account' | 'phone' | 'isRegister'> {
   readonly isAnswer: boolean;
   /** The nonces of a UDP request that its ingress peer did not send. The failure counts only if another peer has sent one. */
   readonly nonces?: readonly string[];
-  /** No peer reads this member, but the values of a released table keep their form. */
+  /** `doubtful` marks a failure that counts only as a fraction. The other values count in full. */
   readonly kind: string;
 }
+
+/** How an attempt has failed. `verified` means that the peer has checked the password, with a nonce signed for that source. */
+type Cause = 'challenged' | 'forbidden' | 'verified';
 
 /** Collects the failures of each source in one shard. Its keepers count each failure once, and its owner issues the ban. */
 export class Evidence {
@@ -78,22 +81,27 @@ export class Evidence {
     this.#nonces.merge(hashedShardOf(source), keyOf(source, nonce), nowUnixMs, false);
   }
 
-  /** @param isVerified whether the nonce is one that the cluster has signed for this source */
-  failed(attempt: Attempt, isVerified = false): void {
+  failed(attempt: Attempt, cause: Cause = 'challenged'): void {
     const { source, id, account, phone, nonces, isRegister, isConnected } = attempt;
     const { list, isEnforcedAt } = this.#parts;
     const isAnswer =
-      isVerified || nonces.some((nonce) => this.#ownNonces.get(keyOf(source, nonce)));
+      cause === 'verified' || nonces.some((nonce) => this.#ownNonces.get(keyOf(source, nonce)));
     const isProvable = isConnected || isEnforcedAt(source);
     if (!(isAnswer || isProvable) || list.hasFound(source, attempt)) return;
     this.#failures.merge(hashedShardOf(source), keyOf(source, id), {
-      ...{ account, phone, isRegister, isAnswer, kind: isRegister ? 'challenge' : 'forbidden' },
+      ...{ account, phone, isRegister, isAnswer, kind: this.#kindOf(attempt, cause) },
       ...(isAnswer || isConnected ? {} : { nonces: nonces.slice(0, banLimits.noncesMax) }),
     });
   }
 
   stop(): void {
     this.#timer.stop();
+  }
+
+  /** Servers forbid calls for their number, caller ID or credit. Some also send 403 for a wrong password, so it cannot be ignored. */
+  #kindOf({ isRegister }: Attempt, cause: Cause): string {
+    if (isRegister) return 'challenge';
+    return cause === 'forbidden' && this.#parts.settings() === undefined ? 'doubtful' : 'forbidden';
   }
 
   #hasSentNonce(source: string, { nonces = [] }: Failure): boolean {
@@ -134,14 +142,22 @@ export class Evidence {
     const ofSource = this.#count(source, key);
     const ofAccount = this.#count(keyOf(source, account), key);
     const { failures } = settings() ?? banDefaults;
-    const isWhole = ofSource.size >= failures && !logins.has(source) && this.#isSpraying(source);
+    const areEnough = (keys: ReadonlySet<string>): boolean =>
+      keys.size >= failures && this.#weightOf(source, keys) >= failures;
+    const isWhole = !logins.has(source) && areEnough(ofSource) && this.#isSpraying(source);
     const keys = isWhole ? ofSource : ofAccount;
-    if (keys.size < failures) return;
+    if (!areEnough(keys)) return;
     // The owner may fail before it has issued the ban.
     if (!tables.owns(shard)) return this.#judgeLater(key);
     list.record(source, isWhole ? undefined : account, keys.size);
     // The failures must not bring the ban back after `ban remove`. One stays, to expose a move to another account.
     for (const each of [...keys]) if (isWhole || each !== key) this.#failures.delete(shard, each);
+  }
+
+  #weightOf(source: string, keys: ReadonlySet<string>): number {
+    const shard = hashedShardOf(source);
+    const doubtful = [...keys].filter((key) => this.#failures.get(shard, key)?.kind === 'doubtful');
+    return keys.size - doubtful.length + doubtful.length / banLimits.forbiddenPerFailure;
   }
 
   /** A few wrong passwords may be those of an office whose other phones have not logged in yet. */

@@ -24,6 +24,8 @@ export const banLimits = {
   loginRenewalMs: 600_000,
   /** The number of accounts that must fail at a source before it is banned as a whole. */
   sourceAccountsMin: 4,
+  /** The number of 403s to requests other than REGISTER that count as one failure for a default ban. */
+  forbiddenPerFailure: 10,
   /** The number of phones that are remembered for one login. */
   phonesMax: 8,
   /** The number of characters of an account name that are stored and shown. */
@@ -38,6 +40,8 @@ export const banLimits = {
   pauseGrowth: 4,
   /** The longest pause. A client retransmits its request for 32 s (RFC 3261 section 17.1.2.2), and so meets a turn. */
   pauseMsMax: 30_000,
+  /** The number of the latest attempts under a default ban with which a waiting client is compared. */
+  recentAttemptsMax: 4,
 } as const;
 
 /** The defaults of `sip.protection.ban`. Where nothing is banned, `failures` and `withinMs` select the sources that are logged. */

@@ -1,16 +1,34 @@
 import { BoundedCache } from '../../../base/bounded-cache.ts';
-import type { SipMessage } from '../../../protocol/sip/index.ts';
+import { hash64, HeaderId } from '../../../protocol/sip/index.ts';
+import type { SipRequest } from '../request.ts';
+import { isAmong, type Identity } from './identity.ts';
 import { banLimits } from './limits.ts';
+
+/** A request that wants to try its password in spite of a default ban. */
+export interface Applicant {
+  readonly request: SipRequest;
+  readonly identity: Identity;
+  /** Emergency calls have their own turns, so that a phone's REGISTERs cannot use them up. */
+  readonly isEmergency: boolean;
+}
 
 interface Turn {
   readonly nextAtMs: number;
+  /** The client that has taken the turn, and the number of its traits that no attempt before it had. */
+  readonly holder?: Identity;
+  readonly novelty: number;
+  /** The traits of the latest attempts. */
+  readonly recent: readonly (readonly string[])[];
   /** The request that may follow the last attempt at once, because that attempt may have had an outdated nonce. */
-  retry: string | undefined;
+  retry?: string | undefined;
 }
 
 /**
  * Lets a few attempts pass a default ban. A peer cannot tell a guesser from a new phone whose right password is rejected
  * during an outage, so that phone must be able to log in soon after the repair. Each process keeps its own turns.
+ *
+ * A client that keeps failing would take every turn. Another client therefore need not wait if it differs more from the
+ * latest attempts than the holder of the turn did. A guesser that keeps changing a trait only raises that bar for itself.
  */
 export class Trickle {
   readonly #now: () => number;
@@ -21,20 +39,48 @@ export class Trickle {
   }
 
   /**
-   * Returns whether a request takes the next turn. The pauses grow with the age of the ban.
-   * @param name names the requests that share their turns
+   * Returns 0 if a request takes a turn, or else the time until the next one. The pauses grow with the age of the ban.
+   * @param ban `spared` lists the phones that have logged in
    */
-  admits(name: string, banAgeMs: number, { callIdHash, cseqNumber }: SipMessage): boolean {
-    const turn = this.#turns.get(name);
-    if (turn?.retry === `${callIdHash} ${cseqNumber}`) {
-      turn.retry = undefined;
-      return true;
+  take(
+    ban: { key: string; ageMs: number; spared: readonly string[] },
+    applicant: Applicant,
+  ): number {
+    const { request, identity, isEmergency } = applicant;
+    const { callIdHash, cseqNumber } = request.message;
+    const { firstPauseMs, pauseGrowth, pauseMsMax, recentAttemptsMax } = banLimits;
+    const [name, nowMs, traits] = [
+      `${Number(isEmergency)} ${ban.key}`,
+      this.#now(),
+      traitsOf(request),
+    ];
+    if (!isEmergency && ban.ageMs < firstPauseMs) {
+      this.#turns.set(name, { nextAtMs: nowMs, novelty: 0, recent: [traits] });
+      return firstPauseMs - ban.ageMs;
     }
-    const nowMs = this.#now();
-    if (nowMs < (turn?.nextAtMs ?? nowMs)) return false;
-    const { firstPauseMs, pauseGrowth, pauseMsMax } = banLimits;
-    const pauseMs = Math.min(Math.max(banAgeMs, firstPauseMs) * pauseGrowth, pauseMsMax);
-    this.#turns.set(name, { nextAtMs: nowMs + pauseMs, retry: `${callIdHash} ${cseqNumber + 1}` });
-    return true;
+    const turn = this.#turns.get(name) ?? { nextAtMs: nowMs, novelty: 0, recent: [traits] };
+    if (turn.retry === `${callIdHash} ${cseqNumber}`) {
+      turn.retry = undefined;
+      return 0;
+    }
+    const novelty = traits.filter((it, at) => turn.recent.every((old) => old[at] !== it)).length;
+    const hasLoggedIn = turn.holder !== undefined && isAmong(ban.spared, turn.holder);
+    if (nowMs < turn.nextAtMs && novelty <= (hasLoggedIn ? 0 : turn.novelty))
+      return turn.nextAtMs - nowMs;
+    const pauseMs = Math.min(Math.max(ban.ageMs, firstPauseMs) * pauseGrowth, pauseMsMax);
+    // A client that has logged in is no sample of the failing ones.
+    const failed = turn.recent.slice(Number(hasLoggedIn));
+    this.#turns.set(name, {
+      ...{ nextAtMs: nowMs + pauseMs, holder: identity, novelty },
+      recent: [traits, ...failed].slice(0, recentAttemptsMax),
+      retry: `${callIdHash} ${cseqNumber + 1}`,
+    });
+    return 0;
   }
+}
+
+/** Returns hashes of the values in which the clients behind one address differ. */
+function traitsOf({ message, arrival }: SipRequest): string[] {
+  const texts = [message.topVia?.host, message.first(HeaderId.userAgent), arrival.port];
+  return texts.map((text) => hash64(String(text)));
 }
