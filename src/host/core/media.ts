@@ -25,6 +25,7 @@ export interface MediaStatus {
 export class MediaService implements SipFeature {
   readonly engines: Engines;
   readonly changes: SessionChanges;
+  readonly releases: Releases;
   readonly observers: readonly Partial<SipEvents>[];
   readonly #node: ClusterNode;
   readonly #log: LimitedLog;
@@ -47,6 +48,7 @@ export class MediaService implements SipFeature {
       published: () => this.#startAnchoring(),
     });
     this.changes = new SessionChanges(tables, counters);
+    this.releases = new Releases(this.engines, this.changes);
     this.observers = [
       { mediaEnded: (_bye, found) => countSilence(found, clock.unixMs(), counters) },
     ];
@@ -103,7 +105,7 @@ export class MediaService implements SipFeature {
   }
 
   #startAnchoring(): void {
-    const [{ engines, changes }, pipeline, log] = [this, this.#pipeline, this.#log];
+    const [{ engines, changes, releases }, pipeline, log] = [this, this.#pipeline, this.#log];
     if (pipeline === undefined || this.#anchoring !== undefined || !engines.isInUse) return;
     const { options, waiting } = pipeline;
     const { counters, clock } = this.#node.world;
@@ -114,7 +116,6 @@ export class MediaService implements SipFeature {
         unixMs: clock.unixMs(),
       }),
     });
-    const releases = new Releases(engines, changes);
     const parts = { options, engines, sessions, changes, releases, log };
     options.media = this.#anchoring = new Anchoring(parts, waiting);
     pipeline.reload();

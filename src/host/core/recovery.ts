@@ -122,7 +122,10 @@ export class Recovery implements SipFeature {
         },
         delivering: (request) => this.#recording?.request(request, 'party', request.trunk?.name),
         sent: (request, _, trunk) => this.#recording?.request(request, 'server', trunk),
-        responded: (...event) => this.#recording?.responded(...event),
+        responded: (response, sender, flow, isForServer) => {
+          this.#recording?.responded(response, sender, flow, isForServer);
+          if (isForServer) this.running?.saving.responseToServer(response);
+        },
       },
     ];
     dispatcher.serve(testimonyRequest, this.#witness.testify);
@@ -177,7 +180,7 @@ export class Recovery implements SipFeature {
     this.#node.sipLogs?.observer.repaired(readKey(key).name, repair);
   };
 
-  /** A move takes the audio from a party that rejects it, so by default a call stays at an engine that may still relay it. */
+  /** A move interrupts the audio, and can end that of SRTP, so by default a call stays at an engine that may still relay it. */
   readonly #isEngineLost = ({ state, isDead }: Engine): boolean =>
     this.#node.config.media?.recover === true ? state === 'down' : isDead;
 
@@ -264,13 +267,14 @@ export class Recovery implements SipFeature {
     const { callsBurst, callsPerSecond } = recoveryLimits;
     const log = new LimitedLog(world.log, world.clock.now);
     const loggedAtMs = new Map<Loss, number>();
-    const { engines, changes } = this.#media;
+    const { engines, changes, releases } = this.#media;
     const parts = {
       ...this.#parts,
       tracker,
       stamper,
       engines,
       changes,
+      releases,
       isEngineLost: this.#isEngineLost,
     };
     return {

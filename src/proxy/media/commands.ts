@@ -9,7 +9,13 @@ import {
   type FlagSet,
 } from './flags.ts';
 import { bytesOf, type Dictionary } from './ng-codec.ts';
-import { withHiddenDirections, withStreamIds, withTlsId, withVersionStep } from './sdp-edits.ts';
+import {
+  laterStepAt,
+  withHiddenDirections,
+  withStreamIds,
+  withTlsId,
+  withVersionStep,
+} from './sdp-edits.ts';
 import { engineTag, labelText, otherSide, type Label, type Session, type Side } from './session.ts';
 import type { Transport } from './transport.ts';
 
@@ -45,11 +51,7 @@ export function commandOf(description: Description, context: CommandContext): Di
   const { type, callId, session, from, label, isLater } = description;
   const { settings, options, unixMs } = context;
   const { followSource = false } = settings;
-  // After a move, the version must exceed those of the former engine, or the receiver would ignore the new address
-  // (RFC 3264 section 8). The clock supplies a step that grows with each move.
-  const stepped = isLater
-    ? withVersionStep(description.sdp, Math.floor(unixMs / 1_000) % 2 ** 24)
-    : description.sdp;
+  const stepped = isLater ? withVersionStep(description.sdp, laterStepAt(unixMs)) : description.sdp;
   const sdp = withTlsId(stepped);
   const [senderTag, receiverTag] = [engineTag(session, from), engineTag(session, otherSide[from])];
   return {

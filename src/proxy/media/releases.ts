@@ -72,7 +72,7 @@ function deleteIfDue(found: Found, { callId }: Search, release: Release): void {
   release.released?.(found);
 }
 
-export function deleteAt(
+function deleteAt(
   engine: Engine,
   callId: string,
   session: Session,

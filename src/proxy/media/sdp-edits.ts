@@ -75,6 +75,14 @@ export function withVersionStep(sdp: string, step: number): string {
   );
 }
 
+/**
+ * After a move, the version must exceed those of the former engine, or the receiver would ignore the new address (RFC 3264
+ * section 8). The clock supplies a step that grows with each move.
+ */
+export function laterStepAt(unixMs: number): number {
+  return Math.floor(unixMs / 1_000) % 2 ** 24;
+}
+
 export function versionOf(sdp: string): string | undefined {
   return /^o=\S+ \S+ (\d+)/mu.exec(sdp)?.[1];
 }

@@ -3,17 +3,16 @@ import type { Engine } from './engine.ts';
 import { mediaLimits } from './limits.ts';
 import { twoWayPackets } from './quality.ts';
 import { findAt, type Search } from './queries.ts';
-import { deleteAt } from './releases.ts';
 
 /**
- * Deletes a session that has had audio and now receives none from either side, and then calls back. After a pause of a few
- * seconds, rtpengine ignores every port whose queue has overflowed, and only a new session gets other ports.
+ * Calls back if a session has had audio and now receives none from either side. After a pause of a few seconds, rtpengine
+ * ignores every port whose queue has overflowed. Parties that suppress silence look the same, so the session must stay.
  */
-export function deleteIfStalled(
+export function checkForStall(
   engine: Engine,
   search: Search,
   clock: Clock,
-  deleted: () => void,
+  stalled: () => void,
 ): void {
   const { offerMs, stalledMs } = mediaLimits;
   findAt(engine, search, offerMs, (first) => {
@@ -21,9 +20,7 @@ export function deleteIfStalled(
     if (packets === 0) return;
     clock.schedule(clock.now() + stalledMs, () =>
       findAt(engine, search, offerMs, (second) => {
-        if (typeof second === 'string' || twoWayPackets(second) !== packets) return;
-        deleteAt(engine, search.callId, second.session, second.knownSides[0]!, {});
-        clock.schedule(clock.now() + mediaLimits.nextEngineMs, deleted);
+        if (typeof second !== 'string' && twoWayPackets(second) === packets) stalled();
       }),
     );
   });

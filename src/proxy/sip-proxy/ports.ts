@@ -222,8 +222,15 @@ export interface MediaAnchoring {
   request(request: SipRequest): Outcome<SipRequest>;
   /** Sees a response at the peer that has received it. */
   received(response: SipResponse): SipResponse;
-  /** Handles a verified response that is about to leave the cluster's path. `forward` is called at once or later. */
-  response(response: SipMessage, forward: (response: SipMessage) => void): void;
+  /**
+   * Handles a verified response that is about to leave the cluster's path. `forward` is called at once or later.
+   * @param isStandIn whether the peer has sent the request in the name of a party
+   */
+  response(
+    response: SipMessage,
+    forward: (response: SipMessage) => void,
+    isStandIn?: boolean,
+  ): void;
 }
 
 /** The shared state of digest authentication and registration at carriers. */

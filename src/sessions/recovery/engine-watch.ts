@@ -1,7 +1,8 @@
 import type { Engine } from '../../proxy/media/engine.ts';
 import { packetsFrom } from '../../proxy/media/quality.ts';
 import { findAt, type Found } from '../../proxy/media/queries.ts';
-import { deleteIfStalled } from '../../proxy/media/stalled-session.ts';
+import { checkForStall } from '../../proxy/media/stalled-session.ts';
+import { leavingOf } from './former-engine.ts';
 import { recoveryLimits } from './limits.ts';
 import { sessionOf, type Anchored, type MediaParts } from './media-session.ts';
 import type { Poll } from './poll.ts';
@@ -89,8 +90,8 @@ export class EngineWatch {
     this.#advance(this.#rounds, (call, anchored) => this.#query(call, anchored));
     this.#advance(this.#stallRounds, (call, anchored) => {
       const { engine, callId, session } = anchored;
-      const deleted = (): void => void this.#query(call, anchored);
-      deleteIfStalled(engine, { callId, session }, this.#parts.clock, deleted);
+      const stalled = (): void => this.#leaveStalled(call.key, anchored);
+      checkForStall(engine, { callId, session }, this.#parts.clock, stalled);
       return true;
     });
   }
@@ -155,14 +156,33 @@ export class EngineWatch {
         // Another query has moved the call meanwhile, or is about to.
         if (dueMs !== undefined && dueMs !== this.#dueMs.get(key)) return;
         if (!this.#rounds.has(engine)) this.#rounds.set(engine, calls.of(this.#instance));
-        this.#movedAtMs.set(`${key} ${engine.name}`, clock.now());
-        // The next query must find that pause over.
-        this.#dueMs.set(key, clock.now() + recoveryLimits.moveAgainMs + recoveryLimits.checkMs);
-        if (call.partySdp)
-          calls.update(this.#instance, key, { task: { cause: 'engine', step: 0 } });
+        this.#move(call, engine, found !== 'absent');
       });
     });
     return true;
+  }
+
+  /** The session's own engine would keep its ports, so only another one can help. The call must be able to return. */
+  #leaveStalled(key: string, anchored: Anchored): void {
+    const { calls, engines, changes } = this.#parts;
+    const { engine, callId } = anchored;
+    const call = calls.get(this.#instance, key);
+    const next = engines.ranked(callId).find((it) => it !== engine && it.state === 'up');
+    if (next === undefined || !call?.partySdp || call.relayedSdp === undefined) return;
+    if (this.#anchoredOf(call)?.engine !== engine) return;
+    changes.add(anchored, { engine: next.name });
+    this.#move(call, engine, true);
+  }
+
+  #move(call: Call, { name }: Engine, mayStillRelay: boolean): void {
+    const { calls, clock } = this.#parts;
+    const { key, partySdp } = call;
+    this.#movedAtMs.set(`${key} ${name}`, clock.now());
+    // The next query must find that pause over.
+    this.#dueMs.set(key, clock.now() + recoveryLimits.moveAgainMs + recoveryLimits.checkMs);
+    const leaving = mayStillRelay ? leavingOf(call, name) : null;
+    if (partySdp)
+      calls.update(this.#instance, key, { leaving, task: { cause: 'engine', step: 0 } });
   }
 
   #countPackets(key: string, found: Found): void {

@@ -1,5 +1,6 @@
 import type { Engine } from '../../proxy/media/engine.ts';
 import type { Engines } from '../../proxy/media/engines.ts';
+import type { Releases } from '../../proxy/media/releases.ts';
 import type { Session } from '../../proxy/media/session.ts';
 import type { SessionChanges } from '../../proxy/media/session-changes.ts';
 import type { Stamper } from '../../cluster/routing/stamp.ts';
@@ -9,7 +10,8 @@ import type { Call } from './saved-calls.ts';
 
 export interface MediaParts extends RecoveryParts {
   readonly engines: Pick<Engines, 'named' | 'ranked' | 'all'>;
-  readonly changes: Pick<SessionChanges, 'of'>;
+  readonly changes: Pick<SessionChanges, 'of' | 'add'>;
+  readonly releases: Pick<Releases, 'releaseAt'>;
   /** Whether this peer finds that an engine's calls must leave it. */
   readonly isEngineLost: (engine: Engine) => boolean;
   readonly stamper: Stamper;

@@ -32,7 +32,7 @@ const warnings: Partial<Record<Outcome, string>> = {
   unreachable:
     'a call is hung up, because one of its parties has not accepted the re-INVITE that would have repaired it',
   'not-moved':
-    'a call has no audio, because one of its parties has not accepted the re-INVITE with the new media engine',
+    'a call stays at its media engine and may have no audio, because one of its parties has not accepted the re-INVITE with the new one',
   unverified:
     'a call with SRTP goes on, but may be silent in one direction, because its keys and rollover counters are lost; only a media engine that survives keeps them',
   'bye-rejected':

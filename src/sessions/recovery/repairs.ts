@@ -11,6 +11,7 @@ import { addressOf } from '../../proxy/sip-proxy/addressed.ts';
 import { hash64, readRouteUri, tagOf, type SipMessage } from '../../protocol/sip/index.ts';
 import { transactionLimits } from '../../protocol/sip/limits.ts';
 import { DirectMedia } from './direct-media.ts';
+import { formerSdpOf, releaseFormer, returnToFormer } from './former-engine.ts';
 import { recoveryLimits } from './limits.ts';
 import { sessionOf, type MediaParts } from './media-session.ts';
 import { contactOf, otherSide, savedSdp, timerOf } from './messages.ts';
@@ -110,7 +111,7 @@ export class Repairs {
 
   /** Makes the offer that a call's task asks for. */
   offer(call: Call, task: Task, attempt: Attempt): void {
-    const { calls, translations, standIn } = this.#parts;
+    const { calls, translations, standIn, clock } = this.#parts;
     const sender = senderOf(task.step);
     const translation = this.#translationOf(call);
     // The entries of a recovery may arrive in any order.
@@ -129,7 +130,7 @@ export class Repairs {
     calls.update(call.instance, call.key, { task: { ...task, sequence: numbering.own } });
     const isWanted = (): boolean =>
       this.#unchanged(call)?.task?.sequence === numbering.own && attempt.mayAct();
-    standIn.reinvite(call, sender, { sequence: numbering.own, isWanted }, (response) => {
+    const responded = (response: SipMessage | undefined): void => {
       const latest = this.#unchanged(call);
       if (latest === undefined) return attempt.end('done');
       if (!isWanted()) return attempt.end('retry');
@@ -146,7 +147,11 @@ export class Repairs {
       this.#accepted(latest, task, sdp, hasNewPorts || hasMoved);
       if (hasMoved) this.#restartOnce(latest, task);
       attempt.end('done');
-    });
+    };
+    const offer = { sequence: numbering.own, isWanted };
+    if (task.isReturn)
+      standIn.reinviteWith(formerSdpOf(call, clock.unixMs()), call, offer, responded);
+    else standIn.reinvite(call, sender, offer, responded);
   }
 
   /** Ends a call that was ringing when its server died. */
@@ -306,7 +311,7 @@ export class Repairs {
   /** An answer that differs from its sender's former SDP must reach the other side too. */
   #accepted(
     call: Call,
-    { cause, step }: Task,
+    { cause, step, isReturn }: Task,
     written: string | undefined,
     hasNewPorts: boolean,
   ): void {
@@ -315,7 +320,7 @@ export class Repairs {
     const sdp = written && savedSdp(withOrigin(written, translation ?? {}));
     const hasChanged =
       Boolean(sdp) && withoutOrigin(sdp) !== withoutOrigin(call[`${responder}Sdp`]);
-    const goesOn = (hasNewPorts || hasChanged) && step + 1 < recoveryLimits.offersMax;
+    const goesOn = !isReturn && (hasNewPorts || hasChanged) && step + 1 < recoveryLimits.offersMax;
     this.#parts.calls.update(call.instance, call.key, {
       ...(sdp !== undefined && { [`${responder}Sdp`]: sdp }),
       task: goesOn ? { cause, step: step + 1 } : null,
@@ -326,6 +331,7 @@ export class Repairs {
   #succeeded(call: Call, cause: Task['cause']): void {
     const outcome = successOf(call, cause, this.#parts);
     if (cause === 'server') return this.#count(call, outcome);
+    releaseFormer(call, this.#parts);
     this.#report(call, outcome);
     this.#parts.onMoved(call);
   }
@@ -378,8 +384,10 @@ export class Repairs {
     if (joinsNewServer(task) && task.firstAnswer !== undefined && this.#keepsDialog(response))
       return this.#accepted(call, task, task.firstAnswer, false);
     if (joinsNewServer(task)) return this.#drop(call, 'unreachable', true, response);
-    this.#parts.calls.update(call.instance, call.key, { task: null });
-    if (response?.status === 481 && !this.#mayPass(call, task, response)) this.#stopCounting(call);
+    const isOver = response?.status === 481 && !this.#mayPass(call, task, response);
+    const next = isOver ? null : returnToFormer(call, task, this.#parts);
+    this.#parts.calls.update(call.instance, call.key, { task: next });
+    if (isOver) this.#stopCounting(call);
     if (task.step <= 1) this.#report(call, 'not-moved', response);
   }
 

@@ -68,6 +68,8 @@ export interface Task {
   readonly isLate?: true;
   /** The SDP of an answer without ICE candidates, while the offer is repeated to get them. */
   readonly firstAnswer?: string;
+  /** Set for the offer that returns the server to its former engine, because the party has rejected the move. */
+  readonly isReturn?: true;
 }
 
 export interface Facts {
@@ -87,6 +89,10 @@ export interface Facts {
   /** The hashes of the audio addresses in these SDPs. They are saved even if the SDPs are not. */
   readonly serverAudio: string;
   readonly partyAudio: string;
+  /** The party's latest SDP as the server has got it from a media engine. It is empty if it was too large, or after a move. */
+  readonly relayedSdp: string;
+  /** The engine that a move leaves if that may still relay the call, and a hash of `relayedSdp` at the start of the move. */
+  readonly leaving: { readonly engine: string; readonly sdpHash: string } | null;
   /** The CSeq number of the latest request of each side, before any translation. */
   readonly serverSequence: number;
   readonly partySequence: number;
@@ -256,7 +262,13 @@ export function mergeSaved(known: SavedCall, other: SavedCall): SavedCall {
 /** The server's facts stay, because they may belong to a further INVITE whose own facts are still on their way. */
 function withoutRejected(saved: SavedCall): SavedCall {
   if (saved.isRejected === undefined || lifeMsOf(saved) > 0) return saved;
-  const { invite: _invite, partyContact: _contact, partySdp: _sdp, ...kept } = saved;
+  const {
+    invite: _invite,
+    partyContact: _contact,
+    partySdp: _sdp,
+
+    ...kept
+  } = saved;
   return kept;
 }
 

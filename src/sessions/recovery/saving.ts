@@ -4,7 +4,11 @@ import { defaultPool } from '../../base/pool.ts';
 import { versionOf } from '../../proxy/media/sdp-edits.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
 import type { Stamper } from '../../cluster/routing/stamp.ts';
+import { isApplicationFlow } from '../../proxy/sip-proxy/flows/flow-id.ts';
+import { anchorParameterIn } from '../../proxy/sip-proxy/media/anchor.ts';
 import { hasDialogStamp } from '../../proxy/sip-proxy/recognise.ts';
+import { readCallingServer } from '../../proxy/sip-proxy/rewrite/calling-server.ts';
+import { readReturnPath, type ReturnPath } from '../../proxy/sip-proxy/rewrite/return-path.ts';
 import {
   nameOfLine,
   canonicalName,
@@ -80,6 +84,7 @@ export class Saving {
     const facts = {
       ...sequenceOf(received, 'party'),
       ...this.#sessionOf(instance, received, 'party'),
+      ...this.#relayedIn(delivered),
       invite: [received.cseqNumber, 0, invite],
     } as const;
     const place = this.#placeOf(instance, received, 'party');
@@ -93,15 +98,26 @@ export class Saving {
       this.#save(instance, request, 'server', sequenceOf(request, 'server'));
   }
 
-  /** @param isStamped false if only the acceptance of the request counts */
-  requestOfParty(request: SipMessage, envelope: Envelope, isStamped: boolean): void {
+  /**
+   * @param isStamped false if only the acceptance of the request counts
+   * @param delivered the request as the server gets it, if a media engine may have changed its SDP
+   */
+  requestOfParty(
+    request: SipMessage,
+    envelope: Envelope,
+    isStamped: boolean,
+    delivered?: SipMessage,
+  ): void {
     const { instance, flow } = envelope;
     const { method } = request;
     if (method === 'BYE') return this.end(instance, request, 'party');
     const place = this.#placeOf(instance, request, 'party');
     if (place === undefined || method === 'CANCEL') return;
     const { calls, clock } = this.#parts;
-    const session = this.#sessionOf(instance, request, 'party');
+    const session = {
+      ...this.#sessionOf(instance, request, 'party'),
+      ...this.#relayedIn(delivered),
+    };
     const hasSession = Object.keys(session).length > 0;
     if (method !== 'ACK' && hasSession) this.openOffers.add(request, ...place, session);
     if (!isStamped || (method === 'ACK' && !hasSession)) return;
@@ -134,6 +150,26 @@ export class Saving {
       this.#save(instance, response, sender, this.#acceptance(instance, response, sender));
     else if (negotiatedSdp(response) !== undefined || uriHeadersIn(response).hasUriHeaders)
       this.#save(instance, response, sender, {});
+  }
+
+  /** Sees a response that still has our Via, after a media engine has changed its SDP. */
+  responseToServer(response: SipMessage): void {
+    const facts = this.#relayedIn(response);
+    const path = facts.relayedSdp && readReturnPath(response, this.#stamper);
+    const instance = path && callerOf(path);
+    const place = instance === undefined ? undefined : this.#placeOf(instance, response, 'party');
+    if (place !== undefined) this.#parts.calls.merge(...place, facts);
+  }
+
+  /** A move needs this SDP to return the server to an engine that no peer can reach. */
+  #relayedIn(message: SipMessage | undefined): SavedCall {
+    const { clock, movesMedia } = this.#parts;
+    const isRelayed =
+      message !== undefined &&
+      movesMedia() &&
+      anchorParameterIn(message.topVia?.parameters ?? '') !== '';
+    const sdp = isRelayed ? negotiatedSdp(message) : undefined;
+    return sdp === undefined ? {} : { relayedSdp: [0, Math.round(clock.unixMs()), savedSdp(sdp)] };
   }
 
   #modeAt(instance: string): ReturnType<RecoveryParts['modeOf']> {
@@ -249,6 +285,12 @@ export class Saving {
     const { shownTag, stamp } = translation;
     return tags.server === shownTag ? [stamp.beroute, keyOf(party, translation)] : undefined;
   }
+}
+
+/** Returns the instance that has sent the request of a response, if one has. */
+export function callerOf({ ingressPeer, flow, stamp }: ReturnPath): string | undefined {
+  const ofModule = isApplicationFlow(flow) ? stamp.beroute : undefined;
+  return readCallingServer(stamp.beroute, ingressPeer)?.instance ?? ofModule;
 }
 
 type Dialog = Pick<Answer, 'callId' | 'local' | 'remote' | 'routes'>;

@@ -152,7 +152,13 @@ export class ServerEdge {
     const translation = this.#parts.translations.of(received, fromTag);
     if (!isSaved && translation === undefined) return undefined;
     const isStamped = recognise(received, names, stamper).stamp !== undefined;
-    this.#saving.requestOfParty(this.#withSource(received, bytes), envelope, isStamped);
+    const delivered = this.#mayBeAnchored(received) ? parsed(bytes) : undefined;
+    this.#saving.requestOfParty(
+      this.#withSource(received, delivered),
+      envelope,
+      isStamped,
+      delivered,
+    );
     const isTranslated = translation?.shownTag === toTag;
     return isTranslated ? this.#toServer(messageOf(bytes), translation) : undefined;
   }
@@ -160,17 +166,20 @@ export class ServerEdge {
   #saveInvite(bytes: Buffer, received: SipMessage, envelope: Envelope): SipMessage | undefined {
     const invite = parsed(bytes);
     const proof =
-      invite && this.#saving.invite(invite, this.#withSource(received, bytes), envelope);
+      invite && this.#saving.invite(invite, this.#withSource(received, invite), envelope);
     if (invite === undefined || proof === undefined) return undefined;
     const edits = new Edits(invite);
     edits.insert(invite.topVia!.end, `;${proofParameter}=${proof}`);
     return parsed(edits.toBuffer());
   }
 
+  #mayBeAnchored({ body }: SipMessage): boolean {
+    return this.#options.media !== undefined && body.length > 0;
+  }
+
   /** An engine that gets another address for a party than before ignores the source of its audio for 3 s. */
-  #withSource(received: SipMessage, delivered: Buffer): SipMessage {
-    const isAnchored = this.#options.media !== undefined && received.body.length > 0;
-    const { topVia, secondVia } = (isAnchored ? parsed(delivered) : undefined) ?? {};
+  #withSource(received: SipMessage, delivered: SipMessage | undefined): SipMessage {
+    const { topVia, secondVia } = (this.#mayBeAnchored(received) ? delivered : undefined) ?? {};
     if (secondVia === undefined) return received;
     const address = withoutBrackets(secondVia.received ?? secondVia.host);
     return messageWithSource(received, topVia, { address }, this.#options);

@@ -2,11 +2,9 @@ import { tagOfDigest } from '../../protocol/ring/index.ts';
 import type { Stamp } from '../../cluster/routing/stamp.ts';
 import { waitForInstance } from '../../proxy/sip-proxy/deliver.ts';
 import { peersOf } from '../../cluster/view/index.ts';
-import { isApplicationFlow } from '../../proxy/sip-proxy/flows/flow-id.ts';
 import { moduleFlow } from '../../proxy/sip-proxy/module-flow.ts';
 import type { PipelineOptions, RecoveryStages } from '../../proxy/sip-proxy/ports.ts';
 import type { SipRequest } from '../../proxy/sip-proxy/request.ts';
-import { readCallingServer } from '../../proxy/sip-proxy/rewrite/calling-server.ts';
 import { readReturnPath, type ReturnPath } from '../../proxy/sip-proxy/rewrite/return-path.ts';
 import { otherOwnerOf } from '../../proxy/sip-proxy/rewrite/route-owner.ts';
 import {
@@ -20,7 +18,7 @@ import { isBadResponse, type SipMessage } from '../../protocol/sip/index.ts';
 import type { Recording } from './duration/recording.ts';
 import { isOfStandIn, standInOf } from './messages.ts';
 import type { RecoveryParts } from './parts.ts';
-import type { Saving } from './saving.ts';
+import { callerOf, type Saving } from './saving.ts';
 import type { ServerEdge } from './server-edge.ts';
 import type { StandIn } from './stand-in.ts';
 import { mayHaveFarEnd } from '../../proxy/sip-proxy/flows/far-end.ts';
@@ -206,9 +204,7 @@ function take(
 function save(response: SipResponse, path: ReturnPath, parts: StageParts): SipResponse {
   const { message, arrival, sender } = response;
   if ((arrival ?? sender) === undefined) return response;
-  const { ingressPeer, flow, stamp } = path;
-  const ofModule = isApplicationFlow(flow) ? stamp.beroute : undefined;
-  const caller = readCallingServer(stamp.beroute, ingressPeer)?.instance ?? ofModule;
+  const caller = callerOf(path);
   for (const saving of [parts.saving, parts.recording()]) {
     if (sender !== undefined) saving?.response(sender, response.untranslated ?? message, 'server');
     if (caller !== undefined) saving?.response(caller, message, 'party');

@@ -150,6 +150,18 @@ export class StandIn {
     this.#invite(call, name, { key: digestOf(call), parts, isWanted }, responded);
   }
 
+  /** Sends the server a re-INVITE with an SDP that no media engine sees. */
+  reinviteWith(sdp: string, call: Call, { sequence, isWanted }: Offer, responded: Responded): void {
+    const routes = [this.#routeTo(call.instance, digestOf(call), call.answer)];
+    const { parts } = requestIn({ ...this.#dialogOf(call, 'party', sequence), routes }, 'INVITE');
+    this.#invite(
+      { ...call, partySdp: sdp },
+      'party',
+      { key: digestOf(call), parts, isWanted },
+      responded,
+    );
+  }
+
   acknowledge(call: Call, name: Side, sequence: number): void {
     const { parts } = requestIn(this.#dialogOf(call, name, sequence + 1), 'ACK');
     this.#requests[name].sendOnce(parts, digestOf(call));
@@ -193,7 +205,7 @@ export class StandIn {
     if (options.media === undefined || open?.isWanted() !== true) return deliver();
     const known = new Edits(response);
     setTag(known, response, HeaderId.to, open.knownTag);
-    options.media.response(messageOf(known.toBuffer()), deliver);
+    options.media.response(messageOf(known.toBuffer()), deliver, true);
   }
 
   /** Takes a response without our Via if it belongs to one of these requests, and returns whether it does. */

@@ -75,6 +75,12 @@ export const rareValues: Readonly<Record<string, readonly unknown[]>> = {
     { task: [0, atMs, { cause: 'server', step: 1, firstAnswer: 'v=0\r\n' }] },
     { isOver: [0, 0, true] },
     { endedTag: [0, atMs, '2a9n7cln8s8lg'] },
+    {
+      leaving: [0, atMs, { engine: 'rtp-1', sdpHash: '2a9n7cln8s8lg' }],
+      relayedSdp: [0, atMs, 'v=0\r\n'],
+      task: [0, atMs, { cause: 'engine', step: 2, isReturn: true }],
+    },
+    { leaving: [0, atMs, null] },
   ],
   'timed-calls': [
     { incoming: proxied, outgoing: proxied, flow: [0, atMs, 'fl~p1'] },

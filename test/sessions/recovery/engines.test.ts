@@ -4,8 +4,8 @@ import { SipMonitor } from '../../../src/cluster/availability/sip-monitor.ts';
 import { textOf } from '../../../src/proxy/media/ng-codec.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
 import { endpointOf } from '../../sim/site/sdp.ts';
-import { relayedTo } from '../../sim/site/simulated-engine.ts';
-import type { Call } from '../../sim/site/strict-agent.ts';
+import { relayedTo, type SimulatedEngine } from '../../sim/site/simulated-engine.ts';
+import type { Call, Dialog } from '../../sim/site/strict-agent.ts';
 import { RecoverySite } from './recovery-site.ts';
 
 function anchoredSite(movesMedia: boolean | 'absent' = 'absent', lostCalls = 'ignore') {
@@ -211,6 +211,66 @@ describe('media.recover', () => {
         assert.equal(rig.requestsAt('party', callId, 'INVITE').length, offers);
       assert.ok(calls.every((call) => rig.hasAudio(call)));
     });
+
+  const falseAlarms: Record<string, (engine: SimulatedEngine) => void> = {
+    'a firewall rejects the control packets': (engine) => {
+      engine.receive = (_datagram, _reply, refuse) => refuse();
+    },
+    'both parties are silent after a pause': (engine) => {
+      const stream = () => ({ 'local port': 30_000, stats: { packets: 100 } });
+      engine.report = { flags: ['send', 'recv'], stream };
+      engine.freeze(10_000);
+    },
+  };
+  for (const [alarm, raise] of Object.entries(falseAlarms))
+    for (const direction of ['incoming', 'outgoing'])
+      for (const rejecter of ['party', 'server', 'nobody'] as const)
+        it(`keeps the audio of an ${direction} call if ${alarm} and ${rejecter} rejects the move`, () => {
+          const rig = new RecoverySite({
+            lostCalls: 'ignore',
+            isAnchored: true,
+            movesMedia: 'absent',
+          });
+          const party = rig.phone('gateway', 'UDP', '203.0.113.1:5060');
+          const call =
+            direction === 'incoming'
+              ? party.call('sip:room1@x')
+              : rig.servers.get('s1')!.call('sip:+15550100@203.0.113.1');
+          rig.run(4_000);
+          const callee = direction === 'incoming' ? rig.legOf(call).dialog : party.received[0]!;
+          const rejecters = { party: [party], server: rig.servers.values(), nobody: [] };
+          for (const agent of rejecters[rejecter]) agent.offerRejection = 488;
+          const engine = rig.site.engines.find(({ sessions }) => sessions.length > 0)!;
+          const [session] = engine.sessions;
+          raise(engine);
+          rig.run(30_000);
+          assert.equal(rig.count('lost_calls', rejecter === 'nobody' ? 'moved' : 'not-moved'), 1);
+          assert.ok(rig.areConnected(rig.dialogOf(call), callee));
+          const isAtFirst = ({ remoteSdp }: Dialog) => relayedTo([engine], remoteSdp) !== undefined;
+          for (const dialog of [rig.dialogOf(call), callee])
+            assert.equal(isAtFirst(dialog), rejecter !== 'nobody');
+          const isReleased = rejecter === 'nobody' && !alarm.includes('firewall');
+          assert.equal(session!.endedAtMs < Infinity, isReleased);
+          Reflect.deleteProperty(engine, 'receive');
+          rig.run(2_000);
+          callee.hangUp();
+          if (rejecter !== 'nobody') rig.finish();
+        });
+
+  it('does not return a server to a dead engine after the party has moved the call itself', () => {
+    const { rig, engine, struck } = anchoredSite();
+    const call = struck[0]!;
+    const [party] = [...rig.received].find(([, got]) =>
+      got.some((it) => it.status === 200 && it.first('call-id') === call.callId),
+    )!;
+    party.offerRejection = 491;
+    engine.crash();
+    rig.until(() => rig.requestsAt('party', call.callId, 'INVITE').length > 0, 10_000);
+    assert.equal(rig.request(rig.dialogOf(call), 'INVITE').status, 200);
+    party.offerRejection = 488;
+    rig.run(10_000);
+    assert.ok(rig.hasAudio(call));
+  });
 
   it('saves no calls in a site without engines', () => {
     const rig = new RecoverySite({ lostCalls: 'ignore' });

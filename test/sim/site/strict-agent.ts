@@ -137,6 +137,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   readonly received: Dialog[] = [];
   behaviour: (callId: string, request: TextMessage) => Behaviour = () => ({});
   reply: (request: TextMessage) => Reply = () => ({});
+  /** The status with which every re-INVITE is rejected. */
+  offerRejection: number | undefined;
   /** Sees every message as it arrives, and returns false to lose it. */
   admits: (message: TextMessage, transport: SipTransport) => boolean = () => true;
   /** Sees every message that is not lost, and returns true if it has handled it. */
@@ -449,6 +451,8 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
     // An offer that the BYE has overtaken must not revive the media (RFC 3261 section 12.2.2).
     if (known.dialog.state === 'ended' && request.body !== '')
       return transactions.respond(transaction, 481, '');
+    if (this.offerRejection !== undefined)
+      return transactions.respond(transaction, this.offerRejection, '');
     known.invite = transaction;
     known.dialog.remoteSdp = request.body;
     const contact = this.#contactAt(this.#addressFor(callId, request.tag('to')));

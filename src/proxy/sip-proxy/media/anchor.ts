@@ -23,6 +23,8 @@ export interface Anchor {
   readonly hasOffer?: boolean;
   /** Whether an in-dialog request has taken the session to this engine, because the former one has failed. */
   readonly hasMoved?: boolean;
+  /** Set for a peer's own offer, which moves only its receiver. The other party still uses the former engine. No parameter has this member. */
+  readonly isOneSided?: boolean;
 }
 
 const parameterPattern = /;\s*ma\s*=\s*([\w.~!-]+)/u;

@@ -100,14 +100,15 @@ export class Anchoring implements MediaAnchoring {
     return responseWithSource(response, this.#parts.options);
   }
 
-  response(response: SipMessage, forward: (response: SipMessage) => void): void {
+  response(response: SipMessage, forward: (response: SipMessage) => void, isStandIn = false): void {
     const { stamper, counters } = this.#parts.options;
     const { callId } = response;
     const queue = this.#queue;
-    const again = (): void => this.response(response, forward);
+    const again = (): void => this.response(response, forward, isStandIn);
     if (queue.has(callId) && queue.follow(callId, { message: response }, again)) return;
     const via = negotiating.has(response.cseqMethod) ? (response.topVia?.parameters ?? '') : '';
-    const anchors = readAnchors([via], callId, stamper);
+    const read = readAnchors([via], callId, stamper);
+    const anchors = isStandIn ? read.map((it) => ({ ...it, isOneSided: true })) : read;
     if (anchors.length === 0) return forward(response);
     const drop = (): void => counters.count('sip_drops', mediaWait.dropReason);
     const leave = queue.hold(callId, { message: response }, drop);

@@ -96,7 +96,7 @@ function answer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: D
   if (engine === undefined) return done('no-session');
   const send = (): void =>
     sessions.sendTo(engine, describe(carried, 'answer', anchor, parts), (result) => {
-      if (hasMoved && message.status >= 200) settleAt(anchor.engine, message, session, parts);
+      if (hasMoved && message.status >= 200) settleAt(anchor, message, parts);
       done(result);
     });
   if (isInitial && changesChoice(carried, session, parts))
@@ -160,19 +160,19 @@ function offer(carried: Carried, anchor: Anchor, parts: AnchoringParts, done: Do
   const home = sessions.homeOf({ callId: message.callId, session }, anchor.engine);
   sessions.relay(describe(carried, 'offer', anchor, parts), { home }, (result) => {
     if (typeof result !== 'string' && result.engine.name !== home)
-      settleAt(result.engine.name, message, session, parts);
+      settleAt({ ...anchor, engine: result.engine.name }, message, parts);
     done(result);
   });
 }
 
 /** Records that a call has moved to an engine. Its former engine may only have been silent, and still has a session. */
 function settleAt(
-  name: string,
+  { engine: name, session, isOneSided = false }: Anchor,
   { callId }: SipMessage,
-  session: Session,
   { engines, changes, releases }: AnchoringParts,
 ): void {
   changes.add({ callId, session }, { engine: name });
+  if (isOneSided) return;
   for (const other of engines.all)
     if (other.address !== engines.named(name)?.address)
       releases.releaseAt(
