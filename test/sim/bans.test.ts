@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { hashedShardOf } from '../../src/cluster/tables/index.ts';
+import { explain } from '../../src/observability/diagnostics/explain/explain.ts';
 import { banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { logIn, PasswordCheck, type Login } from './site/passwords.ts';
@@ -345,6 +346,27 @@ describe('a default ban', () => {
         assert.equal(rig.status(phone, { ...guess(0), method }), 503);
       assert.equal(rig.count('sip_drops', 'banned-account'), 0);
     }
+  });
+
+  test('loses no turn to explain', async () => {
+    const rig = siteOf({ peers: 1 });
+    const phone = rig.phone(stranger);
+    rig.repeat(phone, 10, 200, guess);
+    rig.run(5_000);
+    const lines = [
+      'REGISTER sip:example.com SIP/2.0',
+      `Via: SIP/2.0/UDP ${stranger}:6000;branch=z9hG4bK1`,
+      ...['From: <sip:bruno@example.com>;tag=1', 'To: <sip:bruno@example.com>', 'Call-ID: 1'],
+      ...['CSeq: 1 REGISTER', 'Max-Forwards: 70', `User-Agent: ${phone.userAgent}`],
+      'Authorization: Digest username="bruno", nonce="n1", response="right"',
+    ];
+    const known = rig.site.cluster.peer('p1').core.explainable()!;
+    for (let count = 0; count < 2; count++) {
+      const explained = await explain(`${lines.join('\r\n')}\r\n\r\n`, undefined, known);
+      assert.partialDeepStrictEqual(explained, { outcome: { kind: 'instance' } });
+    }
+    assert.equal(rig.count('sip_bans', 'attempt-passed'), 0);
+    assert.equal(rig.status(phone, { user: 'bruno' }), 200);
   });
 
   test('spares private addresses, unless the file has the group', () => {

@@ -20,6 +20,7 @@ import { routeOf } from '../../../proxy/sip-proxy/trunks/outbound-routes.ts';
 import type { Stamper } from '../../../cluster/routing/stamp.ts';
 import { readReturnPath } from '../../../proxy/sip-proxy/rewrite/return-path.ts';
 import {
+  readOnlyBans,
   ReadOnlyCalls,
   ReadOnlyCounts,
   ReadOnlyMemory,
@@ -177,7 +178,7 @@ async function run(
     callCounts: new ReadOnlyCounts(callCounts),
   };
   const services = {
-    bans,
+    bans: readOnlyBans(bans),
     flowRegistry,
     trunkLogins: readOnlyLogins(options),
     trunkAdmission: trunkAdmission && dryAdmission(trunkAdmission, (name) => fullTrunks.add(name)),

@@ -124,7 +124,8 @@ export class BanList {
     const remainingMs = ban.forMs - this.#automatic.ageMs(globalShard, key);
     const ageMs = ban.untilUnixMs - ban.sinceUnixMs - remainingMs;
     const waitMs = this.#trickle.take({ key, ageMs, spared: ban.spared }, applicant);
-    if (waitMs === 0) this.#parts.counters.count('sip_bans', 'attempt-passed');
+    if (waitMs === 0 && applicant.isDryRun !== true)
+      this.#parts.counters.count('sip_bans', 'attempt-passed');
     return waitMs;
   }
 

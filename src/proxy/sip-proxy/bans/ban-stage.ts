@@ -70,7 +70,7 @@ function banOf(
   identity: Identity | undefined,
   bans: BanScreen,
 ): Verdict | undefined {
-  const { arrival, message } = request;
+  const { arrival } = request;
   if (!isInDialog(request) && bans.list.manualAround(arrival.address).length > 0)
     return { kind: 'drop', reason: 'banned-manually' };
   const isStrict = bans.isStrict();

@@ -10,6 +10,15 @@ export interface Applicant {
   readonly identity: Identity;
   /** Emergency calls have their own turns, so that a phone's REGISTERs cannot use them up. */
   readonly isEmergency: boolean;
+  /** Set by `explain`, which must not use up a turn. */
+  readonly isDryRun?: true;
+}
+
+interface BanState {
+  readonly key: string;
+  readonly ageMs: number;
+  /** The phones that have logged in. */
+  readonly spared: readonly string[];
 }
 
 interface Turn {
@@ -20,7 +29,7 @@ interface Turn {
   /** The traits of the latest attempts. */
   readonly recent: readonly (readonly string[])[];
   /** The request that may follow the last attempt at once, because that attempt may have had an outdated nonce. */
-  retry?: string | undefined;
+  readonly retry?: string | undefined;
 }
 
 /**
@@ -40,42 +49,36 @@ export class Trickle {
 
   /**
    * Returns 0 if a request takes a turn, or else the time until the next one. The pauses grow with the age of the ban.
-   * @param ban `spared` lists the phones that have logged in
    */
-  take(
-    ban: { key: string; ageMs: number; spared: readonly string[] },
+  take(ban: BanState, applicant: Applicant): number {
+    const name = `${Number(applicant.isEmergency)} ${ban.key}`;
+    const [waitMs, turn] = this.#decide(this.#turns.get(name), ban, applicant);
+    if (applicant.isDryRun !== true) this.#turns.set(name, turn);
+    return waitMs;
+  }
+
+  #decide(
+    known: Turn | undefined,
+    ban: BanState,
     applicant: Applicant,
-  ): number {
+  ): [waitMs: number, turn: Turn] {
     const { request, identity, isEmergency } = applicant;
     const { callIdHash, cseqNumber } = request.message;
     const { firstPauseMs, pauseGrowth, pauseMsMax, recentAttemptsMax } = banLimits;
-    const [name, nowMs, traits] = [
-      `${Number(isEmergency)} ${ban.key}`,
-      this.#now(),
-      traitsOf(request),
-    ];
-    if (!isEmergency && ban.ageMs < firstPauseMs) {
-      this.#turns.set(name, { nextAtMs: nowMs, novelty: 0, recent: [traits] });
-      return firstPauseMs - ban.ageMs;
-    }
-    const turn = this.#turns.get(name) ?? { nextAtMs: nowMs, novelty: 0, recent: [traits] };
-    if (turn.retry === `${callIdHash} ${cseqNumber}`) {
-      turn.retry = undefined;
-      return 0;
-    }
+    const [nowMs, traits] = [this.#now(), traitsOf(request)];
+    const first = { nextAtMs: nowMs, novelty: 0, recent: [traits] };
+    if (!isEmergency && ban.ageMs < firstPauseMs) return [firstPauseMs - ban.ageMs, first];
+    const turn: Turn = known ?? first;
+    if (turn.retry === `${callIdHash} ${cseqNumber}`) return [0, { ...turn, retry: undefined }];
     const novelty = traits.filter((it, at) => turn.recent.every((old) => old[at] !== it)).length;
     const hasLoggedIn = turn.holder !== undefined && isAmong(ban.spared, turn.holder);
     if (nowMs < turn.nextAtMs && novelty <= (hasLoggedIn ? 0 : turn.novelty))
-      return turn.nextAtMs - nowMs;
+      return [turn.nextAtMs - nowMs, turn];
     const pauseMs = Math.min(Math.max(ban.ageMs, firstPauseMs) * pauseGrowth, pauseMsMax);
     // A client that has logged in is no sample of the failing ones.
-    const failed = turn.recent.slice(Number(hasLoggedIn));
-    this.#turns.set(name, {
-      ...{ nextAtMs: nowMs + pauseMs, holder: identity, novelty },
-      recent: [traits, ...failed].slice(0, recentAttemptsMax),
-      retry: `${callIdHash} ${cseqNumber + 1}`,
-    });
-    return 0;
+    const recent = [traits, ...turn.recent.slice(Number(hasLoggedIn))].slice(0, recentAttemptsMax);
+    const retry = `${callIdHash} ${cseqNumber + 1}`;
+    return [0, { nextAtMs: nowMs + pauseMs, holder: identity, novelty, recent, retry }];
   }
 }
 
