@@ -42,6 +42,7 @@ export class Engine {
   readonly #parts: EngineParts;
   #statisticsDueMs = -Infinity;
   #lostStatistics = 0;
+  #pongAtMs = -Infinity;
   #trialDueMs = -Infinity;
 
   constructor(name: string, address: string, parts: EngineParts) {
@@ -54,6 +55,13 @@ export class Engine {
   /** Whether small replies arrive and large ones do not, as on a network that drops IP fragments. */
   get losesFragments(): boolean {
     return this.#lostStatistics >= mediaLimits.lostStatisticsMin;
+  }
+
+  /** Whether the engine has stopped answering pings only recently, and nothing shows that it is dead. */
+  get mayBePaused(): boolean {
+    const silentMs = this.#parts.clock.now() - this.#pongAtMs;
+    const { pingMs, nextEngineMs, pauseMsMax } = mediaLimits;
+    return !this.isDead && silentMs > pingMs + nextEngineMs && silentMs < pauseMsMax;
   }
 
   /** @param cookie set if the engine must execute the command only once, whichever peers send it */
@@ -78,6 +86,7 @@ export class Engine {
       }
       if (this.state !== 'up') this.#parts.log.info({ engine, address }, 'a media engine is up');
       this.state = 'up';
+      this.#pongAtMs = this.#parts.clock.now();
       this.isDead = false;
       this.cause = undefined;
       this.#queryStatistics();

@@ -25,6 +25,8 @@ export const mediaLimits = {
   copiesMax: 7,
   /** The interval of the pings, which is also their timeout. */
   pingMs: 1_000,
+  /** The silence of an engine whose host responds, up to which an SDP waits if no other engine can take it. */
+  pauseMsMax: 16_000,
   /** The interval at which an engine is queried for its sessions and interfaces. */
   statisticsMs: 2_000,
   /** The number of these queries in a row that an engine which answers pings must miss to show that fragments are lost. */

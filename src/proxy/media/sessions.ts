@@ -38,6 +38,12 @@ export type Relayed =
 
 type Done = (result: Relayed) => void;
 
+interface Wait {
+  readonly timeoutMs: number;
+  /** Set if no other engine can help, so that the command is repeated while the engine may only be paused. */
+  readonly outlastsPause: boolean;
+}
+
 export interface Attempts {
   /** The name of the engine that should have the session. It is omitted for a new call. */
   readonly home?: string;
@@ -78,8 +84,9 @@ export class Sessions {
         if (isOffer && others.length > 0) counters.count('media_sessions', 'next-engine');
         tryNext(others, silentCount + Number(result === 'timeout'), result);
       };
-      if (name === '') this.#create(engine, description, timeoutMs, 0, read);
-      else this.sendTo(engine, description, read, timeoutMs);
+      const wait = { timeoutMs, outlastsPause: others.every(({ isDead }) => isDead) };
+      if (name === '') this.#create(engine, description, wait, 0, read);
+      else this.sendTo(engine, description, read, wait);
     };
     const ranked = engines.ranked(description.callId).filter((it) => it !== home);
     tryNext(home === undefined ? ranked : [home, ...ranked], 0, 'error');
@@ -90,7 +97,7 @@ export class Sessions {
     engine: Engine,
     description: Description,
     done: Done,
-    timeoutMs: number = mediaLimits.answerMs,
+    { timeoutMs, outlastsPause }: Wait = { timeoutMs: mediaLimits.answerMs, outlastsPause: true },
   ): void {
     const { engines, changes, contextOf } = this.#parts;
     const { type, session, sdp, from, cookie } = description;
@@ -103,6 +110,8 @@ export class Sessions {
     });
     const read = (reply: NgResult): void => {
       if (typeof reply !== 'string') return done(this.#read(engine, description, reply));
+      if (reply === 'timeout' && outlastsPause && engine.mayBePaused)
+        return engine.send(command, mediaLimits.pingMs, read, cookie);
       if (type === 'offer') engine.failed(reply);
       done(reply);
     };
@@ -114,7 +123,7 @@ export class Sessions {
    * copy of the INVITE has released them, but has not reached the caller. Each copy therefore gives its SDP another
    * version. A reply with a foreign version is a cached one, and if its session is gone, the next cookie is used.
    */
-  #create(engine: Engine, offer: Description, timeoutMs: number, copy: number, done: Done): void {
+  #create(engine: Engine, offer: Description, wait: Wait, copy: number, done: Done): void {
     const { unixMs } = this.#parts.contextOf(offer.session);
     const sdp = withVersionStep(offer.sdp, Math.floor(unixMs) % mediaLimits.versionStepMax);
     const verify: Done = (result) => {
@@ -124,10 +133,10 @@ export class Sessions {
       findAt(engine, { callId, session }, mediaLimits.nextEngineMs, (found) => {
         if (found !== 'absent') done(result);
         else if (copy >= mediaLimits.copiesMax) done('error');
-        else this.#create(engine, offer, timeoutMs, copy + 1, done);
+        else this.#create(engine, offer, wait, copy + 1, done);
       });
     };
-    this.sendTo(engine, { ...offer, sdp, cookie: `${offer.cookie}${copy}` }, verify, timeoutMs);
+    this.sendTo(engine, { ...offer, sdp, cookie: `${offer.cookie}${copy}` }, verify, wait);
   }
 
   #read(engine: Engine, description: Description, reply: Dictionary): Relayed {

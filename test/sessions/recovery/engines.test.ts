@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SipMonitor } from '../../../src/cluster/availability/sip-monitor.ts';
+import { mediaLimits } from '../../../src/proxy/media/limits.ts';
 import { textOf } from '../../../src/proxy/media/ng-codec.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
 import { endpointOf } from '../../sim/site/sdp.ts';
@@ -270,6 +271,33 @@ describe('media.recover', () => {
     party.offerRejection = 488;
     rig.run(10_000);
     assert.ok(rig.hasAudio(call));
+  });
+
+  it('keeps the calls that begin or are answered while all engines pause', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: 'absent' });
+    rig.behaviour = () => ({ ringMs: 1_000 });
+    const calls = [rig.phone('ringing').call('sip:room1@x')];
+    rig.run(500);
+    for (const engine of rig.site.engines) engine.freeze(10_000);
+    for (let at = 0; at < 5; at++) {
+      calls.push(rig.phone(`new${at}`, at % 2 ? 'TCP' : 'UDP').call('sip:room1@x'));
+      rig.run(2_000);
+    }
+    rig.run(5_000);
+    assert.deepEqual(
+      calls.map((call) => call.status === 200 && rig.hasAudio(call)),
+      calls.map(() => true),
+    );
+  });
+
+  it('rejects new calls quickly once all engines have been silent for long', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: 'absent' });
+    for (const engine of rig.site.engines) engine.freeze(60_000);
+    const first = rig.phone('first').call('sip:room1@x');
+    rig.run(mediaLimits.pauseMsMax);
+    const later = rig.phone('later').call('sip:room1@x');
+    rig.run(3_000);
+    assert.deepEqual([first.status, later.status], [500, 500]);
   });
 
   it('saves no calls in a site without engines', () => {

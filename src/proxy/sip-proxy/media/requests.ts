@@ -49,7 +49,7 @@ export function anchorCall(
       return offer(carried, { engine: '', session, isInitial: true }, parts, done);
     }
     const [engine] = engines.ranked(message.callId);
-    const isUsable = engine !== undefined && engine.state !== 'down';
+    const isUsable = engine !== undefined && (engine.state !== 'down' || engine.mayBePaused);
     done(
       isUsable ? { sdp, anchors: [{ engine: engine.name, session, isInitial: true }] } : noEngine,
     );
