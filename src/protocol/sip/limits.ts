@@ -104,7 +104,7 @@ export const sipSocketLimits = {
    * has two generations of this size.
    */
   optionalFailuresRemembered: 1_024,
-  /** The idle timeout of a TCP or TLS connection that has carried a call, unless the configured one is longer. */
+  /** The idle timeout of a TCP or TLS connection that has carried a call or a registration, unless the configured one is longer. */
   callIdleMs: 43_200_000,
   /** An outgoing connection without SIP messages gets a CRLF ping at this interval. */
   pingIntervalMs: 30_000,

@@ -112,7 +112,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Registered TCP and TLS phones that a peer keeps; one without `+sip.instance` counts twice', count(dialogLimits.registeredFlowsMax), 'The dialogs of the oldest phone no longer follow it to a new connection.', 'shared_tables{flows-full}'],
     ['Registered WebSocket clients that a peer keeps for the cluster', count(dialogLimits.registeredFlowsMax), 'The calls of the oldest client no longer follow it to a new connection.', 'shared_tables{flows-full}'],
     ['Wait for a WebSocket pong', time(sipSocketLimits.webSocketPongMs), `The connection is closed. The ping is sent after ${time(sipSocketLimits.webSocketPingMs)} of silence.`, 'sip_connections_lost{no-pong}'],
-    ['Idle TCP or TLS connection that has carried a call', time(sipSocketLimits.callIdleMs), 'The connection is closed.', 'sip_connections_lost{idle}'],
+    ['Idle TCP or TLS connection that has carried a call or a registration', time(sipSocketLimits.callIdleMs), 'The connection is closed.', 'sip_connections_lost{idle}'],
     ['Wait for a TCP acknowledgement on an outgoing connection', time(sipSocketLimits.unacknowledgedMs), 'The connection is closed, and its unanswered requests are sent on a new one.', 'sip_connections_lost{dead}'],
     ['Unanswered requests kept for each outgoing connection', count(sipSocketLimits.unconfirmedRequestsMax), 'The oldest is not sent again if the connection breaks.', 'sip_resends{limit}'],
     ['Concurrent connection attempts', `${sipSocketLimits.dialsMax} for requests, and as many for responses`, 'The attempt fails.', 'sip_dials{limit}'],

@@ -126,7 +126,9 @@ const internal = z.strictObject({
 const connections = z.strictObject({
   idleMs: milliseconds(1_000, 86_400_000)
     .default(660_000) // The default idle timeout exceeds the 10 minutes after which many clients refresh a flow.
-    .describe('Time after which a connection without traffic is closed.'),
+    .describe(
+      'Time after which a connection without traffic is closed. One that has carried a call or a registration stays open for at least 12 h.',
+    ),
   lifetimeMs: milliseconds(0, 604_800_000)
     .default(0)
     .describe('Age after which a connection is closed as soon as it is quiet. 0 means never.'),

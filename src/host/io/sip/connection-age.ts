@@ -7,7 +7,8 @@ export class ConnectionAge {
   #activeMs: number;
   #messageMs: number;
   #pingedMs = -Infinity;
-  #hasCarriedCall = false;
+  /** Whether the connection has carried a call or a registration. */
+  #isReliedOn = false;
 
   constructor(context: TransportContext) {
     this.#context = context;
@@ -24,11 +25,11 @@ export class ConnectionAge {
 
   /**
    * Records a SIP message in either direction.
-   * @param isAck whether the message is an ACK, which shows that a call may depend on the connection
+   * @param startsReliance whether the message shows that a call or a registration may depend on the connection
    */
-  message(isAck = false): void {
+  message(startsReliance = false): void {
     this.#messageMs = this.active();
-    this.#hasCarriedCall ||= isAck;
+    this.#isReliedOn ||= startsReliance;
   }
 
   /** Whether the connection has had no traffic for longer than the idle timeout. */
@@ -42,7 +43,7 @@ export class ConnectionAge {
    */
   takePing(nowMs: number): boolean {
     const { connections, limits } = this.#context;
-    const isInUse = nowMs - this.#messageMs < connections.idleMs || this.#mayHaveCall(nowMs);
+    const isInUse = nowMs - this.#messageMs < connections.idleMs || this.#mayBeNeeded(nowMs);
     const quietMs = nowMs - Math.max(this.#messageMs, this.#pingedMs);
     if (!isInUse || quietMs < limits.pingIntervalMs) return false;
     this.#pingedMs = nowMs;
@@ -51,10 +52,11 @@ export class ConnectionAge {
 
   /**
    * A call sends no SIP between its ACK and its BYE, and a NAT or firewall may not let a new connection through for the
-   * BYE. The end of a call is not tracked, because its BYE may take another connection.
+   * BYE. The end of a call is not tracked, because its BYE may take another connection. A registered phone may be
+   * as quiet for an hour, and gets its calls only on this connection.
    */
-  #mayHaveCall(nowMs: number): boolean {
-    return this.#hasCarriedCall && nowMs - this.#messageMs <= this.#context.limits.callIdleMs;
+  #mayBeNeeded(nowMs: number): boolean {
+    return this.#isReliedOn && nowMs - this.#messageMs <= this.#context.limits.callIdleMs;
   }
 
   /**
@@ -64,7 +66,7 @@ export class ConnectionAge {
    */
   overdue(nowMs: number): 'idle' | 'lifetime' | undefined {
     const { connections, limits } = this.#context;
-    if (this.isIdle(nowMs) && !this.#mayHaveCall(nowMs)) return 'idle';
+    if (this.isIdle(nowMs) && !this.#mayBeNeeded(nowMs)) return 'idle';
     const overMs = nowMs - this.#openedMs - connections.lifetimeMs;
     if (connections.lifetimeMs === 0 || overMs <= 0) return undefined;
     const isQuiet = nowMs - this.#messageMs >= limits.quietMs;

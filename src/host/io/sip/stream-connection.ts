@@ -12,6 +12,8 @@ export interface StreamConnectionOptions extends SipConnectionOptions<Socket, 't
 /** A keep-alive ping (RFC 5626 section 4.4.1). Servers close a connection on which they receive no data. */
 const ping = Buffer.from('\r\n\r\n');
 
+const registerMethod = Buffer.from('REGISTER');
+
 const A = 65;
 const S = 83;
 const slash = 47;
@@ -105,7 +107,7 @@ export class StreamConnection implements SipConnection {
     else if (outgoing !== undefined) {
       if (this.#age.takePing(nowMs)) this.#framed.write(ping);
     } else if (this.#age.isIdle(nowMs)) {
-      // The connection stays open only for a possible call, so TCP must find out whether the client still exists.
+      // The connection stays open only for a possible call or registration, so TCP must find out whether the client still exists.
       socket.setKeepAlive(true, context.limits.pingIntervalMs);
     }
   }
@@ -123,7 +125,7 @@ export class StreamConnection implements SipConnection {
 
   #sent(message: Buffer): void {
     this.#options.mirrored.sent(message);
-    this.#age.message(isAck(message));
+    this.#age.message(isAck(message) || acceptsRegistration(message));
     if (this.#unanswered > 0 && isFinalResponse(message)) this.#unanswered--;
     if (this.#isHalfClosed && this.#unanswered === 0) this.end();
   }
@@ -161,6 +163,11 @@ export class StreamConnection implements SipConnection {
 /** Returns whether the message is a response with a status of 200 or higher. */
 function isFinalResponse(message: Buffer): boolean {
   return isResponse(message) && message[8]! >= two;
+}
+
+function acceptsRegistration(message: Buffer): boolean {
+  if (!isResponse(message) || message[8] !== two || !message.includes(registerMethod)) return false;
+  return /\ncseq[ \t]*:[ \t]*\d+[ \t]+REGISTER/iu.test(message.toString('latin1'));
 }
 
 function isResponse(message: Buffer): boolean {

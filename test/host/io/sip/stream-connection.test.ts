@@ -80,6 +80,21 @@ describe('StreamConnection', () => {
     await closed;
   });
 
+  for (const [status, method, staysOpen] of [
+    [200, 'REGISTER', true],
+    [401, 'REGISTER', false],
+    [200, 'OPTIONS', false],
+  ] as const)
+    it(`${staysOpen ? 'keeps' : 'ends'} an idle connection after a ${status} to ${method}`, async (t) => {
+      const { connection } = await connected(t);
+      const headers = `CSeq: 2 ${method}\r\nAllow: INVITE, REGISTER\r\nContent-Length: 0`;
+      connection.send(Buffer.from(`SIP/2.0 ${status} Reason\r\n${headers}\r\n\r\n`));
+      connection.sweep(3_600_000);
+      assert.equal(connection.isOpen, staysOpen);
+      connection.sweep(sipSocketLimits.callIdleMs + 1);
+      assert.ok(!connection.isOpen);
+    });
+
   it('takes a keep-alive for traffic', async (t) => {
     const { connection, write } = await connected(t);
     await write(1, '\r\n\r\n');
