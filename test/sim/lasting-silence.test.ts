@@ -17,6 +17,10 @@ const rules = rulesOf(
 
 const patient = { sip: { failover: { failFast: false } } };
 const withoutFailFast = { config: patient };
+const withCarrier = {
+  publicSpread: 'floating',
+  config: { trunks: [{ name: 'acme', sources: ['203.0.113.200'] }] },
+} as const;
 
 function scene(transport: 'UDP' | 'TCP', options: Partial<SiteOptions> = {}) {
   const site = new Site({
@@ -511,21 +515,38 @@ for (const transport of ['UDP', 'TCP'] as const) {
     assert.deepEqual(statusesOf(...calls), [200, 200]);
   });
 
-  it(`a silent pool ends its promises to a trunk within 8 s and makes no more, over ${transport}`, () => {
-    const { site, run, home, dial } = scene(transport, {
-      remoteServers: 1,
-      publicSpread: 'floating',
-      config: { trunks: [{ name: 'acme', sources: ['203.0.113.200'] }] },
+  for (const remoteServers of [0, 1, 2])
+    it(`a trunk's calls outlast a stall of all servers, with ${remoteServers} remote ones, over ${transport}`, () => {
+      const { site, run, servers, dial } = scene(transport, { ...withCarrier, remoteServers });
+      const carrier = site.client('carrier', transport, '203.0.113.200:5060');
+      for (const server of servers) server.standStill();
+      const calls = ['112', 'ann', 'bea', 'cy'].map((user) => (run(500), dial(carrier, user)));
+      run(18_000);
+      for (const server of servers) server.goOn();
+      run(13_000);
+      assert.deepEqual(statusesOf(...calls), [200, 200, 200, 200]);
     });
+
+  it(`a pool whose host has gone ends its promises to a trunk within 8 s, over ${transport}`, () => {
+    const { site, run, home, dial } = scene(transport, { ...withCarrier, remoteServers: 1 });
     const bob = site.client('carrier', transport, '203.0.113.200:5060');
+    for (const { core } of site.cluster.running) core.world.probePort = (): void => undefined;
     const heard: number[] = [];
     bob.admits = ({ status }) => heard.push(status) > 0;
     home.standStill();
     dial(bob, 'ann');
     run(8_000);
     assert.deepEqual([...new Set(heard)], [100, 500]);
+  });
+
+  it(`a silent pool makes no promise to a trunk, over ${transport}`, () => {
+    const { site, run, home, dial } = scene(transport, { ...withCarrier, remoteServers: 1 });
+    const bob = site.client('carrier', transport, '203.0.113.200:5060');
+    home.standStill();
+    bob.send('OPTIONS', 'sip:ann@example.com', {}, () => undefined);
     run(5_000);
-    heard.length = 0;
+    const heard: number[] = [];
+    bob.admits = ({ status }) => heard.push(status) > 0;
     const patient = dial(bob, 'cy');
     run(15_000);
     assert.deepEqual(heard, []);

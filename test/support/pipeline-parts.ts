@@ -359,6 +359,7 @@ export function pipelineOptions(
       awaitDetour: () => false,
       latestLinkTo: () => 0,
       silenceOf: () => 'none',
+      seemsDead: () => false,
       hiddenPeers: () => [],
       awayPeers: () => [],
       isInMinority: () => false,

@@ -5,6 +5,8 @@ export const healthLimits = {
   tickMs: 250,
   /** The least time in ms for which a silent SIP server only gets no new sessions. If its host is silent too, its sessions then fail over. */
   silentGoneMs: 8_000,
+  /** The time in ms within which a running host accepts or refuses a TCP connection. It allows for one lost SYN. */
+  hostResponseMs: 1_500,
   /** The default of `health.pauseMs`. Noticing a silence takes up to 3 s, and a waiting request is last retransmitted after 31.5 s. */
   pauseMs: 26_000,
   /** The maximum of `health.pauseMs` (RFC 3261 timers B and F). */

@@ -54,6 +54,8 @@ export class ServerHealth {
   #avoidedSinceMs = 0;
   /** Whether the server's host has responded during the present silence. */
   isHostUp = false;
+  /** Whether the host has ignored a TCP connection while its server was responding, so that its silence proves nothing. */
+  isHostFiltered = false;
   #probedAtMs = -Infinity;
   /** The time of the first probe since the last message from the server. */
   #confirmingSinceMs = Infinity;
@@ -103,6 +105,12 @@ export class ServerHealth {
    */
   get isRefusing(): boolean {
     return this.#isRefusing;
+  }
+
+  /** Whether the server is silent, and its host has stopped responding too. */
+  get isHostSilent(): boolean {
+    if (this.#cause !== 'silent' || this.isHostUp || this.isHostFiltered) return false;
+    return this.#nowMs - this.#avoidedSinceMs >= healthLimits.hostResponseMs;
   }
 
   /** Records a request to the server. Do not call this for an ACK, which gets no response. */
@@ -247,7 +255,7 @@ export class ServerHealth {
   /** A high `silentMs` or `probeMs` delays the suspicion, which must not use up the default wait. */
   #hasWaitedEnough(silentMs: number): boolean {
     const isLong = this.#nowMs - this.#avoidedSinceMs >= healthLimits.silentGoneMs;
-    if (silentMs < this.#rules.pauseMs) return isLong && !this.isHostUp;
+    if (silentMs < this.#rules.pauseMs) return isLong && this.isHostSilent;
     return isLong || this.#rules.pauseMs < healthLimits.pauseMsMax;
   }
 

@@ -50,8 +50,8 @@ export interface SipMonitorOptions extends Omit<SipProbeOptions, 'transport'> {
   readonly open: (monitor: SipMonitor) => SipServerTransport;
   /** Resolves the server's host name again, because an unreachable server may have moved. */
   readonly resolve: () => void;
-  /** Calls back if the server's host runs. */
-  readonly probeHost?: (responded: () => void) => void;
+  /** Reports whether the server's host responds to a TCP connection, or undefined if that cannot be found out. */
+  readonly probeHost?: ((done: (isUp: boolean | undefined) => void) => void) | undefined;
   /** Queries one peer, or else all, and calls `passed` if {@link SipMonitor.hasPassed} is true there. */
   readonly queryPeers: (test: string, passed: () => void, peer?: string) => void;
   /** Without this, requests leave from the shared address whenever the transport has it. */
@@ -163,6 +163,11 @@ export class SipMonitor {
     return this.responses > 0 ? 'was-open' : 'never-open';
   }
 
+  /** Whether the server is silent, and its host has ignored a probe too. */
+  get isHostSilent(): boolean {
+    return this.#options.probeHost !== undefined && this.#health.isHostSilent;
+  }
+
   /** Whether the server was found unreachable, so that only probes may be sent to it. */
   get isRefusing(): boolean {
     return this.#health.isRefusing;
@@ -237,7 +242,9 @@ export class SipMonitor {
    */
   responded(message: Buffer, transport: string): boolean {
     if (transport !== this.transport) return false;
-    this.responses++;
+    // A firewall may admit only UDP, which the peer can tell from a dead host only while the server responds.
+    if (this.responses++ === 0 && transport === 'UDP')
+      this.#options.probeHost?.((isUp) => (this.#health.isHostFiltered = isUp === false));
     // The port is open again, even if the server needs further responses to count as up.
     this.#reason = '';
     const status = statusOf(message);
@@ -352,7 +359,7 @@ export class SipMonitor {
 
   #changed(health: Health, cause: HealthCause | undefined): void {
     if (health === 'avoided' && cause === 'silent')
-      this.#options.probeHost?.(() => (this.#health.isHostUp = true));
+      this.#options.probeHost?.((isUp) => (this.#health.isHostUp ||= isUp === true));
     const { counters, log, server, healthChanged } = this.#options;
     const { instance, host, port, transport } = server;
     const isForLong = cause === 'silent' && health === 'gone';

@@ -30,7 +30,9 @@ export interface PresenceFacts {
     readonly clock: Clock;
     readonly links: LinkFacts;
     readonly sip: { stalls: { isResuming(stallMsMin?: number): boolean } };
-    readonly sipServers?: { connectionCountOf(instance: string): number } | undefined;
+    readonly sipServers?:
+      | { connectionCountOf(instance: string): number; isHostSilent(instance: string): boolean }
+      | undefined;
     readonly httpServers: { poolOf(instance: string): unknown };
   };
   readonly longWaitMsOf: (pool: string | undefined) => number;

@@ -174,6 +174,10 @@ export class MonitoredSipServers implements SipServers {
     return this.#monitors.get(instance)?.lastProbe;
   }
 
+  isHostSilent(instance: string): boolean {
+    return this.#monitors.get(instance)?.isHostSilent === true;
+  }
+
   connectionCountOf(instance: string): number {
     return this.#monitors.get(instance)?.sender.connectionCount?.() ?? 0;
   }
@@ -330,10 +334,9 @@ export class MonitoredSipServers implements SipServers {
       },
       open: (monitor) => sockets.open(server, monitor),
       resolve: () => sockets.resolve(created),
-      probeHost: (responded) => {
-        if (hasDefaultTimings(server.health ?? health))
-          this.#options.probeHost?.(formatHostPort(host, port), (isUp) => isUp && responded());
-      },
+      probeHost: hasDefaultTimings(server.health ?? health)
+        ? (done) => this.#options.probeHost?.(formatHostPort(host, port), done)
+        : undefined,
       queryPeers: (test, passed, peer) =>
         this.#options.queryPeers?.({ kind: 'find-sent-by', instance, test }, passed, peer),
       healthChanged: () => {

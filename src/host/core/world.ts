@@ -171,6 +171,8 @@ export interface SipServers {
   /** Undefined unless the server's port is closed. It then says whether the server has ever responded to this peer. */
   closedPortOf(instance: string): 'was-open' | 'never-open' | undefined;
   signsOfLife(instance: string): SignsOfLife | undefined;
+  /** Whether a server is silent, and its host has stopped responding too. */
+  isHostSilent(instance: string): boolean;
   /** Returns the number of connections that this peer has begun to open to a server. */
   connectionCountOf(instance: string): number;
   /** Passes a server's response that has reached another peer to the health checks. */

@@ -59,7 +59,7 @@ export const forwardingLimits = {
   hangCheckMs: 6_000,
   /** The time without a response after which the peer sends its own 100 Trying for a new call. */
   tryingMs: 1_000,
-  /** The time after which `failFast` rejects a trunk's call that has had this 100 Trying if no server of its pool responds. */
+  /** The time after which `failFast` rejects a trunk's call that has had this 100 Trying if all servers of its pool seem dead. */
   promiseMs: 7_500,
   /** The number of times that a failure is repeated after that 100 Trying. It is small, because the source may be forged. */
   failureRepeats: 3,

@@ -136,6 +136,7 @@ export interface PipelineOptions {
     | 'latestLinkTo'
     | 'waitsForSip'
     | 'silenceOf'
+    | 'seemsDead'
     | 'isInMinority'
     | 'hiddenPeers'
     | 'awayPeers'

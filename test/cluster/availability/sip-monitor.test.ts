@@ -116,3 +116,40 @@ describe('a sent-by test without a response', () => {
     assert.equal(probes.length, 1);
   });
 });
+
+describe('a server that stalls for 20 s', () => {
+  for (const [host, before, during, expected] of [
+    ['responds', true, true, ['avoided', false]],
+    ['has never responded, as behind a firewall', false, false, ['avoided', false]],
+    ['stops responding', true, false, ['gone', true]],
+  ] as const)
+    it(`is ${expected[0]} if its host ${host}`, () => {
+      let [nowMs, isHostUp] = [1, before as boolean];
+      const monitor = new SipMonitor({
+        server: { instance: 's', host: '127.0.0.1', port: 5080, transport: 'udp' },
+        hostPort: '127.0.0.1:5080',
+        token: 'token',
+        health: health.parse({}),
+        localAddress: () => '127.0.0.1:6000',
+        counters: new Counters(),
+        now: () => nowMs,
+        log: { info: () => undefined, warn: () => undefined },
+        healthChanged: () => undefined,
+        resolve: () => undefined,
+        queryPeers: () => undefined,
+        probeHost: (done) => done(isHostUp),
+        open: () => ({
+          deliver: () => true,
+          deliverResponse: () => true,
+          keepAlive: () => undefined,
+          probe: () => undefined,
+          stop: () => undefined,
+        }),
+      });
+      monitor.responded(Buffer.from('SIP/2.0 200 OK\r\n\r\n'), 'UDP');
+      isHostUp = during;
+      monitor.deliver(Buffer.from('INFO '));
+      for (; nowMs < 20_000; nowMs += 250) monitor.tick(nowMs);
+      assert.deepEqual([monitor.health, monitor.isHostSilent], expected);
+    });
+});

@@ -50,7 +50,7 @@ export const sipFailover = z
       .boolean()
       .exactOptional()
       .describe(
-        'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs. If no server responds, a call gets no 100 Trying, and a trunk that has had one gets 500 after 7.5 s. It is on by default. With `false`, all of them wait for `health.pauseMs`. Use the same value on all peers.',
+        'Lets emergency calls and calls with an unused routing key fail over like those without one. They leave a silent server within seconds, and so do REGISTERs. If no server responds, a call gets no 100 Trying. If their hosts are silent too, a trunk that has had one gets 500 after 7.5 s. It is on by default. With `false`, all of them wait for `health.pauseMs`. Use the same value on all peers.',
       )
       .meta(reloadable),
   })

@@ -110,14 +110,14 @@ export function spareFor(located: Located, options: PipelineOptions): Located | 
   return { ...located, instance, reason: 'memory', disputedUntilMs: Infinity };
 }
 
-/** Whether neither the instance of a request nor any other one of its pool responds. */
-export function isPoolSilent(
+/** Whether the instance of a request and all others of its pool pass a test. */
+export function isWholePool(
   { instance = '', keyDigest }: Located,
-  { presence, view }: PipelineOptions,
+  view: ClusterView,
+  test: (instance: string) => boolean,
 ): boolean {
-  const isSilent = (name: string): boolean => presence.silenceOf(name) !== 'none';
   return (
-    isSilent(instance) &&
-    ringsFor(view(), keyDigest).every(({ members }) => members.every(({ name }) => isSilent(name)))
+    test(instance) &&
+    ringsFor(view, keyDigest).every(({ members }) => members.every(({ name }) => test(name)))
   );
 }

@@ -7,7 +7,7 @@ import type { Rejection, SipMessage } from '../../../protocol/sip/index.ts';
 import { sipTimers, transactionLimits } from '../../../protocol/sip/limits.ts';
 import { TransactionTimers, type Timed } from '../../../protocol/sip/transaction-timers.ts';
 import { noInstance } from '../deliver.ts';
-import { isPoolSilent } from '../failover/stakes.ts';
+import { isWholePool } from '../failover/stakes.ts';
 import { forwardingLimits } from '../limits.ts';
 import { sendTrying } from '../local-response.ts';
 import { moduleFlow } from '../module-flow.ts';
@@ -30,8 +30,9 @@ import { failsFast } from '../failover/fail-fast.ts';
  * If a peer misses the first query, only the caller's next retransmission proves that it has had no response.
  *
  * 100 Trying is a promise. With `sip.failover.failFast`, none is sent while no server of the call's pool responds, so that
- * a carrier can try its next site. If it has been sent already, a trunk's call ends with 500 after `forwardingLimits.promiseMs`.
- * A phone has no second site, so its call keeps the chance that a server returns.
+ * a carrier can try its next site. If it has been sent already, a trunk's call ends with 500 after `forwardingLimits.promiseMs`,
+ * but only if all those servers seem dead, because the carrier may have no second site. A phone never has one, so its call
+ * keeps the chance that a server returns.
  */
 
 export interface SilentCallTools {
@@ -273,12 +274,17 @@ export class SilentCalls {
   }
 
   #isHopeless({ located }: SilentCall): boolean {
-    return located !== undefined && isPoolSilent(located, this.#options);
+    const { presence, view } = this.#options;
+    const isSilent = (name: string): boolean => presence.silenceOf(name) !== 'none';
+    return located !== undefined && isWholePool(located, view(), isSilent);
   }
 
   #isPromiseBroken(call: SilentCall): boolean {
-    if (call.request.trunk === undefined) return false;
-    return this.#ageOf(call) >= forwardingLimits.promiseMs && this.#isHopeless(call);
+    const { presence, view } = this.#options;
+    const { request, located } = call;
+    if (request.trunk === undefined || located === undefined) return false;
+    if (this.#ageOf(call) < forwardingLimits.promiseMs) return false;
+    return isWholePool(located, view(), (name) => presence.seemsDead(name));
   }
 
   #query(name: string, done: (hasResponded: boolean, isCertain: boolean) => void): void {
