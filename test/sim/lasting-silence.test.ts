@@ -137,7 +137,14 @@ for (const transport of ['UDP', 'TCP'] as const) {
     ])
       it(`a dialog and a routing key in use fail over in time with a pauseMs of ${pauseMs}`, () => {
         const config = { health: { pauseMs } };
-        const { run, home, bob, dial } = scene(transport, { config, publicSpread: 'floating' });
+        const { run, servers, home, bob, dial } = scene(transport, {
+          config,
+          publicSpread: 'floating',
+        });
+        const isReached = new Set<string>();
+        for (const server of servers)
+          if (server !== home)
+            server.behaviour = (_, { method }) => (isReached.add(method), { ringMs: 10 });
         const old = dial(bob, 'ann');
         run(1_000);
         home.standStill();
@@ -149,7 +156,7 @@ for (const transport of ['UDP', 'TCP'] as const) {
         run(2_000);
         assert.equal(call.status, 200);
         run(2_000);
-        assert.equal(info.status, 481);
+        assert.ok(isReached.has('INFO'));
       });
 
     for (const [config, device] of [

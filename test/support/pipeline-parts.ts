@@ -360,6 +360,7 @@ export function pipelineOptions(
       latestLinkTo: () => 0,
       silenceOf: () => 'none',
       seemsDead: () => false,
+      mayResumeUntilMs: () => undefined,
       hiddenPeers: () => [],
       awayPeers: () => [],
       isInMinority: () => false,

@@ -1,4 +1,5 @@
 import { healthLimits } from '../availability/limits.ts';
+import { poolOfInstance } from '../routing/instance-pool.ts';
 import type { PresenceFacts } from './facts.ts';
 
 /**
@@ -10,6 +11,9 @@ export type Silence = 'none' | 'short' | 'long' | 'down';
 export class Silences {
   readonly #facts: PresenceFacts;
   #sinceMs = new Map<string, number>();
+  /** The time from which each silent instance has had its full wait. Evidence of its death brings it down earlier. */
+  #fullWaitAtMs = new Map<string, number>();
+  readonly #mayResumeUntilMs = new Map<string, number>();
 
   constructor(facts: PresenceFacts) {
     this.#facts = facts;
@@ -17,9 +21,32 @@ export class Silences {
 
   viewChanged(): void {
     const { view, world } = this.#facts;
+    this.#recordFullWaits();
     const silent = [...view().unavailable].filter(([, { extent }]) => extent === 'suspicion');
     const nowMs = world.clock.now();
     this.#sinceMs = new Map(silent.map(([name]) => [name, this.#sinceMs.get(name) ?? nowMs]));
+    this.#fullWaitAtMs = new Map(
+      [...this.#sinceMs].map(([name, sinceMs]) => {
+        // The wait began before this peer noticed the silence.
+        const pauseMs = this.#facts.longWaitMsOf(poolOfInstance(view(), name));
+        return [name, sinceMs + pauseMs - healthLimits.shortSilenceMs];
+      }),
+    );
+  }
+
+  /** Returns the end of the time in which an instance may resume, if it is down only because its silence has lasted. */
+  mayResumeUntilMs(instance: string): number | undefined {
+    const untilMs = this.#mayResumeUntilMs.get(instance);
+    return untilMs !== undefined && this.#facts.world.clock.now() < untilMs ? untilMs : undefined;
+  }
+
+  #recordFullWaits(): void {
+    const nowMs = this.#facts.world.clock.now();
+    for (const [name, untilMs] of this.#mayResumeUntilMs)
+      if (nowMs >= untilMs || this.of(name) !== 'down') this.#mayResumeUntilMs.delete(name);
+    for (const [name, atMs] of this.#fullWaitAtMs)
+      if (nowMs >= atMs && this.of(name) === 'down')
+        this.#mayResumeUntilMs.set(name, nowMs + healthLimits.resumeMs);
   }
 
   of(instance: string): Silence {

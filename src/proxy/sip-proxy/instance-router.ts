@@ -177,6 +177,7 @@ export class InstanceRouter {
     const { options, directory, transactions } = this.#tools;
     const { message, arrival } = request;
     if (leavesSilentInstance(request, decision, transactions)) return;
+    transactions.pausedDialogs.delivering(request);
     const acceptedBy = deliver(request, decision, options, rejectersOf(request, transactions));
     this.#reportMissedBye(request, acceptedBy);
     transactions.routed(message, decision.located, acceptedBy === waitForInstance);

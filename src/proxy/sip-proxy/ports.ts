@@ -137,6 +137,7 @@ export interface PipelineOptions {
     | 'waitsForSip'
     | 'silenceOf'
     | 'seemsDead'
+    | 'mayResumeUntilMs'
     | 'isInMinority'
     | 'hiddenPeers'
     | 'awayPeers'

@@ -53,7 +53,7 @@ export function listStages(
 ): (SipStage | undefined)[] {
   const { directory, transactions, movedFlows, registeredFlows, router } = parts;
   const { phoneFlows } = parts.outgoing;
-  const { diverted, strayCancels } = transactions;
+  const { diverted, strayCancels, pausedDialogs } = transactions;
   const { windows, events, media } = options;
   const recovery = services.recovery?.(options);
   return [
@@ -126,7 +126,10 @@ export function listStages(
       request: (request) => diverted.request(request),
       response: (response) => {
         const { message } = response;
-        const isAbsorbed = diverted.response(message) || strayCancels.withholds(message);
+        const isAbsorbed =
+          diverted.response(message) ||
+          strayCancels.withholds(message) ||
+          pausedDialogs.withholds(message);
         return isAbsorbed ? handled : response;
       },
     },

@@ -94,8 +94,8 @@ export const sipCounters: CounterTexts = {
     answered relayed answered-for-lost-peer failed-over flow-redialled`,
   sip_send_failures: `SIP datagrams that the operating system failed to send.
     udp udp-socket`,
-  sip_slow_links: `Requests that were held or sent through a third peer, duplicate INVITEs that were cancelled, diverted INVITEs that were forgotten early, withheld 481 responses to a CANCEL, and responses that could not be kept after a pause.
-    held detour duplicate-cancelled diverted-forgotten stray-cancel responses-full`,
+  sip_slow_links: `Requests that were held or sent through a third peer, duplicate INVITEs that were cancelled, diverted INVITEs that were forgotten early, withheld 481 responses to a CANCEL or in a dialog of a paused server, and responses that could not be kept after a pause.
+    held detour duplicate-cancelled diverted-forgotten stray-cancel paused-dialog responses-full`,
   sip_transactions: `Actions of the soft transaction state, and requests that got no state because the table was full.
     request-retransmitted response-retransmitted late-answer own-trying table-full`,
   sip_floating: `Moves of the floating addresses, datagrams that another host had to send from them, and hosts that hold them at once.

@@ -22,6 +22,8 @@ import {
 } from './instance-destination.ts';
 import { failsFast } from './fail-fast.ts';
 
+type NeedsResend = InstanceAttempt['needsResend'];
+
 const none: readonly never[] = [];
 const noFailover: FailoverPolicy = { statuses: none, responseMs: 0, progressMs: 0, attemptsMax: 1 };
 const fixed = { failover: noFailover, hasKey: false };
@@ -97,9 +99,16 @@ export function trackDelivery(
     leftHome,
     rejectedBy,
     isRetry,
-    needsResend: watchLink(request, instance, options, rejectedBy.length > 0),
+    needsResend: either(
+      watchLink(request, instance, options, rejectedBy.length > 0),
+      transactions.pausedDialogs.watch(request),
+    ),
   };
   transactions.track(request, new InstanceDestination(attempt, route, tools));
+}
+
+function either(one: NeedsResend, other: NeedsResend): NeedsResend {
+  return one && other ? () => one() || other() : (one ?? other);
 }
 
 /** Returns the facts that the later attempts of a request take over from its first one. */
@@ -125,13 +134,16 @@ function watchUnrepeated(
   const { message, isStandIn } = request;
   if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return;
   const failFast = failsFast(options);
-  const hasNewLink = watchLink(request, instance, options);
-  if (hasNewLink === undefined && !failFast) return;
+  const hasNewWay = either(
+    watchLink(request, instance, options),
+    transactions.pausedDialogs.watch(request),
+  );
+  if (hasNewWay === undefined && !failFast) return;
   const ends = isRepeatable(message, located, options) ? ['long', 'down'] : ['down'];
   const hasWaited = (): boolean =>
     ends.includes(options.presence.silenceOf(instance)) &&
     spareFor({ ...located, instance }, options) !== undefined;
-  const needsResend = (): boolean => hasNewLink?.() === true || (failFast && hasWaited());
+  const needsResend = (): boolean => hasNewWay?.() === true || (failFast && hasWaited());
   transactions.track(request, { ...soleDestination(true, () => undefined), needsResend });
 }
 

@@ -3,6 +3,7 @@ import type { ForwardingQuery } from '../../../cluster/messages/index.ts';
 import type { Located } from '../../../cluster/routing/locate.ts';
 import type { Assignment, Rejection, SipMessage, Via } from '../../../protocol/sip/index.ts';
 import { transactionOf, waitForInstance } from '../deliver.ts';
+import { PausedDialogs } from '../failover/paused-dialogs.ts';
 import { sendOwnResponse } from '../local-response.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
@@ -66,6 +67,7 @@ const nowhere: Destination = { ...soleDestination(true, () => undefined), id: '.
 export class Transactions {
   readonly diverted: DivertedInvites;
   readonly strayCancels: StrayCancels;
+  readonly pausedDialogs: PausedDialogs;
   readonly #options: PipelineOptions;
   readonly #host: TransactionsHost;
   readonly #tools: TransactionTools;
@@ -100,6 +102,7 @@ export class Transactions {
     this.#tools = { ...host, options, store, history, own, peers, ringing, track, responded };
     this.diverted = new DivertedInvites(options, { ...host, forget: (name) => this.forget(name) });
     this.strayCancels = new StrayCancels(options, host.searcher);
+    this.pausedDialogs = new PausedDialogs(options);
   }
 
   /** The number of transactions, an estimate of their memory, and the number of INVITEs without a final response. */

@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { rulesOf, section } from '../protocol/dcr/request.ts';
+import { Site, type SiteOptions } from './site/site.ts';
+
+/* Tests that the trouble of one server costs no request or call that the cluster can still serve. */
+
+const rules = rulesOf(
+  section('sip', '<header name="To" return="request.to.uri.user"><exist/></header>'),
+);
+
+type Transport = 'UDP' | 'TCP';
+
+function scene(transport: Transport, options: Partial<SiteOptions>) {
+  const site = new Site({
+    ...{ seed: 1, peers: 3, remoteServers: 2, rules },
+    ...{ publicSpread: 'by-source', serverSpread: 'fixed', ...options },
+  });
+  const run = (durationMs: number): void => site.cluster.clock.run(durationMs);
+  const servers = [...site.servers.values()];
+  for (const server of servers) server.behaviour = () => ({ ringMs: 10 });
+  // The hosts of the servers keep running.
+  for (const { core } of site.cluster.running)
+    core.world.probePort = (_, done: () => void): void => done();
+  const phone = site.client('phone', transport);
+  const serverOf = ({ callId }: { callId: string }) =>
+    servers.find(({ received }) => received.some((it) => it.callId === callId));
+  const dial = () => {
+    const call = phone.call('sip:ann@example.com');
+    run(1_000);
+    return call;
+  };
+  return { site, run, servers, phone, serverOf, dial };
+}
+
+const layouts = [
+  ['UDP', 'UDP', 2],
+  ['UDP', 'TCP', 2],
+  ['TCP', 'UDP', 2],
+  ['TCP', 'TCP', 2],
+  ['UDP', 'UDP', 0],
+  ['TCP', 'TCP', 0],
+] as const;
+
+for (const [transport, serverTransport, remoteServers] of layouts)
+  describe(`from ${transport} to ${remoteServers > 0 ? 'remote' : 'sidecar'} servers on ${serverTransport}`, () => {
+    const layout = { serverTransport, remoteServers };
+
+    /** Pauses the server of two calls. The first one sends a request at once, and the second one after `afterMs`. */
+    function pause(method: string, afterMs: number) {
+      const { run, servers, serverOf, dial } = scene(transport, layout);
+      const calls = [dial(), dial()];
+      const home = serverOf(calls[0]);
+      const statuses = [0, 0];
+      home.standStill();
+      for (const [at, call] of calls.entries()) {
+        run(at * afterMs);
+        for (const dialog of call.dialogs.values())
+          dialog.send(method, [], (status) => (statuses[at] = status));
+      }
+      return { run, servers, home, statuses };
+    }
+
+    for (const method of ['INFO', 'INVITE']) {
+      it(`an ${method} in a dialog outlasts a pause of 31 s`, () => {
+        const { run, home, statuses } = pause(method, 28_000);
+        run(3_000);
+        home.goOn();
+        run(5_000);
+        assert.deepEqual(statuses, [200, 200]);
+      });
+
+      it(`an ${method} in a dialog gets 481 if its server stays silent for a minute`, () => {
+        const { run, statuses } = pause(method, 50_000);
+        run(7_000);
+        assert.equal(statuses[1], 0);
+        run(10_000);
+        assert.equal(statuses[1], 481);
+      });
+    }
+  });
