@@ -78,4 +78,46 @@ for (const [transport, serverTransport, remoteServers] of layouts)
         assert.equal(statuses[1], 481);
       });
     }
+
+    /** Sends a request for `ann`, which the first `rejections` servers that get it reject with 503. */
+    function rejected(method: string, rejections: number) {
+      const parts = scene(transport, layout);
+      const reached = new Set<(typeof parts.servers)[number]>();
+      const statuses: number[] = [];
+      for (const server of parts.servers)
+        server.reply = (request) => {
+          if (request.first('to').includes('ann@')) reached.add(server);
+          const isRejecting = [...reached].slice(0, rejections).includes(server);
+          const headers = ['Contact: <sip:ann@192.0.2.1>;expires=600'];
+          return isRejecting && request.method === method ? { status: 503 } : { headers };
+        };
+      parts.phone.send(method, 'sip:ann@example.com', {}, (status) => statuses.push(status));
+      parts.run(1_000);
+      return { ...parts, reached: [...reached], statuses };
+    }
+
+    for (const [method, rejections, status, count] of [
+      ['SUBSCRIBE', 1, 200, 2],
+      ['MESSAGE', 1, 503, 1],
+      ['REGISTER', 3, 503, remoteServers || 3],
+    ] as const)
+      it(`a ${method} gets ${status} after ${count} attempts`, () => {
+        const { reached, statuses } = rejected(method, rejections);
+        assert.deepEqual([statuses, reached.length], [[status], count]);
+      });
+
+    it('a call follows a REGISTER that has left a rejecting server', () => {
+      const { reached, statuses, serverOf, dial } = rejected('REGISTER', 1);
+      assert.deepEqual([statuses, serverOf(dial())?.name], [[200], reached[1].name]);
+    });
+
+    it('a SUBSCRIBE that leaves a rejecting server does not split its conference', () => {
+      const { run, phone, serverOf, dial } = scene(transport, layout);
+      const home = serverOf(dial());
+      const statuses: number[] = [];
+      home.reply = ({ method }) => ({ status: method === 'SUBSCRIBE' ? 503 : 200 });
+      phone.send('SUBSCRIBE', 'sip:ann@example.com', {}, (status) => statuses.push(status));
+      run(1_000);
+      assert.deepEqual([statuses, serverOf(dial())?.name], [[200], home.name]);
+    });
   });

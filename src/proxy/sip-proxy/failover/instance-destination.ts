@@ -65,6 +65,8 @@ export interface InstanceAttempt {
   readonly instance: string;
   readonly isReliable: boolean;
   readonly isServer: boolean;
+  /** Whether the request is an INVITE. Any other one fails over only after a rejection. */
+  readonly isInvite: boolean;
   readonly failover: FailoverPolicy;
   /** Whether the call fails over only if nothing else uses its routing key. */
   readonly hasKey: boolean;
@@ -108,6 +110,7 @@ export class InstanceDestination implements Destination {
   readonly #route: SipRoute;
   readonly #tools: InstanceTools;
   readonly #isServer: boolean;
+  readonly #isInvite: boolean;
   readonly #bond: KeyBond | undefined;
   /** Whether a rejected call has moved its routing key or taken a detour for this attempt. */
   readonly #isExtraChance: boolean;
@@ -126,6 +129,7 @@ export class InstanceDestination implements Destination {
     this.progressMs = failover.progressMs || Infinity;
     this.#bond = attempt.hasKey ? new KeyBond(route.located.keyDigest, instance, tools) : undefined;
     this.#isServer = attempt.isServer;
+    this.#isInvite = attempt.isInvite;
     this.#isExtraChance =
       attempt.isRetry && (attempt.hadKey || tools.options.presence.ofLink(instance) === 'down');
     this.#failover = failover;
@@ -185,7 +189,8 @@ export class InstanceDestination implements Destination {
       );
     if (status >= 300 && !isChallenge(status) && this.#bond !== undefined)
       keyMoves.failed(this.#route.located.keyDigest, callName(response.callId), this.#instance);
-    if (!this.#isSettled && this.#failover.statuses.length > 0) this.#settle(response);
+    if (this.#isInvite && !this.#isSettled && this.#failover.statuses.length > 0)
+      this.#settle(response);
   }
 
   #settle(response: SipMessage): void {
@@ -394,6 +399,7 @@ export class InstanceDestination implements Destination {
       instance,
       isReliable: isReliableTo(instance, request, options),
       isServer: isSipServer(instance, options),
+      isInvite: this.#isInvite,
       failover: this.#failover,
       hasKey: this.#keepsKey || isReturn,
       hadKey: this.hadKey,
@@ -408,6 +414,7 @@ export class InstanceDestination implements Destination {
     transactions.diverted.moved(request, instance);
     directory.remember(request, route, instance);
     if (!next.#deliver(request, route) && !next.#mayWaitUndelivered(isReturn)) return false;
+    if (!this.#isInvite) return true;
     options.callCounts.assigned(instance);
     transactions.moved(request.message, route.transaction, { instance, keyDigest }, this.#instance);
     return true;
@@ -423,6 +430,7 @@ export class InstanceDestination implements Destination {
    * the call at once, because that server is full, and a retry dials no carrier again.
    */
   #limitingBudget(): RetryBudget | undefined {
+    if (!this.#isInvite) return undefined;
     const { now, config } = this.#tools.options;
     this.#isPassedOn ??= now() - (this.#tryingAtMs ?? Infinity) > healthLimits.ownRejectionMsMax;
     const applies = config.sip.failover.budget ?? this.#isPassedOn;
@@ -455,8 +463,8 @@ export class InstanceDestination implements Destination {
     // However, a call must follow the routing key that it has already moved.
     const isSilent = (name: string): boolean =>
       !acceptsNewSessions(options.view(), name) && options.presence.silenceOf(name) !== 'none';
-    if (cause === 'status' && this.hadKey && this.#bond?.release !== 'with-key')
-      return untried.filter((name) => !isSilent(name));
+    const avoidsSilent = !this.#isInvite || (this.hadKey && this.#bond?.release !== 'with-key');
+    if (cause === 'status' && avoidsSilent) return untried.filter((name) => !isSilent(name));
     if (cause !== 'silence') return untried;
     // A server with a long queue seems to hang too, so a second copy of the call goes only to one that responds in time.
     const isTimely = (name: string): boolean =>

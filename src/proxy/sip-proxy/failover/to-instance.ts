@@ -8,7 +8,7 @@ import { namedCall } from '../addressed.ts';
 import { followsAnother } from '../classify.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest, SipRoute } from '../request.ts';
-import { isReliableTo, soleDestination, type Transactions } from '../transactions/index.ts';
+import { isReliableTo, type Transactions } from '../transactions/index.ts';
 import { watchLink } from './link-watch.ts';
 import { poolFailover } from './pool-failover.ts';
 import { isRepeatable, spareFor } from './stakes.ts';
@@ -28,7 +28,7 @@ const none: readonly never[] = [];
 const noFailover: FailoverPolicy = { statuses: none, responseMs: 0, progressMs: 0, attemptsMax: 1 };
 const fixed = { failover: noFailover, hasKey: false };
 
-/** Returns the instances that have rejected or ignored an INVITE in its earlier attempts. */
+/** Returns the instances that have rejected or ignored a request in its earlier attempts. */
 export function rejectersOf(request: SipRequest, transactions: Transactions): readonly string[] {
   return laterAttemptOf(request, transactions)?.otherRejecters ?? none;
 }
@@ -67,7 +67,7 @@ function laterAttemptOf(
   request: SipRequest,
   transactions: Transactions,
 ): InstanceDestination | undefined {
-  const isLater = request.attempt !== '' && request.message.method === 'INVITE';
+  const isLater = request.attempt !== '' && !followsAnother(request.message);
   const running = isLater ? transactions.destinationOf(request) : undefined;
   return running instanceof InstanceDestination ? running : undefined;
 }
@@ -81,18 +81,24 @@ export function trackDelivery(
 ): void {
   const { transactions, options } = tools;
   const isReliable = isReliableTo(instance, request, options);
-  const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
-  if (isSameKind && request.message.method !== 'INVITE')
-    return isReliable ? watchUnrepeated(request, route, instance, tools) : undefined;
+  const isInvite = request.message.method === 'INVITE';
   const isServer = isSipServer(instance, options);
   const { failover, hasKey } = policyOf(request, route, isServer, options);
+  const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
+  const isEndToEnd = isSameKind && !isInvite;
+  const unrepeated =
+    isEndToEnd && isReliable ? watchUnrepeated(request, route, instance, tools) : undefined;
   const running = laterAttemptOf(request, transactions);
+  const paused = transactions.pausedDialogs.watch(request);
+  const isWatched = isReliable && (unrepeated ?? paused) !== undefined;
+  if (isEndToEnd && failover === noFailover && !isWatched && running === undefined) return;
   const history = running ?? firstHistoryOf(request, route, hasKey, tools);
   const { rejectedBy, leftHome, isRetry } = history;
   const attempt = {
     instance,
     isReliable,
     isServer,
+    isInvite,
     failover,
     hasKey,
     hadKey: hasKey || history.hadKey,
@@ -100,8 +106,8 @@ export function trackDelivery(
     rejectedBy,
     isRetry,
     needsResend: either(
-      watchLink(request, instance, options, rejectedBy.length > 0),
-      transactions.pausedDialogs.watch(request),
+      unrepeated ?? watchLink(request, instance, options, rejectedBy.length > 0),
+      paused,
     ),
   };
   transactions.track(request, new InstanceDestination(attempt, route, tools));
@@ -129,22 +135,17 @@ function watchUnrepeated(
   request: SipRequest,
   { located }: SipRoute,
   instance: string,
-  { transactions, options }: InstanceTools,
-): void {
+  { options }: InstanceTools,
+): NeedsResend {
   const { message, isStandIn } = request;
-  if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return;
-  const failFast = failsFast(options);
-  const hasNewWay = either(
-    watchLink(request, instance, options),
-    transactions.pausedDialogs.watch(request),
-  );
-  if (hasNewWay === undefined && !failFast) return;
+  if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return undefined;
+  const hasNewLink = watchLink(request, instance, options);
+  if (!failsFast(options)) return hasNewLink;
   const ends = isRepeatable(message, located, options) ? ['long', 'down'] : ['down'];
   const hasWaited = (): boolean =>
     ends.includes(options.presence.silenceOf(instance)) &&
     spareFor({ ...located, instance }, options) !== undefined;
-  const needsResend = (): boolean => hasNewWay?.() === true || (failFast && hasWaited());
-  transactions.track(request, { ...soleDestination(true, () => undefined), needsResend });
+  return either(hasNewLink, hasWaited);
 }
 
 /**
@@ -193,7 +194,8 @@ function policyOf(
   options: PipelineOptions,
 ): Pick<InstanceAttempt, 'failover' | 'hasKey'> {
   const { method, toTag } = request.message;
-  if (method !== 'INVITE' || toTag !== undefined) return fixed;
+  if (toTag !== undefined) return fixed;
+  if (method !== 'INVITE') return isServer ? nonInvitePolicyOf(request, route, options) : fixed;
   const failover = poolFailover(route.located.keyDigest, options);
   const { statuses, responseMs, progressMs } = failover;
   if (statuses.length + responseMs + progressMs === 0) return fixed;
@@ -202,6 +204,19 @@ function policyOf(
   if (isServer && failsFast(options) && followsOnlyKey(request, route, options))
     return { failover, hasKey: true };
   return progressMs === 0 ? fixed : { failover: { ...noFailover, progressMs }, hasKey: false };
+}
+
+/** A request that may leave a silent server also leaves one that rejects it. Routing handles the silence, so it needs no timers. */
+function nonInvitePolicyOf(
+  { message, isStandIn }: SipRequest,
+  { located }: SipRoute,
+  options: PipelineOptions,
+): Pick<InstanceAttempt, 'failover' | 'hasKey'> {
+  if (isStandIn || located.reason === 'addressed' || options.view().ring.members.length < 2)
+    return fixed;
+  const { statuses, attemptsMax } = poolFailover(located.keyDigest, options);
+  if (statuses.length === 0 || !isRepeatable(message, located, options)) return fixed;
+  return { failover: { ...noFailover, statuses, attemptsMax }, hasKey: false };
 }
 
 /** Whether nothing but its routing key binds a new call to its instance. */
