@@ -120,4 +120,20 @@ for (const [transport, serverTransport, remoteServers] of layouts)
       run(1_000);
       assert.deepEqual([statuses, serverOf(dial())?.name], [[200], home.name]);
     });
+
+    for (const omitsResponse of [true, false])
+      it(`a cancelled call gets one 487 if its server ${omitsResponse ? 'has forgotten it' : 'sends that'}`, () => {
+        const { run, servers, phone, serverOf, dial } = scene(transport, layout);
+        for (const server of servers) server.behaviour = () => ({});
+        const call = dial();
+        const finals: number[] = [];
+        phone.admits = (message) => {
+          if (message.first('cseq').endsWith('INVITE')) finals.push(message.status);
+          return true;
+        };
+        if (omitsResponse) serverOf(call).transactions.crash();
+        call.cancel();
+        run(60_000);
+        assert.deepEqual(finals, [487]);
+      });
   });

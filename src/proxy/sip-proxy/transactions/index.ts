@@ -10,6 +10,7 @@ import type { SipRequest, SipRoute } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
 import { readReturnPath } from '../rewrite/return-path.ts';
 import type { Outcome, Verdict } from '../stage.ts';
+import { CancelledCalls } from './cancelled-calls.ts';
 import { mayBeLeft, soleDestination, type Destination } from './destination.ts';
 import { facts, InviteHistory } from './history.ts';
 import { branchOfResponse, nameOf } from './names.ts';
@@ -33,6 +34,7 @@ export { cancelWait } from './silent-calls.ts';
  * - A request fails over if its destination rejects it, stays silent, or sends nothing but 100 Trying.
  * - Where a connection meets UDP, the peer retransmits, because the party on the connection does not (section 17).
  * - A new call that has had no response for a second gets the peer's own 100 Trying (`silent-calls.ts`).
+ * - A cancelled call that gets no final response ends with the peer's own 487 (`cancelled-calls.ts`).
  *
  * Only the peer at which a request has entered, its ingress peer, keeps state, and only for INVITEs and the requests that
  * may need one of these. Without the state, stateless routing still carries the call. This file matches each event to its
@@ -77,6 +79,7 @@ export class Transactions {
   readonly #peers: PeerQueries;
   readonly #ringing: RingingCalls;
   readonly #silentCalls: SilentCalls;
+  readonly #cancelledCalls: CancelledCalls;
   readonly #timer: Timer;
 
   constructor(options: PipelineOptions, host: TransactionsHost) {
@@ -98,6 +101,7 @@ export class Transactions {
       abandon,
       yieldIfCopy,
     });
+    this.#cancelledCalls = new CancelledCalls({ ...host, options, history, ringing });
     const responded = this.#silentCalls.responded.bind(this.#silentCalls);
     this.#tools = { ...host, options, store, history, own, peers, ringing, track, responded };
     this.diverted = new DivertedInvites(options, { ...host, forget: (name) => this.forget(name) });
@@ -111,7 +115,8 @@ export class Transactions {
   }
 
   stop(): void {
-    for (const each of [this.#timer, this.diverted, this.#silentCalls]) each.stop();
+    for (const each of [this.#timer, this.diverted, this.#silentCalls, this.#cancelledCalls])
+      each.stop();
   }
 
   /**
@@ -181,6 +186,7 @@ export class Transactions {
 
   /** Starts the time to a new call's 100 Trying. A CANCEL that follows that response waits for the other peers. */
   arrived(request: SipRequest): Outcome<SipRequest> {
+    if (request.message.method === 'CANCEL') this.#cancelledCalls.cancelled(request);
     return this.#silentCalls.request(request);
   }
 
