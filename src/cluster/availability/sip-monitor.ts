@@ -242,9 +242,7 @@ export class SipMonitor {
    */
   responded(message: Buffer, transport: string): boolean {
     if (transport !== this.transport) return false;
-    // A firewall may admit only UDP, which the peer can tell from a dead host only while the server responds.
-    if (this.responses++ === 0 && transport === 'UDP')
-      this.#options.probeHost?.((isUp) => (this.#health.isHostFiltered = isUp === false));
+    this.#countResponse();
     // The port is open again, even if the server needs further responses to count as up.
     this.#reason = '';
     const status = statusOf(message);
@@ -305,6 +303,12 @@ export class SipMonitor {
   /** Records that the transport has refreshed the server's address, which it does periodically, and can send to it. */
   resolved(): void {
     if (this.health === 'up') this.#repeatSentByProbes();
+  }
+
+  #countResponse(): void {
+    // A firewall may admit only UDP, which the peer can tell from a dead host only while the server responds.
+    if (this.responses++ === 0 && this.transport === 'UDP')
+      this.#options.probeHost?.((isUp) => (this.#health.isHostFiltered = isUp === false));
   }
 
   #judgeFinal(bytes: Buffer): void {

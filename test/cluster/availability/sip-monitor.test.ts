@@ -124,7 +124,7 @@ describe('a server that stalls for 20 s', () => {
     ['stops responding', true, false, ['gone', true]],
   ] as const)
     it(`is ${expected[0]} if its host ${host}`, () => {
-      let [nowMs, isHostUp] = [1, before as boolean];
+      let [nowMs, isHostUp] = [1, before];
       const monitor = new SipMonitor({
         server: { instance: 's', host: '127.0.0.1', port: 5080, transport: 'udp' },
         hostPort: '127.0.0.1:5080',

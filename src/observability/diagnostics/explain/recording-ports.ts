@@ -33,6 +33,8 @@ export function dryPresence({ isSilent }: Surroundings): PipelineOptions['presen
     awayPeers: () => [],
     isInMinority: () => false,
     hiddenPeers: () => [],
+    seemsDead: () => false,
+    mayResumeUntilMs: () => undefined,
     silenceOf: () => 'none',
     waitsForSip: isSilent,
   };

@@ -8,6 +8,7 @@ import {
   attemptParameter,
   hasCredentials,
   isChallenge,
+  type Assignment,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
 import { deliverTo } from '../deliver.ts';
@@ -414,10 +415,15 @@ export class InstanceDestination implements Destination {
     transactions.diverted.moved(request, instance);
     directory.remember(request, route, instance);
     if (!next.#deliver(request, route) && !next.#mayWaitUndelivered(isReturn)) return false;
-    if (!this.#isInvite) return true;
-    options.callCounts.assigned(instance);
-    transactions.moved(request.message, route.transaction, { instance, keyDigest }, this.#instance);
+    this.#announce(request, route.transaction, { instance, keyDigest });
     return true;
+  }
+
+  /** Counts and announces a call that has moved. Any other request has no CANCEL that would have to follow it. */
+  #announce({ message }: SipRequest, transaction: string, assignment: Assignment): void {
+    if (!this.#isInvite) return;
+    this.#tools.options.callCounts.assigned(assignment.instance);
+    this.#tools.transactions.moved(message, transaction, assignment, this.#instance);
   }
 
   /** The peer of a silent home may have no link now, and gets a retransmission when it resumes. */

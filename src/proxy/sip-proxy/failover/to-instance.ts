@@ -84,14 +84,15 @@ export function trackDelivery(
   const isInvite = request.message.method === 'INVITE';
   const isServer = isSipServer(instance, options);
   const { failover, hasKey } = policyOf(request, route, isServer, options);
-  const isSameKind = isReliable === (request.arrival.transport !== 'UDP');
-  const isEndToEnd = isSameKind && !isInvite;
-  const unrepeated =
-    isEndToEnd && isReliable ? watchUnrepeated(request, route, instance, tools) : undefined;
   const running = laterAttemptOf(request, transactions);
-  const paused = transactions.pausedDialogs.watch(request);
-  const isWatched = isReliable && (unrepeated ?? paused) !== undefined;
-  if (isEndToEnd && failover === noFailover && !isWatched && running === undefined) return;
+  const isEndToEnd = !isInvite && isReliable === (request.arrival.transport !== 'UDP');
+  const needsResend = isEndToEnd
+    ? watchUnrepeated(request, route, instance, tools)
+    : either(
+        watchLink(request, instance, options, running !== undefined),
+        transactions.pausedDialogs.watch(request),
+      );
+  if (isEndToEnd && failover === noFailover && (needsResend ?? running) === undefined) return;
   const history = running ?? firstHistoryOf(request, route, hasKey, tools);
   const { rejectedBy, leftHome, isRetry } = history;
   const attempt = {
@@ -105,10 +106,7 @@ export function trackDelivery(
     leftHome,
     rejectedBy,
     isRetry,
-    needsResend: either(
-      unrepeated ?? watchLink(request, instance, options, rejectedBy.length > 0),
-      paused,
-    ),
+    needsResend,
   };
   transactions.track(request, new InstanceDestination(attempt, route, tools));
 }
@@ -135,17 +133,21 @@ function watchUnrepeated(
   request: SipRequest,
   { located }: SipRoute,
   instance: string,
-  { options }: InstanceTools,
+  { options, transactions }: InstanceTools,
 ): NeedsResend {
-  const { message, isStandIn } = request;
+  const { message, arrival, isStandIn } = request;
+  if (arrival.transport === 'UDP') return undefined;
   if (followsAnother(message) || isStandIn || !isSipServer(instance, options)) return undefined;
-  const hasNewLink = watchLink(request, instance, options);
-  if (!failsFast(options)) return hasNewLink;
+  const hasNewWay = either(
+    watchLink(request, instance, options),
+    transactions.pausedDialogs.watch(request),
+  );
+  if (!failsFast(options)) return hasNewWay;
   const ends = isRepeatable(message, located, options) ? ['long', 'down'] : ['down'];
   const hasWaited = (): boolean =>
     ends.includes(options.presence.silenceOf(instance)) &&
     spareFor({ ...located, instance }, options) !== undefined;
-  return either(hasNewLink, hasWaited);
+  return either(hasNewWay, hasWaited);
 }
 
 /**
@@ -214,9 +216,9 @@ function nonInvitePolicyOf(
 ): Pick<InstanceAttempt, 'failover' | 'hasKey'> {
   if (isStandIn || located.reason === 'addressed' || options.view().ring.members.length < 2)
     return fixed;
-  const { statuses, attemptsMax } = poolFailover(located.keyDigest, options);
-  if (statuses.length === 0 || !isRepeatable(message, located, options)) return fixed;
-  return { failover: { ...noFailover, statuses, attemptsMax }, hasKey: false };
+  const failover = poolFailover(located.keyDigest, options);
+  if (failover.statuses.length === 0 || !isRepeatable(message, located, options)) return fixed;
+  return { failover: { ...failover, responseMs: 0, progressMs: 0 }, hasKey: false };
 }
 
 /** Whether nothing but its routing key binds a new call to its instance. */

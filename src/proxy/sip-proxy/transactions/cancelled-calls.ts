@@ -9,7 +9,7 @@ import { facts } from './history.ts';
 import { fromText, textOf } from './stored-request.ts';
 import type { TransactionTools } from './transaction.ts';
 
-type Tools = Pick<TransactionTools, 'options' | 'history' | 'ringing' | 'answer'> & {
+type Tools = Pick<TransactionTools, 'options' | 'history' | 'ringing' | 'peers' | 'answer'> & {
   readonly guard: (step: () => void) => void;
 };
 
@@ -59,13 +59,21 @@ export class CancelledCalls {
   }
 
   #wake(): void {
-    const { options, ringing, history, answer, guard } = this.#tools;
     for (const [name, { invite, room, dueAtMs }] of this.#calls) {
-      if (dueAtMs > options.now()) return this.#timer.noLaterThan(dueAtMs);
+      if (dueAtMs > this.#tools.options.now()) return this.#timer.noLaterThan(dueAtMs);
       this.#calls.delete(name);
       this.#quota.release(room);
-      if (ringing.has(invite.message) && !history.has(name, facts.bypassed))
-        guard(() => answer(invite, terminated));
+      this.#end(name, invite);
     }
+  }
+
+  /** The final response may have passed another peer, to which the caller has sent a copy of its INVITE. */
+  #end(name: string, invite: SipRequest): void {
+    const { ringing, history, peers, answer, guard } = this.#tools;
+    const isOpen = (): boolean => ringing.has(invite.message) && !history.has(name, facts.bypassed);
+    if (!isOpen()) return;
+    peers.findResponse(name, (isFound) => {
+      if (!isFound && isOpen()) guard(() => answer(invite, terminated));
+    });
   }
 }

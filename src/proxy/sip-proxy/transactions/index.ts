@@ -101,7 +101,7 @@ export class Transactions {
       abandon,
       yieldIfCopy,
     });
-    this.#cancelledCalls = new CancelledCalls({ ...host, options, history, ringing });
+    this.#cancelledCalls = new CancelledCalls({ ...host, options, history, ringing, peers });
     const responded = this.#silentCalls.responded.bind(this.#silentCalls);
     this.#tools = { ...host, options, store, history, own, peers, ringing, track, responded };
     this.diverted = new DivertedInvites(options, { ...host, forget: (name) => this.forget(name) });
