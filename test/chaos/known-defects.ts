@@ -191,7 +191,7 @@ export const knownDefects: Readonly<Record<string, readonly KnownDefect[]>> = {
         ['cut', 4800, 240, 2, 1],
         ['partition', 8827, 4141, 2, 0],
         ['unplug', 9879, 3918310, 2, 0],
-        ['pause', 3928164, 8857, 0, 1],
+        ['pause', 3928014, 8857, 0, 1],
         ['reload', 3931247, 5832, 3, 2],
       ],
     },

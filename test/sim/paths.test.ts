@@ -74,7 +74,7 @@ class FirewalledSite {
     };
     const probePort = (port: ProbedPort, done: (cause?: string) => void) => {
       // The health checks, not the path probes, connect to the host of a UDP server.
-      if (port.role === 'server' && port.transport === 'tcp') return done();
+      if (port.role === 'server' && port.transport === 'tcp') return;
       this.sent.set(from, (this.sent.get(from) ?? 0) + 1);
       const host = port.isFloating ? this.holder : port.address.replace('10.0.1.', 'p');
       const isLost = this.drops({ ...port, host, from }) || !this.site.cluster.peer(host).isRunning;

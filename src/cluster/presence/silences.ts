@@ -1,5 +1,4 @@
 import { healthLimits } from '../availability/limits.ts';
-import { poolOfInstance } from '../routing/instance-pool.ts';
 import type { PresenceFacts } from './facts.ts';
 
 /**
@@ -28,7 +27,7 @@ export class Silences {
     this.#fullWaitAtMs = new Map(
       [...this.#sinceMs].map(([name, sinceMs]) => {
         // The wait began before this peer noticed the silence.
-        const pauseMs = this.#facts.longWaitMsOf(poolOfInstance(view(), name));
+        const pauseMs = this.#facts.longWaitMsOf(view().instances.get(name)?.pool);
         return [name, sinceMs + pauseMs - healthLimits.shortSilenceMs];
       }),
     );

@@ -377,7 +377,7 @@ export class SimulatedDeployment implements Deployment {
   #portProbeOf({ name, core }: SimulatedPeer<unknown>): ProbePort {
     return ({ role, transport, address, port, isFloating }, done) => {
       // A peer probes the host of a server at its first response, which may come while the site is still being built.
-      if (this.engines === undefined) return done('connection refused');
+      if ((this.site as Site | undefined) === undefined) return done('connection refused');
       const { clock } = core.world;
       const host = isFloating
         ? this.site.reached[0]!
