@@ -1,6 +1,7 @@
 import { parseStatusRanges, type StatusRanges } from '../../base/status-ranges.ts';
 import type { Admission, Ejection, EjectionCause } from './ejection.ts';
 import { healthLimits } from './limits.ts';
+import { type ProbeHeaders, ProbePace } from './probe-pace.ts';
 
 /*
  * Decides when an HTTP server is probed, and whether a failure ejects it.
@@ -10,7 +11,8 @@ import { healthLimits } from './limits.ts';
  * is needed if the server refuses connections, or if it fails many different clients and serves none.
  *
  * With a `path`, a server that is up is probed too (an active check). That path may be mistyped or need a login, which
- * must not eject healthy servers. So a 4xx fails only if the page is known to exist. All times are monotonic, in ms.
+ * must not eject healthy servers. So a 4xx fails only if the page is known to exist, and never if it only rejects the
+ * prober. All times are monotonic, in ms.
  */
 
 /** The keys of the `health` section that apply to HTTP servers. */
@@ -31,6 +33,9 @@ export interface HttpHealthRules {
 /** The outcome of a request or probe. An `unjudged` one reveals nothing about the server. */
 export type Verdict = 'answered' | 'unjudged' | EjectionCause;
 
+/** A login, a firewall or a rate limit rejects the prober with these statuses, whatever the server's health is. */
+const proberRejections: ReadonlySet<number> = new Set([401, 403, 407, 429]);
+
 function includes(ranges: StatusRanges, status: number): boolean {
   return parseStatusRanges(ranges).some(([from, to]) => status >= from && status <= to);
 }
@@ -48,6 +53,7 @@ export class HttpHealth {
   /** The page that has last responded with 2xx. */
   #foundPage: string | undefined;
   readonly #ejection: Ejection;
+  readonly #pace = new ProbePace();
   /** The clients whose requests have failed since the last good response. */
   readonly #failedClients = new Set<string>();
   /** The start of the current series of failed requests; undefined if the last request succeeded. */
@@ -122,6 +128,17 @@ export class HttpHealth {
     return isEjected && cause !== 'status' && (this.#failedProbes > 0 || this.#isProbeMisleading);
   }
 
+  /** Whether client requests must test an ejected server, because a rate limit hides whether its page works again. */
+  get #isPageHidden(): boolean {
+    return this.#ejection.cause === 'status' && this.#meansLimit(this.#pageStatus);
+  }
+
+  #meansLimit(status: number): boolean {
+    const { expectedStatuses, statuses } = this.rules;
+    if (status !== 429 || expectedStatuses !== undefined) return false;
+    return !statuses.includes(status) && !this.meansDrain(status);
+  }
+
   /** Whether the server's health page asks for no new sessions. */
   get isDraining(): boolean {
     return this.meansDrain(this.#passedStatus);
@@ -155,12 +172,14 @@ export class HttpHealth {
     if (isProbe && expectedStatuses !== undefined)
       return includes(expectedStatuses, status) ? 'answered' : 'status';
     const isOfPage = isProbe && path !== undefined;
-    if (isOfPage && this.#failsByDefault(status)) return 'status';
+    const isOfHealth = isOfPage || (status >= 500 && this.#isPageHidden);
+    if (isOfHealth && this.#failsByDefault(status)) return 'status';
     return (status >= 500 || isOfPage) && statuses.includes(status) ? 'status' : 'answered';
   }
 
   /** A gRPC server without the health service responds with 501, which is as much a mistake of the probe as a 404. */
   #failsByDefault(status: number): boolean {
+    if (proberRejections.has(status)) return false;
     return (status >= 500 && status !== 501) || (status >= 400 && this.#isPageKnown);
   }
 
@@ -208,12 +227,21 @@ export class HttpHealth {
     return isDue;
   }
 
+  /** Records the response to a probe, which may reveal a rate limit. */
+  probeResponded(status: number, headers: ProbeHeaders, nowMs: number): void {
+    this.#pace.responded(this.#meansLimit(status), headers, this.rules.probeMs, nowMs);
+  }
+
   /** Records the outcome of the latest probe. */
   probed(admission: Admission, verdict: Verdict, nowMs: number, status = 0): void {
     const ejection = this.#ejection;
     if (verdict === 'unjudged') return ejection.unjudged(admission);
     this.#pageStatus = status;
     if (isSuccess(status)) this.#foundPage = this.#page;
+    if (this.#isPageHidden) {
+      this.#failedProbes = 0;
+      return ejection.unjudged(admission);
+    }
     if (verdict === 'answered') return this.#passed(admission, nowMs, status);
     const hasHung = verdict === 'silent' && this.#servedAtMs < this.#probedAtMs;
     this.#hungProbes = hasHung ? this.#hungProbes + 1 : 0;
@@ -237,7 +265,7 @@ export class HttpHealth {
     // A probe that began before the ejection does not end it.
     const isTrial = this.#ejection.isEjected && admission !== 'normal';
     this.#hasEverPassed = true;
-    this.#passedStatus = status;
+    if (!this.#meansLimit(status)) this.#passedStatus = status;
     this.#hungProbes = 0;
     this.#unconfirmed = undefined;
     if (isTrial && ++this.#passedProbes < this.rules.rise) return;
@@ -251,14 +279,20 @@ export class HttpHealth {
   #isProbeDue(nowMs: number): boolean {
     const ejection = this.#ejection;
     const sinceMs = nowMs - this.#probedAtMs;
+    const { probeMs } = this.rules;
+    const pacedMs = Math.max(probeMs, this.#pace.intervalMs);
     if (!ejection.isEjected) {
-      const isWanted = this.#isImplied || this.#isActive || this.#isSuspect(nowMs);
-      return isWanted && sinceMs >= this.rules.probeMs;
+      if (this.#isSuspect(nowMs)) return sinceMs >= probeMs;
+      const isWanted = this.#isImplied || this.#isActive;
+      const isInDoubt = this.#isActive && this.#failedProbes > 0;
+      return isWanted && sinceMs >= (isInDoubt ? probeMs : pacedMs);
     }
+    if (this.#isPageHidden) return sinceMs >= pacedMs;
     // Client requests serve as the trials instead. An ejected server may get none, so a probe follows eventually.
     if (this.#isProbeMisleading && nowMs - ejection.sinceMs < healthLimits.statusPauseMsMax)
       return false;
-    return sinceMs >= this.rules.probeMs || ejection.isTrialDue(nowMs);
+    // A server that does not respond counts no probes against its limit.
+    return sinceMs >= (this.#pageStatus > 0 ? pacedMs : probeMs) || ejection.isTrialDue(nowMs);
   }
 
   #isSuspect(nowMs: number): boolean {

@@ -48,6 +48,12 @@ export const healthLimits = {
   silentMs: 750,
   /** The default of `health.timeoutMs`. */
   httpProbeMs: 5_000,
+  /** The longest interval in ms to which a server's rate limit slows its HTTP probes. */
+  limitedProbeMsMax: 30_000,
+  /** The time in ms without a 429 after which that interval is halved. */
+  limitedProbeHalfLifeMs: 3_600_000,
+  /** The share of a server's announced quota of requests at which HTTP probes aim. */
+  probeQuotaShare: 0.1,
   /** The default of `health.fall`. */
   httpProbeFailures: 3,
   /**

@@ -97,7 +97,7 @@ export const health = z.strictObject({
     )
     .exactOptional()
     .describe(
-      'Statuses with which an HTTP probe passes: `200`, `200-399`, `2xx`, or a list of these. By default, a configured `path` must respond with 200 to 399, but a 4xx passes with a warning unless the page is known to exist. Without `path`, any status outside `statuses` passes.',
+      'Statuses with which an HTTP probe passes: `200`, `200-399`, `2xx`, or a list of these. By default, a configured `path` must respond with 200 to 399, but 401, 403, 407 and 429 pass with a warning, and so does any other 4xx unless the page is known to exist. Without `path`, any status outside `statuses` passes.',
     ),
   drainStatuses: statusRanges
     .exactOptional()

@@ -139,6 +139,7 @@ export class UpstreamHttpProbe {
     this.#latest?.reset('cancelled');
     const response: ResponseReceiver = {
       head: (head) => {
+        if (head.status >= 200) health.probeResponded(head.status, head.headers, this.#nowMs);
         if (grpcBody !== undefined && head.status === 200 && hasGrpcType(head))
           grpcResponse = new GrpcHealthResponse(head);
         else if (head.status >= 200) this.#responded(running, head.status, port, false);
@@ -203,6 +204,8 @@ export class UpstreamHttpProbe {
 }
 
 function remedyFor(status: number, isGrpc: boolean): string {
+  if (status === 429)
+    return "exempt that page from the server's rate limit, because the peer now probes it less often";
   if (isGrpc)
     return 'let the server offer the gRPC health service without credentials, or correct the service name in health.path';
   if (status === 415) return `for a gRPC server, set health.path to ${grpcHealthPath}`;

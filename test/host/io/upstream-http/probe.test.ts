@@ -10,6 +10,7 @@ import {
   HttpHealth,
   type HttpHealthRules,
 } from '../../../../src/cluster/availability/http-health.ts';
+import { HeaderBlock } from '../../../../src/protocol/http/index.ts';
 import type { UpstreamExchange } from '../../../../src/host/io/upstream-http/exchange.ts';
 import { UpstreamHttpProbe } from '../../../../src/host/io/upstream-http/probe.ts';
 
@@ -30,6 +31,7 @@ class Pool {
   readonly warnings: object[] = [];
   /** The server's reaction to a probe. */
   reaction: number | 'broken' | 'hangs' = 200;
+  headers: Record<string, string> = {};
   nowMs = 0;
 
   constructor(rules: Partial<HttpHealthRules> = {}, others?: () => HttpHealth[]) {
@@ -69,7 +71,8 @@ class Pool {
       this.health.failed('normal', cause, this.nowMs, clientOf(at));
   }
 
-  #react({ request: { headers }, response }: UpstreamExchange): void {
+  #react({ response }: UpstreamExchange): void {
+    const headers = HeaderBlock.of(Object.entries(this.headers));
     const status = this.reaction;
     if (status === 'broken') response.reset('broken');
     else if (status !== 'hangs')
@@ -270,6 +273,84 @@ describe('A path without further keys', () => {
     assert.equal(statesAfter(pool, [404, 200]), '++');
     pool.health.rules = { ...pool.health.rules, rise: 2 };
     assert.equal(statesAfter(pool, [404]), '-');
+  });
+});
+
+describe('A server that rejects the prober', () => {
+  const path = '/healthz';
+  const windowMs = 900_000;
+
+  for (const status of [401, 403, 407, 429])
+    it(`stays in service with ${status}, although another server has the page`, () => {
+      const other = new Pool({ path });
+      const pool = new Pool({ path }, () => [other.health]);
+      for (const each of [other, pool]) each.pass(probeMs);
+      pool.reaction = status;
+      pool.pass(60_000);
+      assert.deepEqual(pool.changes, []);
+      assert.match(pool.probe.warning!, new RegExp(`status ${status}`));
+    });
+
+  it('is probed slowly in the next window too, but quickly once its page fails', () => {
+    const pool = new Pool({ path });
+    pool.reaction = 429;
+    pool.pass(windowMs);
+    pool.reaction = 200;
+    pool.probes.length = 0;
+    pool.pass(windowMs);
+    assert.equal(pool.probes.length, windowMs / healthLimits.limitedProbeMsMax);
+    pool.reaction = 500;
+    pool.pass(healthLimits.limitedProbeMsMax + 2 * probeMs);
+    assert.equal(pool.ejection.cause, 'status');
+  });
+
+  it('is probed at the configured interval again an hour after a single 429', () => {
+    const pool = new Pool({ path });
+    pool.reaction = 429;
+    pool.pass(250);
+    pool.reaction = 200;
+    pool.pass(healthLimits.limitedProbeHalfLifeMs + 2 * probeMs);
+    pool.probes.length = 0;
+    pool.pass(10 * probeMs);
+    assert.equal(pool.probes.length, 10);
+  });
+
+  const date = 'Fri, 15 Jan 2027 08:00:00 GMT';
+  for (const [headers, probes] of [
+    [{ RateLimit: '"all"; r=99; t=900' }, 2],
+    [{ RateLimit: 'limit=100, remaining=99, reset=900' }, 2],
+    [{ 'RateLimit-Remaining': '100', 'RateLimit-Reset': '60' }, 10],
+    [{ 'X-RateLimit-Remaining': '100', 'X-RateLimit-Reset': '1800000060', Date: date }, 10],
+    [{ 'X-RateLimit-Remaining': '5000', 'X-RateLimit-Reset': '60' }, 60],
+    [{ 'X-RateLimit-Remaining': 'many', 'X-RateLimit-Reset': '60' }, 60],
+  ] as const)
+    it(`gets ${probes} probes a minute if it announces ${JSON.stringify(headers)}`, () => {
+      const pool = new Pool({ path });
+      pool.headers = headers;
+      pool.pass(60_000);
+      assert.equal(pool.probes.length, probes);
+    });
+
+  it('does not end an ejection for a failed page with 429, but with a good response to a client', () => {
+    const pool = new Pool({ path });
+    pool.reaction = 500;
+    pool.pass(probeMs);
+    pool.reaction = 429;
+    pool.pass(60_000);
+    assert.equal(pool.ejection.admit(pool.nowMs, false), 'trial');
+    assert.equal(pool.health.verdictOf(500, false), 'status');
+    pool.health.served('trial', pool.nowMs);
+    assert.equal(pool.ejection.isEjected, false);
+    assert.equal(pool.health.verdictOf(500, false), 'answered');
+  });
+
+  it('does not end a drain with 429', () => {
+    const pool = new Pool({ path, drainStatuses: 404 });
+    for (const status of [404, 429]) {
+      pool.reaction = status;
+      pool.pass(probeMs);
+    }
+    assert.equal(pool.health.isDraining, true);
   });
 });
 
