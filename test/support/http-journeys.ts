@@ -69,6 +69,7 @@ export interface JourneySetting {
   readonly epochSeconds?: () => number;
   /** Whose turn it is at this peer. */
   readonly turn?: number;
+  readonly stampKeys?: readonly StampKey[];
   readonly windows?: HttpPipelineParts['windows'];
 }
 
@@ -92,7 +93,7 @@ export function journeyOf(setting: JourneySetting): JourneyRig {
     ...(setting.windows && { windows: setting.windows }),
     view: () => view,
     keys: () => keys,
-    stamper: new Stamper(stampKeys),
+    stamper: new Stamper(setting.stampKeys ?? stampKeys),
     counters,
     routing: { ...defaultHttpRouting, ...setting.routing },
     turn: { next: setting.turn ?? 0 },

@@ -19,6 +19,14 @@ export const poolCookieLimits = {
   evictionsMax: 4,
 } as const;
 
+/** The limits of the cookies that list the stamps or the hints of several clusters. */
+export const reserveCookieLimits = {
+  /** The number of entries in one cookie. A pair of stamps takes about 110 bytes. */
+  entriesMax: 3,
+  /** The number of cookies of one name that are read. A browser sends one for each domain that has set it. */
+  cookiesMax: 2,
+} as const;
+
 /** The heuristics for recognising an application's session cookie. */
 export const applicationCookies = {
   /** A cookie value of at least this length may be a secret, and so probably identifies a session. */

@@ -361,7 +361,7 @@ export class HttpPipeline {
    * pool has only the default pool's cookies. It keeps its instance, and gets the pool's cookies with the response.
    */
   #stampsIn(cookies: readonly string[], pool: string, view: ClusterView): HeldStamps {
-    const held = this.#routers.of(pool).cookies.read(cookies);
+    const held = this.#routers.of(pool).cookies.read(cookies, view.instances);
     if (pool === defaultPool || (held.beroute ?? held.bekey) !== undefined) return held;
     const { beroute, reach } = this.#routers.of(defaultPool).cookies.read(cookies);
     const hasMoved = beroute !== undefined && view.instances.get(beroute)?.pool === pool;

@@ -1,5 +1,6 @@
 import { applicationCookies, httpSessionCookies } from './limits.ts';
 import { isModuleCookie } from './module-cookie.ts';
+import { reserveSuffix } from './reserve-cookie.ts';
 import { type HeaderBlock, parseSetCookie, type SetCookie } from '../../protocol/http/index.ts';
 
 /** The names of the stamp cookies and of the application's session cookies. */
@@ -50,7 +51,8 @@ export class SessionCookies {
 
   #mayBe(name: string): boolean {
     if (isModuleCookie(name)) return true;
-    return this.#names === undefined ? !this.#stamps.has(name) : this.#names.has(name);
+    if (this.#names !== undefined) return this.#names.has(name);
+    return !this.#stamps.has(name) && !name.endsWith(reserveSuffix);
   }
 
   #likenessOf({ name, value, isHttpOnly }: SetCookie): Likeness {

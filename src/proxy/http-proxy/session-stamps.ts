@@ -22,7 +22,7 @@ import type { HttpRouting } from './routing.ts';
 import { type CandidateCookie, SessionCookies } from './session-cookies.ts';
 import { type SessionId, sessionIdSetBy } from './session-id.ts';
 import { visitorFor } from './session-selection.ts';
-import { noCookies, type StampCookies } from './stamp-cookies.ts';
+import { type ClientCookies, noCookies, type StampCookies } from './stamp-cookies.ts';
 import { needsHint } from './unstamped-sessions.ts';
 import type { HttpRoute } from './route.ts';
 
@@ -38,6 +38,15 @@ interface ResponseSession {
    * sets. If no such ID names an instance, it is the instance that responded.
    */
   readonly instance: string;
+}
+
+/** The state of a client's stamps when a response is due to have them. */
+interface StampNeed {
+  /** Whether the client already has both stamps. Their scope may still need to be widened. */
+  readonly isRight: boolean;
+  /** Whether the stamps belong in the reserve cookie. */
+  readonly isReserved: boolean;
+  readonly client: ClientCookies;
 }
 
 /**
@@ -75,15 +84,20 @@ export class SessionStamps {
   ): HeaderBlock {
     const isDueAnyway = this.#isDueAnyway(route, answering);
     if (!isDueAnyway && !headers.has('set-cookie'))
-      return this.#isHintDue(route, answering, returned)
-        ? this.#stamps.writeHint(answering, speaksHttps(route.head.headers), epochSeconds())
-        : HeaderBlock.empty;
+      return this.#hint(route, answering, returned, epochSeconds);
     const now = epochSeconds();
     const session = sessionIn(this.#cookies.setBy(headers, now), answering, route);
     if (isLeftAlone(session, route)) return HeaderBlock.empty;
     const isRight = holdsRight(session, answering, route);
-    const isDue = session.cookies.length > 0 || (!isRight && isDueAnyway);
-    return isDue ? this.#written(session, isRight, route, now) : HeaderBlock.empty;
+    const client = {
+      sent: route.head.headers.all('cookie'),
+      set: headers.all('set-cookie').map((line) => line.split(';', 1)[0]!),
+    };
+    const isSetBehind = this.#stamps.isSetBehind(client, route.view.instances);
+    const isDue = session.cookies.length > 0 || isSetBehind || (!isRight && isDueAnyway);
+    if (!isDue) return HeaderBlock.empty;
+    const isReserved = isSetBehind || this.#stamps.isDisplaced(route.held, client);
+    return this.#written(session, { isRight, isReserved, client }, route, now);
   }
 
   /** Returns the digest of the routing key of the session that a response starts, or undefined if it starts none. */
@@ -93,25 +107,28 @@ export class SessionStamps {
     return digest === undefined ? undefined : digestInPool(digest, pool);
   }
 
-  /**
-   * Builds the Set-Cookie headers for a session's two stamp cookies, unless the client's copies need no change.
-   * @param isRight the client already has both stamps, but their scope may need to be widened
-   */
-  #written(session: ResponseSession, isRight: boolean, route: HttpRoute, now: number): HeaderBlock {
+  /** Builds the Set-Cookie headers for a session's two stamps, unless the client's copies need no change. */
+  #written(
+    session: ResponseSession,
+    { isRight, isReserved, client }: StampNeed,
+    route: HttpRoute,
+    now: number,
+  ): HeaderBlock {
     const { held, keyDigest, pool } = route;
     const isHttps = speaksHttps(route.head.headers);
     const reach = reachFor(session.cookies, route, isHttps, now);
-    if (isRight && reachText(reach) === held.reach) return HeaderBlock.empty;
+    const isInPlace = isReserved === (held.isReserved ?? false);
+    if (isRight && isInPlace && reachText(reach) === held.reach) return HeaderBlock.empty;
     const bekey = isRight
       ? held.bekey!
       : moduleSessionOf(session.moduleCookie?.secret, pool) ||
         digestInPool(keyDigest || digestFor(session, route), pool);
     const visitor = visitorFor(bekey, held, () => route.visitor ?? this.#newVisitor());
-    const moduleCookie =
-      session.moduleCookie ?? moduleCookieOf(bekey, route.head.headers.all('cookie'), pool);
+    const moduleCookie = session.moduleCookie ?? moduleCookieOf(bekey, client.sent, pool);
     return this.#stamps.write(
-      { bekey, beroute: session.instance, visitor, moduleCookie, isHttps, reach },
+      { bekey, beroute: session.instance, visitor, moduleCookie, isHttps, reach, isReserved },
       held,
+      client,
       now,
     );
   }
@@ -123,6 +140,22 @@ export class SessionStamps {
   #isDueAnyway({ held, isRestamped }: HttpRoute, answering: string): boolean {
     const isHalf = held.beroute === answering && held.bekey === undefined;
     return this.#isAlways || isRestamped || isHalf;
+  }
+
+  #hint(
+    route: HttpRoute,
+    answering: string,
+    returned: ResponseHead,
+    epochSeconds: () => number,
+  ): HeaderBlock {
+    if (!this.#isHintDue(route, answering, returned)) return HeaderBlock.empty;
+    const { headers } = route.head;
+    return this.#stamps.writeHint(
+      answering,
+      headers.all('cookie'),
+      speaksHttps(headers),
+      epochSeconds(),
+    );
   }
 
   #isHintDue(route: HttpRoute, answering: string, returned: ResponseHead): boolean {

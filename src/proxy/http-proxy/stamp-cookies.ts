@@ -6,9 +6,26 @@ import { httpLimits } from '../../protocol/http/limits.ts';
 import { cookieValues, HeaderBlock, type SameSite } from '../../protocol/http/index.ts';
 import { poolSuffix, tagOfDigest, tagOfPool } from '../../protocol/ring/index.ts';
 import type { Stamper } from '../../cluster/routing/stamp.ts';
-import { type CookieReach, isSameCookie, ownReach, parseReach, reachText } from './cookie-reach.ts';
+import {
+  type CookieReach,
+  isSameCookie,
+  ownReach,
+  parseReach,
+  reachText,
+  widerReach,
+} from './cookie-reach.ts';
 import { poolCookieLimits } from './limits.ts';
 import { moduleCookieAttributes, moduleCookieField, type ModuleCookie } from './module-cookie.ts';
+import {
+  entriesIn,
+  isSigned,
+  listOf,
+  pairsIn,
+  reservedIn,
+  reserveOf,
+  reserveSuffix,
+  type SignedPair,
+} from './reserve-cookie.ts';
 
 /** The configured attributes of the stamp cookies. An omitted attribute follows the application's session cookie. */
 export interface StampCookieSettings {
@@ -68,6 +85,8 @@ export interface HeldStamps {
    * record them.
    */
   readonly reach: string;
+  /** Set if the stamps come from the reserve cookie; see `reserve-cookie.ts`. */
+  readonly isReserved?: true;
   /** Whether a stamp cookie failed verification. */
   readonly isForged: boolean;
   /** The values of the Cookie headers, which may hold the stamps of other pools; omitted for the default pool. */
@@ -114,7 +133,24 @@ export interface NewStamps {
   readonly moduleCookie: ModuleCookie | undefined;
   readonly isHttps: boolean;
   readonly reach: CookieReach;
+  /** Whether the stamps go into the reserve cookie. */
+  readonly isReserved: boolean;
 }
+
+/** The cookies that a client will have after a response, before this peer adds its own. */
+export interface ClientCookies {
+  /** The values of the request's Cookie headers. */
+  readonly sent: readonly string[];
+  /** The `name=value` of each Set-Cookie header of the response. */
+  readonly set: readonly string[];
+}
+
+/** The names of a pool's instances. They identify a cluster's stamps if another cluster has the same signing key. */
+export interface KnownInstances {
+  has(name: string): boolean;
+}
+
+type Field = readonly [name: string, value: string];
 
 /**
  * Reads and writes the two sticky cookies of an HTTP session, each in the form `<value>.<keyId>.<mac>`. Browsers do not
@@ -126,6 +162,7 @@ export class StampCookies {
   readonly #names: StampCookieNames;
   /** The configured names, which are those of the default pool. */
   readonly #configured: StampCookieNames;
+  readonly #reserveName: string;
   readonly #tag: string;
   readonly #stamper: Stamper;
   readonly #counters: Counters;
@@ -140,6 +177,7 @@ export class StampCookies {
   ) {
     this.#names = cookieNamesOf(names, pool);
     this.#configured = names;
+    this.#reserveName = this.#names.berouteCookie + reserveSuffix;
     this.#tag = tagOfPool(pool);
     const { bekeyCookie, berouteCookie } = names;
     this.#isOfOneHost = /^__host-/im.test(`${bekeyCookie}\n${berouteCookie}`);
@@ -152,10 +190,18 @@ export class StampCookies {
    *
    * @param cookies the values of the Cookie headers
    */
-  read(cookies: readonly string[]): HeldStamps {
+  read(cookies: readonly string[], instances?: KnownInstances): HeldStamps {
     if (cookies.length === 0) return noCookies;
-    const bekey = this.#first(cookies, 'bekey', this.#names.bekeyCookie);
-    const beroute = this.#first(cookies, 'beroute', this.#names.berouteCookie);
+    const reserved = this.#reservedFor(cookies, instances);
+    const { bekeyCookie, berouteCookie } = this.#names;
+    const bekey = this.#first(
+      'bekey',
+      reserved ? [reserved.bekey] : valuesOf(cookies, bekeyCookie),
+    );
+    const beroute = this.#first(
+      'beroute',
+      reserved ? [reserved.beroute] : valuesOf(cookies, berouteCookie),
+    );
     const { digest, visitor, reach } = partsOfKey(bekey.value ?? '');
     const held = {
       // A client can copy another pool's valid stamp into this pool's cookie.
@@ -166,20 +212,63 @@ export class StampCookies {
       reach,
       isForged: bekey.isForged || beroute.isForged,
     };
-    return this.#tag === '' ? held : { ...held, cookies };
+    const placed = reserved === undefined ? held : { ...held, isReserved: true as const };
+    return this.#tag === '' ? placed : { ...placed, cookies };
+  }
+
+  /** Returns this cluster's entry of the reserve cookie, unless the usual cookies take precedence. */
+  #reservedFor(cookies: readonly string[], instances?: KnownInstances): SignedPair | undefined {
+    if (!cookies.some((line) => line.includes(this.#reserveName))) return undefined;
+    const usual = valuesOf(cookies, this.#names.berouteCookie);
+    if (usual.some((text) => this.#isOwn(text, instances))) return undefined;
+    const reserved = reservedIn(cookies, this.#reserveName);
+    const known = reserved.find(({ beroute }) => this.#isOwn(beroute, instances));
+    if (known !== undefined || usual.some((text) => this.#isOwn(text))) return known;
+    return reserved.find(({ beroute }) => this.#isOwn(beroute));
+  }
+
+  /** Whether this cluster has signed a value of `BEROUTE`, and whether that names one of `instances` if they are given. */
+  #isOwn(text: string, instances?: KnownInstances): boolean {
+    const value = this.#verified('beroute', text);
+    return value !== undefined && (instances?.has(this.#stamper.opaqueNames.reveal(value)) ?? true);
+  }
+
+  #pairsIn(cookies: readonly string[]): SignedPair[] {
+    return pairsIn(cookies, this.#names.bekeyCookie, this.#names.berouteCookie);
+  }
+
+  /** Whether a response has the stamps of a cluster behind this one. */
+  isSetBehind({ set }: ClientCookies, instances: KnownInstances): boolean {
+    return this.#pairsIn(set).some(({ beroute }) => !this.#isOwn(beroute, instances));
+  }
+
+  /** Whether this cluster's stamps are in the reserve because other stamps have the usual names. */
+  isDisplaced(held: HeldStamps, { sent }: ClientCookies): boolean {
+    return held.isReserved === true && this.#pairsIn(sent).length > 0;
   }
 
   /** An invalid hint is not counted, because another site on the same host may have set it. */
   #hintIn(cookies: readonly string[]): string | undefined {
-    const [text] = cookieValues(cookies, this.#names.berouteCookie + hintSuffix, 1);
+    const text = entriesIn(cookies, this.#names.berouteCookie + hintSuffix).find((it) =>
+      this.#isOwn(it),
+    );
     const value = text && this.#verified('beroute', text);
     return value && this.#stamper.opaqueNames.reveal(value);
   }
 
-  /** @param now seconds since 1970 */
-  writeHint(instance: string, isHttps: boolean, now: number): HeaderBlock {
+  /**
+   * Returns the Set-Cookie header of the hint, which keeps the hints of other clusters.
+   * @param now seconds since 1970
+   */
+  writeHint(instance: string, sent: readonly string[], isHttps: boolean, now: number): HeaderBlock {
     const { berouteCookie, stampCookies } = this.#names;
-    const value = this.#signed('beroute', this.#stamper.opaqueNames.conceal(instance));
+    const others = entriesIn(sent, berouteCookie + hintSuffix).filter(
+      (it) => isSigned(it) && !this.#isOwn(it),
+    );
+    const value = listOf([
+      this.#signed('beroute', this.#stamper.opaqueNames.conceal(instance)),
+      ...others,
+    ]);
     const attributes = cookieAttributes(stampCookies, ownReach(isHttps), now);
     return HeaderBlock.of([
       ['Set-Cookie', `${berouteCookie}${hintSuffix}=${value}; ${attributes}`],
@@ -191,7 +280,7 @@ export class StampCookies {
    *
    * @param now seconds since 1970
    */
-  write(stamps: NewStamps, held: HeldStamps, now: number): HeaderBlock {
+  write(stamps: NewStamps, held: HeldStamps, client: ClientCookies, now: number): HeaderBlock {
     const { bekeyCookie, berouteCookie, stampCookies } = this.#names;
     const { visitor, moduleCookie, isHttps } = stamps;
     const { bekey, beroute } = this.#stamper.concealed(stamps);
@@ -206,30 +295,80 @@ export class StampCookies {
       now,
     );
     const isWidened = moduleCookie !== undefined && widened !== moduleCookieAttributes(isHttps);
+    const own = { bekey: this.#signed('bekey', key), beroute: this.#signed('beroute', beroute) };
+    const usual: Field[] = [
+      ['Set-Cookie', `${bekeyCookie}=${own.bekey}; ${attributes}`],
+      ['Set-Cookie', `${berouteCookie}=${own.beroute}; ${attributes}`],
+    ];
+    const added = stamps.isReserved ? [own] : this.#overwritten(held, client, reach);
     return HeaderBlock.of([
       ...this.#removal(held, reach),
       ...this.#eviction(held),
       ...(isWidened ? [moduleCookieField(moduleCookie, widened)] : []),
-      ['Set-Cookie', `${bekeyCookie}=${this.#signed('bekey', key)}; ${attributes}`],
-      ['Set-Cookie', `${berouteCookie}=${this.#signed('beroute', beroute)}; ${attributes}`],
+      ...this.#reserve(added, client, reach, now),
+      ...(stamps.isReserved ? [] : usual),
     ]);
+  }
+
+  /** Returns the stamps of other clusters that a pair of cookies with the given scope may replace. */
+  #overwritten(held: HeldStamps, { sent }: ClientCookies, reach: CookieReach): SignedPair[] {
+    const before = held.isReserved ? undefined : parseReach(held.reach);
+    if (before !== undefined && isSameCookie(before, reach)) return [];
+    return this.#pairsIn(sent).filter(({ beroute }) => !this.#isOwn(beroute));
+  }
+
+  /**
+   * Returns the Set-Cookie header that adds stamps to the reserve cookie and removes this cluster's earlier ones, or
+   * nothing if the cookie stays as it is. The cookie reaches as far as each of its stamps.
+   */
+  #reserve(
+    added: readonly SignedPair[],
+    { sent, set }: ClientCookies,
+    reach: CookieReach,
+    now: number,
+  ): Field[] {
+    const isSet = valuesOf(set, this.#reserveName).length > 0;
+    const before = reservedIn(isSet ? set : sent, this.#reserveName);
+    const kept = before.filter(({ beroute }) => !this.#isOwn(beroute));
+    if (added.length === 0 && kept.length === before.length) return [];
+    const pairs = [...added, ...kept];
+    if (pairs.length === 0) return this.#reserveDeletion(reach);
+    const widest = pairs
+      .map(
+        ({ bekey }) =>
+          parseReach(partsOfKey(bekey.split('.').slice(0, -2).join('.')).reach) ?? reach,
+      )
+      .reduce((one, other) => widerReach(one, other, now));
+    const { domain, isPartitioned } = reach;
+    const isSecure = widest.isSecure || isPartitioned;
+    const attributes = cookieAttributes(
+      this.#names.stampCookies,
+      { ...widest, domain, isPartitioned, isSecure },
+      now,
+    );
+    return [['Set-Cookie', `${this.#reserveName}=${reserveOf(pairs)}; ${attributes}`]];
+  }
+
+  #reserveDeletion(reach: CookieReach): Field[] {
+    return deletionOf([this.#reserveName], this.#names.stampCookies, reach);
   }
 
   /**
    * Returns Set-Cookie headers that delete the client's old stamp cookies if their Domain or Partitioned attribute
    * differs from the new ones. The browser would otherwise keep both sets, and the old stamps would misroute requests.
    */
-  #removal(held: HeldStamps, reach: CookieReach): (readonly [string, string])[] {
+  #removal(held: HeldStamps, reach: CookieReach): Field[] {
     if (held.bekey === undefined && held.beroute === undefined) return [];
     const before = parseReach(held.reach) ?? ownReach(reach.isSecure);
-    return isSameCookie(before, reach) ? [] : deletion(this.#names, before);
+    if (isSameCookie(before, reach)) return [];
+    return held.isReserved ? this.#reserveDeletion(before) : deletion(this.#names, before);
   }
 
   /**
    * Returns Set-Cookie headers that delete the stamps of other pools if the browser has too many. Browsers send their
    * oldest cookies first (RFC 6265 section 5.4), and those are deleted.
    */
-  #eviction({ cookies = [] }: HeldStamps): (readonly [string, string])[] {
+  #eviction({ cookies = [] }: HeldStamps): Field[] {
     const prefix = `${this.#configured.bekeyCookie}_`;
     const others = cookies
       .flatMap((line) => line.split(';'))
@@ -250,12 +389,11 @@ export class StampCookies {
   }
 
   #first(
-    cookies: readonly string[],
     kind: 'bekey' | 'beroute',
-    name: string,
+    texts: readonly string[],
   ): { value: string | undefined; isForged: boolean } {
     let isForged = false;
-    for (const text of cookieValues(cookies, name, httpLimits.stampCookiesMax)) {
+    for (const text of texts) {
       const value = this.#verified(kind, text);
       if (value !== undefined) return { value, isForged };
       this.#counters.count('stamps_invalid', kind);
@@ -279,6 +417,10 @@ export class StampCookies {
   }
 }
 
+function valuesOf(cookies: readonly string[], name: string): readonly string[] {
+  return cookieValues(cookies, name, httpLimits.stampCookiesMax);
+}
+
 function partsOfKey(value: string): Pick<HeldStamps, 'visitor' | 'reach'> & { digest: KeyDigest } {
   if (value[digestLength] !== '.') return { digest: value as KeyDigest, reach: '' };
   const digest = value.slice(0, digestLength) as KeyDigest;
@@ -289,10 +431,15 @@ function partsOfKey(value: string): Pick<HeldStamps, 'visitor' | 'reach'> & { di
 }
 
 /** Returns the Set-Cookie headers that delete a pair of stamp cookies that were set with the given scope. */
-function deletion(names: StampCookieNames, reach: CookieReach): (readonly [string, string])[] {
-  const ended = cookieAttributes({ ...names.stampCookies, maxAgeSeconds: 0 }, reach, 0);
-  return [names.bekeyCookie, names.berouteCookie].map((name) => [
-    'Set-Cookie',
-    `${name}=; ${ended}`,
-  ]);
+function deletion(names: StampCookieNames, reach: CookieReach): Field[] {
+  return deletionOf([names.bekeyCookie, names.berouteCookie], names.stampCookies, reach);
+}
+
+function deletionOf(
+  names: readonly string[],
+  settings: StampCookieSettings,
+  reach: CookieReach,
+): Field[] {
+  const ended = cookieAttributes({ ...settings, maxAgeSeconds: 0 }, reach, 0);
+  return names.map((name) => ['Set-Cookie', `${name}=; ${ended}`]);
 }
