@@ -22,7 +22,7 @@ export type HttpBasis =
   | 'affinity-key'
   /** The routing key only keeps a cache warm, and the instance is the first on the ring that is below its bound. */
   | 'bounded-load'
-  /** The client has no stamps, and its hint cookie names the instance. */
+  /** The client has no stamps, and its hint cookie names the instance, or the hash of a WebSocket's cookies does. */
   | 'hint'
   | 'rule'
   | 'plugin'

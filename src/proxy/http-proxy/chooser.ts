@@ -4,7 +4,7 @@ import type { ReceivedRequest } from '../../protocol/http/index.ts';
 import { acceptsNewSessions, sessionKeeperIn, type ClusterView } from '../../cluster/view/index.ts';
 import { type KeyOverrides, ownerOf } from '../../cluster/affinity/key-overrides.ts';
 import { keyNameOf } from '../../cluster/routing/key-text.ts';
-import type { PendingKey } from '../../cluster/routing/routing-key.ts';
+import { digestOf, type PendingKey } from '../../cluster/routing/routing-key.ts';
 import { Candidates, servesItsSessions, type Turn } from '../../cluster/routing/candidates.ts';
 import type { ContextRoot } from './context-root.ts';
 import { withinBound } from './bounded-load.ts';
@@ -27,6 +27,9 @@ import {
   moduleSessionOf,
 } from './module-cookie.ts';
 import { stampsForCookie, visitorFor, withModuleSession } from './session-selection.ts';
+import type { HttpRouting } from './routing.ts';
+import { sharedTextOf } from './unstamped-sessions.ts';
+import { digestInPool } from '../../protocol/ring/index.ts';
 import { RequestKeys, type OwnKey } from './request-keys.ts';
 import {
   RequestSessions,
@@ -64,6 +67,7 @@ export class HttpChooser {
   readonly keys: RequestKeys;
   readonly #sessions: RequestSessions;
   readonly #pool: string;
+  readonly #routing: HttpRouting;
   readonly #turn: Turn;
   readonly #balancing: HttpBalancing;
   readonly #candidates: Candidates;
@@ -80,6 +84,7 @@ export class HttpChooser {
     this.#keyLookups = keyLookups;
     this.#newVisitor = parts.newVisitor;
     this.#pool = pool;
+    this.#routing = routing;
     this.#counters = counters;
     this.#keyOverrides = keyOverrides;
     this.#issuedIds = issuedIds;
@@ -244,7 +249,25 @@ export class HttpChooser {
     if (existing !== undefined) return existing;
     const balance = this.keys.overridden(root.balance);
     const fallback = balance === undefined ? key : this.keys.balancedBy(balance, request, remote);
-    return this.#withoutSession(fallback, remote, session, view, balance);
+    const hinted = this.#withImpliedHint(request, remote, session, view);
+    return this.#withoutSession(fallback, remote, hinted, view, balance);
+  }
+
+  /** Derives a hint for a WebSocket from its client's cookies. The address spreads clients that all have the same cookies. */
+  #withImpliedHint(
+    request: ReceivedRequest,
+    remote: HttpRemote,
+    session: RequestSession,
+    view: ClusterView,
+  ): RequestSession {
+    const text = sharedTextOf(request, this.#routing);
+    if (text === undefined || (session.hint !== undefined && takesHint(session.hint, view)))
+      return session;
+    const digest = digestInPool(
+      digestOf(`${this.keys.clientOf(request, remote)}\n${text}`),
+      this.#pool,
+    );
+    return { ...session, hint: this.#candidates.byKey(view, digest)[0] };
   }
 
   #withBindingKey(

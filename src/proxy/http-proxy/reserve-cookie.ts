@@ -9,6 +9,8 @@ import { reserveCookieLimits } from './limits.ts';
  * distinguish another cluster's stamps from those of a signing key that its own cluster has lost. It therefore writes the
  * usual pair, and moves the stamps that it would overwrite into the reserve, where their cluster finds them. The name of
  * the reserve depends on no signing key and no cluster, so a browser has one such cookie however often a key changes.
+ *
+ * The reserve also takes tentative stamps, which must not replace those of a parallel login; see `session-stamps.ts`.
  */
 
 /** The name of the reserve cookie is that of `BEROUTE` with this suffix. */

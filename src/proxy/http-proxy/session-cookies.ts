@@ -25,6 +25,16 @@ export interface CandidateCookie extends SetCookie {
 const known: ReadonlySet<string> = new Set(httpSessionCookies);
 const surestFirst: readonly Likeness[] = ['named', 'secret', 'hidden', 'any'];
 
+const preferenceWord =
+  /(?:^|[^a-z])(?:lang|language|lng|locale|culture|i18n|i18next|theme|currency|timezone|tz|consent)(?![a-z])/i;
+const preferenceAtEnd = /(?:language|locale|culture|consent)$/i;
+
+/** Whether a cookie's name shows that it stores a preference. A long value needs clearer evidence, since it may be a secret. */
+export function isPreference({ name, likeness }: CandidateCookie): boolean {
+  if (likeness === 'named') return false;
+  return preferenceAtEnd.test(name) || (likeness !== 'secret' && preferenceWord.test(name));
+}
+
 /** Finds the cookies in a response that may start a session. It needs heuristics, because frameworks allow any name. */
 export class SessionCookies {
   readonly #stamps: ReadonlySet<string>;

@@ -1,6 +1,7 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { HeaderBlock, type ResponseHead } from '../../protocol/http/index.ts';
 import { digestInPool } from '../../protocol/ring/index.ts';
+import { featureLevels } from '../../cluster/features.ts';
 import { digestOf } from '../../cluster/routing/routing-key.ts';
 import {
   type CookieReach,
@@ -19,7 +20,7 @@ import {
 } from './module-cookie.ts';
 import { hostOf } from './redirect.ts';
 import type { HttpRouting } from './routing.ts';
-import { type CandidateCookie, SessionCookies } from './session-cookies.ts';
+import { type CandidateCookie, isPreference, SessionCookies } from './session-cookies.ts';
 import { type SessionId, sessionIdSetBy } from './session-id.ts';
 import { visitorFor } from './session-selection.ts';
 import { type ClientCookies, noCookies, type StampCookies } from './stamp-cookies.ts';
@@ -94,9 +95,12 @@ export class SessionStamps {
       set: headers.all('set-cookie').map((line) => line.split(';', 1)[0]!),
     };
     const isSetBehind = this.#stamps.isSetBehind(client, route.view.instances);
-    const isDue = session.cookies.length > 0 || isSetBehind || (!isRight && isDueAnyway);
-    if (!isDue) return HeaderBlock.empty;
-    const isReserved = isSetBehind || this.#stamps.isDisplaced(route.held, client);
+    const isDue = isSetBehind || (!isRight && isDueAnyway) || mayConcernSession(session, route);
+    if (!isDue) return this.#hint(route, answering, returned, epochSeconds);
+    const isReserved =
+      isSetBehind ||
+      this.#stamps.isDisplaced(route.held, client) ||
+      (!this.#isAlways && isTentative(session, route));
     return this.#written(session, { isRight, isReserved, client }, route, now);
   }
 
@@ -176,6 +180,24 @@ function sessionIn(
   const issued = cookies.find(({ name }) => isModuleCookie(name));
   const moduleCookie = issued && { name: issued.name, secret: issued.value };
   return { cookies, sessionId, moduleCookie, instance: named ?? answering };
+}
+
+/** A preference gives a client no first stamps, because they would replace those of a login that runs in parallel. */
+function mayConcernSession({ cookies }: ResponseSession, { held }: HttpRoute): boolean {
+  return cookies.some(
+    (cookie) => (held.beroute ?? held.bekey) !== undefined || !isPreference(cookie),
+  );
+}
+
+/**
+ * Whether a page's request gets cookies without any sign of a session. A parallel request of that page may be a login, so
+ * the stamps go into the reserve cookie, over which those of the login take precedence.
+ */
+function isTentative({ cookies }: ResponseSession, { held, head, view }: HttpRoute): boolean {
+  if (view.level < featureLevels.tentativeStamps) return false;
+  if (!cookies.every((cookie) => cookie.likeness === 'any' || isPreference(cookie))) return false;
+  if ((held.beroute ?? held.bekey) !== undefined) return held.isReserved === true;
+  return cookies.length > 0 && head.method === 'GET' && head.headers.has('referer');
 }
 
 function idAmong(cookies: readonly CandidateCookie[]): SessionId | undefined {

@@ -1,6 +1,7 @@
-import { cookieValues, type ResponseHead } from '../../protocol/http/index.ts';
+import { cookieValues, type RequestHead, type ResponseHead } from '../../protocol/http/index.ts';
 import { poolCookieLimits } from './limits.ts';
 import type { HttpRoute } from './route.ts';
+import type { HttpRouting } from './routing.ts';
 import type { SessionCookieNames } from './session-cookies.ts';
 import { suitsSharedCache } from './shared-cache.ts';
 import { hintSuffix } from './stamp-cookies.ts';
@@ -25,5 +26,22 @@ export function needsHint(
   const cookies = head.headers.all('cookie');
   const poolCount = cookies.join().split(`${hintSuffix}=`).length - 1;
   if (held.hint === undefined && poolCount >= poolCookieLimits.hintsMax) return false;
-  return sessionCookies?.some((name) => cookieValues(cookies, name, 1).length > 0) ?? true;
+  return mayHaveSession(cookies, sessionCookies);
+}
+
+/**
+ * Returns a text that is the same for the WebSockets that a client with cookies opens together, or undefined for any other
+ * request. They all start before a hint can arrive, and then stay at their instances.
+ */
+export function sharedTextOf(
+  { framing, headers }: RequestHead,
+  { stampMode, sessionCookies }: HttpRouting,
+): string | undefined {
+  if (framing.kind !== 'tunnel' || stampMode === 'session') return undefined;
+  const cookies = headers.all('cookie');
+  return mayHaveSession(cookies, sessionCookies) ? cookies.join('; ') : undefined;
+}
+
+function mayHaveSession(cookies: readonly string[], names: readonly string[] | undefined): boolean {
+  return names?.some((name) => cookieValues(cookies, name, 1).length > 0) ?? cookies.length > 0;
 }

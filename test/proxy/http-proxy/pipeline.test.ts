@@ -350,7 +350,8 @@ describe('when stamps are set', () => {
     const set = (...cookies: string[]): number =>
       pipeline.responseCookies(decided, 'p1', response(...cookies)).list().length;
     assert.equal(set(), 0);
-    assert.equal(set('theme=dark'), 2);
+    assert.equal(set('theme=dark'), 0);
+    assert.equal(set('u=42'), 2);
     assert.equal(set('JSESSIONID='), 0);
     assert.equal(set('theme=dark', 'JSESSIONID=abc.route; Path=/app'), 2);
     assert.equal(set('connect.sid=s%3Aabc'), 2);

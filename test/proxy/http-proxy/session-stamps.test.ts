@@ -196,7 +196,7 @@ describe('stamps that the client holds', () => {
 
   it('reach further when the session comes after another cookie, and leave none behind', () => {
     const jar = new Jar(journeyOf({ view: three }), { isTls: true });
-    const first = jar.visit('/', ['lang=en']).candidates[0];
+    const first = jar.visit('/', ['variant=b']).candidates[0];
     assert.deepEqual(jar.attributes('BEROUTE'), ['Path=/; HttpOnly']);
     jar.visit('/', [`s=${secret}; Domain=example; SameSite=None; Secure`]);
     assert.deepEqual(jar.attributes('BEROUTE'), [
@@ -234,7 +234,7 @@ describe('a request with the key of something else than the session', () => {
       const at = ownerOf(own);
       assert.equal(jar.visit(`/?room=${own}`, [`s=${secret}`]).candidates[0], at);
       for (const room of rooms) {
-        assert.equal(jar.visit(`/?room=${room}`, ['theme=dark']).candidates[0], ownerOf(room));
+        assert.equal(jar.visit(`/?room=${room}`, ['variant=b']).candidates[0], ownerOf(room));
         assert.equal(jar.visit('/').candidates[0], at);
       }
       assert.equal(jar.visit(`/?room=${own}`).candidates[0], at);

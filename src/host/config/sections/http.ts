@@ -115,7 +115,7 @@ const cookies = z.strictObject({
     .max(16)
     .exactOptional()
     .describe(
-      "Names of the application's cookies that start a session when a response sets them. By default, any cookie does.",
+      "Names of the application's cookies that start a session when a response sets them. By default, any cookie does that is not named like a preference, such as `lang`.",
     ),
 });
 
