@@ -1,7 +1,7 @@
 import { parseStatusRanges, type StatusRanges } from '../../base/status-ranges.ts';
 import type { Admission, Ejection, EjectionCause } from './ejection.ts';
 import { healthLimits } from './limits.ts';
-import { type ProbeHeaders, ProbePace } from './probe-pace.ts';
+import { ProbePace, type Quota } from './probe-pace.ts';
 
 /*
  * Decides when an HTTP server is probed, and whether a failure ejects it.
@@ -167,14 +167,19 @@ export class HttpHealth {
    * replaces `statuses` and the default for a configured `path`.
    */
   verdictOf(status: number, isProbe: boolean): Verdict {
-    const { path, statuses, expectedStatuses } = this.rules;
+    const { path, expectedStatuses } = this.rules;
     if (isProbe && this.meansDrain(status)) return 'answered';
     if (isProbe && expectedStatuses !== undefined)
       return includes(expectedStatuses, status) ? 'answered' : 'status';
-    const isOfPage = isProbe && path !== undefined;
-    const isOfHealth = isOfPage || (status >= 500 && this.#isPageHidden);
-    if (isOfHealth && this.#failsByDefault(status)) return 'status';
-    return (status >= 500 || isOfPage) && statuses.includes(status) ? 'status' : 'answered';
+    return this.#verdictByDefault(status, isProbe && path !== undefined);
+  }
+
+  #verdictByDefault(status: number, isOfPage: boolean): Verdict {
+    if (!isOfPage && status < 500) return 'answered';
+    const isStrict = isOfPage || this.#isPageHidden;
+    return this.rules.statuses.includes(status) || (isStrict && this.#failsByDefault(status))
+      ? 'status'
+      : 'answered';
   }
 
   /** A gRPC server without the health service responds with 501, which is as much a mistake of the probe as a 404. */
@@ -228,8 +233,8 @@ export class HttpHealth {
   }
 
   /** Records the response to a probe, which may reveal a rate limit. */
-  probeResponded(status: number, headers: ProbeHeaders, nowMs: number): void {
-    this.#pace.responded(this.#meansLimit(status), headers, this.rules.probeMs, nowMs);
+  probeResponded(status: number, quota: Quota | undefined, nowMs: number): void {
+    this.#pace.responded(this.#meansLimit(status), quota, this.rules.probeMs, nowMs);
   }
 
   /** Records the outcome of the latest probe. */

@@ -1,12 +1,11 @@
 import { healthLimits } from './limits.ts';
 
-/** The headers of a probe's response, by their names in lower case. */
-export interface ProbeHeaders {
-  get(name: string): string | undefined;
+/** What is left of a server's rate limit, as a response announces it. */
+export interface Quota {
+  readonly requests: number;
+  /** The time until the server renews the quota. */
+  readonly resetMs: number;
 }
-
-/** A larger value of a reset header is a time since 1970 and not a duration. */
-const resetSecondsMax = 1e9;
 
 /**
  * Slows the probes of an HTTP server that has a rate limit. The server may count them together with the requests of all
@@ -26,26 +25,13 @@ export class ProbePace {
    * Records the response to a probe. Each 429 doubles the interval. It shrinks only slowly, because the probes would
    * otherwise use up the limit again in each of the server's windows.
    */
-  responded(isLimited: boolean, headers: ProbeHeaders, probeMs: number, nowMs: number): void {
-    this.#announcedMs = announcedIntervalMs(headers);
+  responded(isLimited: boolean, quota: Quota | undefined, probeMs: number, nowMs: number): void {
+    this.#announcedMs =
+      quota === undefined
+        ? 0
+        : quota.resetMs / (Math.max(1, quota.requests) * healthLimits.probeQuotaShare);
     if (!isLimited && nowMs - this.#changedAtMs < healthLimits.limitedProbeHalfLifeMs) return;
     this.#backoffMs = isLimited ? 2 * Math.max(probeMs, this.intervalMs) : this.#backoffMs / 2;
     this.#changedAtMs = nowMs;
   }
-}
-
-/** Reads the remaining quota from `RateLimit`, or from the `Remaining` and `Reset` headers that preceded it. */
-function announcedIntervalMs(headers: ProbeHeaders): number {
-  const member = (name: string, pattern: RegExp): number =>
-    Number(
-      pattern.exec(headers.get('ratelimit') ?? '')?.[1] ??
-        headers.get(`ratelimit-${name}`) ??
-        headers.get(`x-ratelimit-${name}`),
-    );
-  const remaining = member('remaining', /[;,]\s*(?:r|remaining)=(\d+)/);
-  const reset = member('reset', /[;,]\s*(?:t|reset)=(\d+)/);
-  const resetMs =
-    reset * 1_000 - (reset > resetSecondsMax ? Date.parse(headers.get('date') ?? '') : 0);
-  const intervalMs = resetMs / (Math.max(1, remaining) * healthLimits.probeQuotaShare);
-  return intervalMs > 0 ? intervalMs : 0;
 }

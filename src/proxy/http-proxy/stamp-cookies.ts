@@ -193,15 +193,8 @@ export class StampCookies {
   read(cookies: readonly string[], instances?: KnownInstances): HeldStamps {
     if (cookies.length === 0) return noCookies;
     const reserved = this.#reservedFor(cookies, instances);
-    const { bekeyCookie, berouteCookie } = this.#names;
-    const bekey = this.#first(
-      'bekey',
-      reserved ? [reserved.bekey] : valuesOf(cookies, bekeyCookie),
-    );
-    const beroute = this.#first(
-      'beroute',
-      reserved ? [reserved.beroute] : valuesOf(cookies, berouteCookie),
-    );
+    const bekey = this.#first(cookies, 'bekey', reserved);
+    const beroute = this.#first(cookies, 'beroute', reserved);
     const { digest, visitor, reach } = partsOfKey(bekey.value ?? '');
     const held = {
       // A client can copy another pool's valid stamp into this pool's cookie.
@@ -389,9 +382,12 @@ export class StampCookies {
   }
 
   #first(
+    cookies: readonly string[],
     kind: 'bekey' | 'beroute',
-    texts: readonly string[],
+    reserved: SignedPair | undefined,
   ): { value: string | undefined; isForged: boolean } {
+    const name = kind === 'bekey' ? this.#names.bekeyCookie : this.#names.berouteCookie;
+    const texts = reserved === undefined ? valuesOf(cookies, name) : [reserved[kind]];
     let isForged = false;
     for (const text of texts) {
       const value = this.#verified(kind, text);

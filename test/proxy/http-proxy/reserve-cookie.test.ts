@@ -8,7 +8,7 @@ import { journeyOf, viewWithRoutes } from '../../support/http-journeys.ts';
 /** Returns a cluster whose round robin starts at a position that depends on its signing key. */
 function cluster(secret: number, routing: Partial<HttpRouting> = {}, prefix = 'p'): HttpPipeline {
   const instances = Object.fromEntries(
-    [1, 2, 3].map((it) => [prefix + it, ['ready', ''] as const]),
+    [1, 2, 3].map((it) => [`${prefix}${it}`, ['ready', ''] as const]),
   );
   const stampKeys = [{ id: 'k1', secret: Buffer.alloc(32, secret) }];
   const view = viewWithRoutes(instances, `${prefix}1`);

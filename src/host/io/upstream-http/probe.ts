@@ -16,6 +16,7 @@ import {
 import { emptyEnvelope } from '../../../cluster/routing/envelope.ts';
 import type { Admission, Ejection } from '../../../cluster/availability/ejection.ts';
 import type { HttpHealth, Verdict } from '../../../cluster/availability/http-health.ts';
+import { announcedQuota } from './announced-quota.ts';
 import { UpstreamExchange, verdictOfReset } from './exchange.ts';
 import { grpcHealthPath, grpcHealthRequest, GrpcHealthResponse } from './grpc-health.ts';
 
@@ -139,7 +140,8 @@ export class UpstreamHttpProbe {
     this.#latest?.reset('cancelled');
     const response: ResponseReceiver = {
       head: (head) => {
-        if (head.status >= 200) health.probeResponded(head.status, head.headers, this.#nowMs);
+        if (head.status >= 200)
+          health.probeResponded(head.status, announcedQuota(head.headers), this.#nowMs);
         if (grpcBody !== undefined && head.status === 200 && hasGrpcType(head))
           grpcResponse = new GrpcHealthResponse(head);
         else if (head.status >= 200) this.#responded(running, head.status, port, false);
