@@ -325,6 +325,22 @@ describe('a default ban', () => {
     assert.equal(rig.status(rig.phone(office), { user: 'bruno' }), 200);
   });
 
+  test('gives no further tries for requests that a server accepts without a password', () => {
+    const rig = siteOf();
+    const reply = rig.check.reply.bind(rig.check);
+    rig.check.reply = (request) => (request.method === 'MESSAGE' ? {} : reply(request));
+    const guesser = rig.phone(stranger, 'TCP');
+    rig.repeat(guesser, 12, 200, guess);
+    rig.run(2 * pauseMsMax);
+    rig.check.wrongCount = 0;
+    for (let at = 0; at < 20; at++) {
+      const message = { ...guess(at), method: 'MESSAGE', nonce: rig.check.nonce };
+      rig.repeat(rig.phone(stranger, 'TCP'), 1, 200, () => message);
+      rig.repeat({ ...guesser, userAgent: `tool${at}` }, 1, 200, () => guess(at));
+    }
+    assert.equal(rig.check.wrongCount, 0);
+  });
+
   test('slows a guesser down whose wrong passwords get 403', () => {
     for (const [method, checked] of [
       ['REGISTER', ban.failures],

@@ -1,7 +1,7 @@
 import { BoundedCache } from '../../../base/bounded-cache.ts';
 import { hash64, HeaderId } from '../../../protocol/sip/index.ts';
 import type { SipRequest } from '../request.ts';
-import { isAmong, type Identity } from './identity.ts';
+import type { Identity } from './identity.ts';
 import { banLimits } from './limits.ts';
 
 /** A request that wants to try its password in spite of a default ban. */
@@ -23,8 +23,8 @@ interface BanState {
 
 interface Turn {
   readonly nextAtMs: number;
-  /** The client that has taken the turn, and the number of its traits that no attempt before it had. */
-  readonly holder?: Identity;
+  /** The phone that has taken the turn, and the number of its traits that no attempt before it had. */
+  readonly holder?: string;
   readonly novelty: number;
   /** The traits of the latest attempts. */
   readonly recent: readonly (readonly string[])[];
@@ -71,14 +71,15 @@ export class Trickle {
     const turn: Turn = known ?? first;
     if (turn.retry === `${callIdHash} ${cseqNumber}`) return [0, { ...turn, retry: undefined }];
     const novelty = traits.filter((it, at) => turn.recent.every((old) => old[at] !== it)).length;
-    const hasLoggedIn = turn.holder !== undefined && isAmong(ban.spared, turn.holder);
+    // Only a registration shows a right password, because servers accept some other requests from anybody.
+    const hasLoggedIn = turn.holder !== undefined && ban.spared.includes(turn.holder);
     if (nowMs < turn.nextAtMs && novelty <= (hasLoggedIn ? 0 : turn.novelty))
       return [turn.nextAtMs - nowMs, turn];
     const pauseMs = Math.min(Math.max(ban.ageMs, firstPauseMs) * pauseGrowth, pauseMsMax);
     // A client that has logged in is no sample of the failing ones.
     const recent = [traits, ...turn.recent.slice(Number(hasLoggedIn))].slice(0, recentAttemptsMax);
     const retry = `${callIdHash} ${cseqNumber + 1}`;
-    return [0, { nextAtMs: nowMs + pauseMs, holder: identity, novelty, recent, retry }];
+    return [0, { nextAtMs: nowMs + pauseMs, holder: identity.phone, novelty, recent, retry }];
   }
 }
 
