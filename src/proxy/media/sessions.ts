@@ -84,7 +84,7 @@ export class Sessions {
         if (isOffer && others.length > 0) counters.count('media_sessions', 'next-engine');
         tryNext(others, silentCount + Number(result === 'timeout'), result);
       };
-      const wait = { timeoutMs, outlastsPause: others.every(({ isDead }) => isDead) };
+      const wait = { timeoutMs, outlastsPause: others.every(({ state }) => state === 'down') };
       if (name === '') this.#create(engine, description, wait, 0, read);
       else this.sendTo(engine, description, read, wait);
     };

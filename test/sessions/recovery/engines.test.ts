@@ -290,6 +290,24 @@ describe('media.recover', () => {
     );
   });
 
+  it('keeps the calls that begin while one engine pauses and the other has hung for long', () => {
+    const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: 'absent' });
+    const [hung, paused] = rig.site.engines;
+    hung!.freeze(600_000);
+    rig.run(2 * mediaLimits.pauseMsMax);
+    paused!.freeze(10_000);
+    const calls = Array.from({ length: 5 }, (_, at) => {
+      const call = rig.phone(`new${at}`).call('sip:room1@x');
+      rig.run(2_000);
+      return call;
+    });
+    rig.run(5_000);
+    assert.deepEqual(
+      calls.map((call) => call.status === 200 && rig.hasAudio(call)),
+      calls.map(() => true),
+    );
+  });
+
   it('rejects new calls quickly once all engines have been silent for long', () => {
     const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: 'absent' });
     for (const engine of rig.site.engines) engine.freeze(60_000);
