@@ -262,13 +262,7 @@ export function mergeSaved(known: SavedCall, other: SavedCall): SavedCall {
 /** The server's facts stay, because they may belong to a further INVITE whose own facts are still on their way. */
 function withoutRejected(saved: SavedCall): SavedCall {
   if (saved.isRejected === undefined || lifeMsOf(saved) > 0) return saved;
-  const {
-    invite: _invite,
-    partyContact: _contact,
-    partySdp: _sdp,
-
-    ...kept
-  } = saved;
+  const { invite: _invite, partyContact: _contact, partySdp: _sdp, ...kept } = saved;
   return kept;
 }
 
