@@ -165,4 +165,7 @@ for (const [transport, state] of [
     site.wire.barriers.add((_, to) => (to === page.name ? 'refused' : undefined));
     await time.run(applicationLimits.probeIntervalMsDefault + 150_000);
     assert.deepEqual(deskStates(), [state]);
+    if (state === 'ended') return;
+    await time.run(applicationLimits.reconnectMsMax + applicationLimits.probeIntervalMsDefault);
+    assert.deepEqual(deskStates(), ['ended']);
   });

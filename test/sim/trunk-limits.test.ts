@@ -666,13 +666,22 @@ describe('a call whose server sends from its other port', () => {
       assert.deepEqual(tally(site.place('incoming', 1)), { 200: 1 });
     });
 
-  it("stops counting at both ports at the carrier's BYE after a re-INVITE", () => {
-    const { site, call, dialog, counted } = answered({ hasOneHost: true });
-    let status = 0;
-    dialog.send('INVITE', [], (latest) => (status = latest));
-    site.run(1_000);
-    hangUp([call]);
-    site.run(1_000);
-    assert.deepEqual([status, counted()], [200, 0]);
-  });
+  const list = [
+    { name: 's1', sip: '10.0.2.1:5080' },
+    { name: 's2', sip: '10.0.2.1:5081', pool: 'second' },
+  ];
+  const config = { instances: { list }, trunks: [{ name: 'acme', sources: hosts }] };
+
+  for (const peers of [3, 9])
+    it(`stops counting at both ports at the carrier's BYE after a re-INVITE, with ${peers} peers`, () => {
+      for (const seed of [1, 2]) {
+        const { site, call, dialog, counted } = answered({ hasOneHost: true, peers, seed, config });
+        let status = 0;
+        dialog.send('INVITE', [], (latest) => (status = latest));
+        site.run(1_000);
+        hangUp([call]);
+        site.run(1_000);
+        assert.deepEqual([status, counted()], [200, 0]);
+      }
+    });
 });

@@ -73,12 +73,17 @@ export class CallTracking {
    * re-INVITE from there makes the call count at both.
    */
   #endAtOtherPorts(instance: string, bye: SipMessage, direction: Direction): void {
-    const { tracker, stamper, view } = this.#node;
+    const { tracker, tables, stamper, view } = this.#node;
     const owner = direction === 'from' ? otherOwnerOf(bye, instance, stamper) : undefined;
     if (owner !== undefined && view().instances.has(owner)) this.missedBye(owner, bye);
+    const poolOf = (name: string): string | undefined => view().instances.get(name)?.pool;
+    // A peer cannot read the calls of every instance. A server needs a further port only for another pool.
+    const mayCount = (other: string): boolean =>
+      tables.keeps(other)
+        ? tracker.of(other).get(callOf(bye)) !== undefined
+        : poolOf(other) !== poolOf(instance);
     for (const other of this.#neighbours.get(instance) ?? [])
-      if (other !== instance && tracker.of(other).get(callOf(bye)) !== undefined)
-        this.missedBye(other, bye);
+      if (other !== instance && mayCount(other)) this.missedBye(other, bye);
   }
 
   /** Observes that a request could not be delivered to an instance after all. */

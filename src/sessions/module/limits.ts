@@ -22,6 +22,8 @@ export const applicationLimits = {
   probeIntervalMsMin: 1_000,
   /** The pause after a failed probe, in which a phone can reconnect. */
   probeRetryMs: 15_000,
+  /** The time that the default probes give a phone to replace its connection. Most phones register at least hourly. */
+  reconnectMsMax: 7_200_000,
   /** The time for which reports of closed pages are collected before the calls are searched for them. */
   closedPagesBatchMs: 1_000,
   /** The time in which a page whose WebSocket was closed with "going away" can return to its call. JsSIP and SIP.js reconnect within 4 s. */

@@ -55,6 +55,8 @@ interface Watch extends Timed {
   /** No probe or refresh is sent before this time. It is `Infinity` while one awaits its response. */
   notBeforeMs: number;
   failures: number;
+  /** The time since which no probe has succeeded. */
+  missedSinceMs?: number | undefined;
   /** The index of the next probe's method in {@link probeMethods}. */
   method: number;
 }
@@ -244,12 +246,15 @@ export class CallSupervisor {
       return this.#refresh(watch, timer);
     const isDefault = this.#options.probeIntervalMs() === undefined;
     this.#options.client.probe(dialog, probeMethods[watch.method] ?? 'OPTIONS', (response) => {
-      if (isDefault && timer === undefined && mayStillTalk(dialog, response))
+      const { now } = this.#options;
+      const missedMs = now() - (watch.missedSinceMs ??= now());
+      if (isDefault && timer === undefined && mayStillTalk(dialog, response, missedMs))
         return this.#alive(watch, 0);
       if (isGone(response)) {
         watch.method = (watch.method + 1) % probeMethods.length;
         return this.#failed(watch, response, false);
       }
+      watch.missedSinceMs = undefined;
       const isOverdue =
         dialog.record.timer?.refresher === 'remote' && this.#timerLeftMs(dialog) < 1_000;
       this.#alive(watch, isOverdue ? (timer?.seconds ?? 0) * 500 : 0);
@@ -321,14 +326,19 @@ export class CallSupervisor {
 
 /**
  * A phone's NAT binding or connection can close while the parties still talk, and the phone may repair it only with its next
- * REGISTER. Only the module or a session timer may end such a call. A browser, in contrast, reconnects within seconds.
+ * REGISTER. Only the module or a session timer may end such a call sooner. A browser, in contrast, reconnects within seconds.
  */
-function mayStillTalk({ record }: StoredDialog, response: SipMessage | undefined): boolean {
+function mayStillTalk(
+  { record }: StoredDialog,
+  response: SipMessage | undefined,
+  missedMs: number,
+): boolean {
   // A party behind NAT or on a connection has a flow token in its route set (RFC 5626 section 5.3).
   const flows = record.state.routes.filter((route) => (readRouteUri(route)?.user ?? '') !== '');
   if (flows.length === 0) return false;
   if (response === undefined) return true;
-  return isUndelivered(response) && !flows.some((it) => unverifiedWebSocketIn(it) !== undefined);
+  if (!isUndelivered(response) || missedMs >= applicationLimits.reconnectMsMax) return false;
+  return !flows.some((it) => unverifiedWebSocketIn(it) !== undefined);
 }
 
 function isGone(response: SipMessage | undefined): boolean {
