@@ -30,8 +30,8 @@ const preferenceWord =
 const preferenceAtEnd = /(?:language|locale|culture|consent)$/i;
 
 /** Whether a cookie's name shows that it stores a preference. A long value needs clearer evidence, since it may be a secret. */
-export function isPreference({ name, likeness }: CandidateCookie): boolean {
-  if (likeness === 'named') return false;
+export function isPreference({ name, likeness, isHttpOnly }: CandidateCookie): boolean {
+  if (likeness === 'named' || (likeness === 'secret' && isHttpOnly)) return false;
   return preferenceAtEnd.test(name) || (likeness !== 'secret' && preferenceWord.test(name));
 }
 

@@ -17,6 +17,7 @@ describe('The first requests of a page', () => {
     ['u=42', 'language=en', ''],
     ['u=42', 'language=en', ofPage],
     ['clang=42', 'i18next=en', ''],
+    ['agriculture=0123456789abcdef; HttpOnly', 'language=en', ''],
     ['theme_session=0123456789abcdef', 'theme=dark', ''],
   ] as const)
     it(`keep the login ${login} beside ${other} in either order${headers && ', from a browser'}`, () => {
