@@ -312,7 +312,8 @@ export class StampCookies {
 
   /**
    * Returns the Set-Cookie header that adds stamps to the reserve cookie and removes this cluster's earlier ones, or
-   * nothing if the cookie stays as it is. The cookie reaches as far as each of its stamps.
+   * nothing if the cookie stays as it is. The cookie reaches as far as each of its stamps, but is Secure if one
+   * of them is, because a stamp's visitor opens the values that a server keeps.
    */
   #reserve(
     added: readonly SignedPair[],
@@ -326,14 +327,12 @@ export class StampCookies {
     if (added.length === 0 && kept.length === before.length) return [];
     const pairs = [...added, ...kept];
     if (pairs.length === 0) return this.#reserveDeletion(reach);
-    const widest = pairs
-      .map(
-        ({ bekey }) =>
-          parseReach(partsOfKey(bekey.split('.').slice(0, -2).join('.')).reach) ?? reach,
-      )
-      .reduce((one, other) => widerReach(one, other, now));
+    const reaches = pairs.map(
+      ({ bekey }) => parseReach(partsOfKey(bekey.split('.').slice(0, -2).join('.')).reach) ?? reach,
+    );
+    const widest = reaches.reduce((one, other) => widerReach(one, other, now));
     const { domain, isPartitioned } = reach;
-    const isSecure = widest.isSecure || isPartitioned;
+    const isSecure = reaches.some((it) => it.isSecure) || isPartitioned;
     const attributes = cookieAttributes(
       this.#names.stampCookies,
       { ...widest, domain, isPartitioned, isSecure },

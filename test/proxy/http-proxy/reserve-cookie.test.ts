@@ -77,6 +77,17 @@ describe('Clusters that one browser sees', () => {
     );
   });
 
+  it('keep Secure on displaced stamps beside stamps without it', () => {
+    const jar = new CookieJar();
+    jar.visit([cluster(1)], `${login}; Secure`);
+    jar.visit([cluster(2)], login);
+    const { lines } = jar.send([cluster(3)], [login]);
+    assert.match(
+      lines.find((it) => it.startsWith('BEROUTE_RESERVE='))!,
+      /; Secure/,
+    );
+  });
+
   it('copy no text that is not a stamp', () => {
     const jar = new CookieJar();
     jar.cookies.set('BEKEY', 'a b').set('BEROUTE', 'p1').set('BEROUTE_RESERVE', ':|a:b');
