@@ -15,6 +15,8 @@ export const poolCookieLimits = {
   poolsMax: 32,
   /** The number of pools for which a browser gets a hint cookie. */
   hintsMax: 8,
+  /** The number of reserve cookies from which a browser gets no further tentative stamps. No response evicts them. */
+  reservesMax: 8,
   /** The number of pools whose stamps one response deletes. */
   evictionsMax: 4,
 } as const;

@@ -12,6 +12,7 @@ import {
   speaksHttps,
   widerReach,
 } from './cookie-reach.ts';
+import { poolCookieLimits } from './limits.ts';
 import {
   isModuleCookie,
   moduleCookieOf,
@@ -19,6 +20,7 @@ import {
   type ModuleCookie,
 } from './module-cookie.ts';
 import { hostOf } from './redirect.ts';
+import { reserveSuffix } from './reserve-cookie.ts';
 import type { HttpRouting } from './routing.ts';
 import { type CandidateCookie, isPreference, SessionCookies } from './session-cookies.ts';
 import { type SessionId, sessionIdSetBy } from './session-id.ts';
@@ -197,6 +199,8 @@ function isTentative({ cookies }: ResponseSession, { held, head, view }: HttpRou
   if (view.level < featureLevels.tentativeStamps) return false;
   if (!cookies.every((cookie) => cookie.likeness === 'any' || isPreference(cookie))) return false;
   if ((held.beroute ?? held.bekey) !== undefined) return held.isReserved === true;
+  const reserveCount = head.headers.all('cookie').join().split(`${reserveSuffix}=`).length - 1;
+  if (reserveCount >= poolCookieLimits.reservesMax) return false;
   return cookies.length > 0 && head.method === 'GET' && head.headers.has('referer');
 }
 

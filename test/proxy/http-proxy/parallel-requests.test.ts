@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { oldestLevel } from '../../../src/cluster/features.ts';
+import { poolCookieLimits } from '../../../src/proxy/http-proxy/limits.ts';
 import { CookieJar } from '../../support/cookie-jar.ts';
 import { journeyOf, routed, viewWithRoutes } from '../../support/http-journeys.ts';
 
@@ -40,6 +41,14 @@ describe('The first requests of a page', () => {
     assert.deepEqual(jar.pathsAt([pipeline]), ['p1']);
     jar.visit([pipeline], 'sid=1');
     assert.deepEqual([...jar.cookies.keys()], ['u', 'sid', 'BEKEY', 'BEROUTE']);
+  });
+
+  it('give the usual cookies, which can be evicted, to a browser with the reserves of many pools', () => {
+    const jar = new CookieJar();
+    for (let at = 0; at < poolCookieLimits.reservesMax; at++)
+      jar.cookies.set(`BEROUTE_pool${at}_RESERVE`, 'stamps');
+    jar.receive(jar.send([journeyOf({ view }).pipeline], ['u=42'], ofPage));
+    assert.deepEqual([...jar.cookies.keys()].slice(-3), ['u', 'BEKEY', 'BEROUTE']);
   });
 
   for (const [situation, level, headers] of [
