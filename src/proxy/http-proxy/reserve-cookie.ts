@@ -20,7 +20,11 @@ export const reserveSuffix = '_RESERVE';
 export interface SignedPair {
   readonly bekey: string;
   readonly beroute: string;
+  /** Whether the pair is void beside any usual pair with its cluster's signature, even one whose instance is gone. */
+  readonly isTentative: boolean;
 }
+
+const tentativeMark = 't';
 
 const signedForm = /^[\w%.!~*'()-]+\.[\w-]+\.[\w-]{22}$/;
 
@@ -54,13 +58,20 @@ export function listOf(entries: readonly string[]): string {
 }
 
 export function reservedIn(cookies: readonly string[], name: string): SignedPair[] {
-  return entriesIn(cookies, name).flatMap((entry) => pairOf(...entry.split(':', 2)));
+  return entriesIn(cookies, name).flatMap((entry) => pairOf(...entry.split(':', 3)));
 }
 
 export function reserveOf(pairs: readonly SignedPair[]): string {
-  return listOf(pairs.map(({ bekey, beroute }) => `${bekey}:${beroute}`));
+  return listOf(
+    pairs.map(
+      ({ bekey, beroute, isTentative }) =>
+        `${bekey}:${beroute}${isTentative ? `:${tentativeMark}` : ''}`,
+    ),
+  );
 }
 
-function pairOf(bekey = '', beroute = ''): SignedPair[] {
-  return isSigned(bekey) && isSigned(beroute) ? [{ bekey, beroute }] : [];
+function pairOf(bekey = '', beroute = '', mark = ''): SignedPair[] {
+  return isSigned(bekey) && isSigned(beroute)
+    ? [{ bekey, beroute, isTentative: mark === tentativeMark }]
+    : [];
 }

@@ -25,7 +25,12 @@ import type { HttpRouting } from './routing.ts';
 import { type CandidateCookie, isPreference, SessionCookies } from './session-cookies.ts';
 import { type SessionId, sessionIdSetBy } from './session-id.ts';
 import { visitorFor } from './session-selection.ts';
-import { type ClientCookies, noCookies, type StampCookies } from './stamp-cookies.ts';
+import {
+  type ClientCookies,
+  type NewStamps,
+  noCookies,
+  type StampCookies,
+} from './stamp-cookies.ts';
 import { needsHint } from './unstamped-sessions.ts';
 import type { HttpRoute } from './route.ts';
 
@@ -47,8 +52,8 @@ interface ResponseSession {
 interface StampNeed {
   /** Whether the client already has both stamps. Their scope may still need to be widened. */
   readonly isRight: boolean;
-  /** Whether the stamps belong in the reserve cookie. */
-  readonly isReserved: boolean;
+  /** Whether this response sets the stamps of a cluster behind this one. */
+  readonly isSetBehind: boolean;
   readonly client: ClientCookies;
 }
 
@@ -99,11 +104,7 @@ export class SessionStamps {
     const isSetBehind = this.#stamps.isSetBehind(client, route.view.instances);
     const isDue = isSetBehind || (!isRight && isDueAnyway) || mayConcernSession(session, route);
     if (!isDue) return this.#hint(route, answering, returned, epochSeconds);
-    const isReserved =
-      isSetBehind ||
-      this.#stamps.isDisplaced(route.held, client) ||
-      (!this.#isAlways && isTentative(session, route));
-    return this.#written(session, { isRight, isReserved, client }, route, now);
+    return this.#written(session, { isRight, isSetBehind, client }, route, now);
   }
 
   /** Returns the digest of the routing key of the session that a response starts, or undefined if it starts none. */
@@ -113,17 +114,24 @@ export class SessionStamps {
     return digest === undefined ? undefined : digestInPool(digest, pool);
   }
 
-  /** Builds the Set-Cookie headers for a session's two stamps, unless the client's copies need no change. */
-  #written(
+  #placeOf(
     session: ResponseSession,
-    { isRight, isReserved, client }: StampNeed,
+    { isSetBehind, client }: StampNeed,
     route: HttpRoute,
-    now: number,
-  ): HeaderBlock {
+  ): Pick<NewStamps, 'isReserved' | 'isTentative'> {
+    const isDisplaced = isSetBehind || this.#stamps.isDisplaced(route.held, client);
+    const isTentative = !isDisplaced && !this.#isAlways && mayRaceLogin(session, route);
+    return { isReserved: isDisplaced || isTentative, isTentative };
+  }
+
+  /** Builds the Set-Cookie headers for a session's two stamps, unless the client's copies need no change. */
+  #written(session: ResponseSession, need: StampNeed, route: HttpRoute, now: number): HeaderBlock {
+    const { isRight, isSetBehind, client } = need;
     const { held, keyDigest, pool } = route;
     const isHttps = speaksHttps(route.head.headers);
     const reach = reachFor(session.cookies, route, isHttps, now);
-    const isInPlace = isReserved === (held.isReserved ?? false);
+    const { isReserved, isTentative } = this.#placeOf(session, need, route);
+    const isInPlace = !isSetBehind && isReserved === (held.isReserved ?? false);
     if (isRight && isInPlace && reachText(reach) === held.reach) return HeaderBlock.empty;
     const bekey = isRight
       ? held.bekey!
@@ -132,7 +140,16 @@ export class SessionStamps {
     const visitor = visitorFor(bekey, held, () => route.visitor ?? this.#newVisitor());
     const moduleCookie = session.moduleCookie ?? moduleCookieOf(bekey, client.sent, pool);
     return this.#stamps.write(
-      { bekey, beroute: session.instance, visitor, moduleCookie, isHttps, reach, isReserved },
+      {
+        bekey,
+        beroute: session.instance,
+        visitor,
+        moduleCookie,
+        isHttps,
+        reach,
+        isReserved,
+        isTentative,
+      },
       held,
       client,
       now,
@@ -195,7 +212,7 @@ function mayConcernSession({ cookies }: ResponseSession, { held }: HttpRoute): b
  * Whether a page's request gets cookies without any sign of a session. A parallel request of that page may be a login, so
  * the stamps go into the reserve cookie, over which those of the login take precedence.
  */
-function isTentative({ cookies }: ResponseSession, { held, head, view }: HttpRoute): boolean {
+function mayRaceLogin({ cookies }: ResponseSession, { held, head, view }: HttpRoute): boolean {
   if (view.level < featureLevels.tentativeStamps) return false;
   if (!cookies.every((cookie) => cookie.likeness === 'any' || isPreference(cookie))) return false;
   if ((held.beroute ?? held.bekey) !== undefined) return held.isReserved === true;

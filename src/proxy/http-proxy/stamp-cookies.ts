@@ -135,6 +135,8 @@ export interface NewStamps {
   readonly reach: CookieReach;
   /** Whether the stamps go into the reserve cookie. */
   readonly isReserved: boolean;
+  /** Whether they go there only to yield to the stamps of a parallel login. */
+  readonly isTentative: boolean;
 }
 
 /** The cookies that a client will have after a response, before this peer adds its own. */
@@ -216,8 +218,8 @@ export class StampCookies {
     if (usual.some((text) => this.#isOwn(text, instances))) return undefined;
     const reserved = reservedIn(cookies, this.#reserveName);
     const known = reserved.find(({ beroute }) => this.#isOwn(beroute, instances));
-    if (known !== undefined || usual.some((text) => this.#isOwn(text))) return known;
-    return reserved.find(({ beroute }) => this.#isOwn(beroute));
+    if (usual.some((text) => this.#isOwn(text))) return known?.isTentative ? undefined : known;
+    return known ?? reserved.find(({ beroute }) => this.#isOwn(beroute));
   }
 
   /** Whether this cluster has signed a value of `BEROUTE`, and whether that names one of `instances` if they are given. */
@@ -293,7 +295,9 @@ export class StampCookies {
       ['Set-Cookie', `${bekeyCookie}=${own.bekey}; ${attributes}`],
       ['Set-Cookie', `${berouteCookie}=${own.beroute}; ${attributes}`],
     ];
-    const added = stamps.isReserved ? [own] : this.#overwritten(held, client, reach);
+    const added = stamps.isReserved
+      ? [{ ...own, isTentative: stamps.isTentative }]
+      : this.#overwritten(held, client, reach);
     return HeaderBlock.of([
       ...this.#removal(held, reach),
       ...this.#eviction(held),

@@ -33,6 +33,17 @@ describe('The first requests of a page', () => {
       }
     });
 
+  it('fail over with the stamps of the login', () => {
+    const { pipeline, setView } = journeyOf({ view });
+    const jar = new CookieJar();
+    for (const each of ['sid=1', 'variant=b'].map((it) => jar.send([pipeline], [it], ofPage)))
+      jar.receive(each);
+    const cookie = `Cookie: ${[...jar.cookies].map((pair) => pair.join('=')).join('; ')}\r\n`;
+    const { held } = routed(pipeline, '/', cookie);
+    setView(viewWithRoutes({ p2: ['ready', ''] }, 'p2'));
+    assert.deepEqual(routed(pipeline, '/', cookie).held, held);
+  });
+
   it('keep a login without any sign of a session through a drain, and a sure one gets the usual cookies', () => {
     const { pipeline, setView } = journeyOf({ view });
     const jar = new CookieJar();

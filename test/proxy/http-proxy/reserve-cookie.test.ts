@@ -56,6 +56,14 @@ describe('Clusters that one browser sees', () => {
     assert.deepEqual(jar.pathsAt(tiers), [home]);
   });
 
+  it('keep tentative outer stamps when an inner tier with the same signing key sets its own', () => {
+    const jar = new CookieJar();
+    const tiers = [cluster(1, noHints, 'zone'), cluster(1, noHints)];
+    jar.receive(jar.send(tiers.slice(0, 1), ['variant=b'], 'Referer: http://shop.example/\r\n'));
+    const home = jar.visit(tiers, login);
+    assert.deepEqual(jar.pathsAt(tiers), [home]);
+  });
+
   it('keep their hints', () => {
     const jar = new CookieJar();
     jar.cookies.set('earlier', '1');
