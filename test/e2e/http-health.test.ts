@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import type { TLSSocket } from 'node:tls';
 import { pino } from 'pino';
+import { healthLimits } from '../../src/cluster/availability/limits.ts';
 import { parseConfig, type Config } from '../../src/host/config/index.ts';
 import { startPeer } from '../../src/host/peer/peer.ts';
 import { makeCertificate } from '../support/certificate.ts';
@@ -125,6 +126,35 @@ describe('the health check of a real HTTP server', () => {
     const places = [first.name, await upload(connected), second.name, await upload(other)];
     for (const { socket } of [first, second]) socket.resetAndDestroy();
     assert.deepEqual(places, ['a', 'a', 'b', 'b']);
+  });
+
+  it('keeps the sticky sessions of a server that passes it, while one URL fails all clients', async (t) => {
+    const list: object[] = [];
+    for (const name of ['a', 'b']) {
+      const server = createServer(({ url }, response) => {
+        if (url === '/login') response.setHeader('Set-Cookie', `sid=${randomUUID()}`);
+        response.writeHead(url === '/poll' ? 503 : 200).end(name);
+      });
+      list.push({ name, http: `${host}:${await listen(t, server)}` });
+    }
+    const { peer } = await start(t, () => ({
+      instances: { list },
+      http: { listeners: [anyPort], trustedProxies: [host] },
+    }));
+    const url = `http://${peer.addresses.http}`;
+    const login = await fetch(`${url}/login`);
+    const cookies = login.headers.getSetCookie().map((line) => line.split(';')[0]);
+    const home = await login.text();
+    const places = new Set<string>();
+    const ejected = /http_upstream\w*\{.*"ejected".*\} [1-9]/;
+    await asked(async () => {
+      for (let client = 1; client <= healthLimits.httpFailedClients + 1; client++) {
+        const headers = { cookie: cookies.join('; '), 'x-forwarded-for': `192.0.2.${client}` };
+        places.add(await (await fetch(`${url}/poll`, { headers })).text());
+      }
+      return ejected.test(await (await fetch(`http://${peer.addresses.admin}/metrics`)).text());
+    });
+    assert.deepEqual([...places], [home]);
   });
 
   it('changes by a reload, and closes a stream only when its server is down', async (t) => {

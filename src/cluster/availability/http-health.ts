@@ -128,6 +128,11 @@ export class HttpHealth {
     return isEjected && cause !== 'status' && (this.#failedProbes > 0 || this.#isProbeMisleading);
   }
 
+  /** Whether only responses to clients have ejected the server. A healthy server may respond to one URL with 503. */
+  get isOnlyAvoided(): boolean {
+    return this.#ejection.cause === 'status' && this.#failedProbes === 0 && !this.#isPageHidden;
+  }
+
   /** Whether client requests must test an ejected server, because a rate limit hides whether its page works again. */
   get #isPageHidden(): boolean {
     return this.#ejection.cause === 'status' && this.#meansLimit(this.#pageStatus);

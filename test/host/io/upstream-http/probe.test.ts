@@ -394,6 +394,19 @@ describe('The passive check of an HTTP server', () => {
     assert.deepEqual(pool.changes, []);
   });
 
+  it('only avoids a server that responds with 503 to all its clients, until a probe fails', () => {
+    const pool = new Pool();
+    pool.fail('status', String);
+    pool.pass(healthLimits.rejectingMsMin);
+    pool.fail('status', String);
+    assert.equal(pool.health.isOnlyAvoided, true);
+    for (const status of [503, 429]) {
+      pool.reaction = status;
+      pool.pass(probeMs);
+      assert.deepEqual([pool.ejection.cause, pool.health.isOnlyAvoided], ['status', false]);
+    }
+  });
+
   it('uses probes as trials, so that no client request is risked', () => {
     const pool = new Pool();
     pool.reaction = 'broken';
