@@ -1,5 +1,5 @@
 import { tagOfDigest } from '../../protocol/ring/index.ts';
-import type { Stamp } from '../../cluster/routing/stamp.ts';
+import type { Stamp, Stamper } from '../../cluster/routing/stamp.ts';
 import { waitForInstance } from '../../proxy/sip-proxy/deliver.ts';
 import { peersOf } from '../../cluster/view/index.ts';
 import { moduleFlow } from '../../proxy/sip-proxy/module-flow.ts';
@@ -136,10 +136,15 @@ function fromServer(
   }
   if (waitingMethods.has(message.method) && edge.lacksTranslation(message))
     return arrival.transport === 'UDP' ? waitForInstance : tryLater;
-  const owner = message.method === 'BYE' ? otherOwnerOf(message, sender, stamper) : undefined;
-  for (const instance of owner === undefined ? [sender] : [sender, owner])
+  for (const instance of instancesOf(message, sender, stamper))
     if (saving.appliesTo(instance)) saving.requestOfServer(instance, message);
   return request;
+}
+
+/** A server's BYE also ends the call that is saved for its other port. */
+function instancesOf(request: SipMessage, sender: string, stamper: Stamper): readonly string[] {
+  const owner = request.method === 'BYE' ? otherOwnerOf(request, sender, stamper) : undefined;
+  return owner === undefined ? [sender] : [sender, owner];
 }
 
 /** Keeps a party's request from failing over while its call waits for recovery, because the 481 would end the call. */
