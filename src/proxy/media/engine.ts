@@ -2,7 +2,7 @@ import type { Log } from '../../base/log.ts';
 import type { MediaSettings } from './settings.ts';
 import { mediaLimits } from './limits.ts';
 import { NgClient, type NgClientParts, type NgResult } from './ng-client.ts';
-import { dictionaryOf, listOf, numberOf, textOf, type Dictionary } from './ng-codec.ts';
+import { bytesOf, dictionaryOf, listOf, numberOf, textOf, type Dictionary } from './ng-codec.ts';
 import { makeTrialCall } from './trial-call.ts';
 
 export interface EngineParts extends NgClientParts {
@@ -24,8 +24,12 @@ export interface EngineStatistics {
 /** One rtpengine, and its health as this process sees it. */
 export class Engine {
   readonly name: string;
+  /** The configured name, which a twin shares. */
+  readonly realName: string;
   readonly address: string;
   readonly client: NgClient;
+  /** The same rtpengine as a second place for sessions. The twin of a twin is the engine itself. */
+  readonly twin: Engine;
   /** An engine is down after a failed ping or offer, and up again after the next ping that it answers in time. */
   state: 'unknown' | 'up' | 'down' = 'unknown';
   cause: string | undefined;
@@ -46,9 +50,10 @@ export class Engine {
   #trialDueMs = -Infinity;
 
   constructor(name: string, address: string, parts: EngineParts) {
-    this.name = name;
+    this.name = this.realName = name;
     this.address = address;
     this.client = new NgClient(parts);
+    this.twin = createTwin(this);
     this.#parts = parts;
   }
 
@@ -150,6 +155,29 @@ export class Engine {
       this.#lostStatistics = result === 'timeout' ? this.#lostStatistics + 1 : 0;
     });
   }
+}
+
+export const twinSuffix = '.twin';
+
+/**
+ * A session keeps its ports for as long as it exists. Each engine therefore has a twin, which shares its health and its
+ * client, but adds a suffix to each Call-ID. A move between the two gives a call new ports, and keeps the former ones meanwhile.
+ */
+function createTwin(engine: Engine): Engine {
+  const own: Pick<Engine, 'name' | 'twin' | 'send'> = {
+    name: engine.name + twinSuffix,
+    twin: engine,
+    send: (command, timeoutMs, done, cookie) => {
+      const renamed = { ...command, 'call-id': bytesOf(textOf(command['call-id']) + twinSuffix) };
+      engine.send(renamed, timeoutMs, done, cookie && `${cookie}t`);
+    },
+  };
+  return new Proxy(engine, {
+    get: (_, key): unknown => {
+      const member: unknown = Reflect.get(key in own ? own : engine, key);
+      return typeof member === 'function' ? member.bind(engine) : member;
+    },
+  });
 }
 
 const causes = {

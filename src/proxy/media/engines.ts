@@ -1,7 +1,7 @@
 import { Timer } from '../../base/timer.ts';
 import { weightedRank } from '../../base/weighted-order.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
-import { Engine, type EngineParts } from './engine.ts';
+import { Engine, twinSuffix, type EngineParts } from './engine.ts';
 import { mediaLimits } from './limits.ts';
 import type { MediaSettings } from './settings.ts';
 
@@ -84,6 +84,11 @@ export class Engines {
     return [...this.#byName.values()];
   }
 
+  /** All engines and their twins. */
+  get withTwins(): Engine[] {
+    return this.all.flatMap((engine) => [engine, engine.twin]);
+  }
+
   get status(): EngineStatus[] {
     return this.#configured.map(({ name, address, weight }) => {
       const engine = this.#byName.get(name)!;
@@ -121,7 +126,8 @@ export class Engines {
     if (published !== undefined) this.#add(name, published.address);
     if (published !== undefined && !this.isConfigured)
       this.settings = { ...published, engines: [] };
-    return this.#byName.get(name);
+    const isTwin = !this.#byName.has(name) && name.endsWith(twinSuffix);
+    return isTwin ? this.named(name.slice(0, -twinSuffix.length))?.twin : this.#byName.get(name);
   }
 
   /**

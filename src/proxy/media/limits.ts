@@ -55,6 +55,6 @@ export const mediaLimits = {
   /** The number and the size of the SDP bodies that a peer remembers for forked calls. */
   forkBodiesMax: 4_096,
   forkBodyBytesMax: 8_192,
-  /** The time without an RTP packet after which a call is offered another engine, if its engine has just been silent. */
+  /** The time without an RTP packet after which a call is offered new ports, if its engine has just been silent. */
   stalledMs: 2_000,
 } as const;

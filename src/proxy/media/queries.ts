@@ -62,7 +62,7 @@ export function find(
   done: (found: Found | undefined) => void,
 ): void {
   const first = firstOf(engines, search);
-  const others = engines.all.filter((it) => it !== first && it.state !== 'down');
+  const others = engines.withTwins.filter((it) => it !== first && it.state !== 'down');
   if (first === undefined) return findAtAny(others, search, done);
   const mayHaveIt = first.state !== 'down' || others.length === 0;
   findAt(first, search, mayHaveIt ? mediaLimits.offerMs : mediaLimits.nextEngineMs, (found) => {

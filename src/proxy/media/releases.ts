@@ -34,7 +34,7 @@ export class Releases {
     const release = { ...wanted, released };
     const first = firstOf(this.#engines, search);
     const everywhere = (except?: Engine): void => {
-      for (const engine of this.#engines.all)
+      for (const engine of this.#engines.withTwins)
         if (engine !== except) this.releaseAt(engine, search, release);
     };
     const { callId, session } = search;

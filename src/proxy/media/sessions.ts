@@ -88,7 +88,9 @@ export class Sessions {
       if (name === '') this.#create(engine, description, wait, 0, read);
       else this.sendTo(engine, description, read, wait);
     };
-    const ranked = engines.ranked(description.callId).filter((it) => it !== home);
+    const ranked = engines
+      .ranked(description.callId)
+      .filter((it) => it !== home && it.twin !== home);
     tryNext(home === undefined ? ranked : [home, ...ranked], 0, 'error');
   }
 

@@ -1,3 +1,4 @@
+import { featureLevels } from '../../cluster/features.ts';
 import type { Engine } from '../../proxy/media/engine.ts';
 import { packetsFrom } from '../../proxy/media/quality.ts';
 import { findAt, type Found } from '../../proxy/media/queries.ts';
@@ -64,6 +65,11 @@ export class EngineWatch {
     });
   }
 
+  /** Begins the pause before the next move anew, because a move may take long to fail. */
+  moveFailed({ key, leaving }: Call): void {
+    if (leaving) this.#pause(key, leaving.engine);
+  }
+
   /** Removes the entries of calls that have ended. */
   prune(): void {
     for (const key of this.#dueMs.keys())
@@ -75,7 +81,7 @@ export class EngineWatch {
     for (const engine of this.#down)
       if (engine.state === 'up' && movesMedia())
         this.#stallRounds.set(engine, calls.of(this.#instance));
-    this.#down = engines.all.filter(({ state }) => state === 'down');
+    this.#down = engines.withTwins.filter(({ state }) => state === 'down');
     for (const [key, atMs] of this.#movedAtMs)
       if (clock.now() - atMs > recoveryLimits.moveAgainMs) this.#movedAtMs.delete(key);
     for (const [engine, { key }] of this.#samples) {
@@ -145,7 +151,7 @@ export class EngineWatch {
       this.#queried.delete(key);
       if (typeof found !== 'string') return this.#countPackets(key, found);
       // A silent engine may only be out of this peer's reach.
-      const isDown = this.#parts.isEngineLost(engine) && this.#poll.isEngineDown(engine.name);
+      const isDown = this.#parts.isEngineLost(engine) && this.#poll.isEngineDown(engine.realName);
       if (!movesMedia() || (found !== 'absent' && !isDown)) return;
       if (engines.ranked(callId).every(({ state }) => state === 'down')) return;
       const dueMs = this.#dueMs.get(key);
@@ -162,12 +168,15 @@ export class EngineWatch {
     return true;
   }
 
-  /** The session's own engine would keep its ports, so only another one can help. The call must be able to return. */
+  /** Moves a call to another engine, or else to the twin of its own. The call must be able to return. */
   #leaveStalled(key: string, anchored: Anchored): void {
-    const { calls, engines, changes } = this.#parts;
+    const { calls, engines, changes, view } = this.#parts;
     const { engine, callId } = anchored;
     const call = calls.get(this.#instance, key);
-    const next = engines.ranked(callId).find((it) => it !== engine && it.state === 'up');
+    const other = engines
+      .ranked(callId)
+      .find((it) => it.address !== engine.address && it.state === 'up');
+    const next = other ?? (view().level >= featureLevels.twinEngines ? engine.twin : undefined);
     if (next === undefined || !call?.partySdp || call.relayedSdp === undefined) return;
     if (this.#anchoredOf(call)?.engine !== engine) return;
     changes.add(anchored, { engine: next.name });
@@ -175,14 +184,19 @@ export class EngineWatch {
   }
 
   #move(call: Call, { name }: Engine, mayStillRelay: boolean): void {
-    const { calls, clock } = this.#parts;
+    const { calls } = this.#parts;
     const { key, partySdp } = call;
-    this.#movedAtMs.set(`${key} ${name}`, clock.now());
-    // The next query must find that pause over.
-    this.#dueMs.set(key, clock.now() + recoveryLimits.moveAgainMs + recoveryLimits.checkMs);
+    this.#pause(key, name);
     const leaving = mayStillRelay ? leavingOf(call, name) : null;
     if (partySdp)
       calls.update(this.#instance, key, { leaving, task: { cause: 'engine', step: 0 } });
+  }
+
+  #pause(key: string, engine: string): void {
+    const nowMs = this.#parts.clock.now();
+    this.#movedAtMs.set(`${key} ${engine}`, nowMs);
+    // The next query must find that pause over.
+    this.#dueMs.set(key, nowMs + recoveryLimits.moveAgainMs + recoveryLimits.checkMs);
   }
 
   #countPackets(key: string, found: Found): void {

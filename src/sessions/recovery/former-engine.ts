@@ -36,9 +36,9 @@ export function formerSdpOf({ relayedSdp = '', partySdp = '' }: Call, unixMs: nu
 export function releaseFormer(call: Call, parts: MediaParts): void {
   const { calls, engines, releases } = parts;
   const [anchored, former] = [sessionOf(call, parts), engines.named(call.leaving?.engine ?? '')];
-  calls.update(call.instance, call.key, { leaving: null, relayedSdp: '' });
+  calls.update(call.instance, call.key, { leaving: null });
   if (anchored === undefined || former === undefined) return;
   const { engine, callId, session } = anchored;
-  if (former.address !== engine.address)
+  if (former.address !== engine.address || former === engine.twin)
     releases.releaseAt(former, { callId, session }, { isDue: () => true, isDueWithoutQuery: true });
 }

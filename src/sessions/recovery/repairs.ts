@@ -19,7 +19,7 @@ import { canBeOffered, inherited, readAnswer } from './new-leg.ts';
 import { successOf, warningOf, type Outcome, type ShownOutcome } from './outcomes.ts';
 import { inheritedPoint } from './resume-points.ts';
 import { isOutgoing, keyOf, readKey, type Call, type Side, type Task } from './saved-calls.ts';
-import type { StandIn } from './stand-in.ts';
+import type { Responded, StandIn } from './stand-in.ts';
 import {
   afterOwnRequest,
   originAfter,
@@ -65,6 +65,7 @@ export interface RepairParts extends MediaParts {
     newInstance?: string,
   ) => void;
   readonly onMoved: (call: Call) => void;
+  readonly onNotMoved: (call: Call) => void;
   readonly onCancelled: (instance: string) => void;
 }
 
@@ -130,7 +131,7 @@ export class Repairs {
     calls.update(call.instance, call.key, { task: { ...task, sequence: numbering.own } });
     const isWanted = (): boolean =>
       this.#unchanged(call)?.task?.sequence === numbering.own && attempt.mayAct();
-    const responded = (response: SipMessage | undefined): void => {
+    const responded: Responded = (response, _sequence, relayedSdp) => {
       const latest = this.#unchanged(call);
       if (latest === undefined) return attempt.end('done');
       if (!isWanted()) return attempt.end('retry');
@@ -144,6 +145,7 @@ export class Repairs {
         return attempt.end('retry');
       }
       const hasMoved = sessionOf(latest, this.#parts)?.engine !== engine;
+      this.#saveRelayed(latest, task, relayedSdp);
       this.#accepted(latest, task, sdp, hasNewPorts || hasMoved);
       if (hasMoved) this.#restartOnce(latest, task);
       attempt.end('done');
@@ -308,6 +310,12 @@ export class Repairs {
       this.#parts.calls.update(instance, key, { [`${responder}Contact`]: contact });
   }
 
+  /** The engine's version of the party's answer has the ports to which the server sends now. */
+  #saveRelayed(call: Call, { step }: Task, sdp = ''): void {
+    if (step === 1 && sessionOf(call, this.#parts) !== undefined)
+      this.#parts.calls.update(call.instance, call.key, { relayedSdp: savedSdp(sdp) });
+  }
+
   /** An answer that differs from its sender's former SDP must reach the other side too. */
   #accepted(
     call: Call,
@@ -337,7 +345,10 @@ export class Repairs {
   }
 
   #failed(call: Call, task: Task, response: SipMessage | undefined, attempt: Attempt): void {
-    const isRepeated = !attempt.isLast && this.#mayPass(call, task, response);
+    // The server is at the new engine already, so a call that still worked would be silent for a further timeout.
+    const isSplit = task.cause === 'engine' && task.step === 1 && Boolean(call.leaving);
+    const isLast = attempt.isLast || (isSplit && (response?.status ?? 408) === 408);
+    const isRepeated = !isLast && this.#mayPass(call, task, response);
     if (!isRepeated) this.#rejected(call, task, response);
     else if (response?.status === 481) this.#restartMove(call, task);
     attempt.end(isRepeated ? 'retry' : 'done');
@@ -388,7 +399,9 @@ export class Repairs {
     const next = isOver ? null : returnToFormer(call, task, this.#parts);
     this.#parts.calls.update(call.instance, call.key, { task: next });
     if (isOver) this.#stopCounting(call);
-    if (task.step <= 1) this.#report(call, 'not-moved', response);
+    if (task.step > 1) return;
+    this.#report(call, 'not-moved', response);
+    this.#parts.onNotMoved(call);
   }
 
   /**

@@ -89,7 +89,7 @@ export interface Facts {
   /** The hashes of the audio addresses in these SDPs. They are saved even if the SDPs are not. */
   readonly serverAudio: string;
   readonly partyAudio: string;
-  /** The party's latest SDP as the server has got it from a media engine. It is empty if it was too large, or after a move. */
+  /** The party's latest SDP as the server has got it from a media engine. It is empty if it was too large. */
   readonly relayedSdp: string;
   /** The engine that a move leaves if that may still relay the call, and a hash of `relayedSdp` at the start of the move. */
   readonly leaving: { readonly engine: string; readonly sdpHash: string } | null;

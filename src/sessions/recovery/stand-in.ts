@@ -2,6 +2,7 @@ import { ruleKeyOf } from '../../cluster/affinity/keys-in-use.ts';
 import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { ClientRequests, type UnsentRequest } from '../module/client-requests.ts';
 import { stampParameters } from '../../cluster/routing/stamp.ts';
+import { sdpOf } from '../../proxy/media/sdp-body.ts';
 import { readFarEnd } from '../../proxy/sip-proxy/flows/far-end.ts';
 import { anchorParameterIn } from '../../proxy/sip-proxy/media/anchor.ts';
 import { moduleFlow, sessionKeyOf } from '../../proxy/sip-proxy/module-flow.ts';
@@ -45,8 +46,13 @@ const sequenceStep = 4;
  * Receives the final response, or undefined after a timeout. The SDP of a 2xx is its sender's own.
  *
  * @param sequence the CSeq number of the request as it was last sent
+ * @param relayedSdp the SDP of the response to an INVITE as a media engine has rewritten it
  */
-type Responded = (response: SipMessage | undefined, sequence: number) => void;
+export type Responded = (
+  response: SipMessage | undefined,
+  sequence: number,
+  relayedSdp?: string,
+) => void;
 
 interface Offer {
   readonly sequence: number;
@@ -67,6 +73,7 @@ interface OpenInvite {
   /** An outgoing call must not occupy an incoming channel of its trunk. */
   readonly isOutgoing: boolean;
   readonly isWanted: () => boolean;
+  relayedSdp?: string | undefined;
 }
 
 /** Sends requests in the name of a server or of its party, through the SIP pipeline of this peer. */
@@ -205,7 +212,11 @@ export class StandIn {
     if (options.media === undefined || open?.isWanted() !== true) return deliver();
     const known = new Edits(response);
     setTag(known, response, HeaderId.to, open.knownTag);
-    options.media.response(messageOf(known.toBuffer()), deliver, true);
+    const relayed = (message: SipMessage): void => {
+      open.relayedSdp = sdpOf(message);
+      deliver();
+    };
+    options.media.response(messageOf(known.toBuffer()), relayed, true);
   }
 
   /** Takes a response without our Via if it belongs to one of these requests, and returns whether it does. */
@@ -270,10 +281,11 @@ export class StandIn {
       further: acknowledge,
       answered: (response, { sequence }) => {
         stopTimer();
+        const { relayedSdp } = this.#openInvites.get(branch) ?? {};
         this.#openInvites.delete(branch);
         const isAnswered = response !== undefined && response.status < 300;
         if (isAnswered) acknowledge(response);
-        if (!isAbandoned) responded(response, sequence);
+        if (!isAbandoned) responded(response, sequence, relayedSdp);
         else if (isAnswered && tagOf(start.to) === undefined) this.endUnwanted(response);
       },
     });

@@ -23,6 +23,21 @@ function anchoredSite(movesMedia: boolean | 'absent' = 'absent', lostCalls = 'ig
   };
 }
 
+/** Makes one call, whose engine is the only one if `isAlone` is set. */
+function singleCall(isAlone = false) {
+  const rig = new RecoverySite({ lostCalls: 'ignore', isAnchored: true, movesMedia: 'absent' });
+  const party = rig.phone('party');
+  const call = party.call('sip:room1@x');
+  rig.run(4_000);
+  const [engine, other] = rig.site.engines.toSorted(
+    (a, b) => b.sessions.length - a.sessions.length,
+  );
+  if (isAlone) other!.crash();
+  const ends = [rig.dialogOf(call), rig.legOf(call).dialog];
+  const ports = () => ends.map(({ remoteSdp }) => endpointOf(remoteSdp));
+  return { rig, party, call, engine: engine!, other: other!, ports };
+}
+
 describe('media.recover', () => {
   it('stops moving a call if each engine fails between the two offers of a move', () => {
     const { rig, engine, struck } = anchoredSite();
@@ -257,6 +272,88 @@ describe('media.recover', () => {
           callee.hangUp();
           if (rejecter !== 'nobody') rig.finish();
         });
+
+  const stall = falseAlarms['both parties are silent after a pause']!;
+
+  it('gives a stalled call new ports at the only engine, after each pause', () => {
+    const { rig, call, engine, ports } = singleCall(true);
+    for (let pause = 0; pause < 3; pause++) {
+      const before = ports();
+      stall(engine);
+      rig.run(80_000);
+      assert.ok(ports().every((port) => !before.includes(port)));
+      assert.equal(rig.request(rig.dialogOf(call), 'INVITE').status, 200);
+      assert.ok(rig.hasAudio(call));
+      assert.equal(engine.sessions.length, 1);
+    }
+    rig.dialogOf(call).hangUp();
+    rig.finish();
+  });
+
+  it('keeps the ports of a quiet call at the only engine if the party rejects new ones', () => {
+    const { rig, party, call, engine, ports } = singleCall(true);
+    const before = ports();
+    party.offerRejection = 488;
+    stall(engine);
+    rig.run(30_000);
+    assert.equal(rig.count('lost_calls', 'not-moved'), 1);
+    assert.deepEqual(ports(), before);
+    assert.ok(rig.hasAudio(call));
+    rig.dialogOf(call).hangUp();
+    rig.finish();
+  });
+
+  it('moves a call with new ports on if its engine dies', () => {
+    const { rig, call, engine, other } = singleCall(true);
+    stall(engine);
+    rig.run(30_000);
+    assert.equal(engine.history.length, 2);
+    other.start();
+    engine.crash();
+    rig.untilAudio([call], 10_000);
+  });
+
+  it('returns the server after the first timeout of the party, and then waits', () => {
+    const { rig, party, call, engine, ports } = singleCall();
+    const before = String(ports());
+    party.intercepts = ({ method }) => method === 'INVITE';
+    engine.receive = (_datagram, _reply, refuse) => refuse();
+    const isSplit = () => String(ports()) !== before;
+    rig.until(isSplit, 10_000);
+    rig.until(() => !isSplit(), recoveryLimits.answerMs + 5_000);
+    rig.run(recoveryLimits.moveAgainMs - 2_000);
+    assert.ok(!isSplit());
+    party.intercepts = undefined;
+    rig.until(() => rig.count('lost_calls', 'moved') === 1, 10_000);
+    assert.ok(rig.hasAudio(call));
+  });
+
+  for (const [alarm, raise] of Object.entries(falseAlarms))
+    it(`returns the server from a second move if ${alarm}`, () => {
+      const { rig, party, call, engine, other, ports } = singleCall();
+      engine.crash();
+      rig.run(10_000);
+      engine.start();
+      rig.run(5_000);
+      const before = ports();
+      party.offerRejection = 488;
+      raise(other);
+      rig.run(30_000);
+      assert.equal(rig.count('lost_calls', 'not-moved'), 1);
+      assert.deepEqual(ports(), before);
+      assert.ok(rig.hasAudio(call));
+    });
+
+  it('moves a stalled call that has been recovered at another server', () => {
+    const { rig, calls, engine, struck } = anchoredSite('absent', 'recover');
+    rig.crash(rig.legOf(calls[0]!).name);
+    rig.untilAudio(calls, 10_000);
+    rig.run(5_000);
+    stall(engine);
+    rig.run(30_000);
+    assert.equal(rig.count('lost_calls', 'moved'), struck.length);
+    assert.ok(calls.every((call) => rig.hasAudio(call)));
+  });
 
   it('does not return a server to a dead engine after the party has moved the call itself', () => {
     const { rig, engine, struck } = anchoredSite();

@@ -173,7 +173,7 @@ function settleAt(
 ): void {
   changes.add({ callId, session }, { engine: name });
   if (isOneSided) return;
-  for (const other of engines.all)
+  for (const other of engines.withTwins)
     if (other.address !== engines.named(name)?.address)
       releases.releaseAt(
         other,
