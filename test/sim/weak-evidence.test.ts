@@ -77,7 +77,45 @@ for (const [transport, serverTransport, remoteServers] of layouts)
         run(10_000);
         assert.equal(statuses[1], 481);
       });
+
+      it(`an ${method} in a dialog outlasts a freeze of its server's whole host`, () => {
+        const { site, run, serverOf, dial } = scene(transport, layout);
+        const call = dial();
+        const home = serverOf(call);
+        const statuses = new Set<number>();
+        for (const { core } of site.cluster.running) core.world.probePort = (): void => undefined;
+        home.standStill();
+        if (remoteServers === 0) site.pause(home.name.replace('-app', ''), 18_000);
+        for (const dialog of call.dialogs.values())
+          dialog.send(method, [], (status) => statuses.add(status));
+        run(18_000);
+        home.goOn();
+        run(14_000);
+        assert.deepEqual([...statuses], [200]);
+      });
     }
+
+    it('a request in a dialog gets 481 at once when the port of its silent server closes', () => {
+      const { site, run, serverOf, dial } = scene(transport, layout);
+      const call = dial();
+      const home = serverOf(call);
+      const statuses: number[] = [];
+      const send = (): void => {
+        for (const dialog of call.dialogs.values())
+          dialog.send('INFO', [], (status) => statuses.push(status));
+      };
+      home.standStill();
+      send();
+      run(5_000);
+      if (remoteServers === 0) site.kill(home.name.replace('-app', ''), 'process');
+      home.crash();
+      site.wire.close(serverTransport, home.address);
+      site.wire.resetConnections();
+      run(5_000);
+      send();
+      run(2_000);
+      assert.ok(statuses.includes(481));
+    });
 
     /** Sends a request for `ann`, which the first `rejections` servers that get it reject with 503. */
     function rejected(method: string, rejections: number) {

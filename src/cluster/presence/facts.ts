@@ -31,7 +31,11 @@ export interface PresenceFacts {
     readonly links: LinkFacts;
     readonly sip: { stalls: { isResuming(stallMsMin?: number): boolean } };
     readonly sipServers?:
-      | { connectionCountOf(instance: string): number; isHostSilent(instance: string): boolean }
+      | {
+          connectionCountOf(instance: string): number;
+          isHostSilent(instance: string): boolean;
+          closedPortOf(instance: string): string | undefined;
+        }
       | undefined;
     readonly httpServers: { poolOf(instance: string): unknown };
   };

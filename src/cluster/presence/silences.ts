@@ -10,8 +10,7 @@ export type Silence = 'none' | 'short' | 'long' | 'down';
 export class Silences {
   readonly #facts: PresenceFacts;
   #sinceMs = new Map<string, number>();
-  /** The time from which each silent instance has had its full wait. Evidence of its death brings it down earlier. */
-  #fullWaitAtMs = new Map<string, number>();
+  /** The time until which each SIP server may resume after its silence has brought it down. It is infinite before that. */
   readonly #mayResumeUntilMs = new Map<string, number>();
 
   constructor(facts: PresenceFacts) {
@@ -20,32 +19,26 @@ export class Silences {
 
   viewChanged(): void {
     const { view, world } = this.#facts;
-    this.#recordFullWaits();
     const silent = [...view().unavailable].filter(([, { extent }]) => extent === 'suspicion');
     const nowMs = world.clock.now();
     this.#sinceMs = new Map(silent.map(([name]) => [name, this.#sinceMs.get(name) ?? nowMs]));
-    this.#fullWaitAtMs = new Map(
-      [...this.#sinceMs].map(([name, sinceMs]) => {
-        // The wait began before this peer noticed the silence.
-        const pauseMs = this.#facts.longWaitMsOf(view().instances.get(name)?.pool);
-        return [name, sinceMs + pauseMs - healthLimits.shortSilenceMs];
-      }),
-    );
-  }
-
-  /** Returns the end of the time in which an instance may resume, if it is down only because its silence has lasted. */
-  mayResumeUntilMs(instance: string): number | undefined {
-    const untilMs = this.#mayResumeUntilMs.get(instance);
-    return untilMs !== undefined && this.#facts.world.clock.now() < untilMs ? untilMs : undefined;
-  }
-
-  #recordFullWaits(): void {
-    const nowMs = this.#facts.world.clock.now();
     for (const [name, untilMs] of this.#mayResumeUntilMs)
       if (nowMs >= untilMs || this.of(name) !== 'down') this.#mayResumeUntilMs.delete(name);
-    for (const [name, atMs] of this.#fullWaitAtMs)
-      if (nowMs >= atMs && this.of(name) === 'down')
-        this.#mayResumeUntilMs.set(name, nowMs + healthLimits.resumeMs);
+      else this.#mayResumeUntilMs.set(name, Math.min(untilMs, nowMs + healthLimits.resumeMs));
+    for (const [name] of silent)
+      if (view().instances.get(name)?.applications[0] !== undefined)
+        this.#mayResumeUntilMs.set(name, Infinity);
+  }
+
+  /**
+   * Returns the end of the time in which a SIP server may resume, if it has gone down by silence. A frozen host looks like
+   * one without power, so only a closed port proves that the server has ended.
+   */
+  mayResumeUntilMs(instance: string): number | undefined {
+    const { clock, sipServers } = this.#facts.world;
+    const untilMs = this.#mayResumeUntilMs.get(instance) ?? Infinity;
+    if (untilMs === Infinity || clock.now() >= untilMs) return undefined;
+    return sipServers?.closedPortOf(instance) === undefined ? untilMs : undefined;
   }
 
   of(instance: string): Silence {

@@ -6,7 +6,7 @@ import type { SipRequest } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
 
 /*
- * After `health.pauseMs`, an in-dialog request leaves its silent server, because another server may share the dialog. One that
+ * An in-dialog request leaves a silent server once that is down, because another server may share the dialog. One that
  * does not responds 481, which ends the call (RFC 3261 section 12.2.1.2) although its own server may still resume.
  *
  * The ingress peer therefore withholds that 481, and the 100 Trying that would stop the retransmissions of a re-INVITE. The
