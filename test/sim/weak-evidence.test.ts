@@ -149,6 +149,34 @@ for (const [transport, serverTransport, remoteServers] of layouts)
       assert.deepEqual([statuses, serverOf(dial())?.name], [[200], reached[1].name]);
     });
 
+    for (const [failing, status] of [
+      ['its first server', 200],
+      ['each server', 503],
+    ] as const)
+      it(`a REGISTER gets ${status} if ${failing} rejects it after a challenge`, () => {
+        const { run, servers, phone, serverOf, dial } = scene(transport, {
+          ...layout,
+          publicSpread: 'random',
+        });
+        const reached: (typeof servers)[number][] = [];
+        const statuses: number[] = [];
+        for (const server of servers)
+          server.reply = (request) => {
+            if (request.method !== 'REGISTER') return {};
+            const nonce = `nonce="${server.name}"`;
+            reached.push(server);
+            if (!request.all('proxy-authorization').join().includes(nonce))
+              return { status: 407, headers: [`Proxy-Authenticate: Digest realm="r", ${nonce}`] };
+            const headers = ['Contact: <sip:ann@192.0.2.1>;expires=600'];
+            return status === 503 || server === reached[0] ? { status: 503 } : { headers };
+          };
+        phone.login = { user: 'ann', password: 'right' };
+        phone.send('REGISTER', 'sip:ann@example.com', {}, (it) => statuses.push(it));
+        run(2_000);
+        assert.deepEqual(statuses, [status]);
+        if (status === 200) assert.equal(serverOf(dial())?.name, reached.at(-1)!.name);
+      });
+
     it('a SUBSCRIBE that leaves a rejecting server does not split its conference', () => {
       const { run, phone, serverOf, dial } = scene(transport, layout);
       const home = serverOf(dial());

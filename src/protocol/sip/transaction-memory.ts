@@ -23,8 +23,12 @@ export interface MemoryLimits {
  *
  * @param branch distinguishes the passes of a request that spirals through the cluster
  */
-export function assignmentKey(message: SipMessage, branch = ''): string {
-  const { callIdHash64, fromTag = '', cseqNumber } = message;
+export function assignmentKey(
+  message: SipMessage,
+  branch = '',
+  cseqNumber = message.cseqNumber,
+): string {
+  const { callIdHash64, fromTag = '' } = message;
   const method = message.isRequest ? message.method : message.cseqMethod;
   const isInvite = method === 'INVITE' || method === 'ACK' || method === 'CANCEL';
   const name = hashName(

@@ -78,6 +78,8 @@ export class Locator {
     // Requests of an existing transaction or dialog are routed by their routing key. `sip.algorithm` and the
     // availability of instances apply only to new sessions.
     if (follows || toTag !== undefined) return locateKey(key, view);
+    const spare = this.#directory.challengingSpareOf(message);
+    if (spare?.keyDigest === key.digest) return locateKnown(spare, view);
     const chosen =
       key.reason === 'fallback'
         ? this.#choose(key, message, view)

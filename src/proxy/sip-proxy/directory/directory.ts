@@ -62,6 +62,8 @@ interface TransactionLookup {
 /** Matches the result of `assignmentKey`: `i` or `n` and a 64-bit hash. */
 const transactionPattern = /^[in][0-9a-z]{8,14}$/;
 const instancePattern = /^[\w.-]{1,128}$/;
+/** Stands for the branch of the answer to a challenge, which is not known in advance. */
+const answerBranch = ' answer';
 
 /** This peer's part of the transaction directory. */
 export class Directory {
@@ -330,6 +332,19 @@ export class Directory {
   challengerOf(request: SipMessage): MovedCall | undefined {
     if (this.#movedCalls === undefined || !hasCredentials(request)) return undefined;
     return this.#movedCalls.get(callName(request.callId));
+  }
+
+  /**
+   * Records at all peers where a request other than INVITE was challenged after a failover. The entry is for the next
+   * CSeq number only, because a phone keeps the Call-ID of its REGISTER for as long as it runs.
+   */
+  spareChallenged(challenge: SipMessage, assignment: Assignment): void {
+    this.correct(assignmentKey(challenge, answerBranch, challenge.cseqNumber + 1), assignment);
+  }
+
+  /** Returns the instance from {@link spareChallenged}, if a request answers its challenge. */
+  challengingSpareOf(request: SipMessage): Assignment | undefined {
+    return hasCredentials(request) ? this.recall(assignmentKey(request, answerBranch)) : undefined;
   }
 
   /**

@@ -178,6 +178,7 @@ export class InstanceDestination implements Destination {
   }
 
   responded(response: SipMessage): void {
+    if (!this.#isInvite) return this.#recordChallenge(response);
     const { status } = response;
     if (status === 100) return void (this.#tryingAtMs ??= this.#tools.options.now());
     this.#hasRung ||= status < 200;
@@ -190,8 +191,13 @@ export class InstanceDestination implements Destination {
       );
     if (status >= 300 && !isChallenge(status) && this.#bond !== undefined)
       keyMoves.failed(this.#route.located.keyDigest, callName(response.callId), this.#instance);
-    if (this.#isInvite && !this.#isSettled && this.#failover.statuses.length > 0)
-      this.#settle(response);
+    if (!this.#isSettled && this.#failover.statuses.length > 0) this.#settle(response);
+  }
+
+  #recordChallenge(response: SipMessage): void {
+    if (this.rejectedBy.length === 0 || !isChallenge(response.status)) return;
+    const { keyDigest } = this.#route.located;
+    this.#tools.directory.spareChallenged(response, { instance: this.#instance, keyDigest });
   }
 
   #settle(response: SipMessage): void {

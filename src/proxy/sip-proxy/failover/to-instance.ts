@@ -83,7 +83,7 @@ export function trackDelivery(
   const isReliable = isReliableTo(instance, request, options);
   const isInvite = request.message.method === 'INVITE';
   const isServer = isSipServer(instance, options);
-  const { failover, hasKey } = policyOf(request, route, isServer, options);
+  const { failover, hasKey } = policyOf(request, route, isServer, tools);
   const running = laterAttemptOf(request, transactions);
   const isEndToEnd = !isInvite && isReliable === (request.arrival.transport !== 'UDP');
   const needsResend = isEndToEnd
@@ -193,11 +193,12 @@ function policyOf(
   request: SipRequest,
   route: SipRoute,
   isServer: boolean,
-  options: PipelineOptions,
+  tools: InstanceTools,
 ): Pick<InstanceAttempt, 'failover' | 'hasKey'> {
+  const { options } = tools;
   const { method, toTag } = request.message;
   if (toTag !== undefined) return fixed;
-  if (method !== 'INVITE') return isServer ? nonInvitePolicyOf(request, route, options) : fixed;
+  if (method !== 'INVITE') return isServer ? nonInvitePolicyOf(request, route, tools) : fixed;
   const failover = poolFailover(route.located.keyDigest, options);
   const { statuses, responseMs, progressMs } = failover;
   if (statuses.length + responseMs + progressMs === 0) return fixed;
@@ -212,12 +213,15 @@ function policyOf(
 function nonInvitePolicyOf(
   { message, isStandIn }: SipRequest,
   { located }: SipRoute,
-  options: PipelineOptions,
+  { options, directory }: InstanceTools,
 ): Pick<InstanceAttempt, 'failover' | 'hasKey'> {
   if (isStandIn || located.reason === 'addressed' || options.view().ring.members.length < 2)
     return fixed;
   const failover = poolFailover(located.keyDigest, options);
   if (failover.statuses.length === 0 || !isRepeatable(message, located, options)) return fixed;
+  // Servers that reject a request only after their challenge would pass it back and forth, until its sender is banned.
+  if (located.reason === 'memory' && directory.challengingSpareOf(message) !== undefined)
+    return fixed;
   return { failover: { ...failover, responseMs: 0, progressMs: 0 }, hasKey: false };
 }
 
