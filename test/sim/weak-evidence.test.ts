@@ -95,6 +95,22 @@ for (const [transport, serverTransport, remoteServers] of layouts)
       });
     }
 
+    if (remoteServers > 0 && serverTransport === 'UDP')
+      it('a request in a dialog gets the 481 of its own server after a reboot', () => {
+        const { site, run, serverOf, dial } = scene(transport, layout);
+        const call = dial();
+        const home = serverOf(call);
+        const statuses: number[] = [];
+        for (const { core } of site.cluster.running) core.world.probePort = (): void => undefined;
+        home.crash();
+        for (const dialog of call.dialogs.values())
+          dialog.send('INFO', [], (status) => statuses.push(status));
+        run(13_000);
+        home.start();
+        run(8_000);
+        assert.deepEqual(statuses, [481]);
+      });
+
     it('a request in a dialog gets 481 at once when the port of its silent server closes', () => {
       const { site, run, serverOf, dial } = scene(transport, layout);
       const call = dial();

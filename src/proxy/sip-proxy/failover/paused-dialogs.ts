@@ -1,9 +1,9 @@
-import { BoundedCache } from '../../../base/bounded-cache.ts';
-import type { SipMessage } from '../../../protocol/sip/index.ts';
+import { BoundedCache, own } from '../../../base/bounded-cache.ts';
 import { slowLinkLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
+import type { SipResponse } from '../stage.ts';
 
 /*
  * An in-dialog request leaves a silent server once that is down, because another server may share the dialog. One that
@@ -18,8 +18,8 @@ const exemptMethods: ReadonlySet<string> = new Set(['ACK', 'CANCEL', 'BYE', 'SUB
 
 export class PausedDialogs {
   readonly #options: PipelineOptions;
-  /** The time until which the responses to each request are withheld, by the branch of our Via. */
-  #untilMs: BoundedCache<number> | undefined;
+  /** The server for which each request waits, and the end of that wait, by the branch of our Via. */
+  #waits: BoundedCache<{ readonly home: string; readonly untilMs: number }> | undefined;
 
   constructor(options: PipelineOptions) {
     this.#options = options;
@@ -29,15 +29,17 @@ export class PausedDialogs {
   delivering(request: SipRequest): void {
     const untilMs = this.#waitEndOf(request);
     if (untilMs === undefined) return;
-    this.#untilMs ??= new BoundedCache(slowLinkLimits.lookupsRemembered);
-    this.#untilMs.set(branchOf(request.message), untilMs);
+    const home = own(request.recognised.stamp!.beroute);
+    this.#waits ??= new BoundedCache(slowLinkLimits.lookupsRemembered);
+    this.#waits.set(branchOf(request.message), { home, untilMs });
   }
 
-  /** Returns whether a response must not reach the sender. */
-  withholds({ status, cseqMethod, topVia }: SipMessage): boolean {
+  /** Returns whether a response must not be forwarded. Only the dialog's own server can say that the call has ended. */
+  withholds({ message: { status, cseqMethod, topVia }, sender }: SipResponse): boolean {
     if ((status !== 481 && status !== 100) || cseqMethod === 'CANCEL') return false;
     const { now, counters } = this.#options;
-    if ((this.#untilMs?.peek(topVia?.branch ?? '') ?? -Infinity) <= now()) return false;
+    const wait = this.#waits?.peek(topVia?.branch ?? '');
+    if (wait === undefined || wait.untilMs <= now() || wait.home === sender) return false;
     if (status === 481) counters.count('sip_slow_links', 'paused-dialog');
     return true;
   }
