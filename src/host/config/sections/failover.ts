@@ -20,7 +20,7 @@ export const sipFailover = z
     statuses: statuses
       .default([503])
       .describe(
-        'If a server rejects a new call with one of these statuses, the next instance gets the call. A call stays if its routing key is in use. An empty list turns this off, and `responseMs` too.',
+        'If a server rejects a new call with one of these statuses, the next instance gets the call. A call stays if its routing key is in use. REGISTER and most other requests outside a dialog fail over too, but not MESSAGE or REFER. An empty list turns this off, and `responseMs` too.',
       )
       .meta(reloadable),
     responseMs: responseMs
