@@ -65,7 +65,7 @@ export class EngineWatch {
     });
   }
 
-  /** Begins the pause before the next move anew, because a move may take long to fail. */
+  /** Restarts the pause before the next move, because a move may take long to fail. */
   moveFailed({ key, leaving }: Call): void {
     if (leaving) this.#pause(key, leaving.engine);
   }

@@ -308,7 +308,7 @@ export class SessionRouter {
     return this.#gate.hold(envelope.keyDigest, { isInDialog, proceed: () => this.#resume(route) });
   }
 
-  /** Routes a request that has waited, and whose sender can therefore no longer be given a refusal. */
+  /** Routes a request that has waited. Its sender has moved on, so a failed delivery is only counted. */
   #resume(route: () => boolean): void {
     if (!route()) this.#drop('application-lost');
   }
