@@ -44,6 +44,8 @@ interface Wait {
   readonly outlastsPause: boolean;
 }
 
+const patientWait: Wait = { timeoutMs: mediaLimits.answerMs, outlastsPause: true };
+
 export interface Attempts {
   /** The name of the engine that should have the session. It is omitted for a new call. */
   readonly home?: string;
@@ -66,32 +68,39 @@ export class Sessions {
   /**
    * Passes an SDP through the first engine that accepts it. Any engine accepts an offer, and creates the session if it
    * lacks it. Only an engine that has the session accepts an answer.
+   *
+   * If all fail, the SDP waits for the first engine that may only be paused. All peers choose the same one, so the copies
+   * of a request that enter at several peers get one session.
    */
   relay(description: Description, { home: name = '', trying }: Attempts, done: Done): void {
     const { engines, counters } = this.#parts;
     const home = engines.named(name);
     const isOffer = description.type === 'offer';
-    const tryNext = (list: readonly Engine[], silentCount: number, failure: Relayed): void => {
-      const [engine, ...others] = list;
-      if (engine === undefined || silentCount >= mediaLimits.attemptsMax) return done(failure);
+    const attempt = (engine: Engine, wait: Wait, failed: Done): void => {
       trying?.(engine);
-      const timeoutMs = timeoutOf(description, engine, engine === home, others);
       const read: Done = (result) => {
         if (typeof result !== 'string' && isOffer && !(description.isLater && engine === home))
           counters.count('media_sessions', description.isLater ? 'moved' : 'created');
-        if (typeof result !== 'string' || result === 'bad-sdp' || result === 'too-large')
-          return done(result);
-        if (isOffer && others.length > 0) counters.count('media_sessions', 'next-engine');
-        tryNext(others, silentCount + Number(result === 'timeout'), result);
+        const isFinal =
+          typeof result !== 'string' || result === 'bad-sdp' || result === 'too-large';
+        (isFinal ? done : failed)(result);
       };
-      const wait = { timeoutMs, outlastsPause: others.every(({ state }) => state === 'down') };
       if (name === '') this.#create(engine, description, wait, 0, read);
       else this.sendTo(engine, description, read, wait);
     };
-    const ranked = engines
-      .ranked(description.callId)
-      .filter((it) => it !== home && it.twin !== home);
-    tryNext(home === undefined ? ranked : [home, ...ranked], 0, 'error');
+    const tryNext = (list: readonly Engine[], silentCount: number, failure: Relayed): void => {
+      const [engine, ...others] = list;
+      if (engine === undefined || silentCount >= mediaLimits.attemptsMax) {
+        const paused = this.#candidates(description.callId, home).find((it) => it.mayBePaused);
+        return paused === undefined ? done(failure) : attempt(paused, patientWait, done);
+      }
+      const timeoutMs = timeoutOf(description, engine, engine === home, others);
+      attempt(engine, { timeoutMs, outlastsPause: false }, (result) => {
+        if (isOffer && others.length > 0) counters.count('media_sessions', 'next-engine');
+        tryNext(others, silentCount + Number(result === 'timeout'), result);
+      });
+    };
+    tryNext(this.#candidates(description.callId, home), 0, 'error');
   }
 
   /** Passes an SDP through one engine. */
@@ -99,7 +108,7 @@ export class Sessions {
     engine: Engine,
     description: Description,
     done: Done,
-    { timeoutMs, outlastsPause }: Wait = { timeoutMs: mediaLimits.answerMs, outlastsPause: true },
+    { timeoutMs, outlastsPause }: Wait = patientWait,
   ): void {
     const { engines, changes, contextOf } = this.#parts;
     const { type, session, sdp, from, cookie } = description;
@@ -118,6 +127,13 @@ export class Sessions {
       done(reply);
     };
     engine.send(command, timeoutMs, read, cookie);
+  }
+
+  #candidates(callId: string, home: Engine | undefined): Engine[] {
+    const ranked = this.#parts.engines.ranked(callId);
+    return home === undefined
+      ? ranked
+      : [home, ...ranked.filter((it) => it !== home && it.twin !== home)];
   }
 
   /**
