@@ -391,6 +391,14 @@ const definitions = {
   },
   'server-power-cut': { strikes: 'server', inject: (stage) => switchOff(stage, [stage.server]) },
   'servers-off': { strikes: 'cluster', inject: (stage) => switchOff(stage, stage.rig.servers) },
+  /** All servers stall, as for a database lock, and their hosts still respond. */
+  'servers-pause': {
+    strikes: 'cluster',
+    async inject({ rig, deployment, forMs }) {
+      for (const { name } of rig.servers) deployment.pauseServer(name, forMs);
+      await rig.pass(forMs);
+    },
+  },
   /** All processes end at once, so only a database keeps anything. */
   'restart-all': {
     strikes: 'cluster',
@@ -425,9 +433,11 @@ export const databaseFaults: readonly FaultKind[] = [
   'lost-replies',
   'database-jitter',
 ];
+/** The faults that only `single-faults.test.ts` and the histories in `database/` play. */
+const clusterStops: readonly FaultKind[] = ['servers-pause', 'restart-all'];
 /** The faults of all layouts with servers. */
 export const allKinds = (Object.keys(definitions) as FaultKind[]).filter(
-  (kind) => ![...sessionMoves, ...layoutFaults, ...databaseFaults, 'restart-all'].includes(kind),
+  (kind) => ![...sessionMoves, ...layoutFaults, ...databaseFaults, ...clusterStops].includes(kind),
 );
 export const engineFaults = allKinds.filter((kind) => definitions[kind].strikes === 'engine');
 /** The faults that divide the peers into two sides. */

@@ -169,6 +169,13 @@ describe('one fault loses nothing with a further client', () => {
   }
 });
 
+describe('a stall of all servers loses nothing', () => {
+  for (const [column, layout] of layouts.entries())
+    for (const client of bySuite({ full: [clients[(column + 2) % 3]!], release: clients }))
+      it(`with ${layout} servers, ${client}`, () =>
+        losesNothing(historyWith({ kind: 'servers-pause', forMs: 12_000 }, layout, client, 1)));
+});
+
 /** To save time, the full suite plays one of these in each layout. They take a host, take a server, or make a live server seem dead. */
 const againstPoints: readonly FaultKind[] = ['power-cut', 'server-crash', 'server-pause'];
 
