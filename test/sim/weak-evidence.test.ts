@@ -25,8 +25,8 @@ function scene(transport: Transport, options: Partial<SiteOptions>) {
   const phone = site.client('phone', transport);
   const serverOf = ({ callId }: { callId: string }) =>
     servers.find(({ received }) => received.some((it) => it.callId === callId));
-  const dial = () => {
-    const call = phone.call('sip:ann@example.com');
+  const dial = (user = 'ann') => {
+    const call = phone.call(`sip:${user}@example.com`);
     run(1_000);
     return call;
   };
@@ -110,6 +110,51 @@ for (const [transport, serverTransport, remoteServers] of layouts)
         run(8_000);
         assert.deepEqual(statuses, [481]);
       });
+
+    if (remoteServers === 0)
+      for (const user of ['ann', 'bob', 'eve'])
+        it(`a request in ${user}'s dialog gets the 481 of its own server after a reboot`, () => {
+          const { site, run, serverOf, dial } = scene(transport, layout);
+          const call = dial(user);
+          const home = serverOf(call);
+          const statuses: number[] = [];
+          for (const { core } of site.cluster.running) core.world.probePort = (): void => undefined;
+          home.crash();
+          for (const dialog of call.dialogs.values())
+            dialog.send('INFO', [], (status) => statuses.push(status));
+          run(28_000);
+          home.start();
+          site.wire.disconnect(home);
+          run(3_900);
+          assert.deepEqual(statuses, [481]);
+        });
+
+    if (remoteServers > 0)
+      for (const [method, isPortClosed, status] of [
+        ['INFO', false, 200],
+        ['INVITE', false, 200],
+        ['INFO', true, 481],
+      ] as const)
+        it(`an ${method} in a dialog gets ${status} if its host is unreachable, and returns with its port ${isPortClosed ? 'closed' : 'open'}`, () => {
+          const { site, run, phone, serverOf, dial } = scene(transport, layout);
+          const call = dial();
+          const home = serverOf(call);
+          const statuses = new Set<number>();
+          // The other server repeats its 481 to an INVITE, which must not pass after the 200 either.
+          phone.admits = (message) => message.status !== 481 || Boolean(statuses.add(481));
+          let closedPort: 'was-open' | undefined;
+          for (const { core } of site.cluster.running)
+            core.world.sipServers!.closedPortOf = () => closedPort;
+          site.wire.barriers.add((_, to) => (to === home.name ? 'refused' : undefined));
+          site.wire.disconnect(home);
+          for (const dialog of call.dialogs.values())
+            dialog.send(method, [], (it) => statuses.add(it));
+          run(5_000);
+          if (isPortClosed) closedPort = 'was-open';
+          else site.wire.barriers.clear();
+          run(12_000);
+          assert.deepEqual([...statuses], [status]);
+        });
 
     it('a request in a dialog gets 481 at once when the port of its silent server closes', () => {
       const { site, run, serverOf, dial } = scene(transport, layout);

@@ -360,7 +360,7 @@ export function pipelineOptions(
       latestLinkTo: () => 0,
       silenceOf: () => 'none',
       seemsDead: () => false,
-      mayResumeUntilMs: () => undefined,
+      mayResume: () => false,
       hiddenPeers: () => [],
       awayPeers: () => [],
       isInMinority: () => false,

@@ -16,7 +16,7 @@ export const healthLimits = {
    * 3 s, so the retransmission at 7.5 s can go elsewhere.
    */
   shortSilenceMs: 4_000,
-  /** The further time in ms for which the dialogs of a server that has gone down by silence can still return to it. */
+  /** The further time in ms for which the dialogs of a server that has gone down without a closed port can still return to it. */
   resumeMs: 32_000,
   /** The time in ms for which a probe must be unanswered before a SIP server counts as silent: T1 of RFC 3261. */
   confirmationMs: 500,

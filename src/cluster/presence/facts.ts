@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import type { Health } from '../../base/health.ts';
 import type { SharedTables } from '../tables/index.ts';
 import type { AnnouncedMember, ClusterView } from '../view/index.ts';
 
@@ -34,6 +35,7 @@ export interface PresenceFacts {
       | {
           connectionCountOf(instance: string): number;
           isHostSilent(instance: string): boolean;
+          healthOf(instance: string): Health | undefined;
           closedPortOf(instance: string): string | undefined;
         }
       | undefined;

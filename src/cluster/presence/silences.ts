@@ -10,7 +10,7 @@ export type Silence = 'none' | 'short' | 'long' | 'down';
 export class Silences {
   readonly #facts: PresenceFacts;
   #sinceMs = new Map<string, number>();
-  /** The time until which each SIP server may resume after its silence has brought it down. It is infinite before that. */
+  /** The time until which each SIP server may resume after it has gone down. It is infinite while the server is only silent. */
   readonly #mayResumeUntilMs = new Map<string, number>();
 
   constructor(facts: PresenceFacts) {
@@ -22,23 +22,38 @@ export class Silences {
     const silent = [...view().unavailable].filter(([, { extent }]) => extent === 'suspicion');
     const nowMs = world.clock.now();
     this.#sinceMs = new Map(silent.map(([name]) => [name, this.#sinceMs.get(name) ?? nowMs]));
-    for (const [name, untilMs] of this.#mayResumeUntilMs)
-      if (nowMs >= untilMs || this.of(name) !== 'down') this.#mayResumeUntilMs.delete(name);
-      else this.#mayResumeUntilMs.set(name, Math.min(untilMs, nowMs + healthLimits.resumeMs));
+    const latestMs = nowMs + healthLimits.resumeMs;
+    for (const [name, untilMs] of this.#mayResumeUntilMs) {
+      const isForgotten = nowMs >= untilMs && !view().instances.has(name);
+      if (isForgotten || this.of(name) !== 'down') this.#mayResumeUntilMs.delete(name);
+      else this.#mayResumeUntilMs.set(name, Math.min(untilMs, latestMs));
+    }
+    for (const name of view().unavailable.keys())
+      if (!this.#mayResumeUntilMs.has(name) && this.#isRemoteServerDown(name))
+        this.#mayResumeUntilMs.set(name, latestMs);
     for (const [name] of silent)
       if (view().instances.get(name)?.applications[0] !== undefined)
         this.#mayResumeUntilMs.set(name, Infinity);
   }
 
   /**
-   * Returns the end of the time in which a SIP server may resume, if it has gone down by silence. A frozen host looks like
-   * one without power, so only a closed port proves that the server has ended.
+   * Whether a SIP server has lately gone down, and may still resume with its dialogs. A frozen or unreachable host looks like
+   * one without power, so only a closed port proves that the server has ended. Other peers do not see the port of a sidecar
+   * server, which must therefore have been silent first.
    */
-  mayResumeUntilMs(instance: string): number | undefined {
+  mayResume(instance: string): boolean {
     const { clock, sipServers } = this.#facts.world;
     const untilMs = this.#mayResumeUntilMs.get(instance) ?? Infinity;
-    if (untilMs === Infinity || clock.now() >= untilMs) return undefined;
-    return sipServers?.closedPortOf(instance) === undefined ? untilMs : undefined;
+    // The view of a large cluster shows a transport error only after a delay.
+    const isInTime =
+      untilMs === Infinity ? this.#isRemoteServerDown(instance) : clock.now() < untilMs;
+    return isInTime && sipServers?.closedPortOf(instance) === undefined;
+  }
+
+  #isRemoteServerDown(instance: string): boolean {
+    const { view, world } = this.#facts;
+    const isRemote = view().instances.get(instance)?.isServer === true;
+    return isRemote && world.sipServers?.healthOf(instance) === 'gone';
   }
 
   of(instance: string): Silence {

@@ -177,8 +177,8 @@ export class InstanceRouter {
     const { options, directory, transactions } = this.#tools;
     const { message, arrival } = request;
     if (leavesSilentInstance(request, decision, transactions)) return;
-    transactions.pausedDialogs.delivering(request);
-    const acceptedBy = deliver(request, decision, options, rejectersOf(request, transactions));
+    const marked = transactions.pausedDialogs.delivering(request);
+    const acceptedBy = deliver(marked, decision, options, rejectersOf(request, transactions));
     this.#reportMissedBye(request, acceptedBy);
     transactions.routed(message, decision.located, acceptedBy === waitForInstance);
     // Only the instance of its INVITE can serve a CANCEL, so it waits for that instance, and does not move the INVITE.

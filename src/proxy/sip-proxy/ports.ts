@@ -137,7 +137,7 @@ export interface PipelineOptions {
     | 'waitsForSip'
     | 'silenceOf'
     | 'seemsDead'
-    | 'mayResumeUntilMs'
+    | 'mayResume'
     | 'isInMinority'
     | 'hiddenPeers'
     | 'awayPeers'

@@ -129,7 +129,7 @@ export function listStages(
         const isAbsorbed =
           diverted.response(message) ||
           strayCancels.withholds(message) ||
-          pausedDialogs.withholds(response);
+          pausedDialogs.withholds(message);
         return isAbsorbed ? handled : response;
       },
     },

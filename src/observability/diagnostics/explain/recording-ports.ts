@@ -34,7 +34,7 @@ export function dryPresence({ isSilent }: Surroundings): PipelineOptions['presen
     isInMinority: () => false,
     hiddenPeers: () => [],
     seemsDead: () => false,
-    mayResumeUntilMs: () => undefined,
+    mayResume: () => false,
     silenceOf: () => 'none',
     waitsForSip: isSilent,
   };

@@ -1,12 +1,12 @@
 import { BoundedCache, own } from '../../../base/bounded-cache.ts';
+import { viaParameter, type SipMessage } from '../../../protocol/sip/index.ts';
 import { slowLinkLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
 import { branchOf } from '../rewrite/branch.ts';
-import type { SipResponse } from '../stage.ts';
 
 /*
- * An in-dialog request leaves a silent server once that is down, because another server may share the dialog. One that
+ * An in-dialog request leaves a silent or unreachable server once that is down, because another server may share the dialog. One that
  * does not responds 481, which ends the call (RFC 3261 section 12.2.1.2) although its own server may still resume.
  *
  * The ingress peer therefore withholds that 481, and the 100 Trying that would stop the retransmissions of a re-INVITE. The
@@ -16,30 +16,37 @@ import type { SipResponse } from '../stage.ts';
 /** An ACK or CANCEL follows its INVITE, a BYE ends its call anyway, and a 481 makes a subscriber subscribe again at once. */
 const exemptMethods: ReadonlySet<string> = new Set(['ACK', 'CANCEL', 'BYE', 'SUBSCRIBE']);
 
+/**
+ * The Via parameter of a copy for another server. A relayed response does not name its sender, and the other server repeats
+ * its 481 to a re-INVITE even after the dialog's own server has resumed (RFC 3261 section 17.2.1).
+ */
+const spareParameter = 'srs';
+
 export class PausedDialogs {
   readonly #options: PipelineOptions;
-  /** The server for which each request waits, and the end of that wait, by the branch of our Via. */
-  #waits: BoundedCache<{ readonly home: string; readonly untilMs: number }> | undefined;
+  /** The server for which each request waits, by the branch of our Via. */
+  #homes: BoundedCache<string> | undefined;
 
   constructor(options: PipelineOptions) {
     this.#options = options;
   }
 
-  /** Must be called before a request is delivered, because an embedded module responds during the delivery. */
-  delivering(request: SipRequest): void {
-    const untilMs = this.#waitEndOf(request);
-    if (untilMs === undefined) return;
-    const home = own(request.recognised.stamp!.beroute);
-    this.#waits ??= new BoundedCache(slowLinkLimits.lookupsRemembered);
-    this.#waits.set(branchOf(request.message), { home, untilMs });
+  /** Returns a request as it is to be delivered. It is marked if its own server is down and may resume. */
+  delivering(request: SipRequest): SipRequest {
+    if (!this.#waits(request)) return request;
+    this.#homes ??= new BoundedCache(slowLinkLimits.lookupsRemembered);
+    this.#homes.set(branchOf(request.message), own(request.recognised.stamp!.beroute));
+    return { ...request, attempt: `${request.attempt};${spareParameter}=1` };
   }
 
-  /** Returns whether a response must not be forwarded. Only the dialog's own server can say that the call has ended. */
-  withholds({ message: { status, cseqMethod, topVia }, sender }: SipResponse): boolean {
+  /** Returns whether a response must not be forwarded. Another server can end the call only once its own one is given up. */
+  withholds({ status, cseqMethod, topVia }: SipMessage): boolean {
     if ((status !== 481 && status !== 100) || cseqMethod === 'CANCEL') return false;
-    const { now, counters } = this.#options;
-    const wait = this.#waits?.peek(topVia?.branch ?? '');
-    if (wait === undefined || wait.untilMs <= now() || wait.home === sender) return false;
+    const { presence, counters } = this.#options;
+    const { branch = '', parameters = '' } = topVia ?? {};
+    const home = this.#homes?.peek(branch);
+    if (home === undefined || viaParameter(parameters, spareParameter) === undefined) return false;
+    if (presence.silenceOf(home) === 'down' && !presence.mayResume(home)) return false;
     if (status === 481) counters.count('sip_slow_links', 'paused-dialog');
     return true;
   }
@@ -49,14 +56,13 @@ export class PausedDialogs {
    * connections, nobody else would send the request again (RFC 3261 section 17.1).
    */
   watch(request: SipRequest): (() => boolean) | undefined {
-    if (this.#waitEndOf(request) === undefined) return undefined;
+    if (!this.#waits(request)) return undefined;
     let isOver = false;
-    return () => !isOver && (isOver = this.#waitEndOf(request) === undefined);
+    return () => !isOver && (isOver = !this.#waits(request));
   }
 
-  #waitEndOf({ message, recognised: { stamp }, isStandIn }: SipRequest): number | undefined {
-    if (stamp === undefined || message.toTag === undefined || isStandIn) return undefined;
-    const untilMs = this.#options.presence.mayResumeUntilMs(stamp.beroute);
-    return untilMs === undefined || exemptMethods.has(message.method) ? undefined : untilMs;
+  #waits({ message, recognised: { stamp }, isStandIn }: SipRequest): boolean {
+    if (stamp === undefined || message.toTag === undefined || isStandIn) return false;
+    return !exemptMethods.has(message.method) && this.#options.presence.mayResume(stamp.beroute);
   }
 }
