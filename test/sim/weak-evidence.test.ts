@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { rulesOf, section } from '../protocol/dcr/request.ts';
+import { publicAddressOf } from './site/peer-sockets.ts';
 import { Site, type SiteOptions } from './site/site.ts';
+import type { Request } from './site/strict-transactions.ts';
+import type { TextMessage } from './site/text-message.ts';
+import { withLogin } from './site/trunk-login.ts';
 
 /* Tests that the trouble of one server costs no request or call that the cluster can still serve. */
 
@@ -31,6 +35,13 @@ function scene(transport: Transport, options: Partial<SiteOptions>) {
     return call;
   };
   return { site, run, servers, phone, serverOf, dial };
+}
+
+/** Returns the challenge of a server, unless the request has credentials with that server's nonce. */
+function challengeOf({ name }: { name: string }, request: TextMessage) {
+  const nonce = `nonce="${name}"`;
+  if (request.all('proxy-authorization').join().includes(nonce)) return undefined;
+  return { status: 407, headers: [`Proxy-Authenticate: Digest realm="r", ${nonce}`] };
 }
 
 const layouts = [
@@ -224,18 +235,37 @@ for (const [transport, serverTransport, remoteServers] of layouts)
         for (const server of servers)
           server.reply = (request) => {
             if (request.method !== 'REGISTER') return {};
-            const nonce = `nonce="${server.name}"`;
             reached.push(server);
-            if (!request.all('proxy-authorization').join().includes(nonce))
-              return { status: 407, headers: [`Proxy-Authenticate: Digest realm="r", ${nonce}`] };
             const headers = ['Contact: <sip:ann@192.0.2.1>;expires=600'];
-            return status === 503 || server === reached[0] ? { status: 503 } : { headers };
+            const isFailing = status === 503 || server === reached[0];
+            return challengeOf(server, request) ?? (isFailing ? { status: 503 } : { headers });
           };
         phone.login = { user: 'ann', password: 'right' };
         phone.send('REGISTER', 'sip:ann@example.com', {}, (it) => statuses.push(it));
         run(2_000);
         assert.deepEqual(statuses, [status]);
         if (status === 200) assert.equal(serverOf(dial())?.name, reached.at(-1)!.name);
+      });
+
+    for (const method of ['REGISTER', 'SUBSCRIBE'])
+      it(`a ${method} gets its 503 if the other servers have just frozen`, () => {
+        const { run, servers, phone } = scene(transport, layout);
+        const statuses: number[] = [];
+        const methods = new Set<string>();
+        for (const server of servers) {
+          server.admits = (message) => Boolean(methods.add(message.first('cseq').split(' ')[1]));
+          server.reply = (request) => {
+            if (request.method !== method) return {};
+            for (const other of servers) if (other !== server) other.standStill();
+            return { status: 503 };
+          };
+        }
+        phone.send(method, 'sip:ann@example.com', {}, (status) => statuses.push(status));
+        run(20_000);
+        assert.deepEqual(statuses, [503]);
+        for (const server of servers) server.goOn();
+        run(40_000);
+        assert.deepEqual([statuses, methods.has('CANCEL')], [[503], false]);
       });
 
     it('a SUBSCRIBE that leaves a rejecting server does not split its conference', () => {
@@ -264,3 +294,84 @@ for (const [transport, serverTransport, remoteServers] of layouts)
         assert.deepEqual(finals, [487]);
       });
   });
+
+describe('requests other than INVITE after a 503', () => {
+  /** Registers 200 phones in 2 s. Returns their statuses, and how many requests the servers have served. */
+  function storm(rejecting: number, hasChallenge: boolean) {
+    const { run, servers, phone } = scene('UDP', { serverTransport: 'UDP', remoteServers: 3 });
+    const statuses: number[] = [];
+    let served = 0;
+    for (const [at, server] of servers.entries())
+      server.reply = (request) => {
+        if (request.method !== 'REGISTER') return {};
+        const challenge = hasChallenge ? challengeOf(server, request) : undefined;
+        if (challenge === undefined) served++;
+        return challenge ?? { status: at < rejecting ? 503 : 200 };
+      };
+    phone.login = { user: 'ann', password: 'right' };
+    for (let user = 0; user < 200; user++) {
+      phone.register(`user${user}`, (status) => statuses.push(status));
+      run(10);
+    }
+    run(1_000);
+    return { statuses, served };
+  }
+
+  for (const hasChallenge of [false, true]) {
+    const when = hasChallenge ? 'after a challenge' : 'at once';
+
+    it(`are hardly retried if all servers reject them ${when}`, () => {
+      const { statuses, served } = storm(3, hasChallenge);
+      assert.deepEqual(statuses, Array(200).fill(503));
+      assert.ok(served < 220, `${served} requests`);
+    });
+
+    it(`all succeed if one server rejects them ${when}`, () => {
+      assert.deepEqual(storm(1, hasChallenge).statuses, Array(200).fill(200));
+    });
+  }
+
+  it('all succeed if two of three servers reject them', () => {
+    assert.deepEqual(storm(2, false).statuses, Array(200).fill(200));
+  });
+
+  /** Sends a request to servers that reject it after their challenge, and returns the statuses of its rounds. */
+  function rounds(method: string, changesTag: boolean, hasStamp: boolean): number[] {
+    const { run, servers, phone, dial } = scene('UDP', { serverTransport: 'UDP' });
+    const { callId, response } = dial();
+    const routes = hasStamp ? response!.all('record-route').toReversed() : [];
+    for (const server of servers)
+      server.reply = (request) =>
+        request.method === method ? (challengeOf(server, request) ?? { status: 503 }) : {};
+    const statuses: number[] = [];
+    const send = (request: Request): void => {
+      const from = `From: <sip:ann@example.com>;tag=t${changesTag ? request.cseq : 0}`;
+      const sent = { ...request, headers: [from, ...request.headers] };
+      phone.transactions.request(sent, phone.transactions.newBranch(), (status, final) => {
+        statuses.push(status);
+        const next = withLogin(request, final, { user: 'ann', password: 'right' });
+        if (next !== undefined) send(next);
+      });
+    };
+    const uri = 'sip:ann@example.com';
+    const headers = [`Call-ID: ${callId}`, ...routes.map((route) => `Route: ${route}`)];
+    send({
+      method,
+      uri,
+      cseq: 1,
+      to: `<${uri}>`,
+      headers,
+      destination: ['UDP', publicAddressOf('UDP')],
+    });
+    run(2_000);
+    return statuses;
+  }
+
+  it('get their 503 although the phone changes its From tag', () => {
+    assert.deepEqual(rounds('REGISTER', true, false), [407, 407, 503]);
+  });
+
+  it('stay with the server that their stamp names', () => {
+    assert.deepEqual(rounds('SUBSCRIBE', false, true), [407, 503]);
+  });
+});

@@ -55,7 +55,12 @@ export * from './server-transaction.ts';
 export { answerStun, stunRequest } from './stun.ts';
 export { tagOf } from './tag.ts';
 export { isToken } from './token.ts';
-export { assignmentKey, TransactionMemory, type Assignment } from './transaction-memory.ts';
+export {
+  assignmentKey,
+  challengeKey,
+  TransactionMemory,
+  type Assignment,
+} from './transaction-memory.ts';
 export {
   headerParameter,
   parseNameAddress,

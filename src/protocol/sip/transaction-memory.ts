@@ -23,18 +23,24 @@ export interface MemoryLimits {
  *
  * @param branch distinguishes the passes of a request that spirals through the cluster
  */
-export function assignmentKey(
-  message: SipMessage,
-  branch = '',
-  cseqNumber = message.cseqNumber,
-): string {
-  const { callIdHash64, fromTag = '' } = message;
+export function assignmentKey(message: SipMessage, branch = ''): string {
+  const { callIdHash64, fromTag = '', cseqNumber } = message;
   const method = message.isRequest ? message.method : message.cseqMethod;
   const isInvite = method === 'INVITE' || method === 'ACK' || method === 'CANCEL';
   const name = hashName(
     hashOfTexts(['\n', fromTag, '\n', String(cseqNumber), branch], callIdHash64),
   );
   return isInvite ? `i${name}` : `n${name}`;
+}
+
+/**
+ * Returns the ID shared by a challenge and the request that answers it, which has the next CSeq number (RFC 3261 section
+ * 22.2). It has the form of {@link assignmentKey}, but leaves out the From tag, which some phones change.
+ */
+export function challengeKey(message: SipMessage): string {
+  const { callIdHash64, cseqMethod, cseqNumber, isRequest } = message;
+  const answerNumber = String(isRequest ? cseqNumber : cseqNumber + 1);
+  return `n${hashName(hashOfTexts([' ', answerNumber, ' ', cseqMethod], callIdHash64))}`;
 }
 
 /**

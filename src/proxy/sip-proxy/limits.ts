@@ -12,7 +12,7 @@ export const pipelineLimits = {
   /** The number of consecutive ENUM lookups that one request may wait for. */
   numbersPerRequestMax: 4,
   /**
-   * A request with more of the cluster's own Via headers than this is a loop. Each pass through the cluster adds two.
+   * A request with more of the cluster's own Via headers than this is a loop. Each pass that leaves the cluster and returns adds two.
    */
   ownViasMax: 10,
   /** The Retry-After value of the 503 response to an OPTIONS ping while this peer is not ready. */

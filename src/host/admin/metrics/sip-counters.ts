@@ -50,7 +50,7 @@ export const sipCounters: CounterTexts = {
   sip_bans: `Bans that this peer has issued, guessers that it has only reported, attempts that it has let pass a ban, and limits of the ban tables that were reached.
     account source manual reported attempt-passed attempts-full evidence-full bans-full
     manual-full logins-full phones-full long-account`,
-  sip_retries_withheld: `Rejected calls that were not offered to another instance: other servers reject the callee too, or the retry budget is used up.
+  sip_retries_withheld: `Rejected requests that were not offered to another instance: other servers reject the callee too, or the retry budget is used up.
     callee budget`,
   sip_certificates: `Reloads of changed TLS files of SIP listeners, by result.
     reloaded broken`,

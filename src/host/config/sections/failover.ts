@@ -43,7 +43,7 @@ export const sipFailover = z
       .boolean()
       .exactOptional()
       .describe(
-        'Stops the retries of rejected calls while they do not help, for example when all servers pass on the 503 of one carrier. By default, this applies only if the call has a routing key from a rule and its server did not reject it at once. With `true` it applies to all calls, so a call can fail although a server has room.',
+        'Stops the retries of rejected requests while they do not help, for example when all servers pass on the 503 of one carrier. By default, this applies to a call only if it has a routing key from a rule and its server did not reject it at once. With `true` it applies to all calls, so a call can fail although a server has room.',
       )
       .meta(reloadable),
     failFast: z

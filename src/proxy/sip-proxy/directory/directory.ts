@@ -1,6 +1,7 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
 import {
   assignmentKey,
+  challengeKey,
   hasCredentials,
   viaParameter,
   type Assignment,
@@ -62,8 +63,6 @@ interface TransactionLookup {
 /** Matches the result of `assignmentKey`: `i` or `n` and a 64-bit hash. */
 const transactionPattern = /^[in][0-9a-z]{8,14}$/;
 const instancePattern = /^[\w.-]{1,128}$/;
-/** Stands for the branch of the answer to a challenge, which is not known in advance. */
-const answerBranch = ' answer';
 
 /** This peer's part of the transaction directory. */
 export class Directory {
@@ -339,12 +338,12 @@ export class Directory {
    * CSeq number only, because a phone keeps the Call-ID of its REGISTER for as long as it runs.
    */
   spareChallenged(challenge: SipMessage, assignment: Assignment): void {
-    this.correct(assignmentKey(challenge, answerBranch, challenge.cseqNumber + 1), assignment);
+    this.correct(challengeKey(challenge), assignment);
   }
 
   /** Returns the instance from {@link spareChallenged}, if a request answers its challenge. */
   challengingSpareOf(request: SipMessage): Assignment | undefined {
-    return hasCredentials(request) ? this.recall(assignmentKey(request, answerBranch)) : undefined;
+    return hasCredentials(request) ? this.recall(challengeKey(request)) : undefined;
   }
 
   /**

@@ -53,9 +53,22 @@ export function budgetOf(
   tools: InstanceTools,
 ): RetryBudget | undefined {
   if (!(tools.options.config.sip.failover.budget ?? hadKey)) return undefined;
-  const tag = tagOfDigest(located.keyDigest);
-  if (tools.retryBudgets.get(tag) === undefined) tools.retryBudgets.set(tag, new RetryBudget());
-  return tools.retryBudgets.peek(tag);
+  return budgetNamed(tagOfDigest(located.keyDigest), tools);
+}
+
+/** Each method other than INVITE has a further budget, because servers that reject every PUBLISH may still accept a REGISTER. */
+function methodBudgetOf(
+  { located }: SipRoute,
+  method: string,
+  tools: InstanceTools,
+): RetryBudget | undefined {
+  if (tools.options.config.sip.failover.budget === false) return undefined;
+  return budgetNamed(`${tagOfDigest(located.keyDigest)} ${method}`, tools);
+}
+
+function budgetNamed(name: string, { retryBudgets }: InstanceTools): RetryBudget | undefined {
+  if (retryBudgets.get(name) === undefined) retryBudgets.set(name, new RetryBudget());
+  return retryBudgets.peek(name);
 }
 
 export function isSipServer(instance: string, { view }: PipelineOptions): boolean {
@@ -178,7 +191,7 @@ export class InstanceDestination implements Destination {
   }
 
   responded(response: SipMessage): void {
-    if (!this.#isInvite) return this.#recordChallenge(response);
+    if (!this.#isInvite) return this.#settleNonInvite(response);
     const { status } = response;
     if (status === 100) return void (this.#tryingAtMs ??= this.#tools.options.now());
     this.#hasRung ||= status < 200;
@@ -194,8 +207,16 @@ export class InstanceDestination implements Destination {
     if (!this.#isSettled && this.#failover.statuses.length > 0) this.#settle(response);
   }
 
-  #recordChallenge(response: SipMessage): void {
-    if (this.rejectedBy.length === 0 || !isChallenge(response.status)) return;
+  /** A challenge costs no token, because a burst of them would use up the budget before the first credentials arrive. */
+  #settleNonInvite(response: SipMessage): void {
+    const { status, cseqMethod } = response;
+    const { statuses } = this.#failover;
+    if (status < 200 || this.#isSettled || statuses.length === 0) return;
+    this.#isSettled = true;
+    const budget = methodBudgetOf(this.#route, cseqMethod, this.#tools);
+    if (!statuses.includes(status) && !isChallenge(status)) return budget?.succeeded(this.isRetry);
+    if (!this.isRetry) return;
+    if (!isChallenge(status)) return budget?.failed(response);
     const { keyDigest } = this.#route.located;
     this.#tools.directory.spareChallenged(response, { instance: this.#instance, keyDigest });
   }
@@ -223,11 +244,12 @@ export class InstanceDestination implements Destination {
   }
 
   /**
-   * An extra chance must not delay the rejection for long, and a return ends when its instance is declared down. Any other
-   * attempt waits, because a frozen host may still answer.
+   * An extra chance must not delay the rejection for long, and neither must the retry of a request other than INVITE. A return
+   * ends when its instance is declared down. Any other attempt waits, because a frozen host may still answer.
    */
   isHopeless(): boolean {
     const silence = this.#tools.options.presence.silenceOf(this.#instance);
+    if (!this.#isInvite) return silence === 'long' || silence === 'down';
     if (this.isReturn || this.isAtLeftHome) return silence === 'down';
     if (!this.#isExtraChance || silence === 'none') return false;
     return this.#isLastAttempt || this.#candidates('silence').length === 0;
@@ -251,7 +273,7 @@ export class InstanceDestination implements Destination {
     const candidates = (): readonly string[] => {
       if (this.#isLastAttempt || !mayGoOn) return none;
       if (!isRejected) return this.#candidates(cause);
-      const isExhausted = this.#limitingBudget()?.isExhausted(now());
+      const isExhausted = this.#limitingBudget('INVITE')?.isExhausted(now());
       return isExhausted === true ? none : this.#candidates('status');
     };
     if (isRejected && this.#awaitsDetour(candidates(), done)) return true;
@@ -439,10 +461,12 @@ export class InstanceDestination implements Destination {
 
   /**
    * Returns the budget that limits a retry after this attempt's rejection. By default, none applies if the server has rejected
-   * the call at once, because that server is full, and a retry dials no carrier again.
+   * the call at once, because that server is full, and a retry dials no carrier again. Any other request needs the budget
+   * only for its first retry, because two of three servers may be starting.
    */
-  #limitingBudget(): RetryBudget | undefined {
-    if (!this.#isInvite) return undefined;
+  #limitingBudget(method: string): RetryBudget | undefined {
+    if (!this.#isInvite)
+      return this.isRetry ? undefined : methodBudgetOf(this.#route, method, this.#tools);
     const { now, config } = this.#tools.options;
     this.#isPassedOn ??= now() - (this.#tryingAtMs ?? Infinity) > healthLimits.ownRejectionMsMax;
     const applies = config.sip.failover.budget ?? this.#isPassedOn;
@@ -450,10 +474,11 @@ export class InstanceDestination implements Destination {
   }
 
   #mayRetry(request: SipRequest, rejection: SipMessage): boolean {
-    const budget = this.#limitingBudget();
+    const budget = this.#limitingBudget(request.message.method);
     if (budget === undefined || isEmergencyCall(request)) return true;
     const nowMs = this.#tools.options.now();
-    const isCallee = budget.blamesCallee(rejection, [...this.rejectedBy, this.#instance], nowMs);
+    const isCallee =
+      this.#isInvite && budget.blamesCallee(rejection, [...this.rejectedBy, this.#instance], nowMs);
     if (!isCallee && !budget.isExhausted(nowMs)) return true;
     this.#tools.options.counters.count('sip_retries_withheld', isCallee ? 'callee' : 'budget');
     return false;

@@ -10,7 +10,7 @@ import { retryLimits } from '../limits.ts';
 const { spareTokens, calleeMs, remembered } = retryLimits;
 
 /**
- * Decides whether a rejected call is worth another attempt. A 503 may mean that one server is full, or that a carrier
+ * Decides whether a rejected request is worth another attempt. A 503 may mean that one server is full, or that a carrier
  * behind all servers is, so the budget follows the results: a failed retry costs a token, and a successful one earns several.
  */
 export class RetryBudget {
@@ -26,10 +26,15 @@ export class RetryBudget {
   /** Records that an instance has accepted a call, which includes any final response of the callee. */
   accepted(instance: string, response: SipMessage, isRetry: boolean, nowMs: number): void {
     const to = response.header('to');
-    if (isRetry) this.#earn(retryLimits.tokensPerSuccess, retryLimits.tokensMax);
-    else this.#earn(retryLimits.tokensPerCall, spareTokens);
+    this.succeeded(isRetry);
     this.#accepted.set(instance, { atMs: nowMs, to });
     if (nowMs - this.#rejectedAtMs < calleeMs) this.#calleeReachedAtMs.set(calleeIn(to), nowMs);
+  }
+
+  /** Records that a request of any method was not rejected. */
+  succeeded(isRetry: boolean): void {
+    if (isRetry) this.#earn(retryLimits.tokensPerSuccess, retryLimits.tokensMax);
+    else this.#earn(retryLimits.tokensPerCall, spareTokens);
   }
 
   /** Records that a retry was rejected or challenged. Concurrent retries can leave a small debt. */

@@ -124,7 +124,10 @@ function firstHistoryOf(
 ): Pick<InstanceAttempt, 'rejectedBy' | 'leftHome' | 'hadKey' | 'isRetry'> {
   const { leftHome } = route.located;
   const hadKey = hasKey || leftHome !== undefined;
-  const isRetry = budgetOf(route, hadKey, tools)?.continuesRetry(message) === true;
+  const isRetry =
+    message.method === 'INVITE'
+      ? budgetOf(route, hadKey, tools)?.continuesRetry(message) === true
+      : tools.directory.challengingSpareOf(message) !== undefined;
   return { rejectedBy: none, leftHome, hadKey, isRetry };
 }
 
@@ -211,18 +214,19 @@ function policyOf(
 
 /** A request that may leave a silent server also leaves one that rejects it. Routing handles the silence, so it needs no timers. */
 function nonInvitePolicyOf(
-  { message, isStandIn }: SipRequest,
+  { message, recognised, isStandIn }: SipRequest,
   { located }: SipRoute,
   { options, directory }: InstanceTools,
 ): Pick<InstanceAttempt, 'failover' | 'hasKey'> {
-  if (isStandIn || located.reason === 'addressed' || options.view().ring.members.length < 2)
-    return fixed;
+  // A stamp would lead the credentials for the next server's challenge back to the first one.
+  const isBound = isStandIn || recognised.stamp !== undefined || located.reason === 'addressed';
+  if (isBound || options.view().ring.members.length < 2) return fixed;
   const failover = poolFailover(located.keyDigest, options);
   if (failover.statuses.length === 0 || !isRepeatable(message, located, options)) return fixed;
   // Servers that reject a request only after their challenge would pass it back and forth, until its sender is banned.
-  if (located.reason === 'memory' && directory.challengingSpareOf(message) !== undefined)
-    return fixed;
-  return { failover: { ...failover, responseMs: 0, progressMs: 0 }, hasKey: false };
+  const isLast = located.reason === 'memory' && directory.challengingSpareOf(message) !== undefined;
+  const policy = { ...failover, responseMs: 0, progressMs: 0, ...(isLast && { attemptsMax: 1 }) };
+  return { failover: policy, hasKey: false };
 }
 
 /** Whether nothing but its routing key binds a new call to its instance. */

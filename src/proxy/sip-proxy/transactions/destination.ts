@@ -34,7 +34,7 @@ export interface Destination {
   failOver(request: SipRequest, cause: FailoverCause, rejection?: SipMessage): boolean;
   /** Whether the health checks or gossip report this destination as silent or down. */
   isSuspect?(): boolean;
-  /** Whether a call should end instead of waiting for this silent destination, which is its last one. */
+  /** Whether a request should end instead of waiting for this silent destination, which is its last one. */
   isHopeless?(): boolean;
   /**
    * Finds a way to the next destination, and tries to end {@link isBound}. Returns true if that waits for other peers, and

@@ -135,7 +135,7 @@ export class Transaction extends StoredRequest implements Stored {
   #rejection: Rejection | undefined;
   /** The 408 that the sender gets if the last attempt exceeds `progressMs`, with our Via on top. */
   #timeoutText = '';
-  /** The latest rejection after which the call has failed over. The sender gets it if the last attempt is hopeless. */
+  /** The latest rejection after which the request has failed over. The sender gets it if the last attempt is hopeless. */
   #withheldText = '';
 
   #intervalMs = 0;
@@ -221,10 +221,18 @@ export class Transaction extends StoredRequest implements Stored {
     return this.#attempts.length > 1;
   }
 
-  /** Whether a call waits at a silent instance after a failover. An earlier provisional response has stopped its sender's Timer B. */
+  /**
+   * Whether a request waits at a silent instance after a failover, and the peer owes its sender a response. An earlier provisional
+   * response has stopped a caller's Timer B. Any other sender is owed only the rejection that the peer has withheld.
+   */
   get #isStranded(): boolean {
     const isOurs = !this.#hasYielded && !this.#isAnswered && !this.destination.isPinned;
-    return this.isInvite && this.#hasFailedOver && this.isSilent && isOurs;
+    const isOwed = this.isInvite || this.#isRetriedNonInvite;
+    return isOwed && this.#hasFailedOver && this.isSilent && isOurs;
+  }
+
+  get #isRetriedNonInvite(): boolean {
+    return !this.isInvite && this.#withheldText !== '';
   }
 
   /** Whether the peer retransmits the request. A UDP sender does so too, but its intervals grow during earlier attempts. */
@@ -625,6 +633,7 @@ export class Transaction extends StoredRequest implements Stored {
     const mayBeNeeded = this.destination.isHopeless !== undefined && this.#tools.store.has(this);
     if (mayBeNeeded && this.#tools.store.grow(this, response.bytes))
       this.#withheldText = textOf(response);
+    if (this.#isRetriedNonInvite) this.#checkHope(this.#nowMs);
     return true;
   }
 
@@ -717,8 +726,10 @@ export class Transaction extends StoredRequest implements Stored {
     if (nowMs >= this.#progressAtMs) return this.#checkProgress(nowMs);
     if (nowMs >= this.#endAtMs) return this.#expire(nowMs);
     if (nowMs >= this.#probeAtMs) return this.#probeAbandoned(nowMs);
-    if (nowMs >= this.#failOverAtMs)
-      return this.destination.isReturn ? this.#checkReturn(nowMs) : this.#checkSilence(nowMs);
+    if (nowMs >= this.#failOverAtMs) {
+      const isLast = this.destination.isReturn === true || this.#isRetriedNonInvite;
+      return isLast ? this.#checkHope(nowMs) : this.#checkSilence(nowMs);
+    }
     // `passesThrough` stops a timer without rescheduling the transaction.
     if (nowMs < this.#retransmitAtMs) return this.#schedule();
     this.#intervalMs = this.#nextIntervalMs();
@@ -733,7 +744,7 @@ export class Transaction extends StoredRequest implements Stored {
    * other sender has its own timeout (RFC 4320 section 4.1).
    */
   #expire(nowMs: number): void {
-    if (!this.#isStranded) return this.delete();
+    if (!this.isInvite || !this.#isStranded) return this.delete();
     this.#timedOutAtMs ??= nowMs;
     this.#hasFailedInstance ||= this.destination.isSuspect?.() === true;
     const wasPaused = nowMs - this.#endAtMs > t1Ms;
@@ -749,7 +760,7 @@ export class Transaction extends StoredRequest implements Stored {
     if (!waits) this.#endStranded(timedOut);
   }
 
-  /** Rejects a stranded call, preferably with a stored response, unless another peer is further ahead with it. */
+  /** Rejects a stranded request, preferably with a stored response, unless another peer is further ahead with it. */
   #endStranded(rejection: Rejection, responseText = ''): void {
     this.#claim((isOurs) => {
       if (!isOurs) return this.#yield();
@@ -763,7 +774,7 @@ export class Transaction extends StoredRequest implements Stored {
 
   #giveUp(attempt: Attempt): void {
     attempt.isGivenUp = true;
-    this.#tools.own.cancel(this, attempt);
+    if (this.isInvite) this.#tools.own.cancel(this, attempt);
   }
 
   /** Sends a stored failure response as if the running attempt had sent it. */
@@ -885,8 +896,8 @@ export class Transaction extends StoredRequest implements Stored {
     if (isConfirmed && isOver) this.#claim((...result) => this.#leaveSilent(...result));
   }
 
-  /** Rejects a call that has gone back to its first instance once that is declared down, because its routing key then moves on. */
-  #checkReturn(nowMs: number): void {
+  /** Rejects a request that cannot leave its silent instance, once {@link Destination.isHopeless} ends the wait. */
+  #checkHope(nowMs: number): void {
     const isOver = this.destination.isHopeless?.() === true;
     this.#failOverAtMs = isOver ? Infinity : nowMs + forwardingLimits.silenceCheckMs;
     this.#schedule();
