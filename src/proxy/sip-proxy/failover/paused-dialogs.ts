@@ -1,5 +1,5 @@
 import { BoundedCache, own } from '../../../base/bounded-cache.ts';
-import { viaParameter, type SipMessage } from '../../../protocol/sip/index.ts';
+import { viaParameter, type SipMessage, type Via } from '../../../protocol/sip/index.ts';
 import { slowLinkLimits } from '../limits.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
@@ -39,16 +39,20 @@ export class PausedDialogs {
     return { ...request, attempt: `${request.attempt};${spareParameter}=1` };
   }
 
-  /** Returns whether a response must not be forwarded. Another server can end the call only once its own one is given up. */
+  /** Returns whether a response must not be forwarded. Another server can end a call only after the wait for its own server. */
   withholds({ status, cseqMethod, topVia }: SipMessage): boolean {
     if ((status !== 481 && status !== 100) || cseqMethod === 'CANCEL') return false;
-    const { presence, counters } = this.#options;
-    const { branch = '', parameters = '' } = topVia ?? {};
+    if (topVia === undefined || !this.#isOfSpare(topVia)) return false;
+    if (status === 481) this.#options.counters.count('sip_slow_links', 'paused-dialog');
+    return true;
+  }
+
+  /** Whether a Via is that of a copy for another server, and the dialog's own server has resumed or still may. */
+  #isOfSpare({ branch = '', parameters }: Via): boolean {
+    const { presence } = this.#options;
     const home = this.#homes?.peek(branch);
     if (home === undefined || viaParameter(parameters, spareParameter) === undefined) return false;
-    if (presence.silenceOf(home) === 'down' && !presence.mayResume(home)) return false;
-    if (status === 481) counters.count('sip_slow_links', 'paused-dialog');
-    return true;
+    return presence.silenceOf(home) !== 'down' || presence.mayResume(home);
   }
 
   /**

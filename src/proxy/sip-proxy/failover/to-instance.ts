@@ -219,8 +219,8 @@ function nonInvitePolicyOf(
   { options, directory }: InstanceTools,
 ): Pick<InstanceAttempt, 'failover' | 'hasKey'> {
   // A stamp would lead the credentials for the next server's challenge back to the first one.
-  const isBound = isStandIn || recognised.stamp !== undefined || located.reason === 'addressed';
-  if (isBound || options.view().ring.members.length < 2) return fixed;
+  const isBound = recognised.stamp !== undefined || located.reason === 'addressed';
+  if (isStandIn || isBound || options.view().ring.members.length < 2) return fixed;
   const failover = poolFailover(located.keyDigest, options);
   if (failover.statuses.length === 0 || !isRepeatable(message, located, options)) return fixed;
   // Servers that reject a request only after their challenge would pass it back and forth, until its sender is banned.
