@@ -321,6 +321,7 @@ describe('A server that rejects the prober', () => {
     [{ RateLimit: 'limit=100, remaining=99, reset=900' }, 2],
     [{ 'RateLimit-Remaining': '100', 'RateLimit-Reset': '60' }, 10],
     [{ 'X-RateLimit-Remaining': '100', 'X-RateLimit-Reset': '1800000060', Date: date }, 10],
+    [{ 'X-RateLimit-Remaining': '100', 'X-RateLimit-Reset': '1800000060000', Date: date }, 10],
     [{ 'X-RateLimit-Remaining': '5000', 'X-RateLimit-Reset': '60' }, 60],
     [{ 'X-RateLimit-Remaining': 'many', 'X-RateLimit-Reset': '60' }, 60],
   ] as const)
