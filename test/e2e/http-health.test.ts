@@ -128,34 +128,36 @@ describe('the health check of a real HTTP server', () => {
     assert.deepEqual(places, ['a', 'a', 'b', 'b']);
   });
 
-  it('keeps the sticky sessions of a server that passes it, while one URL fails all clients', async (t) => {
-    const list: object[] = [];
-    for (const name of ['a', 'b']) {
-      const server = createServer(({ url }, response) => {
-        if (url === '/login') response.setHeader('Set-Cookie', `sid=${randomUUID()}`);
-        response.writeHead(url === '/poll' ? 503 : 200).end(name);
-      });
-      list.push({ name, http: `${host}:${await listen(t, server)}` });
-    }
-    const { peer } = await start(t, () => ({
-      instances: { list },
-      http: { listeners: [anyPort], trustedProxies: [host] },
-    }));
-    const url = `http://${peer.addresses.http}`;
-    const login = await fetch(`${url}/login`);
-    const cookies = login.headers.getSetCookie().map((line) => line.split(';')[0]);
-    const home = await login.text();
-    const places = new Set<string>();
-    const ejected = /http_upstream\w*\{.*"ejected".*\} [1-9]/;
-    await asked(async () => {
-      for (let client = 1; client <= healthLimits.httpFailedClients + 1; client++) {
-        const headers = { cookie: cookies.join('; '), 'x-forwarded-for': `192.0.2.${client}` };
-        places.add(await (await fetch(`${url}/poll`, { headers })).text());
+  for (const failure of ['gets 503', 'breaks'])
+    it(`keeps the sticky sessions of a server that passes it, while one URL ${failure} for all clients`, async (t) => {
+      const list: object[] = [];
+      for (const name of ['a', 'b']) {
+        const server = createServer(({ url }, response) => {
+          if (url === '/login') response.setHeader('Set-Cookie', `sid=${randomUUID()}`);
+          if (url === '/poll' && failure === 'breaks') response.destroy();
+          else response.writeHead(url === '/poll' ? 503 : 200).end(name);
+        });
+        list.push({ name, http: `${host}:${await listen(t, server)}` });
       }
-      return ejected.test(await (await fetch(`http://${peer.addresses.admin}/metrics`)).text());
+      const { peer } = await start(t, () => ({
+        instances: { list },
+        http: { listeners: [anyPort], trustedProxies: [host] },
+      }));
+      const url = `http://${peer.addresses.http}`;
+      const login = await fetch(`${url}/login`);
+      const cookies = login.headers.getSetCookie().map((line) => line.split(';')[0]);
+      const home = await login.text();
+      const cookie = cookies.join('; ');
+      const ejected = /http_upstream\w*\{.*"ejected".*\} [1-9]/;
+      await asked(async () => {
+        for (let client = 1; client <= healthLimits.httpFailedClients; client++) {
+          const headers = { cookie, 'x-forwarded-for': `192.0.2.${client}` };
+          await (await fetch(`${url}/poll`, { method: 'POST', headers })).text();
+        }
+        return ejected.test(await (await fetch(`http://${peer.addresses.admin}/metrics`)).text());
+      });
+      assert.equal(await (await fetch(url, { headers: { cookie } })).text(), home);
     });
-    assert.deepEqual([...places], [home]);
-  });
 
   it('changes by a reload, and closes a stream only when its server is down', async (t) => {
     const hung = new Set<string>();

@@ -8,7 +8,8 @@ import { ProbePace, type Quota } from './probe-pace.ts';
  *
  * A failed request may be the fault of its client: a server can drop the connection for an unknown WebSocket path, or
  * return 503 for one URL. A series of failures therefore only makes the server suspect, and a probe decides. No probe
- * is needed if the server refuses connections, or if it fails many different clients and serves none.
+ * is needed if the server refuses connections. A server that passes the probe, but fails many different clients and
+ * serves none, only gets no new sessions.
  *
  * With a `path`, a server that is up is probed too (an active check). That path may be mistyped or need a login, which
  * must not eject healthy servers. So a 4xx fails only if the page is known to exist, and never if it only rejects the
@@ -120,17 +121,18 @@ export class HttpHealth {
   }
 
   /**
-   * Whether all requests fail over, and a probe or a second ejection has confirmed the failure. A server that is ejected
-   * for a status is not down, because it keeps the routing keys that are in use there.
+   * Whether all requests fail over, and a probe has confirmed the failure. A server that is ejected for a status is not
+   * down, because it keeps the routing keys that are in use there.
    */
   get isDown(): boolean {
     const { isEjected, cause } = this.#ejection;
-    return isEjected && cause !== 'status' && (this.#failedProbes > 0 || this.#isProbeMisleading);
+    return isEjected && cause !== 'status' && this.#failedProbes > 0;
   }
 
-  /** Whether only responses to clients have ejected the server. A healthy server may respond to one URL with 503. */
+  /** Whether only the requests of clients have ejected the server. A healthy server may fail at the one URL that they poll. */
   get isOnlyAvoided(): boolean {
-    return this.#ejection.cause === 'status' && this.#failedProbes === 0 && !this.#isPageHidden;
+    const { isEjected, cause } = this.#ejection;
+    return isEjected && cause !== 'refused' && this.#failedProbes === 0 && !this.#isPageHidden;
   }
 
   /** Whether client requests must test an ejected server, because a rate limit hides whether its page works again. */
@@ -278,6 +280,7 @@ export class HttpHealth {
     if (!this.#meansLimit(status)) this.#passedStatus = status;
     this.#hungProbes = 0;
     this.#unconfirmed = undefined;
+    if (this.#awaitsClientTrial(nowMs)) return this.#ejection.unjudged(admission);
     if (isTrial && ++this.#passedProbes < this.rules.rise) return;
     this.#failedProbes = 0;
     if (!isTrial) return;
@@ -297,12 +300,15 @@ export class HttpHealth {
       const isInDoubt = this.#isActive && this.#failedProbes > 0;
       return isWanted && sinceMs >= (isInDoubt ? probeMs : pacedMs);
     }
-    if (this.#isPageHidden) return sinceMs >= pacedMs;
-    // Client requests serve as the trials instead. An ejected server may get none, so a probe follows eventually.
-    if (this.#isProbeMisleading && nowMs - ejection.sinceMs < healthLimits.statusPauseMsMax)
-      return false;
+    if (this.#isPageHidden || this.#awaitsClientTrial(nowMs)) return sinceMs >= pacedMs;
     // A server that does not respond counts no probes against its limit.
     return sinceMs >= (this.#pageStatus > 0 ? pacedMs : probeMs) || ejection.isTrialDue(nowMs);
+  }
+
+  /** Whether a passed probe does not end the ejection. The server may get no client's request, so that lasts only a while. */
+  #awaitsClientTrial(nowMs: number): boolean {
+    const { isEjected, sinceMs } = this.#ejection;
+    return isEjected && this.#isProbeMisleading && nowMs - sinceMs < healthLimits.statusPauseMsMax;
   }
 
   #isSuspect(nowMs: number): boolean {

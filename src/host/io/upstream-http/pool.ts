@@ -663,6 +663,7 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   }
 
   #mustStay(request: RequestHead, envelope: Envelope): boolean {
+    if (this.#check?.isOnlyAvoided === true && !isFreeChoice(envelope.reason)) return true;
     return (
       envelope.isLastAttempt === true ||
       (this.#ejection.cause === 'status' && this.#staysDespiteStatus(request, envelope))
@@ -672,11 +673,10 @@ export abstract class UpstreamHttpPool<Connection extends PooledConnection = Poo
   /**
    * Returns whether a request goes to this server although a status has ejected it. The server is still running, so the
    * calls and connections of a routing key are still there, and a failover of single requests would split them.
-   * A session without either moves as a whole, including its next WebSocket, but only if a probe has failed too.
+   * A session without either moves as a whole, including its next WebSocket.
    */
   #staysDespiteStatus({ framing }: RequestHead, envelope: Envelope): boolean {
     const { reason } = envelope;
-    if (this.#check?.isOnlyAvoided === true && !isFreeChoice(reason)) return true;
     const isKeyed = reason === 'rule' || reason === 'plugin' || reason === 'claim';
     const digest = lastingKey(envelope);
     const isActive =

@@ -426,10 +426,29 @@ describe('The passive check of an HTTP server', () => {
     pool.fail('broken', String);
     pool.pass(config.baseMs);
     assert.deepEqual(pool.changes, ['ejected 10000', 'returned', 'ejected 10000']);
-    assert.ok(pool.health.isDown);
     assert.equal(pool.ejection.admit(pool.nowMs, false), 'trial');
     pool.pass(healthLimits.statusPauseMsMax);
     assert.equal(pool.changes.at(-1), 'returned');
+  });
+
+  for (const cause of ['broken', 'silent'] as const)
+    it(`only avoids a server whose requests are ${cause}, and notices at once when it hangs`, () => {
+      const pool = new Pool();
+      const state = (): boolean[] => [pool.health.isOnlyAvoided, pool.health.isDown];
+      for (let round = 0; round < 2; round++) {
+        pool.fail(cause, String);
+        assert.deepEqual(state(), [true, false]);
+        pool.pass(probeMs);
+      }
+      pool.reaction = 'hangs';
+      pool.pass(probeMs + timeoutMs);
+      assert.deepEqual(state(), [false, true]);
+    });
+
+  it('moves the sessions of a server that refuses connections without a probe', () => {
+    const pool = new Pool();
+    pool.fail('refused');
+    assert.equal(pool.health.isOnlyAvoided, false);
   });
 });
 
