@@ -101,7 +101,7 @@ export class SessionStamps {
       sent: route.head.headers.all('cookie'),
       set: headers.all('set-cookie').map((line) => line.split(';', 1)[0]!),
     };
-    const isSetBehind = this.#stamps.isSetBehind(client, route.view.instances);
+    const isSetBehind = mayReserve(route) && this.#stamps.isSetBehind(client, route.view.instances);
     const isDue = isSetBehind || (!isRight && isDueAnyway) || mayConcernSession(session, route);
     if (!isDue) return this.#hint(route, answering, returned, epochSeconds);
     return this.#written(session, { isRight, isSetBehind, client }, route, now);
@@ -119,6 +119,7 @@ export class SessionStamps {
     { isSetBehind, client }: StampNeed,
     route: HttpRoute,
   ): Pick<NewStamps, 'isReserved' | 'isTentative'> {
+    if (!mayReserve(route)) return { isReserved: false, isTentative: false };
     const isDisplaced = isSetBehind || this.#stamps.isDisplaced(route.held, client);
     const isTentative = !isDisplaced && !this.#isAlways && mayRaceLogin(session, route);
     return { isReserved: isDisplaced || isTentative, isTentative };
@@ -189,6 +190,10 @@ export class SessionStamps {
   }
 }
 
+function mayReserve({ view }: HttpRoute): boolean {
+  return view.level >= featureLevels.reservedStamps;
+}
+
 function sessionIn(
   cookies: readonly CandidateCookie[],
   answering: string,
@@ -212,8 +217,7 @@ function mayConcernSession({ cookies }: ResponseSession, { held }: HttpRoute): b
  * Whether a page's request gets cookies without any sign of a session. A parallel request of that page may be a login, so
  * the stamps go into the reserve cookie, over which those of the login take precedence.
  */
-function mayRaceLogin({ cookies }: ResponseSession, { held, head, view }: HttpRoute): boolean {
-  if (view.level < featureLevels.tentativeStamps) return false;
+function mayRaceLogin({ cookies }: ResponseSession, { held, head }: HttpRoute): boolean {
   if (!cookies.every((cookie) => cookie.likeness === 'any' || isPreference(cookie))) return false;
   if ((held.beroute ?? held.bekey) !== undefined) return held.isReserved === true;
   const reserveCount = head.headers.all('cookie').join().split(`${reserveSuffix}=`).length - 1;

@@ -232,6 +232,10 @@ export class StampCookies {
     return pairsIn(cookies, this.#names.bekeyCookie, this.#names.berouteCookie);
   }
 
+  #foreignPairsIn(cookies: readonly string[]): SignedPair[] {
+    return this.#pairsIn(cookies).filter(({ beroute }) => !this.#isOwn(beroute));
+  }
+
   /** Whether a response has the stamps of a cluster behind this one. */
   isSetBehind({ set }: ClientCookies, instances: KnownInstances): boolean {
     return this.#pairsIn(set).some(({ beroute }) => !this.#isOwn(beroute, instances));
@@ -311,7 +315,7 @@ export class StampCookies {
   #overwritten(held: HeldStamps, { sent }: ClientCookies, reach: CookieReach): SignedPair[] {
     const before = held.isReserved ? undefined : parseReach(held.reach);
     if (before !== undefined && isSameCookie(before, reach)) return [];
-    return this.#pairsIn(sent).filter(({ beroute }) => !this.#isOwn(beroute));
+    return this.#foreignPairsIn(sent);
   }
 
   /**
@@ -329,7 +333,9 @@ export class StampCookies {
     const before = reservedIn(isSet ? set : sent, this.#reserveName);
     const kept = before.filter(({ beroute }) => !this.#isOwn(beroute));
     if (added.length === 0 && kept.length === before.length) return [];
-    const pairs = [...added, ...kept];
+    // A parallel login may be moving another cluster's usual stamps into the cookie that this header replaces.
+    const isRacing = added.some(({ isTentative }) => isTentative);
+    const pairs = [...added, ...kept, ...(isRacing ? this.#foreignPairsIn(sent) : [])];
     if (pairs.length === 0) return this.#reserveDeletion(reach);
     const reaches = pairs.map(
       ({ bekey }) => parseReach(partsOfKey(bekey.split('.').slice(0, -2).join('.')).reach) ?? reach,

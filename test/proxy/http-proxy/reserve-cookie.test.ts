@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { oldestLevel } from '../../../src/cluster/features.ts';
 import type { HttpPipeline } from '../../../src/proxy/http-proxy/pipeline.ts';
 import type { HttpRouting } from '../../../src/proxy/http-proxy/routing.ts';
 import { CookieJar } from '../../support/cookie-jar.ts';
@@ -64,6 +65,19 @@ describe('Clusters that one browser sees', () => {
     assert.deepEqual(jar.pathsAt(tiers), [home]);
   });
 
+  it('keep a session while a page of another cluster gets tentative stamps beside its login', () => {
+    for (const isLoginLast of [false, true]) {
+      const jar = new CookieJar();
+      const [first, second] = [[cluster(1, noHints)], [cluster(2, noHints)]];
+      const home = jar.visit(first, login);
+      const responses = [login, 'variant=b'].map((it) =>
+        jar.send(second, [it], 'Referer: http://shop.example/\r\n'),
+      );
+      for (const each of isLoginLast ? responses.toReversed() : responses) jar.receive(each);
+      assert.deepEqual([jar.pathsAt(first), jar.pathsAt(second)], [[home], [responses[0]!.path]]);
+    }
+  });
+
   it('keep their hints', () => {
     const jar = new CookieJar();
     jar.cookies.set('earlier', '1');
@@ -101,6 +115,27 @@ describe('Clusters that one browser sees', () => {
     jar.cookies.set('BEKEY', 'a b').set('BEROUTE', 'p1').set('BEROUTE_RESERVE', ':|a:b');
     const names = jar.send([cluster(1)], [login]).lines.map((it) => it.split('=')[0]);
     assert.deepEqual(names, ['ticket', 'BEKEY', 'BEROUTE']);
+  });
+});
+
+describe('A cluster with an older peer, which reads only BEKEY and BEROUTE,', () => {
+  const view = { ...viewWithRoutes({ p1: ['ready', ''], p2: ['ready', ''] }), level: oldestLevel };
+  const site = [journeyOf({ view, routing: noHints }).pipeline];
+
+  it('puts a login there after another cluster has displaced its stamps', () => {
+    const jar = new CookieJar();
+    jar.visit(site, login);
+    jar.visit([cluster(7)], login);
+    const home = jar.visit(site, login);
+    jar.cookies.delete('BEROUTE_RESERVE');
+    assert.deepEqual(jar.pathsAt(site), [home]);
+  });
+
+  it('puts a login there in front of another cluster', () => {
+    const jar = new CookieJar();
+    const [home] = jar.visit([...site, cluster(7)], login).split('/');
+    jar.cookies.delete('BEROUTE_RESERVE');
+    assert.deepEqual(jar.pathsAt(site), [home]);
   });
 });
 
