@@ -24,7 +24,7 @@ const adapters = {
   dns: ['protocol/dcr'],
   gossip: ['protocol/gossip', 'host/io/accept'],
   hep: ['host/io/udp'],
-  http: ['protocol/http', 'host/io/accept'],
+  http: ['protocol/http', 'host/io/accept', 'host/io/udp'],
   link: ['protocol/sip', 'protocol/http'],
   'node-internals': [],
   rules: ['protocol/dcr'],

@@ -143,7 +143,7 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
     this.#exchange?.sweep();
     this.#probeClient();
     if (this.#isLingering || this.#isTunnel) this.#clock.set(this.#activity());
-    const expired = this.#clock.expired(this.#socket.writableLength);
+    const expired = this.#clock.expired(this.#socket.writableLength, this.#socket);
     if (expired === undefined) return;
     this.context.counters.count('http_timeouts', expired);
     this.#expire(expired);

@@ -1,5 +1,8 @@
+import type { Socket } from 'node:net';
 import { httpLimits } from '../../../protocol/http/limits.ts';
 import type { HttpTimeouts } from '../../../proxy/http-proxy/exchange/ports.ts';
+import { acknowledgedBytes } from './acknowledged-bytes.ts';
+import { readProgressBytes } from './limits.ts';
 import type { ListenerContext } from './listener-context.ts';
 
 /** The states in which a client connection can wait. Each state has its own timeout. */
@@ -14,6 +17,7 @@ export class ConnectionClock {
   #begunMs = 0;
   #deadlineMs = 0;
   #writableBytes = 0;
+  #readSteps = 0;
 
   constructor(context: ListenerContext) {
     this.#context = context;
@@ -52,17 +56,29 @@ export class ConnectionClock {
    * Returns the state whose deadline has passed, if any.
    * @param writableBytes the number of unsent bytes. While it changes, the client is reading and the write timeout
    *   restarts.
+   * @param socket a connection whose acknowledged bytes restart the write timeout too
    */
-  expired(writableBytes: number): Activity | undefined {
+  expired(writableBytes: number, socket?: Socket): Activity | undefined {
     const activity = this.#activity;
     if (activity === undefined || this.#context.nowMs < this.#deadlineMs) return undefined;
-    if (activity === 'write' && writableBytes !== this.#writableBytes) {
-      this.#writableBytes = writableBytes;
+    if (activity === 'write' && this.#hasRead(writableBytes, socket)) {
       this.#start(activity);
       return undefined;
     }
     this.#activity = undefined;
     return activity;
+  }
+
+  /**
+   * Returns whether the client has read since the last call. Linux reports room only when a third of a send buffer of
+   * up to 4 MiB is free, which takes a slow reader minutes, so the unsent bytes alone do not show that.
+   */
+  #hasRead(writableBytes: number, socket: Socket | undefined): boolean {
+    const readSteps = socket ? Math.floor(acknowledgedBytes(socket) / readProgressBytes) : 0;
+    const hasRead = writableBytes !== this.#writableBytes || readSteps > this.#readSteps;
+    this.#writableBytes = writableBytes;
+    this.#readSteps = readSteps;
+    return hasRead;
   }
 
   #start(activity: Activity): void {

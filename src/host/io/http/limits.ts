@@ -69,6 +69,9 @@ export const http2Limits = {
   drainMs: 5_000,
 } as const;
 
+/** The acknowledged bytes that restart a write timeout. A client that takes single bytes must not hold a server's connection. */
+export const readProgressBytes = 16_384;
+
 /** TCP keep-alive towards clients. It finds vanished clients of silent WebSockets and streams, and keeps NAT bindings open. */
 export const tcpKeepAlive = {
   idleMs: 60_000,

@@ -4,11 +4,8 @@ import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { latin1Text, writeLatin1 } from '../../../base/latin1-text.ts';
 import { bufferLimits } from './limits.ts';
+import { descriptorOf } from './socket-descriptor.ts';
 import { isTestedNode } from './tested-versions.ts';
-
-interface Handled {
-  readonly _handle?: { readonly fd?: number } | null;
-}
 
 /** The buffer in which the output is assembled. */
 const sendBuffer = Buffer.allocUnsafeSlow(bufferLimits.writeBytes);
@@ -52,7 +49,7 @@ export class DirectWriter {
     // The descriptor of a closed socket may already belong to another socket.
     if (socket.destroyed || socket.writableEnded) return -1;
     if (socket.connecting || socket.writableLength > 0) return -1;
-    return (this.#descriptor ??= descriptorOf(socket));
+    return (this.#descriptor ??= writableDescriptorOf(socket));
   }
 }
 
@@ -70,7 +67,7 @@ function joined(text: string, tail: Uint8Array | undefined): string {
   return tail === undefined ? text : text + latin1Text(tail);
 }
 
-function descriptorOf(socket: Socket): number {
+function writableDescriptorOf(socket: Socket): number {
   if (!isTestedNode || socket instanceof TLSSocket) return -1;
-  return (socket as Handled)._handle?.fd ?? -1;
+  return descriptorOf(socket);
 }

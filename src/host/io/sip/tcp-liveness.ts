@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { descriptorOf } from '../node-internals/socket-descriptor.ts';
 import { libc } from '../udp/libc.ts';
 import type { SipSocketLimits } from './transport-context.ts';
 
@@ -14,7 +15,7 @@ const tcpUserTimeout = 18;
  */
 export function detectDeadConnection(socket: Socket, limits: SipSocketLimits): void {
   socket.setKeepAlive(true, limits.tcpKeepAliveMs);
-  const descriptor = (socket as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
+  const descriptor = descriptorOf(socket);
   if (descriptor < 0) return;
   const timeoutMs = Buffer.from(Uint32Array.of(limits.unacknowledgedMs).buffer);
   libc?.setsockopt(descriptor, ipProtocolTcp, tcpUserTimeout, timeoutMs);

@@ -7,6 +7,8 @@ export interface Libc {
   readonly recvmmsg: (descriptor: number, messages: Buffer, count: number) => number;
   readonly sendmmsg: (descriptor: number, messages: Buffer, count: number) => number;
   readonly setsockopt: (descriptor: number, level: number, name: number, value: Buffer) => number;
+  /** Reads an option into `value`. The kernel leaves the rest of a longer buffer as it is. */
+  readonly getsockopt: (descriptor: number, level: number, name: number, value: Buffer) => number;
   /** Converts an IP address to bytes. Returns 1 on success. */
   readonly inetPton: (family: number, text: string, bytes: Buffer) => number;
   /** Converts a socket address to text with `getnameinfo`, including its zone if it has one. Returns 0 on success. */
@@ -52,6 +54,7 @@ function callsOf(koffi: Koffi): Libc {
   const recvmmsg = program.func('int recvmmsg(int, void *, unsigned int, int, void *)');
   const sendmmsg = program.func('int sendmmsg(int, void *, unsigned int, int)');
   const setsockopt = program.func('int setsockopt(int, int, int, void *, uint32_t)');
+  const getsockopt = program.func('int getsockopt(int, int, int, void *, void *)');
   const inetPton = program.func('int inet_pton(int, const char *, void *)');
   const nameOf = program.func(
     'int getnameinfo(void *, uint32_t, void *, uint32_t, void *, uint32_t, int)',
@@ -64,6 +67,8 @@ function callsOf(koffi: Koffi): Libc {
       checked(sendmmsg(descriptor, messages, count, doNotWait)),
     setsockopt: (descriptor, level, name, value) =>
       checked(setsockopt(descriptor, level, name, value, value.length)),
+    getsockopt: (descriptor, level, name, value) =>
+      checked(getsockopt(descriptor, level, name, value, Uint32Array.of(value.length))),
     inetPton: (family, text, bytes) => inetPton(family, text, bytes),
     nameOf: (address, length, text) =>
       nameOf(address, length, text, text.length, null, 0, asNumbers),

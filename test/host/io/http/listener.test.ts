@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
+import { connect } from 'node:net';
 import { describe, it } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import type { Rules } from '../../../../src/protocol/dcr/index.ts';
 import {
   HeaderBlock,
@@ -8,6 +10,7 @@ import {
   type ResponseReceiver,
 } from '../../../../src/protocol/http/index.ts';
 import type { ServeHttp } from '../../../../src/host/io/http/index.ts';
+import { libc } from '../../../../src/host/io/udp/libc.ts';
 import { useIdleClock } from '../../../support/idle-clock.ts';
 import { closedPort, exchange, RawClient, startOrigin, startRig } from './http-rig.ts';
 
@@ -384,6 +387,31 @@ describe('clients that take their time', () => {
     assert.equal(await gone.promise, 'cancelled');
     assert.equal(rig.counters.get('http_timeouts', 'write'), 1);
   });
+
+  it(
+    'stay while they read, although the send buffer has no room yet',
+    { skip: libc === null && 'TCP_INFO needs Linux and koffi' },
+    async (t) => {
+      const writeMs = 100;
+      const origin = await startOrigin(t, (_, response) => response.end(Buffer.alloc(2 ** 25)));
+      const rig = await startRig(t, {
+        instances: { p1: origin },
+        listener: { timeouts: { ...timeouts, writeMs } },
+      });
+      const client = connect({
+        host: '127.0.0.1',
+        port: rig.port,
+        onread: { buffer: Buffer.alloc(32_768), callback: () => false },
+      });
+      t.after(() => client.destroy());
+      client.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
+      for (let step = 0; step < 40; step++) {
+        await setTimeout(writeMs / 10);
+        client.resume();
+      }
+      assert.equal(rig.counters.get('http_timeouts', 'write'), 0);
+    },
+  );
 });
 
 describe('which instance serves', () => {
