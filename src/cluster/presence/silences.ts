@@ -25,8 +25,11 @@ export class Silences {
     const latestMs = nowMs + healthLimits.resumeMs;
     for (const [name, untilMs] of this.#mayResumeUntilMs) {
       const isForgotten = nowMs >= untilMs && !view().instances.has(name);
-      if (isForgotten || this.of(name) !== 'down') this.#mayResumeUntilMs.delete(name);
-      else this.#mayResumeUntilMs.set(name, Math.min(untilMs, latestMs));
+      const isDown = this.of(name) === 'down';
+      // While the worker processes of its peer disagree, a server passes through other states on its way down.
+      if (isForgotten || !(isDown || view().unavailable.has(name)))
+        this.#mayResumeUntilMs.delete(name);
+      else this.#mayResumeUntilMs.set(name, isDown ? Math.min(untilMs, latestMs) : Infinity);
     }
     for (const name of view().unavailable.keys())
       if (!this.#mayResumeUntilMs.has(name) && this.#isRemoteServerDown(name))
