@@ -9,11 +9,10 @@ interface KnownFault {
 
 const isSprayed = ({ transport, sprayer }: Row): boolean =>
   transport === 'udp' && sprayer === 'per-packet';
+const withDelays = ['slow-message', 'burst', 'trunk-burst', 'hot-key'];
+const withPauses = ['frozen-server', 'frozen-home', 'stalled-pool', 'long-pause', 'engine-pauses'];
 const isRetransmitted = ({ attempt }: Row, scenario: string): boolean =>
-  attempt === 'lost' ||
-  ['slow-message', 'frozen-server', 'frozen-home', 'burst', 'trunk-burst', 'hot-key'].includes(
-    scenario,
-  );
+  attempt === 'lost' || [...withDelays, ...withPauses].includes(scenario);
 
 const knownFaults: readonly KnownFault[] = [
   {

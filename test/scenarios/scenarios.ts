@@ -722,6 +722,68 @@ scenario('frozen-home', async (rig) => {
   { key: 'none' },
 );
 
+const firstAttemptWorks = (['lost', 'rejected', 'stalled'] as const).map((attempt) => ({
+  attempt,
+}));
+
+// The stall outlasts the 8 s after which a server with a silent host is down.
+scenario('stalled-pool', async (rig) => {
+  const running = await rig.establish(rig.dialIn(several / 2));
+  await rig.pass(spreadMs);
+  for (const server of rig.servers) rig.freeze(server, 12_000);
+  const waiting = await rig.establish(rig.dialIn(several));
+  await rig.pass(spreadMs);
+  await rig.hangUp([...running, ...waiting]);
+}).without(...similar, ...firstAttemptWorks, { instances: 'embedded' });
+
+// The pause outlasts `health.pauseMs`, so the UPDATEs reach servers that do not know their dialogs.
+scenario('long-pause', async (rig) => {
+  const conversations = await rig.establish(rig.dialIn(several));
+  const { to: paused } = conversations[0]!;
+  await rig.pass(spreadMs);
+  rig.journal.replaced.add(paused);
+  rig.freeze(paused, 31_000);
+  // These calls make the peers notice the silence.
+  const diverted = rig.dialIn(2 * several);
+  await rig.pass(29_000);
+  const refreshes = conversations.map(({ caller }) => rig.sendInDialog(caller, 'UPDATE'));
+  await rig.finish('an UPDATE during the pause', refreshes, 200);
+  await rig.pass(spreadMs);
+  await rig.hangUp([...conversations, ...(await rig.establish(diverted))]);
+}).without(
+  ...similar,
+  ...firstAttemptWorks,
+  { instances: 'embedded' },
+  { lostCalls: 'recover' },
+  { duration: 'limited' },
+);
+
+scenario('starting-registrar', async (rig) => {
+  let starting: unknown;
+  rig.rejections.push((party, { method }) => {
+    if (party.role !== 'server' || method !== 'REGISTER' || party !== (starting ??= party))
+      return undefined;
+    rig.journal.unhealthy.add(party);
+    return 503;
+  });
+  for (let count = 0; count < several; count++) await rig.register();
+}).without(...similar, ...firstAttemptWorks, { instances: 'embedded' });
+
+// The parties send no RTP, as if both suppressed silence, and a move needs the consent of both.
+scenario('engine-pauses', async (rig) => {
+  const conversations = await rig.establish(rig.dialIn(several / 2));
+  await rig.pass(2_000);
+  const { engines } = rig.deployment;
+  for (const engine of engines) engine.standStill();
+  const waiting = rig.dialIn(several / 2);
+  await rig.pass(10_000);
+  for (const engine of engines) engine.goOn();
+  conversations.push(...(await rig.establish(waiting)));
+  await rig.pass(10_000);
+  await converse(rig, conversations);
+  await rig.hangUp(conversations);
+}).without(...similar, ...firstAttemptWorks, { media: 'direct' });
+
 scenario('drain', async (rig) => {
   const isEmbedded = rig.plan.instances === 'embedded';
   const earlier = await rig.establish(rig.dialIn(several));

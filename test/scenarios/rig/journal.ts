@@ -175,9 +175,20 @@ export class Journal implements Observer {
     return (sent ?? invite?.sent)?.party;
   }
 
-  /** Whether a request has left a frozen or stalled party, whose late response must then not reach the sender. */
-  hasLeft({ receivers }: Exchange, party: Party): boolean {
-    return (this.frozen.has(party) || this.stalled.has(party)) && receivers.at(-1) !== party;
+  /**
+   * Whether a party's response must not reach the sender. The request has left that party while it was frozen or stalled,
+   * or the party has denied the dialog of a frozen server.
+   */
+  hasLeft(exchange: Exchange, party: Party): boolean {
+    const { receivers } = exchange;
+    const deniesForFrozen = (one: Party): boolean =>
+      exchange.replyOf(one)?.status === 481 &&
+      !this.frozen.has(one) &&
+      receivers.some((it) => this.frozen.has(it));
+    const isLast = receivers.findLast((it) => !deniesForFrozen(it)) === party;
+    return (
+      deniesForFrozen(party) || ((this.frozen.has(party) || this.stalled.has(party)) && !isLast)
+    );
   }
 
   /** Returns the party that served a request. A CANCEL may later also reach a frozen server that its INVITE has left. */
