@@ -1,4 +1,4 @@
-import { readStatistics } from '../../proxy/media/engine.ts';
+import { readStatistics } from '../../proxy/media/real-engine.ts';
 import type { Engines, EngineStatus } from '../../proxy/media/engines.ts';
 import { mediaLimits } from '../../proxy/media/limits.ts';
 import type { NgResult } from '../../proxy/media/ng-client.ts';

@@ -1,9 +1,11 @@
 import { Timer } from '../../base/timer.ts';
 import { weightedRank } from '../../base/weighted-order.ts';
 import { globalShard, type SharedTable, type SharedTables } from '../../cluster/tables/index.ts';
-import { Engine, twinSuffix, type EngineParts } from './engine.ts';
+import type { Engine } from './engine.ts';
 import { mediaLimits } from './limits.ts';
+import { RealEngine, type EngineParts } from './real-engine.ts';
 import type { MediaSettings } from './settings.ts';
+import { twinSuffix } from './twin-engine.ts';
 
 /** One engine as this process sees it. */
 export interface EngineStatus {
@@ -44,7 +46,7 @@ export class Engines {
   settings: MediaSettings = { engines: [] };
   readonly #parts: EnginesParts;
   /** The engines by name. One that a reload has removed stays, because its calls go on. */
-  readonly #byName = new Map<string, Engine>();
+  readonly #byName = new Map<string, RealEngine>();
   readonly #drains: SharedTable<true>;
   readonly #published: SharedTable<Published>;
   readonly #timer: Timer;
@@ -80,7 +82,7 @@ export class Engines {
   }
 
   /** All engines that may have a call. */
-  get all(): Engine[] {
+  get all(): RealEngine[] {
     return [...this.#byName.values()];
   }
 
@@ -134,8 +136,8 @@ export class Engines {
    * Lists the engines that may get a new session, in an order on which all peers agree while they see the same health.
    * Engines that reject calls or are down come last, because a health check may be wrong.
    */
-  ranked(callId: string): Engine[] {
-    const faultOf = ({ state, rejection }: Engine): number =>
+  ranked(callId: string): RealEngine[] {
+    const faultOf = ({ state, rejection }: RealEngine): number =>
       state === 'down' ? 2 : Number(rejection !== undefined);
     return this.#configured
       .filter(({ name, weight }) => weight > 0 && !this.#isDrained(name))
@@ -174,7 +176,7 @@ export class Engines {
     this.#byName.delete(name);
     this.#byName.set(
       name,
-      known?.address === address ? known : new Engine(name, address, { ...this.#parts, send }),
+      known?.address === address ? known : new RealEngine(name, address, { ...this.#parts, send }),
     );
     for (const oldest of this.all.slice(0, -2 * mediaLimits.enginesMax))
       this.#byName.delete(oldest.name);
@@ -206,7 +208,7 @@ export class Engines {
 }
 
 function healthOf(
-  engine: Engine,
+  engine: RealEngine,
 ): Pick<EngineStatus, 'state' | 'cause' | 'isRejecting' | 'losesFragments' | 'canBundle'> {
   const { state, cause, rejection, losesFragments, canBundle } = engine;
   if (rejection !== undefined) return { state: 'down', cause: rejection, isRejecting: true };

@@ -13,6 +13,7 @@ import type { Call } from './saved-calls.ts';
  * Finds the calls of one instance whose media engine has lost their session. It queries each engine about one call at
  * each check, which also reveals a quick restart, and about each call now and then. A lost session leads to a round
  * through all calls of its engine. So does the end of an engine's silence, which may have been a pause.
+ * The calls of a twin count as those of its real engine.
  */
 export class EngineWatch {
   /** The latest time at which an engine was still receiving audio from the server, which is then alive whatever the peers find. */
@@ -51,7 +52,8 @@ export class EngineWatch {
     const isWanted = isDue || this.#samples.size < engines.all.length;
     const anchored = isWanted ? this.#anchoredOf(call) : undefined;
     if (anchored === undefined) return;
-    if (!this.#samples.has(anchored.engine)) this.#samples.set(anchored.engine, { key: call.key });
+    const { real } = anchored.engine;
+    if (!this.#samples.has(real)) this.#samples.set(real, { key: call.key });
     else if (isDue) this.#queryInTurn(call, anchored);
   }
 
@@ -81,13 +83,13 @@ export class EngineWatch {
     for (const engine of this.#down)
       if (engine.state === 'up' && movesMedia())
         this.#stallRounds.set(engine, calls.of(this.#instance));
-    this.#down = engines.withTwins.filter(({ state }) => state === 'down');
+    this.#down = engines.all.filter(({ state }) => state === 'down');
     for (const [key, atMs] of this.#movedAtMs)
       if (clock.now() - atMs > recoveryLimits.moveAgainMs) this.#movedAtMs.delete(key);
     for (const [engine, { key }] of this.#samples) {
       const call = calls.get(this.#instance, key);
       const anchored = call && this.#anchoredOf(call);
-      if (call === undefined || anchored?.engine !== engine) this.#samples.delete(engine);
+      if (call === undefined || anchored?.engine.real !== engine) this.#samples.delete(engine);
       else this.#query(call, anchored);
     }
   }
@@ -113,7 +115,7 @@ export class EngineWatch {
         if (call === undefined) rounds.delete(engine);
         if (!call) break;
         const anchored = this.#anchoredOf(call);
-        if (anchored?.engine === engine && query(call, anchored)) sent++;
+        if (anchored?.engine.real === engine && query(call, anchored)) sent++;
       }
     }
   }
@@ -151,7 +153,7 @@ export class EngineWatch {
       this.#queried.delete(key);
       if (typeof found !== 'string') return this.#countPackets(key, found);
       // A silent engine may only be out of this peer's reach.
-      const isDown = this.#parts.isEngineLost(engine) && this.#poll.isEngineDown(engine.realName);
+      const isDown = this.#parts.isEngineLost(engine) && this.#poll.isEngineDown(engine.real.name);
       if (!movesMedia() || (found !== 'absent' && !isDown)) return;
       if (engines.ranked(callId).every(({ state }) => state === 'down')) return;
       const dueMs = this.#dueMs.get(key);
@@ -161,7 +163,7 @@ export class EngineWatch {
         if (call === undefined || this.#anchoredOf(call)?.engine !== engine) return;
         // Another query has moved the call meanwhile, or is about to.
         if (dueMs !== undefined && dueMs !== this.#dueMs.get(key)) return;
-        if (!this.#rounds.has(engine)) this.#rounds.set(engine, calls.of(this.#instance));
+        if (!this.#rounds.has(engine.real)) this.#rounds.set(engine.real, calls.of(this.#instance));
         this.#move(call, engine, found !== 'absent');
       });
     });
@@ -200,7 +202,7 @@ export class EngineWatch {
   }
 
   #countPackets(key: string, found: Found): void {
-    const [sample, packets] = [this.#samples.get(found.engine), packetsFrom(found, 'inside')];
+    const [sample, packets] = [this.#samples.get(found.engine.real), packetsFrom(found, 'inside')];
     if (sample?.key !== key) return;
     if (packets > (sample.serverPackets ?? Infinity)) this.flowingAtMs = this.#parts.clock.now();
     sample.serverPackets = packets;

@@ -9,7 +9,7 @@ import type { RecoveryParts } from './parts.ts';
 import type { Call } from './saved-calls.ts';
 
 export interface MediaParts extends RecoveryParts {
-  readonly engines: Pick<Engines, 'named' | 'ranked' | 'all' | 'withTwins'>;
+  readonly engines: Pick<Engines, 'named' | 'ranked' | 'all'>;
   readonly changes: Pick<SessionChanges, 'of' | 'add'>;
   readonly releases: Pick<Releases, 'releaseAt'>;
   /** Whether this peer finds that an engine's calls must leave it. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
 import { Counters } from '../../../src/base/counters.ts';
-import { readStatistics } from '../../../src/proxy/media/engine.ts';
+import { readStatistics } from '../../../src/proxy/media/real-engine.ts';
 import { mediaLimits } from '../../../src/proxy/media/limits.ts';
 import { NgClient, type NgResult } from '../../../src/proxy/media/ng-client.ts';
 import { decodeDatagram, encodeDatagram } from '../../../src/proxy/media/ng-codec.ts';
