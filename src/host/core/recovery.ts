@@ -283,7 +283,6 @@ export class Recovery implements SipFeature {
       repairs: new Repairs({
         ...{ ...parts, standIn, presence, log, onOutcome: this.#onOutcome },
         onMoved: (call) => this.#watches.get(call.instance)?.engines.verifyMove(call),
-        onNotMoved: (call) => this.#watches.get(call.instance)?.engines.moveFailed(call),
         onCancelled: (instance) => this.repairLog.add(instance, 'cancelled', world.clock.now()),
       }),
       pace: new TokenBucket(callsBurst, callsPerSecond, world.clock.now()),

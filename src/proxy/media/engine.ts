@@ -17,6 +17,8 @@ export interface Engine {
    * only be paused or out of reach, and may still have its calls.
    */
   readonly isDead: boolean;
+  /** The time of the first failure in the latest series. If the engine has paused, it was paused then. */
+  readonly failingSinceMs: number;
   /** Undefined until a trial call has succeeded. */
   readonly canBundle: boolean | undefined;
   /** Whether small replies arrive and large ones do not, as on a network that drops IP fragments. */

@@ -57,4 +57,8 @@ export const mediaLimits = {
   forkBodyBytesMax: 8_192,
   /** The time without an RTP packet after which a call is offered new ports, if its engine has just been silent. */
   stalledMs: 2_000,
+  /** The same time for an encrypted call, whose audio a move can lose. It exceeds the interval of RTCP (RFC 3550 section 6.2). */
+  stalledEncryptedMs: 10_000,
+  /** The time without a failure after which an engine's next one begins a new series. The checks for stalled calls end within it. */
+  steadyMs: 60_000,
 } as const;

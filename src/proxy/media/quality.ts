@@ -73,12 +73,24 @@ export function packetsFrom(state: SessionState, side: Side): number {
   );
 }
 
-/** Returns the number of RTP packets that the engine has received from both sides, or 0 if the call is on hold. */
-export function twoWayPackets(state: SessionState): number {
+/** What the engine has received at the RTP ports of both sides. */
+export interface Reception {
+  readonly packets: number;
+  readonly lastPacketUnixSeconds: number;
+  readonly isEncrypted: boolean;
+}
+
+/** Returns undefined if the call is on hold. */
+export function receptionOf(state: SessionState): Reception | undefined {
   const audio = sides.flatMap((side) => audioOf(state, side));
-  if (!audio.every(isTwoWay)) return 0;
-  const stats = audio.map((media) => dictionaryOf(streamsOf(media)[0]?.['stats']));
-  return stats.reduce((sum, { packets }) => sum + (numberOf(packets) ?? 0), 0);
+  if (!audio.every(isTwoWay)) return undefined;
+  const streams = audio.map((media) => streamsOf(media)[0] ?? {});
+  const counts = streams.map(({ stats }) => numberOf(dictionaryOf(stats)['packets']) ?? 0);
+  return {
+    packets: counts.reduce((sum, count) => sum + count, 0),
+    lastPacketUnixSeconds: Math.max(...streams.map((it) => numberOf(it['last packet']) ?? 0)),
+    isEncrypted: streams.some((it) => 'crypto suite' in it),
+  };
 }
 
 /** Lists the sides whose audio has not passed the engine, although both have agreed to send and have had the time. */

@@ -37,7 +37,9 @@ export class RealEngine implements Engine {
   /** The reason for which the engine has rejected the latest trial call. It still serves the calls that it has. */
   rejection: string | undefined;
   canBundle: boolean | undefined;
+  failingSinceMs = -Infinity;
   readonly #parts: EngineParts;
+  #failedAtMs = -Infinity;
   #statisticsDueMs = -Infinity;
   #lostStatistics = 0;
   #pongAtMs = -Infinity;
@@ -103,6 +105,9 @@ export class RealEngine implements Engine {
         'a media engine is down; check that rtpengine runs, its listen-ng address, and your firewall',
       );
     this.state = 'down';
+    const nowMs = this.#parts.clock.now();
+    if (nowMs - this.#failedAtMs > mediaLimits.steadyMs) this.failingSinceMs = nowMs;
+    this.#failedAtMs = nowMs;
     this.isDead ||= failure === 'refused';
     this.statistics = undefined;
     // It may return with another configuration or version.

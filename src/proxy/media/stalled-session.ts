@@ -1,26 +1,34 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Engine } from './engine.ts';
 import { mediaLimits } from './limits.ts';
-import { twoWayPackets } from './quality.ts';
+import { receptionOf, type Reception } from './quality.ts';
 import { findAt, type Search } from './queries.ts';
 
 /**
- * Calls back if a session has had audio and now receives none from either side. After a pause of a few seconds, rtpengine
- * ignores every port whose queue has overflowed. Parties that suppress silence look the same, so the session must stay.
+ * Calls back if a session has received audio during a pause of its engine, and now receives none from either side.
+ *
+ * After a pause of a few seconds, rtpengine reads a part of each queue, and then ignores every port whose queue was full.
+ * A call whose last packet is older than the pause has had empty queues, and is only quiet. Parties that fall silent
+ * during the pause look like stalled ports, so the session must stay.
  */
 export function checkForStall(
   engine: Engine,
   search: Search,
-  clock: Clock,
+  clock: Clock & { readonly unixMs: () => number },
   stalled: () => void,
 ): void {
-  const { offerMs, stalledMs } = mediaLimits;
-  findAt(engine, search, offerMs, (first) => {
-    const packets = typeof first === 'string' ? 0 : twoWayPackets(first);
-    if (packets === 0) return;
-    clock.schedule(clock.now() + stalledMs, () =>
-      findAt(engine, search, offerMs, (second) => {
-        if (typeof second !== 'string' && twoWayPackets(second) === packets) stalled();
+  const { offerMs, stalledMs, stalledEncryptedMs } = mediaLimits;
+  const pausedAtUnixMs = clock.unixMs() - (clock.now() - engine.failingSinceMs);
+  const query = (done: (reception: Reception) => void): void =>
+    findAt(engine, search, offerMs, (found) => {
+      const reception = typeof found === 'string' ? undefined : receptionOf(found);
+      if (reception !== undefined) done(reception);
+    });
+  query(({ packets, lastPacketUnixSeconds, isEncrypted }) => {
+    if (packets === 0 || lastPacketUnixSeconds < Math.floor(pausedAtUnixMs / 1_000)) return;
+    clock.schedule(clock.now() + (isEncrypted ? stalledEncryptedMs : stalledMs), () =>
+      query((later) => {
+        if (later.packets === packets) stalled();
       }),
     );
   });

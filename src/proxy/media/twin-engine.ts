@@ -31,6 +31,10 @@ export class TwinEngine implements Engine {
     return this.real.isDead;
   }
 
+  get failingSinceMs(): number {
+    return this.real.failingSinceMs;
+  }
+
   get canBundle(): boolean | undefined {
     return this.real.canBundle;
   }

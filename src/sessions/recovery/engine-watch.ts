@@ -3,7 +3,7 @@ import type { Engine } from '../../proxy/media/engine.ts';
 import { packetsFrom } from '../../proxy/media/quality.ts';
 import { findAt, type Found } from '../../proxy/media/queries.ts';
 import { checkForStall } from '../../proxy/media/stalled-session.ts';
-import { leavingOf } from './former-engine.ts';
+import { hasReturned, leavingOf } from './former-engine.ts';
 import { recoveryLimits } from './limits.ts';
 import { sessionOf, type Anchored, type MediaParts } from './media-session.ts';
 import type { Poll } from './poll.ts';
@@ -65,11 +65,6 @@ export class EngineWatch {
     findAt(engine, { callId, session }, recoveryLimits.queryMs, (found) => {
       if (typeof found !== 'string') this.#movedAtMs.delete(`${call.key} ${engine.name}`);
     });
-  }
-
-  /** Restarts the pause before the next move, because a move may take long to fail. */
-  moveFailed({ key, leaving }: Call): void {
-    if (leaving) this.#pause(key, leaving.engine);
   }
 
   /** Removes the entries of calls that have ended. */
@@ -151,7 +146,7 @@ export class EngineWatch {
     this.#queried.add(key);
     findAt(engine, { callId, session }, recoveryLimits.queryMs, (found) => {
       this.#queried.delete(key);
-      if (typeof found !== 'string') return this.#countPackets(key, found);
+      if (typeof found !== 'string') return this.#found(key, found);
       // A silent engine may only be out of this peer's reach.
       const isDown = this.#parts.isEngineLost(engine) && this.#poll.isEngineDown(engine.real.name);
       if (!movesMedia() || (found !== 'absent' && !isDown)) return;
@@ -161,6 +156,7 @@ export class EngineWatch {
       clock.schedule(clock.now() + (isDown ? 0 : recoveryLimits.deniedMs), () => {
         const call = calls.get(this.#instance, key);
         if (call === undefined || this.#anchoredOf(call)?.engine !== engine) return;
+        if (found !== 'absent' && hasReturned(call)) return;
         // Another query has moved the call meanwhile, or is about to.
         if (dueMs !== undefined && dueMs !== this.#dueMs.get(key)) return;
         if (!this.#rounds.has(engine.real)) this.#rounds.set(engine.real, calls.of(this.#instance));
@@ -186,19 +182,22 @@ export class EngineWatch {
   }
 
   #move(call: Call, { name }: Engine, mayStillRelay: boolean): void {
-    const { calls } = this.#parts;
+    const { calls, clock } = this.#parts;
     const { key, partySdp } = call;
-    this.#pause(key, name);
+    this.#movedAtMs.set(`${key} ${name}`, clock.now());
+    // The next query must find that pause over.
+    this.#dueMs.set(key, clock.now() + recoveryLimits.moveAgainMs + recoveryLimits.checkMs);
     const leaving = mayStillRelay ? leavingOf(call, name) : null;
     if (partySdp)
       calls.update(this.#instance, key, { leaving, task: { cause: 'engine', step: 0 } });
   }
 
-  #pause(key: string, engine: string): void {
-    const nowMs = this.#parts.clock.now();
-    this.#movedAtMs.set(`${key} ${engine}`, nowMs);
-    // The next query must find that pause over.
-    this.#dueMs.set(key, nowMs + recoveryLimits.moveAgainMs + recoveryLimits.checkMs);
+  /** An engine that reports a call has ended its false alarm, so its next failure may move the call again. */
+  #found(key: string, found: Found): void {
+    const { calls } = this.#parts;
+    const call = calls.get(this.#instance, key);
+    if (call && hasReturned(call)) calls.update(this.#instance, key, { leaving: null });
+    this.#countPackets(key, found);
   }
 
   #countPackets(key: string, found: Found): void {

@@ -25,6 +25,14 @@ export function returnToFormer(call: Call, { cause, step }: Task, parts: MediaPa
   return step === 1 && relayedSdp !== '' ? { cause, step: 2, isReturn: true } : null;
 }
 
+/**
+ * Whether the server has had to return from the latest move. The call was silent meanwhile, so that move is not repeated
+ * while the engine only looks dead.
+ */
+export function hasReturned({ leaving, task }: Call): boolean {
+  return Boolean(leaving) && !task;
+}
+
 /** Returns the SDP that the server had before a move, with a version above that of the new engine (RFC 3264 section 8). */
 export function formerSdpOf({ relayedSdp = '', partySdp = '' }: Call, unixMs: number): string {
   const lead = BigInt(versionOf(partySdp) ?? 0) - BigInt(versionOf(relayedSdp) ?? 0);

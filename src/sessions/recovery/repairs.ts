@@ -65,7 +65,6 @@ export interface RepairParts extends MediaParts {
     newInstance?: string,
   ) => void;
   readonly onMoved: (call: Call) => void;
-  readonly onNotMoved: (call: Call) => void;
   readonly onCancelled: (instance: string) => void;
 }
 
@@ -397,11 +396,12 @@ export class Repairs {
     if (joinsNewServer(task)) return this.#drop(call, 'unreachable', true, response);
     const isOver = response?.status === 481 && !this.#mayPass(call, task, response);
     const next = isOver ? null : returnToFormer(call, task, this.#parts);
-    this.#parts.calls.update(call.instance, call.key, { task: next });
+    this.#parts.calls.update(call.instance, call.key, {
+      task: next,
+      ...(call.leaving && !next && { leaving: null }),
+    });
     if (isOver) this.#stopCounting(call);
-    if (task.step > 1) return;
-    this.#report(call, 'not-moved', response);
-    this.#parts.onNotMoved(call);
+    if (task.step <= 1) this.#report(call, 'not-moved', response);
   }
 
   /**

@@ -91,7 +91,10 @@ export interface Facts {
   readonly partyAudio: string;
   /** The party's latest SDP as the server has got it from a media engine. It is empty if it was too large. */
   readonly relayedSdp: string;
-  /** The engine that a move leaves if that may still relay the call, and a hash of `relayedSdp` at the start of the move. */
+  /**
+   * The engine that a move leaves if that may still relay the call, and a hash of `relayedSdp` at the start of the move.
+   * It outlasts only a move from which the server has returned.
+   */
   readonly leaving: { readonly engine: string; readonly sdpHash: string } | null;
   /** The CSeq number of the latest request of each side, before any translation. */
   readonly serverSequence: number;

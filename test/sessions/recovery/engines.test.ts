@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SipMonitor } from '../../../src/cluster/availability/sip-monitor.ts';
+import { featureLevels } from '../../../src/cluster/features.ts';
 import { mediaLimits } from '../../../src/proxy/media/limits.ts';
-import { textOf } from '../../../src/proxy/media/ng-codec.ts';
+import { textOf, type Dictionary } from '../../../src/proxy/media/ng-codec.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
+import { announceLevel } from '../../sim/announce-level.ts';
 import { endpointOf } from '../../sim/site/sdp.ts';
 import { relayedTo, type SimulatedEngine } from '../../sim/site/simulated-engine.ts';
 import type { Call, Dialog } from '../../sim/site/strict-agent.ts';
@@ -36,6 +38,26 @@ function singleCall(isAlone = false) {
   const ends = [rig.dialogOf(call), rig.legOf(call).dialog];
   const ports = () => ends.map(({ remoteSdp }) => endpointOf(remoteSdp));
   return { rig, party, call, engine: engine!, other: other!, ports };
+}
+
+/** Pauses an engine for 10 s. Afterwards it reports no further RTP, and by default has read the last packet as it resumed. */
+function stall(
+  rig: RecoverySite,
+  engine: SimulatedEngine,
+  lastPacketMs = 10_000,
+  more: Dictionary = {},
+): void {
+  const lastPacket = Math.floor(
+    (rig.site.cluster.running[0]!.core.world.clock.unixMs() + lastPacketMs) / 1_000,
+  );
+  const stream = () => ({
+    'local port': 30_000,
+    'last packet': lastPacket,
+    stats: { packets: 100 },
+    ...more,
+  });
+  engine.report = { flags: ['send', 'recv'], stream };
+  engine.freeze(10_000);
 }
 
 describe('media.recover', () => {
@@ -217,26 +239,54 @@ describe('media.recover', () => {
     it(`makes ${offers} offers in a call whose audio ${audio} after a silence of its engine`, () => {
       const { rig, engine, struck, calls } = anchoredSite();
       const packets = () => 100 + Math.floor(rig.site.cluster.clock.nowMs * packetsPerMs);
+      stall(rig, engine);
+      const stalled = engine.report.stream!('');
       engine.report = {
         flags: [...flags],
-        stream: () => ({ 'local port': 30_000, stats: { packets: packets() } }),
+        stream: () => ({ ...stalled, stats: { packets: packets() } }),
       };
-      engine.freeze(10_000);
       rig.run(30_000);
       for (const { callId } of struck)
         assert.equal(rig.requestsAt('party', callId, 'INVITE').length, offers);
       assert.ok(calls.every((call) => rig.hasAudio(call)));
     });
 
-  const falseAlarms: Record<string, (engine: SimulatedEngine) => void> = {
-    'a firewall rejects the control packets': (engine) => {
-      engine.receive = (_datagram, _reply, refuse) => refuse();
-    },
-    'both parties are silent after a pause': (engine) => {
-      const stream = () => ({ 'local port': 30_000, stats: { packets: 100 } });
-      engine.report = { flags: ['send', 'recv'], stream };
-      engine.freeze(10_000);
-    },
+  it('leaves a call alone whose parties have been quiet since before the pause', () => {
+    const { rig, call, engine } = singleCall();
+    stall(rig, engine, -300);
+    rig.run(90_000);
+    assert.deepEqual(rig.requestsAt('server', call.callId, 'INVITE').slice(1), []);
+  });
+
+  it('moves a call that has stalled in the first of two close pauses', () => {
+    const { rig, engine } = singleCall();
+    stall(rig, engine);
+    rig.run(12_000);
+    engine.freeze(10_000);
+    rig.run(30_000);
+    assert.equal(rig.count('lost_calls', 'moved'), 1);
+  });
+
+  for (const [talks, moves] of [
+    [true, 0],
+    [false, 1],
+  ] as const)
+    it(`makes ${moves} moves of an SRTP call that ${talks ? 'is quiet for 9 s after' : 'stalls in'} a pause`, () => {
+      const { rig, engine } = singleCall();
+      const stats = { packets: 100 };
+      stall(rig, engine, 10_000, { 'crypto suite': 'AES_CM_128_HMAC_SHA1_80', stats });
+      rig.run(19_000);
+      if (talks) stats.packets++;
+      rig.run(10_000);
+      assert.equal(rig.count('lost_calls', 'moved'), moves);
+    });
+
+  const block = (_rig: RecoverySite, engine: SimulatedEngine): void => {
+    engine.receive = (_datagram, _reply, refuse) => refuse();
+  };
+  const falseAlarms = {
+    'a firewall rejects the control packets': block,
+    'both parties fall silent during a pause': stall,
   };
   for (const [alarm, raise] of Object.entries(falseAlarms))
     for (const direction of ['incoming', 'outgoing'])
@@ -258,7 +308,7 @@ describe('media.recover', () => {
           for (const agent of rejecters[rejecter]) agent.offerRejection = 488;
           const engine = rig.site.engines.find(({ sessions }) => sessions.length > 0)!;
           const [session] = engine.sessions;
-          raise(engine);
+          raise(rig, engine);
           rig.run(30_000);
           assert.equal(rig.count('lost_calls', rejecter === 'nobody' ? 'moved' : 'not-moved'), 1);
           assert.ok(rig.areConnected(rig.dialogOf(call), callee));
@@ -273,13 +323,11 @@ describe('media.recover', () => {
           if (rejecter !== 'nobody') rig.finish();
         });
 
-  const stall = falseAlarms['both parties are silent after a pause']!;
-
   it('gives a stalled call new ports at the only engine, after each pause', () => {
     const { rig, call, engine, ports } = singleCall(true);
     for (let pause = 0; pause < 3; pause++) {
       const before = ports();
-      stall(engine);
+      stall(rig, engine);
       rig.run(80_000);
       assert.ok(ports().every((port) => !before.includes(port)));
       assert.equal(rig.request(rig.dialogOf(call), 'INVITE').status, 200);
@@ -294,7 +342,7 @@ describe('media.recover', () => {
     const { rig, party, call, engine, ports } = singleCall(true);
     const before = ports();
     party.offerRejection = 488;
-    stall(engine);
+    stall(rig, engine);
     rig.run(30_000);
     assert.equal(rig.count('lost_calls', 'not-moved'), 1);
     assert.deepEqual(ports(), before);
@@ -305,7 +353,7 @@ describe('media.recover', () => {
 
   it('moves a call with new ports on if its engine dies', () => {
     const { rig, call, engine, other } = singleCall(true);
-    stall(engine);
+    stall(rig, engine);
     rig.run(30_000);
     assert.equal(engine.history.length, 2);
     other.start();
@@ -313,19 +361,80 @@ describe('media.recover', () => {
     rig.untilAudio([call], 10_000);
   });
 
-  it('returns the server after the first timeout of the party, and then waits', () => {
-    const { rig, party, call, engine, ports } = singleCall();
+  it('gives a stalled call no second session while a peer would not find it', () => {
+    const { rig, call, engine } = singleCall(true);
+    announceLevel(rig.site.cluster, 'p1', featureLevels.twinEngines - 1);
+    stall(rig, engine);
+    rig.run(30_000);
+    assert.equal(engine.history.length, 1);
+    assert.deepEqual(rig.requestsAt('party', call.callId), []);
+  });
+
+  for (const move of ['has succeeded', 'was rejected', 'is under way'])
+    for (const side of ['party', 'server'])
+      it(`deletes both sessions at one engine if the ${side} hangs up after a move that ${move}`, () => {
+        for (const peer of ['p1', 'p2', 'p3']) {
+          const { rig, party, call, engine } = singleCall(true);
+          if (move === 'was rejected') party.offerRejection = 488;
+          if (move === 'is under way') party.intercepts = ({ method }) => method === 'INVITE';
+          stall(rig, engine);
+          rig.run(20_000);
+          assert.equal(engine.history.length, 2);
+          // The sprayer sends the BYE to the one peer that it still reaches.
+          for (const other of ['p1', 'p2', 'p3']) if (other !== peer) rig.site.unplugged.add(other);
+          rig.site.checkHealth();
+          (side === 'party' ? rig.dialogOf(call) : rig.legOf(call).dialog).hangUp();
+          rig.run(2_000);
+          assert.deepEqual(engine.sessions, []);
+        }
+      });
+
+  /** Lets a move fail after a false alarm, because the party ignores its re-INVITE. */
+  function returnedCall() {
+    const single = singleCall();
+    const { rig, party, engine, ports } = single;
     const before = String(ports());
     party.intercepts = ({ method }) => method === 'INVITE';
-    engine.receive = (_datagram, _reply, refuse) => refuse();
+    block(rig, engine);
     const isSplit = () => String(ports()) !== before;
     rig.until(isSplit, 10_000);
     rig.until(() => !isSplit(), recoveryLimits.answerMs + 5_000);
-    rig.run(recoveryLimits.moveAgainMs - 2_000);
-    assert.ok(!isSplit());
-    party.intercepts = undefined;
-    rig.until(() => rig.count('lost_calls', 'moved') === 1, 10_000);
+    return {
+      ...single,
+      offers: () => rig.requestsAt('server', single.call.callId, 'INVITE').length,
+    };
+  }
+
+  it('does not repeat a move from which the server had to return, even at another peer', () => {
+    const { rig, call, offers } = returnedCall();
+    const before = offers();
+    rig.run(2 * recoveryLimits.moveAgainMs);
+    rig.site.killPeer(rig.ownerOf(rig.legOf(call).name), 'process');
+    rig.site.checkHealth();
+    rig.run(2 * recoveryLimits.moveAgainMs);
+    assert.equal(offers(), before);
     assert.ok(rig.hasAudio(call));
+  });
+
+  for (const fault of ['has lost the call', 'has recovered and dies'])
+    it(`moves a returned call again if its engine ${fault}`, () => {
+      const { rig, party, call, engine } = returnedCall();
+      party.intercepts = undefined;
+      Reflect.deleteProperty(engine, 'receive');
+      if (fault !== 'has lost the call') rig.run(recoveryLimits.moveAgainMs);
+      engine.crash();
+      if (fault === 'has lost the call') engine.start();
+      rig.untilAudio([call], recoveryLimits.moveAgainMs);
+    });
+
+  it('repeats a move that the server has rejected, because that has cost no audio', () => {
+    const { rig, call, engine } = singleCall();
+    const { server } = rig.legOf(call);
+    server.offerRejection = 488;
+    engine.crash();
+    rig.run(10_000);
+    server.offerRejection = undefined;
+    rig.untilAudio([call], recoveryLimits.moveAgainMs);
   });
 
   for (const [alarm, raise] of Object.entries(falseAlarms))
@@ -337,7 +446,7 @@ describe('media.recover', () => {
       rig.run(5_000);
       const before = ports();
       party.offerRejection = 488;
-      raise(other);
+      raise(rig, other);
       rig.run(30_000);
       assert.equal(rig.count('lost_calls', 'not-moved'), 1);
       assert.deepEqual(ports(), before);
@@ -349,7 +458,7 @@ describe('media.recover', () => {
     rig.crash(rig.legOf(calls[0]!).name);
     rig.untilAudio(calls, 10_000);
     rig.run(5_000);
-    stall(engine);
+    stall(rig, engine);
     rig.run(30_000);
     assert.equal(rig.count('lost_calls', 'moved'), struck.length);
     assert.ok(calls.every((call) => rig.hasAudio(call)));
