@@ -23,7 +23,6 @@ const adapters = {
   discovery: ['protocol/gossip', 'protocol/ring', 'host/io/dns'],
   dns: ['protocol/dcr'],
   gossip: ['protocol/gossip', 'host/io/accept'],
-  hep: ['host/io/udp'],
   http: ['protocol/http', 'host/io/accept', 'host/io/udp'],
   link: ['protocol/sip', 'protocol/http'],
   'node-internals': [],
@@ -39,6 +38,9 @@ const adapters = {
 };
 
 const folders = (...names) => `^src/(${names.flat().join('|')})/`;
+
+/** The files of a feature that may do I/O. */
+const hostedParts = '^src/host/features/[^/]+/hosted/';
 
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to });
 
@@ -68,16 +70,32 @@ module.exports = {
       'pure-code-does-no-io',
       // The number library is loaded on first use, which needs `node:module`. The demo is a module like a user's.
       {
-        path: folders(pure, 'host/core'),
-        pathNot: ['/number-library\\.ts$', folders('sessions/demo')],
+        path: folders(pure, 'host/core', 'host/features'),
+        pathNot: [hostedParts, '/number-library\\.ts$', folders('sessions/demo')],
       },
       { dependencyTypes: ['core'], pathNot: '^(node:)?(async_hooks|buffer|crypto|zlib)$' },
     ),
     // The core reaches I/O only through its `World`, so that the simulator can run it. It may name the types.
     forbid(
       'core-does-no-io',
-      { path: folders('host/core') },
+      { path: folders('host/core', 'host/features'), pathNot: hostedParts },
       { path: folders('host/io', 'host/admin'), dependencyTypesNot: ['type-only'] },
+    ),
+    // The simulator loads every feature, and must load no I/O with it.
+    forbid(
+      'hosted-parts-are-imported-on-demand',
+      { pathNot: hostedParts },
+      { path: hostedParts, dependencyTypesNot: ['dynamic-import'] },
+    ),
+    forbid(
+      'only-the-list-knows-a-feature',
+      { path: '^src/', pathNot: '^src/host/features/([^/]+/|index\\.ts$)' },
+      { path: '^src/host/features/[^/]+/', pathNot: '/limits\\.ts$' },
+    ),
+    forbid(
+      'features-stand-alone',
+      { path: '^src/host/features/([^/]+)/' },
+      { path: '^src/host/features/[^/]+/', pathNot: '^src/host/features/$1/' },
     ),
     ...Object.entries(adapters).map(([name, adapted]) =>
       only(`io-${name}-uses-its-own-protocols`, folders(`host/io/${name}`), [

@@ -9,6 +9,7 @@ const pure = [
   'sessions/{replication,recovery,module}',
   'observability',
   'host/core',
+  'host/features',
 ].map((folder) => `src/${folder}/**/*.ts`);
 
 const impureGlobals = [
@@ -211,6 +212,10 @@ export default defineConfig({
           },
         ],
       },
+    },
+    {
+      files: ['src/host/features/*/hosted/**/*.ts'],
+      rules: { 'no-restricted-globals': 'off', 'no-restricted-properties': 'off' },
     },
     { files: ['test/**/*.ts', 'bench/**/*.ts'], rules: { complexity: 'off' } },
   ],

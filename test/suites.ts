@@ -12,7 +12,7 @@ import type { Suite } from './support/suite.ts';
 const longComputations = [
   'architecture',
   'index',
-  'cluster/acme/year-of-faults',
+  'host/features/acme/year-of-faults',
   'bench/growth',
   'chaos/{chaos,database,installed,known-defects,scorecard,single-faults}',
   'cluster/recorded/complete',

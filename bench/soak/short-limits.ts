@@ -12,7 +12,7 @@ import { applicationLimits } from '../../src/sessions/module/limits.ts';
 import { windowLimits } from '../../src/proxy/overload/limits.ts';
 import { sessionLimits } from '../../src/sessions/replication/limits.ts';
 import { stampLimits } from '../../src/cluster/routing/limits.ts';
-import { banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
+import { banLimits } from '../../src/host/features/bans/limits.ts';
 import {
   forwardingLimits,
   pipelineLimits,

@@ -83,13 +83,13 @@ export class Carriers {
   }
 
   /** Starts the lookups of source names and the gateway probes of a peer, as `peer/sip-io.ts` does. */
-  start({ core: { sip } }: SimulatedPeer<unknown>): void {
+  start({ core: { features, sip } }: SimulatedPeer<unknown>): void {
     if (this.#trunks.length === 0) return;
-    sip.trunks.sources.start(
+    features.trunks.sources.start(
       (name, found) => found({ addresses: [this.#resolve(name)] }),
       () => undefined,
     );
-    sip.trunks.startProbes(sip.options!);
+    features.trunks.startProbes(sip.options!);
   }
 
   phoneOf(name: string, gateway?: string): Phone {

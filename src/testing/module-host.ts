@@ -35,8 +35,8 @@ export function hostModule(
     const sessions = core.sessions!.store;
     const write = (message: Buffer): void =>
       peer.run(() => {
-        if (peer.traceSent(message)) core.sip.sipRequest(message);
-        else core.sip.sipResponse(message);
+        if (peer.traceSent(message)) core.outlet.sipRequest(message);
+        else core.outlet.sipResponse(message);
       });
     const word = (): string =>
       Math.floor(random() * 0x1_0000_0000)
@@ -55,18 +55,7 @@ export function hostModule(
       view: () => core.view(),
       keys: () => core.world.rules.keys,
       http: core.http.memoryContext(),
-      outlet: {
-        legs: core.sip.legs,
-        pages: core.sip.pages,
-        running: core.sip.running,
-        sipResponse: write,
-        sipRequest: write,
-        publicAddress: () => core.sip.publicAddress(),
-        lastTargetSinceMs: (invite) => core.sip.lastTargetSinceMs(invite),
-        isTrustedDestination: (uri, routes) => core.sip.isTrustedDestination(uri, routes),
-        callResumed: (...call) => core.sip.callResumed(...call),
-        callTaken: (callId) => core.sip.callTaken(callId),
-      },
+      outlet: { ...core.outlet, sipResponse: write, sipRequest: write },
       log: (level, message) => log(name, level, message),
       clock,
       schedule: clock.schedule,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { callCountLimits, probeLimits } from '../../src/cluster/calls/limits.ts';
 import { sessionLimits } from '../../src/sessions/replication/limits.ts';
-import { banDefaults, banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
+import { banDefaults, banLimits } from '../../src/host/features/bans/limits.ts';
 import { transactionLimits } from '../../src/protocol/sip/limits.ts';
 import { collidingKeys } from '../sim/own-sessions/site.ts';
 import { hasAudio } from '../sim/site/simulated-engine.ts';

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { hashedShardOf } from '../../src/cluster/tables/index.ts';
+import { bans as banFeature } from '../../src/host/features/bans/index.ts';
 import { explain } from '../../src/observability/diagnostics/explain/explain.ts';
-import { banLimits } from '../../src/proxy/sip-proxy/bans/limits.ts';
+import { banLimits } from '../../src/host/features/bans/limits.ts';
 import type { ConfigKeys } from '../../src/testing/configs.ts';
 import { logIn, PasswordCheck, type Login } from './site/passwords.ts';
 import { clientTransports, publicAddressOf, type ClientTransport } from './site/peer-sockets.ts';
@@ -86,13 +87,16 @@ class GuardedSite {
   /** Asserts that every running process has exactly these entries. */
   assertBans(expected: readonly string[]): void {
     for (const { name, core, defects } of this.site.cluster.running) {
-      const texts = core.bans().map((it) => `${it.kind} ${it.address} ${it.account ?? '*'}`);
+      const texts = core.features
+        .of(banFeature)
+        .list.all()
+        .map((it) => `${it.kind} ${it.address} ${it.account ?? '*'}`);
       assert.deepEqual([name, texts.toSorted(), defects], [name, expected.toSorted(), []]);
     }
   }
 
   list(peer = 'p1') {
-    return this.site.cluster.peer(peer).core.sip.bans.list;
+    return this.site.cluster.peer(peer).core.features.of(banFeature).list;
   }
 
   count(name: string, reason: string): number {

@@ -156,7 +156,7 @@ it('the mediaOptions of a trunk and its listener apply to all its SDPs, through 
       [`${common} ${last}`, '', 'private link', '30'],
     ],
   );
-  const { engines } = media.site.cluster.peer('p1').core.sip.media.status!;
+  const { engines } = media.site.cluster.peer('p1').core.features.media.status!;
   assert.deepEqual(engines[0]!.missingInterfaces, ['link']);
 });
 

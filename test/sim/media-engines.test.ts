@@ -107,7 +107,7 @@ it('the second fork of a call gets 500 if the engines have failed since the firs
 
 describe('an engine that rejects calls', () => {
   const statusOf = ({ site }: MediaSite): unknown =>
-    site.cluster.peer('p1').core.sip.media.status!.engines.map((it) => it.cause ?? it.state);
+    site.cluster.peer('p1').core.features.media.status!.engines.map((it) => it.cause ?? it.state);
 
   it('is found without any call, gets no new ones, and returns', () => {
     const media = new MediaSite();
@@ -156,7 +156,7 @@ describe('on a network that drops IP fragments', () => {
       media.behaviour = () => ({ rejection: 486 });
       media.calls();
       media.finish(calls, waitMs > 0 ? 100 : mediaLimits.releaseMs + 2_000);
-      const { engines } = media.site.cluster.peer('p1').core.sip.media.status!;
+      const { engines } = media.site.cluster.peer('p1').core.features.media.status!;
       assert.ok(engines.every(({ state, losesFragments }) => state === 'up' && losesFragments));
     });
 });
@@ -235,7 +235,7 @@ it('new calls are shared by weight', () => {
 });
 
 function setDraining({ site }: MediaSite, engine: string, isDraining: boolean): void {
-  site.cluster.peer('p1').core.sip.media.engines.setDraining(engine, isDraining);
+  site.cluster.peer('p1').core.features.media.engines.setDraining(engine, isDraining);
 }
 
 describe('running calls keep their path, and new calls follow', () => {

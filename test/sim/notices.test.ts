@@ -123,7 +123,8 @@ describe('a blocked gossip port', () => {
 
   it('hides the failed probes of a trunk, whose responses may end at the expelled peer', async () => {
     const hosts = new Hosts({ trunks: [{ name: 'acme', gateways: ['203.0.113.1'] }] });
-    for (const { core } of hosts.cluster.running) core.sip.trunks.startProbes(core.sip.options!);
+    for (const { core } of hosts.cluster.running)
+      core.features.trunks.startProbes(core.sip.options!);
     await hosts.run(10);
     hosts.silent = 'p2';
     await hosts.run(7);

@@ -40,7 +40,7 @@ function startWithTrunk(): TrunkSite {
   for (const { core } of rig.site.cluster.running) {
     core.monitor.start({ version: '1.2.3', notices: () => [] });
     core.membership.start();
-    core.sip.trunks.startProbes(core.sip.options);
+    core.features.trunks.startProbes(core.sip.options);
   }
   rig.run(1_000);
   return rig;
@@ -284,9 +284,9 @@ describe('the cluster overview', () => {
     ];
     const simulation = start({ config: () => ({ trunks }) });
     for (const { core } of simulation.running) {
-      const { table } = core.sip.trunks;
+      const { table } = core.features.trunks;
       const address = '203.0.113.5:5060';
-      core.sip.trunks.stopProbes();
+      core.features.trunks.stopProbes();
       table.setHealth(table.all[0]!, [{ gateway: address, address, state: 'down' }]);
     }
     traffic(simulation, 20);
@@ -334,7 +334,7 @@ describe('the cluster overview', () => {
       const trunks = [{ name: 'carrier', sources: ['203.0.113.0/24'], gateways: [gateway] }];
       const simulation = start({ config: () => ({ trunks }) });
       for (const name of everyone) {
-        const monitor = simulation.peer(name).core.sip.trunks;
+        const monitor = simulation.peer(name).core.features.trunks;
         monitor.stopProbes();
         monitor.table.setHealth(monitor.table.all[0]!, [{ gateway, address, state: 'down' }]);
       }

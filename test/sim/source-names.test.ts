@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { sourceNameLimits as limits } from '../../src/proxy/sip-proxy/limits.ts';
+import { bans as banFeature } from '../../src/host/features/bans/index.ts';
 import {
   SourceNames,
   type FoundAddresses,
@@ -120,7 +121,7 @@ describe('A DNS name in the sources of a trunk', () => {
     });
     const { running, clock } = site.cluster;
     for (const [at, { core }] of running.entries())
-      core.sip.trunks.sources.start(
+      core.features.trunks.sources.start(
         (_, found) => found(at === 0 ? { addresses: [one] } : down),
         ignore,
       );
@@ -138,10 +139,10 @@ describe('A DNS name in the sources of a trunk', () => {
     assert.deepEqual([...seen.values()], Array(20).fill('acme'));
     for (const { core } of running) {
       assert.deepEqual(
-        [one, two].map((address) => core.sip.bans.isExempt(address)),
+        [one, two].map((address) => core.features.of(banFeature).isExempt(address)),
         [true, false],
       );
-      assert.deepEqual(core.sip.trunks.monitor.status[0]!.sourceNames![0]!.addresses, [one]);
+      assert.deepEqual(core.features.trunks.monitor.status[0]!.sourceNames![0]!.addresses, [one]);
     }
   });
 });

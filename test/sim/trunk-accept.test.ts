@@ -300,7 +300,7 @@ describe('a trunk with accept', () => {
   it('shares the trunks of a limited number of INVITEs', (t) => {
     lowerLimits(t, loginLimits, { invitesMax: 100 });
     const { core, counters } = new Rig().site.cluster.peer('p1');
-    const { share, trunkOf } = core.sip.services.trunkLogins!;
+    const { share, trunkOf } = core.features.services.trunkLogins!;
     for (let cseq = 0; cseq <= loginLimits.invitesMax; cseq++) share(invite(cseq), 'acme');
     assert.deepEqual([trunkOf(invite(0)), trunkOf(invite(1))], [undefined, 'acme']);
     assert.equal(counters.get('trunk_logins', 'invites-full'), 1);

@@ -353,7 +353,7 @@ describe('a trunk with an account', () => {
       ];
       rig.configure(registering);
       rig.run(30_000);
-      const { registrant } = rig.site.cluster.peer('p1').core.sip.trunks.accounts;
+      const { registrant } = rig.site.cluster.peer('p1').core.features.trunks.accounts;
       assert.equal(registrant.attemptAt('acme')?.state, 'rejected');
       assert.equal(rig.carrier.of('REGISTER').length, 2);
     });

@@ -92,7 +92,7 @@ class Trunked {
   /** Returns the distinct numbers of calls that the processes count. */
   counts(direction: Direction): number[] {
     const counts = this.site.cluster.running.map(
-      ({ core }) => core.sip.trunks.monitor.status[0]![direction]!.calls,
+      ({ core }) => core.features.trunks.monitor.status[0]![direction]!.calls,
     );
     return [...new Set(counts)];
   }
@@ -343,7 +343,7 @@ describe('the limits of a trunk', () => {
     rig.site.cluster.clock.after(5_000, () => (isLosing = false));
     assert.deepEqual(tally(rig.place('incoming', 8)), { 200: 3, 486: 5 });
     const rejected = rig.site.cluster.running.map(
-      ({ core }) => core.sip.trunks.monitor.status[0]!.incoming!.rejected.callsPerSecond,
+      ({ core }) => core.features.trunks.monitor.status[0]!.incoming!.rejected.callsPerSecond,
     );
     assert.deepEqual(rejected.sort(), [0, 0, 5]);
   });
@@ -428,7 +428,7 @@ describe('the limits of a trunk', () => {
       /^acme +not probed +2 of 3 +3 of 3, max 50\/s +37 out /mu,
     );
 
-    const metrics = trunkMetrics({ trunks: core.sip.trunks.monitor.status }).join('');
+    const metrics = trunkMetrics({ trunks: core.features.trunks.monitor.status }).join('');
     for (const line of [
       'sailring_trunk_calls{trunk="acme",direction="in"} 2',
       'sailring_trunk_limit{trunk="acme",direction="out",limit="callsPerSecond"} 50',

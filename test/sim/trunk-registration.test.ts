@@ -88,7 +88,7 @@ describe('the binding of a peer that stops', () => {
       rig.carrier.registrations.set('sip:account@192.0.2.9', phone);
       rig.configure(registering);
       rig.run(3_000);
-      const { registrant } = rig.site.cluster.peer('p1').core.sip.trunks.accounts;
+      const { registrant } = rig.site.cluster.peer('p1').core.features.trunks.accounts;
       assert.equal(await stop(rig, [registrant.attemptAt('acme')!.peer]), 0);
       assert.deepEqual(removalsOf(rig), []);
     });
@@ -125,7 +125,7 @@ describe('a redirected REGISTER', () => {
   }
 
   const attemptOf = (rig: TrunkSite) =>
-    rig.site.cluster.peer('p1').core.sip.trunks.accounts.registrant.attemptAt('acme');
+    rig.site.cluster.peer('p1').core.features.trunks.accounts.registrant.attemptAt('acme');
 
   it('goes to the preferred Contact, and so do calls and its removal', () => {
     const rig = redirected('<sip:203.0.113.1>;q=0.5, <sip:203.0.113.2;x=1?Subject=a>;q=0.9');

@@ -81,7 +81,7 @@ class TwoCarriers extends TrunkSite {
   get outgoingCalls(): number[] {
     return this.site.cluster
       .peer('p2')
-      .core.sip.trunks.monitor.status.map((it) => it.outgoing!.calls);
+      .core.features.trunks.monitor.status.map((it) => it.outgoing!.calls);
   }
 }
 
@@ -185,7 +185,8 @@ for (const [fault, globex] of Object.entries({
     const rig = new TwoCarriers(acme, { ...globex, ...probed });
     rig.carrier.needsPassword = false;
     rig.gateways[0]!.behaviour = () => ({ delayMs: 5_000, ringMs: 10 });
-    for (const { core } of rig.site.cluster.running) core.sip.trunks.startProbes(core.sip.options!);
+    for (const { core } of rig.site.cluster.running)
+      core.features.trunks.startProbes(core.sip.options!);
     rig.run(30_000);
     assert.equal(rig.fateOf(rig.dial('999')), 'acme');
   });

@@ -42,7 +42,7 @@ describe('the status of a trunk with an account', () => {
       /^acme +by p\d at 203\.0\.113\.1:5060 +GB national: 0 in, 1 out$/mu,
     );
     const { core } = rig.site.cluster.peer('p2');
-    const metrics = trunkMetrics({ trunks: core.sip.trunks.monitor.status }).join('');
+    const metrics = trunkMetrics({ trunks: core.features.trunks.monitor.status }).join('');
     assert.match(metrics, /^sailring_trunk_registered\{trunk="acme"\} 1$/mu);
 
     const bytes = serialize([
@@ -79,7 +79,7 @@ describe('the status of a trunk with an account', () => {
     const rig = watchedSite({ sources: ['sip.acme.example'] });
     let addresses: string[] = [];
     for (const { core } of rig.site.cluster.running)
-      core.sip.trunks.sources.start(
+      core.features.trunks.sources.start(
         (_, found) => found({ addresses }),
         () => undefined,
       );

@@ -21,14 +21,14 @@ describe('two sites that name each other as trunk gateways', () => {
         isListening: () => true,
         receive: (bytes) => sites[1 - at]!.network.send(other, publicAddress, bytes, 'other'),
       });
-      for (const { core } of running) core.sip.trunks.startProbes(core.sip.options!);
+      for (const { core } of running) core.features.trunks.startProbes(core.sip.options!);
     }
     for (let ms = 0; ms <= trunkLimits.probeTimeoutMs; ms += 10) {
       for (const { clock } of sites) clock.run(10);
     }
     const states = sites
       .flatMap(({ running }) => running)
-      .map(({ core }) => core.sip.trunks.monitor.status[0]!.gateways[0]!.state);
+      .map(({ core }) => core.features.trunks.monitor.status[0]!.gateways[0]!.state);
     assert.deepEqual(states, ['up', 'up', 'up', 'up']);
   });
 });

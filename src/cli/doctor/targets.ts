@@ -1,3 +1,4 @@
+import { issuedNamesOf } from '../../host/config/sections/tls.ts';
 import { isIP } from 'node:net';
 import { formatHostPort } from '../../base/network.ts';
 import {
@@ -43,7 +44,9 @@ interface Endpoint {
 
 function socketOf({ address, port, tls, proxyProtocol }: Listener) {
   const files =
-    tls === undefined || tls.acme ? [] : [tls, ...tls.servers].map((one) => one.certificate!);
+    tls === undefined || issuedNamesOf(tls)
+      ? []
+      : [tls, ...tls.servers].map((one) => one.certificate!);
   const isMutual = tls?.clientCertificates === 'required';
   const restrictions = [
     ...(proxyProtocol.length > 0 ? [proxyRestriction] : []),

@@ -108,8 +108,8 @@ export async function createOfflinePeer(
     advertised: () => ({ link: `${self}:0`, sipInternal: `${self}:5060` }),
   } as unknown as World);
   const dns = createOutgoingResolver({ config, counters, log: stubs.log, now: () => nowMs });
-  await new Promise<void>((done) => core.sip.trunks.sources.start(dns.lookUpSource, done));
-  core.sip.trunks.sources.stop();
+  await new Promise<void>((done) => core.features.trunks.sources.start(dns.lookUpSource, done));
+  core.features.trunks.sources.stop();
   core.sip.start(
     sip.listeners.map((listener, at) => ({
       ...listenerNames(listener, listener.port, sip.publicAddress),

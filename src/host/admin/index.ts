@@ -1,6 +1,5 @@
 export { poolsStatus } from './pool-status.ts';
 export { explainPages, type ExplainSource } from './explain-pages.ts';
-export { banPages } from './ban-pages.ts';
 export { callPages } from './call-pages.ts';
 export { enginePages } from './engine-pages.ts';
 export * from './config-pages.ts';

@@ -3,7 +3,7 @@ import type { OtherProcess } from '../config/config.ts';
 import type { Split } from '../../observability/status/checks/split-keys.ts';
 import type { HttpWindowStatus } from '../../proxy/overload/http-windows.ts';
 import type { PeerStatus } from './openapi/shapes.ts';
-import type { Ban } from '../../proxy/sip-proxy/bans/ban-list.ts';
+import type { Feature, FeatureDefinition } from '../features/feature.ts';
 import type { Overview } from '../../observability/status/shape.ts';
 import type { Route } from './route.ts';
 
@@ -39,8 +39,8 @@ export interface AdminSource {
   countedCalls?(): readonly (readonly [instance: string, calls: number])[];
   /** Returns the routing keys that are active at several instances. */
   splits?(): readonly Split[];
-  /** Returns the bans and the sources that guess passwords. */
-  bans?(): readonly Ban[];
+  /** Returns what a registered feature has created, for its gauges. */
+  featureOf?(definition: FeatureDefinition): Feature;
   /** Gathers the cluster overview for the metrics. Returns undefined if other peers export it. */
   overview?(): Promise<Overview> | undefined;
   /** Sends a query over the link to each other peer, to measure the link's round-trip time. */

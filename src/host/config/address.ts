@@ -1,5 +1,4 @@
 import { isIP, isIPv4, isIPv6 } from 'node:net';
-import { defaultPorts } from './ports.ts';
 
 /** The address of a listening socket. Port 0 selects any free port. */
 export interface ListenAddress {
@@ -36,30 +35,6 @@ export function parseAdvertised(text: string): { address: string; transport?: 't
   // In `tls:5061`, "tls" is a host name.
   if (transport === undefined || parseHostPort(address) === undefined) return { address: text };
   return { address, transport };
-}
-
-/** The address of a SIP capture server, such as Homer, that receives copies of messages in the HEP protocol. */
-export interface CaptureAddress {
-  readonly transport: 'udp' | 'tcp' | 'tls';
-  readonly host: string;
-  readonly port: number;
-}
-
-/** Parses a capture server's `[transport:]host[:port]`. The defaults are UDP and port 9060, on which Homer listens. */
-export function parseCaptureAddress(text: string): CaptureAddress | undefined {
-  const [, name, rest = ''] = /^(udp|tcp|tls):(.+)$/u.exec(text) ?? [];
-  const named = hostAndPort(rest);
-  // In `tcp:9060`, "tcp" is a host name.
-  if (named !== undefined) return { transport: name as CaptureAddress['transport'], ...named };
-  const plain = hostAndPort(text);
-  return plain && { transport: 'udp', ...plain };
-}
-
-function hostAndPort(text: string): { host: string; port: number } | undefined {
-  const parsed = parseHostPort(text);
-  if (parsed !== undefined) return parsed.port === 0 ? undefined : parsed;
-  const host = text.replace(/^\[(.*)\]$/u, '$1');
-  return isHost(host) ? { host, port: defaultPorts.hep } : undefined;
 }
 
 /** True for an IP address without brackets or a DNS name. */

@@ -13,7 +13,6 @@ export type {
   EtcdDiscoveryConfig,
 } from './sections/discovery.ts';
 export type { HealthConfig } from './sections/health.ts';
-export type { HepConfig } from './sections/hep.ts';
 export type { HttpListenerConfig } from './sections/http.ts';
 export type { InstancesDnsConfig } from './sections/instances.ts';
 export type { SipConnectionsConfig, SipListenerConfig } from './sections/sip.ts';

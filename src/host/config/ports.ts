@@ -7,8 +7,6 @@ export const defaultPorts = {
   sipInternal: 5_070,
   http: 8_080,
   https: 8_443,
-  /** The default port of a SIP capture server that receives the HEP protocol, such as Homer. */
-  hep: 9_060,
   /** The port to which Restcomm servers send HTTP heartbeats by default. */
   heartbeat: 2_610,
 } as const;

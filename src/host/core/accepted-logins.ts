@@ -5,10 +5,10 @@ import type { TrunkLogins } from '../../proxy/sip-proxy/ports.ts';
 import { loginLimits } from '../../proxy/sip-proxy/trunks/accept/limits.ts';
 import { assignmentKey } from '../../protocol/sip/index.ts';
 import type { ClusterNode } from './cluster-node.ts';
-import type { SipFeature } from './sip-feature.ts';
+import type { Feature } from '../features/feature.ts';
 
 /** Connects the trunks that log in to the rest of the peer; `accept-stage.ts` has the overview. */
-export function acceptedLogins({ tables, membership, world }: ClusterNode): SipFeature {
+export function acceptedLogins({ tables, membership, world }: ClusterNode): Feature {
   const { clock, counters } = world;
   const log = new LimitedLog(world.log, clock.now);
   const invites = tables.define<string>({

@@ -9,14 +9,14 @@ import { applicationLimits } from '../../sessions/module/limits.ts';
 import type { ClosedFlows } from '../../sessions/module/supervision/call-supervisor.ts';
 import type { PageOutlet } from './application.ts';
 import type { ClusterNode } from './cluster-node.ts';
-import type { SipFeature } from './sip-feature.ts';
+import type { Feature } from '../features/feature.ts';
 
 /**
  * Reports to all embedded modules that a browser has closed a page with a SIP WebSocket, because such a page sends no BYE
  * or CANCEL. Only the peer with the connection sees it close, and any instance may have its calls. If a report is lost, the
  * regular probes end those calls.
  */
-export class ClosedPages implements SipFeature, PageOutlet {
+export class ClosedPages implements Feature, PageOutlet {
   onClosed: PageOutlet['onClosed'];
   readonly #node: ClusterNode;
   readonly #moved: MovedFlows;

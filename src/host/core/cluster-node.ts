@@ -153,7 +153,6 @@ export class ClusterNode {
       onRules: (rules) => world.rules.activate(rules?.text),
       onPolicy: () => this.membership.startConverging(),
       onInstances: () => this.servers.stateChanged(),
-      onAcme: () => world.acme?.stateChanged(),
       onPins: (pins) => {
         this.keySelector.setPins(pins);
         this.affinity.pin(this.keySelector);

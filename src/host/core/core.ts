@@ -10,11 +10,11 @@ import {
 } from '../../observability/diagnostics/trace/index.ts';
 import type { LinkHandler } from '../io/link/link.ts';
 import { compareRings } from '../../cluster/routing/ring-comparison.ts';
-import { transactionLimits } from '../../protocol/sip/limits.ts';
-import type { Ban } from '../../proxy/sip-proxy/bans/ban-list.ts';
-import { callTableFlow, returnedFlowPrefix } from '../../proxy/sip-proxy/flows/flow-id.ts';
+import type { ApplicationOutlet } from './application.ts';
 import { ClusterNode } from './cluster-node.ts';
+import { Features } from './features.ts';
 import { HttpProxy } from './http-proxy.ts';
+import { moduleOutlet } from './module-outlet.ts';
 import { Monitor, checkRecorders } from './monitor.ts';
 import { subscribePipeline } from './sip-messages.ts';
 import { SipProxy } from './sip-proxy.ts';
@@ -28,16 +28,20 @@ import type { World } from './world.ts';
  * sends through the `World` (world.ts), and the world passes its input to these entry points:
  *
  * - `sip` receives SIP messages from clients and applications (sip-proxy.ts).
+ * - `outlet` receives those of an embedded module (module-outlet.ts).
  * - `http` gives the listeners their pipeline and delivers their requests (http-proxy.ts).
  * - `linkHandler` and `peerUp` receive frames and events from other peers.
  * - `membership` receives gossip events, and `life` the orders to drain and to end (cluster-node.ts).
  *
- * To add a subsystem, construct it in `ClusterNode`, or in one of the proxies if only that protocol uses it. A SIP
- * feature implements `SipFeature`. Give it `world.clock` for its timers, and it runs in the simulator without further work.
+ * Most additions are features, which have their own folders (`features/feature.ts`). Give a part `world.clock` for its
+ * timers, and it runs in the simulator without further work.
  */
 export class Core extends ClusterNode {
+  readonly features: Features;
   readonly sip: SipProxy;
   readonly http: HttpProxy;
+  /** Receives the SIP messages of an embedded module. */
+  readonly outlet: ApplicationOutlet;
   /** Searches the trace buffers of this peer. Undefined if tracing is off. */
   readonly trace: TraceResult | undefined;
   readonly monitor: Monitor;
@@ -45,57 +49,14 @@ export class Core extends ClusterNode {
 
   constructor(config: Config, world: World) {
     super(config, world);
-    const { clock, counters } = world;
-    const recorders = checkRecorders(this);
-    const sip = (this.sip = new SipProxy(this, recorders));
-    const http = (this.http = new HttpProxy(this));
-    this.trace = traceResultOf(sip.traceBuffer, http.options.traceBuffer, clock.unixMs);
-    this.monitor = new Monitor(this, sip.features, () => this.bans());
-    const { dispatcher } = this;
-    subscribePipeline(dispatcher, () => sip.pipeline);
-    dispatcher.on('window-gate', (gate) => sip.windows?.receive(gate));
-    dispatcher.on('window-report', (report) => sip.windows?.receive(report));
-    dispatcher.answer('find-detour', (query) => answerOf(this.detours.offer(query)));
-    dispatcher.on('detour', (offer) => this.detours.learn(offer));
-    dispatcher.answer('find-sent-by', (query) =>
-      world.sipServers?.hasPassed(query) === true ? answerOf('yes') : undefined,
-    );
-    dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
-    dispatcher.serve(reportRequest, this.monitor.report);
-    dispatcher.on('history-row', ({ process, row }) =>
-      this.monitor.historyCopies.add(process, row),
-    );
-    // A call to a trunk may not be retransmitted, so it passes for as long as its ingress peer can cancel it.
-    const isOldInvite = (message: Buffer, trunk: string | undefined): boolean =>
-      (trunk === undefined || world.sip.stalls.isResuming(transactionLimits.timeoutMs)) &&
-      sip.pipeline?.isOldInvite(message) === true;
-    this.linkHandler = {
-      sipRequest: (message, envelope) => sip.receiveRelayed(message, envelope),
-      sipResponse: (message) => sip.receiveRelayedResponse(message),
-      toApplication: (message) => sip.receiveForApplication(message),
-      toFlow: (message, named, target) => {
-        sip.relayedFailures.request(message);
-        const flow = this.detours.passToFlow(named, target, message);
-        if (flow === undefined) return;
-        if (flow === callTableFlow) sip.observeCopy(message);
-        else if (flow.startsWith(returnedFlowPrefix)) sip.pipeline?.returnedByFlow(message, flow);
-        else if (isOldInvite(message, target?.trunk)) counters.count('sip_drops', 'stood-still');
-        else if (target?.trunk !== undefined)
-          sip.pipeline?.sendToTrunk(message, { ...target, listener: flow });
-        else if (!world.sip.sendOnFlow(flow, target, message))
-          sip.pipeline?.flowGone(message, flow);
-      },
-      note: dispatcher.note,
-      tables: this.tables.receive,
-      ask: dispatcher.ask,
-      http: (request, envelope, response) => {
-        if (envelope.instance === '') return dispatcher.request(request, response);
-        const ring = compareRings(envelope, this.membership.view, counters, 'http');
-        if (ring === 'unknown') this.membership.otherRingSeen();
-        return http.receiveRelayed(request, envelope, response);
-      },
-      clientGone: (client) => world.httpServers.poolOf(this.instance)?.clientGone(client),
-    };
+    const features = (this.features = new Features(this, checkRecorders(this)));
+    const sip = (this.sip = new SipProxy(this, features));
+    const http = (this.http = new HttpProxy(this, features.httpStages));
+    this.outlet = moduleOutlet(this, features, sip);
+    this.trace = traceResultOf(sip.traceBuffer, http.options.traceBuffer, world.clock.unixMs);
+    this.monitor = new Monitor(this, features.all);
+    this.#subscribe();
+    this.linkHandler = this.#linkHandler();
   }
 
   /**
@@ -112,19 +73,13 @@ export class Core extends ClusterNode {
     this.membership.announce();
   }
 
-  /** Returns the cluster's bans and the sources that guess passwords, the newest first. All peers have the same list. */
-  bans(): readonly Ban[] {
-    return this.sip.bans.list.all();
-  }
-
   /** The last stage of a shutdown: rejects new calls, and waits for the calls that ring through this peer. */
   async finishRelaying(): Promise<void> {
     if (this.life.leftMs === 0) return;
     const count = this.sip.pipeline?.close(!this.membership.isCovered);
     if (count === undefined) return;
-    const { features } = this.sip;
     await this.life.relayed(() =>
-      features.reduce((sum, { pending = 0 }) => sum + pending, count()),
+      this.features.all.reduce((sum, { pending = 0 }) => sum + pending, count()),
     );
   }
 
@@ -145,7 +100,7 @@ export class Core extends ClusterNode {
   explainable(): KnownPeer | undefined {
     const { config, world, view, http } = this;
     const { options } = this.sip;
-    const { engines } = this.sip.media;
+    const { engines } = this.features.media;
     if (options === undefined) return undefined;
     const isDirect = (instance: string): boolean =>
       instance === view().instance || view().instances.get(instance)?.isServer === true;
@@ -160,7 +115,7 @@ export class Core extends ClusterNode {
       stampKeys: config.stamps.keys,
       sip: {
         ...options,
-        ...this.sip.services,
+        ...this.features.dryServices,
         shedding: {
           rejectionOf: (request, arrival) => options.shedding?.rejectionOf(request, arrival),
           dropsStale: () => false,
@@ -172,6 +127,43 @@ export class Core extends ClusterNode {
         entrances: config.http,
         issuerOf: (digest) => http.pipeline.issuedIds.issuerOf(digest),
       },
+    };
+  }
+
+  #subscribe(): void {
+    const { dispatcher, sip, world } = this;
+    subscribePipeline(dispatcher, () => sip.pipeline);
+    dispatcher.on('window-gate', (gate) => sip.windows?.receive(gate));
+    dispatcher.on('window-report', (report) => sip.windows?.receive(report));
+    dispatcher.answer('find-detour', (query) => answerOf(this.detours.offer(query)));
+    dispatcher.on('detour', (offer) => this.detours.learn(offer));
+    dispatcher.answer('find-sent-by', (query) =>
+      world.sipServers?.hasPassed(query) === true ? answerOf('yes') : undefined,
+    );
+    dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
+    dispatcher.serve(reportRequest, this.monitor.report);
+    dispatcher.on('history-row', ({ process, row }) =>
+      this.monitor.historyCopies.add(process, row),
+    );
+  }
+
+  #linkHandler(): LinkHandler {
+    const { dispatcher, sip, http, world } = this;
+    return {
+      sipRequest: (message, envelope) => sip.receiveRelayed(message, envelope),
+      sipResponse: (message) => sip.receiveRelayedResponse(message),
+      toApplication: (message) => sip.receiveForApplication(message),
+      toFlow: (message, flow, target) => sip.receiveForFlow(message, flow, target),
+      note: dispatcher.note,
+      tables: this.tables.receive,
+      ask: dispatcher.ask,
+      http: (request, envelope, response) => {
+        if (envelope.instance === '') return dispatcher.request(request, response);
+        const ring = compareRings(envelope, this.membership.view, world.counters, 'http');
+        if (ring === 'unknown') this.membership.otherRingSeen();
+        return http.receiveRelayed(request, envelope, response);
+      },
+      clientGone: (client) => world.httpServers.poolOf(this.instance)?.clientGone(client),
     };
   }
 }

@@ -13,7 +13,7 @@ import { keysOf } from '../../proxy/sip-proxy/media/plan.ts';
 import type { Pipeline } from '../../proxy/sip-proxy/pipeline.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { hostProbeOf } from './host-probe.ts';
-import type { SipFeature } from './sip-feature.ts';
+import type { Feature } from '../features/feature.ts';
 
 export interface MediaStatus {
   /** The admin API promises this member. */
@@ -22,7 +22,7 @@ export interface MediaStatus {
 }
 
 /** Connects media anchoring to the rest of the peer. */
-export class MediaService implements SipFeature {
+export class MediaService implements Feature {
   readonly engines: Engines;
   readonly changes: SessionChanges;
   readonly releases: Releases;

@@ -7,10 +7,10 @@ import type { Pipeline } from '../../proxy/sip-proxy/pipeline.ts';
 import { parseSipMessage, type SipMessage } from '../../protocol/sip/index.ts';
 import type { LegOutlet } from './application.ts';
 import type { ClusterNode } from './cluster-node.ts';
-import type { SipFeature } from './sip-feature.ts';
+import type { Feature } from '../features/feature.ts';
 
 /** Connects the ringing legs of embedded modules to the rest of the peer. `recovery/legs/ringing-legs.ts` has the overview. */
-export class ModuleLegs implements SipFeature, LegOutlet {
+export class ModuleLegs implements Feature, LegOutlet {
   readonly observers: readonly Partial<SipEvents>[];
   readonly ended: EndedLegs;
   onEnded: LegOutlet['onEnded'];

@@ -15,7 +15,6 @@ import {
 import { sharedDigests } from '../config/shared-settings.ts';
 import { shownConfig } from '../config/shown.ts';
 import { gossipProfiles } from '../../protocol/gossip/limits.ts';
-import type { Ban } from '../../proxy/sip-proxy/bans/ban-list.ts';
 import type { StateAge, Recorder, Sources } from '../../observability/status/check.ts';
 import { SettingsLog } from '../../observability/status/checks/settings.ts';
 import { SplitKeys, type Split } from '../../observability/status/checks/split-keys.ts';
@@ -34,6 +33,7 @@ import { hostOf } from '../../cluster/tables/placement.ts';
 import { StateLog, type Subject } from '../../observability/status/state-log.ts';
 import { TrafficLog } from '../../observability/status/traffic-log.ts';
 import { TrafficStates } from '../../observability/status/traffic-states.ts';
+import type { Feature } from '../features/feature.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { SiteMonitor } from './site-monitor.ts';
 
@@ -75,8 +75,7 @@ export class Monitor {
   readonly settings: SettingsLog;
   readonly historyCopies: HistoryCopies = new HistoryCopies();
   readonly #node: ClusterNode;
-  readonly #recorders: readonly Recorder[];
-  readonly #bans: () => readonly Ban[];
+  readonly #recorders: readonly Feature[];
   readonly #site: SiteMonitor;
   readonly #traffic: TrafficLog;
   readonly #trunkTraffic: TrafficLog;
@@ -91,12 +90,11 @@ export class Monitor {
   #seenView: ClusterView | undefined;
   #seenStateDigest: string | undefined;
 
-  constructor(node: ClusterNode, recorders: readonly Recorder[], bans: () => readonly Ban[]) {
+  constructor(node: ClusterNode, features: readonly Feature[]) {
     const { clock } = node.world;
     this.#node = node;
-    this.#bans = bans;
     this.#site = new SiteMonitor(node);
-    this.#recorders = [this.#site, ...recorders];
+    this.#recorders = [this.#site, ...features];
     this.settings = new SettingsLog(() => sharedDigests(shownConfig(node.config)), clock.now);
     this.#startedMs = clock.now();
     this.#traffic = new TrafficLog(clock.now());
@@ -127,7 +125,7 @@ export class Monitor {
       members: membership.members(),
       servers: servers.servers,
       splits: () => this.splits(),
-      bans: this.#bans,
+      featureNotes: () => this.#recorders.flatMap((it) => it.notes?.() ?? []),
       isRetired: (member) => this.#site.seeds.isRetired(member),
       overrideOf: (instance) => state.instance(instance)?.status,
       forMs: (kind, name) => this.#states.forMs(kind, name, world.clock.now()),

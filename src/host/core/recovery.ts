@@ -39,7 +39,7 @@ import { RepairLog } from '../../observability/status/checks/repairs.ts';
 import type { ClusterNode } from './cluster-node.ts';
 import { hostProbeOf } from './host-probe.ts';
 import type { MediaService } from './media.ts';
-import type { SipFeature } from './sip-feature.ts';
+import type { Feature } from '../features/feature.ts';
 
 /** The parts that exist only once a peer has had a use for them. */
 interface Running {
@@ -57,7 +57,7 @@ const lossMessages: Readonly<Record<Loss, string>> = {
 };
 
 /** Connects `lostCalls`, `media.recover` and `callDurationMs` to the rest of the peer. `recovery/parts.ts` has the overview. */
-export class Recovery implements SipFeature {
+export class Recovery implements Feature {
   readonly services: StageServices;
   readonly observers: readonly Partial<SipEvents>[];
   readonly repairLog: RepairLog = new RepairLog();

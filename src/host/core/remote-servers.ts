@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import type { ChangeOutcome } from '../admin/index.ts';
+import type { ChangeOutcome } from '../admin/state-change.ts';
 import type { Counters } from '../../base/counters.ts';
 import { NetworkSet, parseAddress } from '../../base/network.ts';
 import type { Health } from '../../base/health.ts';

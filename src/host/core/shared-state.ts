@@ -1,8 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
-import type { ChangeOutcome, StateVersion } from '../admin/index.ts';
+import type { ChangeOutcome, StateVersion } from '../admin/state-change.ts';
 import type { Counters } from '../../base/counters.ts';
 import {
-  acmePrefix,
   announcedDigest,
   CatchUp,
   ClusterState,
@@ -51,10 +50,15 @@ export interface SharedStateOptions {
   readonly onPolicy: (policy: Policy) => void;
   /** Called when a server registration or the runtime override of any instance changes. */
   readonly onInstances: () => void;
-  /** Called when an entry of automatic certificates changes. */
-  readonly onAcme?: () => void;
   /** Called when the pins change. */
   readonly onPins: (pins: readonly Pin[]) => void;
+}
+
+/** The entries of one feature in the cluster state, by their names. */
+export interface StateSection {
+  read(): ReadonlyMap<string, Json>;
+  /** @param value undefined deletes the entry */
+  write(name: string, value: Json | undefined): Promise<ChangeOutcome>;
 }
 
 /** The operations by which gossip spreads the cluster state (runtime overrides, rules, pins and registrations). */
@@ -75,6 +79,8 @@ export interface StateGossip {
  */
 export class SharedState {
   readonly #options: SharedStateOptions;
+  /** The callback of each feature's section, by its prefix. */
+  readonly #sections = new Map<string, () => void>();
   readonly #state: ClusterState;
   readonly #catchUp: CatchUp;
   readonly #timer: Timer;
@@ -237,12 +243,14 @@ export class SharedState {
     return this.#change(pinKey(digest), () => this.#state.setPin(digest, pin));
   }
 
-  acmeEntries(): ReadonlyMap<string, Json> {
-    return this.#state.acmeEntries();
-  }
-
-  setAcmeEntry(name: string, value: Json | undefined): Promise<ChangeOutcome> {
-    return this.#change(acmePrefix + name, () => this.#state.setAcmeEntry(name, value));
+  /** Gives a feature the entries whose keys start with a prefix, and calls it back when one of them has changed. */
+  section(prefix: string, onChange: () => void): StateSection {
+    this.#sections.set(prefix, onChange);
+    return {
+      read: () => this.#state.entriesUnder(prefix),
+      write: (name, value) =>
+        this.#change(prefix + name, () => this.#state.setEntry(prefix + name, value)),
+    };
   }
 
   async #change(key: string, set: () => ChangeFault | undefined): Promise<ChangeOutcome> {
@@ -297,7 +305,8 @@ export class SharedState {
     if (keys.has(instanceKey(instanceOf(config)))) onFlags(this.flags);
     if ([...keys].some((key) => /^(?:server|pooled|instance)\//.test(key))) onInstances();
     if ([...keys].some(isPinKey)) onPins(this.pins());
-    if ([...keys].some((key) => key.startsWith(acmePrefix))) this.#options.onAcme?.();
+    for (const [prefix, onChange] of this.#sections)
+      if ([...keys].some((key) => key.startsWith(prefix))) onChange();
     this.#lookAhead();
     gossip().shareState();
   }

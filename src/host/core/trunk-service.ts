@@ -20,12 +20,12 @@ import { SourceNames } from '../../proxy/sip-proxy/trunks/source-names.ts';
 import { TrunkMonitor, type TrunkStatus } from '../../proxy/sip-proxy/trunks/trunk-monitor.ts';
 import { Trunks, type GatewayHealth } from '../../proxy/sip-proxy/trunks/trunks.ts';
 import type { ClusterNode } from './cluster-node.ts';
-import type { SipFeature } from './sip-feature.ts';
+import type { Feature } from '../features/feature.ts';
 import { Accounts } from './trunk-accounts.ts';
 import { borderSummary } from '../../proxy/sip-proxy/trunks/border/summary.ts';
 
 /** Connects the named trunks to the rest of the peer: to the configuration, the clock and the other worker processes. */
-export class TrunkService implements SipFeature {
+export class TrunkService implements Feature {
   readonly table: Trunks;
   readonly sources: SourceNames;
   readonly accounts: Accounts;

@@ -28,8 +28,6 @@ import type { PipelinePorts } from '../../proxy/sip-proxy/ports.ts';
 import type { ResponseTarget } from '../../proxy/sip-proxy/sip-target.ts';
 import type { FloatingPresence } from '../../observability/status/check.ts';
 import type { Application } from './application.ts';
-import type { Certificates } from '../../cluster/acme/certificates.ts';
-import type { CertificatePair } from '../io/certificate-files.ts';
 
 export interface WorldClock extends Clock, SessionTime {
   /** Returns Unix time in ms. */
@@ -64,7 +62,6 @@ export interface World {
   /** A replacement for the transaction table, with which a simulation injects faults. */
   readonly memory?: TransactionMemory | undefined;
 
-  readonly acme?: Acme | undefined;
   readonly rules: Rules;
   /** The gossip agent; undefined until gossip has started. */
   readonly gossip: Gossip | undefined;
@@ -91,13 +88,6 @@ export interface StateStore {
   save(state: Uint8Array): Promise<boolean>;
   setAside(reason: string): Promise<void>;
   close(): Promise<void>;
-}
-
-/** The automatic certificates of a peer that has any; see `peer/acme.ts`. */
-export interface Acme {
-  readonly certificates: Pick<Certificates, 'challengeResponse'>;
-  stateChanged(): void;
-  pairFor(names: readonly string[]): CertificatePair | undefined;
 }
 
 /** The active Data Centric Rules; see `peer/rules.ts`. */

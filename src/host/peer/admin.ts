@@ -1,7 +1,6 @@
 import type { Logger } from 'pino';
 import {
   AdminServer,
-  banPages,
   callPages,
   configPages,
   enginePages,
@@ -10,63 +9,39 @@ import {
   keyPages,
   pinsPages,
   policyPages,
-  poolsStatus,
   rulesPages,
   type ApiBody,
   statePages,
   tracePages,
-  withLinks,
   type ExplainSource,
   type PeerStatus,
 } from '../admin/index.ts';
 import type { CallsSource } from '../admin/call-pages.ts';
 import { overviewPages } from '../admin/overview-pages.ts';
 import { sessionPages } from '../admin/session-pages.ts';
-import { storeNotices, storeStatus } from '../admin/store-status.ts';
 import { trialPages } from '../admin/trial-pages.ts';
 import { callsSource } from '../../observability/status/checks/call-counts.ts';
-import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
-import { overviewSource, ownWarnings } from '../../observability/status/cluster-overview.ts';
+import { overviewSource } from '../../observability/status/cluster-overview.ts';
 import { packageVersion } from '../package.ts';
 import { lacksVrrpSocket } from '../io/vrrp-socket.ts';
-import {
-  isOptionalHttpServer,
-  instanceNameOf,
-  livingPeers,
-  memberStatus,
-} from '../../cluster/view/index.ts';
+import { instanceNameOf, livingPeers, memberStatus } from '../../cluster/view/index.ts';
 import type { Core } from '../core/core.ts';
 import { explain, locateText } from '../../observability/diagnostics/explain/index.ts';
 import { missingPoolWarnings, servedPools } from '../../observability/diagnostics/missing-pools.ts';
 import { overviewLimits } from '../../observability/status/limits.ts';
-import { plainNotice, type Notice } from '../../observability/status/notice.ts';
 import { ClusterTrace } from '../../observability/diagnostics/trace/cluster-trace.ts';
-import type { GrpcLinks } from '../io/link/index.ts';
-import { isUdpBatched } from '../io/udp/index.ts';
 import { AdminTokenFile } from './admin-token-file.ts';
-import type { CertificateWatch } from './certificate-watch.ts';
-import type { GossipIo } from './gossip-io.ts';
+import type { FeatureDefinition } from '../features/feature.ts';
+import type { HostedFeatures } from './hosted-features.ts';
+import { mismatchesOf, noticesOf, statusOf, type ReportedPeer } from './peer-status.ts';
 import type { Reload } from './reload.ts';
 import { tryDraft } from './rule-trial.ts';
-import type { PeerRules } from './rules.ts';
-
-/** A component of the peer. If it has `notices`, `sailring status` shows them. */
-export interface NoticeSource {
-  notices?(): readonly Notice[];
-}
 
 /** The parts of a running peer that the admin API reads and changes. */
-export interface AdministeredPeer {
-  readonly core: Core;
+export interface AdministeredPeer extends ReportedPeer {
   readonly log: Logger;
-  readonly rules: PeerRules;
-  readonly links: GrpcLinks;
-  readonly gossipIo: GossipIo;
   readonly reloader: Reload;
-  readonly certificates: CertificateWatch;
-  /** The addresses that the peer has bound; undefined until all sockets are bound. */
-  readonly bound: object | undefined;
-  readonly noticeSources: readonly NoticeSource[];
+  readonly hosted: Pick<HostedFeatures, 'routes'>;
 }
 
 /** Creates the admin server, and connects each of its routes to the subsystem that serves it. */
@@ -110,7 +85,7 @@ export function createAdmin(
     httpWindows: () => core.http.pipeline.windows.status(),
     countedCalls: () => core.monitor.calls(),
     splits: () => core.monitor.splits(),
-    bans: () => core.bans(),
+    featureOf: (definition: FeatureDefinition) => core.features.of(definition),
     overview: () => (exportsProblems(core) ? overview({ hasHistory: false }) : undefined),
     measureLinks: (): void => links.measure(),
     floatingChecked: (): void => {
@@ -134,10 +109,10 @@ export function createAdmin(
       ),
       ...policyPages(state, audit),
       ...pinsPages(state, view, audit),
-      ...banPages(core.sip.bans, audit),
+      ...peer.hosted.routes,
       ...callPages(callsSourceOf(core), audit),
       ...sessionPages({ catalog: core.catalog, view, keys: () => core.keySelector.keys }, audit),
-      ...enginePages(core.sip.media, overview, audit),
+      ...enginePages(core.features.media, overview, audit),
       ...statePages(state),
       ...explainPages(explainer),
       ...tracePages(new ClusterTrace(trace)),
@@ -170,22 +145,6 @@ export function callsSourceOf(core: Core): CallsSource {
   };
 }
 
-/**
- * Whether the servers of all instances on the ring are down. An instance counts as down only if neither its SIP server
- * nor its HTTP server works. A server that only rejects new sessions does not count as down: the sprayer would remove
- * every peer, and so cut off the calls that the server still has.
- */
-function areAllServersDown({ view, world: { sipServers, httpServers } }: Core): boolean {
-  const { ring, instances } = view();
-  const isDown = (name: string): boolean =>
-    instances.get(name)?.health === 'gone' &&
-    [sipServers?.healthOf(name), httpServers.poolOf(name)?.health].every(
-      (it = 'gone') => it === 'gone',
-    );
-  const members = ring.members.filter(({ name }) => !isOptionalHttpServer(view(), name));
-  return members.length > 0 && members.every(({ name }) => isDown(name));
-}
-
 /** Only the first few peers export the problems of the cluster, so that the cost of scrapes grows linearly with its size. */
 function exportsProblems({ config, membership }: Core): boolean {
   return livingPeers(membership.members())
@@ -194,103 +153,4 @@ function exportsProblems({ config, membership }: Core): boolean {
     .sort()
     .slice(0, overviewLimits.problemExportersMax)
     .includes(config.name);
-}
-
-function mismatchesOf({ core, rules }: AdministeredPeer): ClusterNotice[] {
-  const { minority, differences } = core.membership;
-  const { name } = core.config;
-  return clusterNotices({ name, rules: rules.status(), minority, differences: differences.list });
-}
-
-/** Returns the given mismatches, the problems of the own rules and health checks, and the notices of all components. */
-function noticesOf(
-  { core, rules, noticeSources }: AdministeredPeer,
-  mismatches: readonly ClusterNotice[],
-): Notice[] {
-  const { pools = [] } = poolsStatus(core.view());
-  // A listed pool without instances has its own warning, so the rules that name it get none.
-  const listed = new Set([...servedPools(core.view()), ...pools.map(({ name }) => name)]);
-  // The warning of a probe lasts until the next response, which an optional server may not send for weeks.
-  const instances = [core.instance, ...core.servers.servers.map(({ name }) => name)].filter(
-    (name) => !isOptionalHttpServer(core.view(), name),
-  );
-  const sentences = [
-    ...mismatches.map(({ text }) => text),
-    ...missingPoolWarnings(rules.document, listed).map((line) => line.replace(': warning: ', ': ')),
-    ...instances.flatMap((name) => core.world.httpServers.poolOf(name)?.warning ?? []),
-  ];
-  return [
-    ...storeNotices(core.config, core.database?.status),
-    ...sentences.map(plainNotice),
-    ...noticeSources.flatMap((it) => it.notices?.() ?? []),
-  ];
-}
-
-function warningsOf(peer: AdministeredPeer): string[] {
-  const { monitor } = peer.core;
-  const known = monitor.knowledge();
-  const mismatches = mismatchesOf(peer).filter(({ isReason }) => isReason !== true);
-  return ownWarnings(known, {
-    ...monitor.report({ hasHistory: false, hasEvents: false }),
-    findings: noticesOf(peer, mismatches),
-  });
-}
-
-function readinessFlags(core: Core): Partial<PeerStatus> {
-  const { config, membership } = core;
-  return {
-    ...(membership.isCovered ? { isCovered: true } : {}),
-    ...(core.overload.readiness.isUnready ? { isOverloaded: true } : {}),
-    ...(core.tables.isOutdated ? { isOutdated: true } : {}),
-    ...(areAllServersDown(core) ? { areAllServersDown: true } : {}),
-    ...(config.http.unavailableHost && { hasUnavailableHost: true }),
-  };
-}
-
-function statusOf(peer: AdministeredPeer): PeerStatus {
-  const { core, links, rules, certificates, gossipIo } = peer;
-  const { config, world, life, membership } = core;
-  const { minority, view } = membership;
-  const differences = membership.differences.list.map(({ kind, peer: other, text, isHarmful }) => ({
-    kind,
-    peer: other,
-    text,
-    isHarmful,
-  }));
-  const store = core.sessions?.store;
-  const drain = life.progress();
-  const { monitor } = core.sip.trunks;
-  const media = core.sip.media.status;
-  return {
-    name: config.name,
-    state: life.status,
-    ...(core.floating && {
-      floating: { isHeld: core.floating.heldSince !== undefined, isYielding: core.isYielding },
-    }),
-    ...readinessFlags(core),
-    ...(drain && { drain }),
-    calls: core.dialogs.size,
-    exchanges: world.application.exchanges,
-    keysInUse: core.affinity.keysOf(core.instance).size,
-    ...(store && { sessions: store.status, sessionRoom: store.room }),
-    ...storeStatus(config, core.database?.status),
-    udp: isUdpBatched ? 'batched' : 'single',
-    members: withLinks(membership.members().map(memberStatus), config.name, (it) => links.isUp(it)),
-    level: view.level,
-    ring: { version: view.ring.version, members: view.ring.members },
-    ...poolsStatus(view),
-    health: gossipIo.agent?.health ?? 0,
-    differences,
-    ...(minority && { minority }),
-    clusterState: core.state.status,
-    rules: rules.status(),
-    trunks: monitor.status,
-    ...(media && { media }),
-    certificates: certificates.status(),
-    // Most readers, such as the health check of a sprayer, do not need the warnings.
-    get warnings(): string[] {
-      return warningsOf(peer);
-    },
-    addresses: { ...peer.bound },
-  };
 }

@@ -51,7 +51,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       instance: core.config.name,
       pool: core.config.pool,
       module,
-      outlet: core.sip,
+      outlet: core.outlet,
       sessions: core.sessions.store,
       durable: core.database && { database: core.database, places: core.sessions },
       idleMs: application.idleMs,

@@ -29,6 +29,7 @@ import {
 import { SharedQueue } from '../io/upstream-http/shared-queue.ts';
 import { UpstreamTls } from '../io/upstream-tls/upstream-tls.ts';
 import { digestOfPool } from '../../protocol/ring/index.ts';
+import type { IssuedPairs } from '../io/accept/tls-credentials.ts';
 import { createHttpListeners, type HttpListeners } from './http-listeners.ts';
 
 interface ServerSettings {
@@ -77,7 +78,12 @@ export class HttpIo implements HttpServers {
   #stopped: Promise<void> | undefined;
 
   /** @param onBodyBytes receives the number of body bytes that were read from or written to a client */
-  constructor(core: Core, descriptors: DescriptorBudget, onBodyBytes: (bytes: number) => void) {
+  constructor(
+    core: Core,
+    descriptors: DescriptorBudget,
+    onBodyBytes: (bytes: number) => void,
+    issued: IssuedPairs,
+  ) {
     const { name, application, http } = core.config;
     this.#core = core;
     this.#descriptors = descriptors;
@@ -87,7 +93,7 @@ export class HttpIo implements HttpServers {
     this.upstream = own && this.#createPool(own, name, poolHealth(core.config, core.config.pool));
     const fallback = fallbackSettings(http);
     this.#fallback = fallback && this.#createPool(fallback);
-    this.#listeners = createHttpListeners(core, descriptors, this.#fallback, onBodyBytes);
+    this.#listeners = createHttpListeners(core, descriptors, this.#fallback, onBodyBytes, issued);
   }
 
   /** Binds the listeners. The pools connect on demand. */

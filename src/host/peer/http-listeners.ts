@@ -5,6 +5,7 @@ import type { HttpConfig } from '../config/sections/http.ts';
 import type { Core } from '../core/core.ts';
 import { listenerRulesOf } from '../../proxy/http-proxy/listener-rules.ts';
 import { SourceConnectionLimit } from '../io/accept/index.ts';
+import type { IssuedPairs } from '../io/accept/tls-credentials.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { HttpListener, openHttp2, type ServeElsewhere } from '../io/http/index.ts';
 import { http2Limits } from '../io/http/limits.ts';
@@ -27,6 +28,7 @@ export function createHttpListeners(
   descriptors: DescriptorBudget,
   fallback: UpstreamHttpPool | undefined,
   onBodyBytes: (bytes: number) => void,
+  issued: IssuedPairs,
 ): HttpListeners {
   const { config, world, http } = core;
   const { listeners, connections, trustedProxies } = config.http;
@@ -51,7 +53,7 @@ export function createHttpListeners(
       ...(http2 ? { openHttp2 } : {}),
       ...reloadableOptions(config.http, at),
       ...(serveElsewhere && { serveElsewhere }),
-      issued: (names) => world.acme?.pairFor(names),
+      issued,
       listen,
       proxyProtocol,
       counters: world.counters,

@@ -11,6 +11,7 @@ import { Core } from '../core/core.ts';
 import { peerLimits } from '../core/limits.ts';
 import type { World } from '../core/world.ts';
 import type { Notice } from '../../observability/status/notice.ts';
+import type { Service } from '../features/feature.ts';
 import { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { HeartbeatListener, ServerNames } from '../io/discovery/index.ts';
 import { randomTraceIds } from '../io/http/index.ts';
@@ -18,14 +19,16 @@ import { GrpcLinks } from '../io/link/index.ts';
 import { BufferCollector } from '../io/node-internals/buffer-collector.ts';
 import { isTestedNode, testedMajors } from '../io/node-internals/tested-versions.ts';
 import { probePort } from '../io/port-probe.ts';
-import { LoginFile, StateFolder } from '../io/state/index.ts';
+import { StateFolder } from '../io/state/index.ts';
 import { sipSocketLimits } from '../../protocol/sip/limits.ts';
-import { createAdmin, type NoticeSource } from './admin.ts';
+import { createAdmin } from './admin.ts';
 import { applicationFactory, type ApplicationFactory } from './application.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import { peerClock } from './clock.ts';
 import { GossipIo } from './gossip-io.ts';
+import { HostedFeatures } from './hosted-features.ts';
 import { HttpIo } from './http-io.ts';
+import type { NoticeSource } from './peer-status.ts';
 import { Reload, type ReadConfig } from './reload.ts';
 import { PeerRules } from './rules.ts';
 import { peerStore, type PeerStore } from './session-store.ts';
@@ -128,13 +131,6 @@ interface LoadedParts {
   readonly store: PeerStore | undefined;
 }
 
-interface Service {
-  /** May return a promise, which the peer awaits. */
-  start(): unknown;
-  stop(): Promise<void>;
-  notices?(): readonly Notice[];
-}
-
 class Peer implements RunningPeer, World {
   readonly epoch = Math.floor(Date.now() / 1000);
   readonly clock = peerClock;
@@ -157,13 +153,13 @@ class Peer implements RunningPeer, World {
   readonly gossipIo: GossipIo;
   readonly certificates: CertificateWatch;
   readonly reloader: Reload;
+  readonly hosted = new HostedFeatures();
   bound: PeerAddresses | undefined;
-  acme: World['acme'];
   readonly #store: readonly Service[];
   readonly #sipIo: SipIo;
   readonly #descriptors: DescriptorBudget;
   /** The services that were started, to be stopped in reverse order. */
-  readonly #started: Service[] = [];
+  readonly #started: Omit<Service, 'start'>[] = [];
   readonly #outputs: PeerOutputs;
   #hasLinks = false;
 
@@ -200,10 +196,10 @@ class Peer implements RunningPeer, World {
       dnsLookupsMax: descriptors.dnsLookupsMax,
       onReplaced: () => membership.startConverging(),
     });
-    this.#sipIo = new SipIo(core, descriptors, log);
+    this.#sipIo = new SipIo(core, descriptors, log, this.hosted);
     this.sip = this.#sipIo.sockets;
     this.sipServers = this.#sipIo.upstream;
-    this.httpServers = new HttpIo(core, descriptors, buffers.passed);
+    this.httpServers = new HttpIo(core, descriptors, buffers.passed, this.hosted.issued);
     this.gossipIo = new GossipIo(core, log, (peer) => !isDebugged || this.links.hasEnded(peer));
     this.links = new GrpcLinks({
       self: { name, epoch: this.epoch },
@@ -226,7 +222,6 @@ class Peer implements RunningPeer, World {
     const uses = { link: this.links, sip: this.#sipIo.listeners, http: this.httpServers };
     this.certificates = new CertificateWatch(uses, log, Date.now);
     this.application = createApplication(this);
-    const captureChanged = (): void => this.#sipIo.mirror.configure(config.hep);
     const overridesChanged = (): void => this.sipServers?.settingsChanged();
     const { rules } = this;
     this.reloader = new Reload({
@@ -236,8 +231,7 @@ class Peer implements RunningPeer, World {
       counters,
       core,
       rules,
-      captureChanged,
-      trunksChanged: () => this.#sipIo.mirror.secrets.addTrunks(config.trunks),
+      hosted: this.hosted,
       overridesChanged,
       httpChanged: () => this.httpServers.configChanged(),
       seedsChanged: () => this.gossipIo.agent?.setConfiguredSeeds(config.gossip.seeds),
@@ -288,7 +282,11 @@ class Peer implements RunningPeer, World {
     this.#descriptors.report(connectionLimits(config));
     await this.rules.start();
     await this.reloader.readModule();
-    const ofFolder = [state, ...(await this.#loadAcme()), ...this.#loginFile()];
+    await this.hosted.load(this.core, this.log, () => {
+      void this.#sipIo.listeners.reloadCertificates();
+      void this.httpServers.reloadCertificates();
+    });
+    const ofFolder = [state, ...this.hosted.services];
     const ofApplication = [...this.#store, this.application];
     const { development } = this.#outputs;
     if (development === undefined) await run(...ofFolder, ...ofApplication);
@@ -378,7 +376,8 @@ class Peer implements RunningPeer, World {
     await this.core.database?.whenIdle();
     this.core.stop();
     await this.gossipIo.leave();
-    for (const service of this.#started.splice(0).reverse()) await service.stop().catch(failed);
+    for (const service of this.#started.splice(0).reverse())
+      await Promise.try(() => service.stop()).catch(failed);
     this.rules.close();
   }
 
@@ -399,27 +398,6 @@ class Peer implements RunningPeer, World {
     const startMs = performance.now();
     const isAwaited = (): boolean => this.counters.requests.isAwaited(startMs - linkStopMs);
     while (isAwaited() && performance.now() < startMs + linkStopMs) await sleep(answersPollMs);
-  }
-
-  async #loadAcme(): Promise<Service[]> {
-    const { acme: settings } = this.core.config;
-    if (settings === undefined) return [];
-    const { PeerAcme } = await import('./acme.ts');
-    const acme = new PeerAcme(this.core, settings, () => {
-      void this.#sipIo.listeners.reloadCertificates();
-      void this.httpServers.reloadCertificates();
-    });
-    this.acme = acme;
-    return [acme];
-  }
-
-  #loginFile(): Service[] {
-    const { counters, log, core } = this;
-    const { bans } = core.sip;
-    const folder = core.config.dataDir;
-    if (folder === undefined) return [];
-    const isNeeded = (): boolean => bans.isAutomatic();
-    return [new LoginFile({ folder, counters, log, isNeeded, logins: bans.logins })];
   }
 
   /** Creates the configured ways to find remote servers: DNS names, and a port on which they register. */

@@ -59,10 +59,7 @@ export interface ReloadParts {
     loadPrefixes(config: Config): Promise<() => boolean>;
     readonly document?: RuleDocument | undefined;
   };
-  /** Applies the `hep` section. */
-  readonly captureChanged: () => void;
-  /** Keeps the new headers of trunks out of HEP copies. */
-  readonly trunksChanged: () => void;
+  readonly hosted: { reload(keys: readonly string[]): void };
   /** Applies `instances.overrides` and the health settings of pools to the connections to remote SIP servers. */
   readonly overridesChanged: () => void;
   readonly seedsChanged: () => void;
@@ -197,8 +194,7 @@ export class Reload implements ConfigSource {
   /** Notifies the subsystems that cache configuration values. */
   #notify(changed: readonly string[]): void {
     const parts = this.#parts;
-    if (changed.some((key) => key.startsWith('hep.'))) parts.captureChanged();
-    if (changed.includes('trunks')) parts.trunksChanged();
+    parts.hosted.reload(changed);
     parts.core.configChanged(changed);
     if (changed.includes('instances.overrides') || changed.includes('pools'))
       parts.overridesChanged();

@@ -10,37 +10,34 @@ import type { SipSockets } from '../core/world.ts';
 import type { DescriptorBudget } from '../io/descriptor-budget.ts';
 import { createOutgoingResolver, type SipResolver } from '../io/dns/index.ts';
 import { EngineSockets } from '../io/engine-sockets.ts';
-import { HepMirror } from '../io/hep/index.ts';
 import { FloatingAddresses } from '../io/sip/floating-addresses.ts';
 import { SipListeners } from '../io/sip/index.ts';
 import { sampleTurns } from '../io/turn-sampler.ts';
 import { applicationAt, type SenderPlace } from '../io/upstream-sip/application-sender.ts';
 import { NamedApplications } from '../io/upstream-sip/named-applications.ts';
 import { UpstreamSip } from '../io/upstream-sip/upstream-sip.ts';
+import type { HostedFeatures } from './hosted-features.ts';
 import { TrustedProxies } from './trusted-proxies.ts';
 
-/** The SIP sockets of a peer, with their DNS resolver, their HEP capture and the measurement of its load. */
+/** The SIP sockets of a peer, with their DNS resolver and the measurement of its load. */
 export class SipIo {
   /** The interface through which the core uses the listeners. */
   readonly sockets: SipSockets;
   readonly listeners: SipListeners;
   /** The SIP servers that the peer delivers to; undefined if the configuration allows for no such servers. */
   readonly upstream: MonitoredSipServers | undefined;
-  readonly mirror: HepMirror;
   readonly #core: Core;
   readonly #resolver: SipResolver;
   readonly #engines: EngineSockets;
   readonly #load: Backlog;
   #stopSampling: (() => void) | undefined;
 
-  constructor(core: Core, descriptors: DescriptorBudget, log: Logger) {
-    const { config, world, sip: proxy } = core;
+  constructor(core: Core, descriptors: DescriptorBudget, log: Logger, hosted: HostedFeatures) {
+    const { config, world, features, sip: proxy } = core;
     const { sip } = config;
     const { counters } = world;
     const { now } = world.clock;
-    const mirror = (this.mirror = new HepMirror({ node: config.name, counters, log }));
-    mirror.secrets.addTrunks(config.trunks);
-    const common = { mirror, counters, now, log };
+    const common = { mirror: hosted, counters, now, log };
     this.#core = core;
     this.#load = new Backlog(sip.overload.eventLoopDelayMs, now);
     const floating = sip.floating && new FloatingAddresses(sip.floating);
@@ -53,10 +50,10 @@ export class SipIo {
       descriptors,
       trustedProxies: new TrustedProxies(config.http.trustedProxies),
       trunks: () => config.trunks,
-      issued: (names) => core.world.acme?.pairFor(names),
+      issued: hosted.issued,
       unlimitedSources: sip.protection.allow,
       receive: (message, arrival) => proxy.receive(message, arrival),
-      wentAway: (flow) => proxy.pages.closed(flow),
+      wentAway: (flow) => features.pages.closed(flow),
     }));
     const { addressesOf } = new NamedApplications(now);
     const instanceAt = (origin: SenderPlace): string | undefined =>
@@ -83,7 +80,7 @@ export class SipIo {
     }
     const lookupsMax = descriptors.dnsLookupsMax;
     this.#resolver = createOutgoingResolver({ config, counters, log, now, lookupsMax });
-    this.#engines = new EngineSockets(proxy.media.engines, now);
+    this.#engines = new EngineSockets(features.media.engines, now);
     this.sockets = {
       sendToEngine: (address, datagram) => this.#engines.send(address, datagram),
       answer: listeners.answer.bind(listeners),
@@ -113,14 +110,13 @@ export class SipIo {
 
   /** Looks up the DNS names in the sources of trunks, without which a carrier's first call would have an unknown source. */
   resolveSources(): Promise<void> {
-    const { sources } = this.#core.sip.trunks;
+    const { sources } = this.#core.features.trunks;
     return new Promise((done) => sources.start(this.#resolver.lookUpSource, done));
   }
 
   /** Binds the listeners. An upstream application starts and stops the socket for SIP servers itself. */
   async start(): Promise<void> {
-    const { config, sip } = this.#core;
-    this.mirror.configure(config.hep);
+    const { config, features, sip } = this.#core;
     if (config.application.kind === 'embedded') await this.upstream?.start();
     await this.listeners.start();
     // A TLS terminator in front of a listener addresses its readiness probes to the socket's own address.
@@ -133,18 +129,17 @@ export class SipIo {
     );
     if (internal !== undefined) floating.push(internal);
     sip.start(this.listeners.listenerNames, [...behindTls, ...floating]);
-    if (sip.options !== undefined) sip.trunks.startProbes(sip.options);
+    if (sip.options !== undefined) features.trunks.startProbes(sip.options);
     this.#core.floating?.start();
     this.#stopSampling = sampleTurns(this.#load);
   }
 
   async stop(): Promise<void> {
-    this.#core.sip.trunks.stopProbes();
+    this.#core.features.trunks.stopProbes();
     this.#stopSampling?.();
     this.#resolver.close();
     if (this.#core.config.application.kind === 'embedded') await this.upstream?.stop();
     await this.listeners.stop();
     this.#engines.stop();
-    this.mirror.stop();
   }
 }

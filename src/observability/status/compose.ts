@@ -4,7 +4,6 @@ import { engineCheck } from './checks/engines.ts';
 import { fileCheck } from './checks/files.ts';
 import { floatingCheck } from './checks/floating.ts';
 import { gossipCheck } from './checks/gossip.ts';
-import { guesserCheck } from './checks/guessers.ts';
 import { handshakeCheck } from './checks/handshakes.ts';
 import { hopCheck } from './checks/hops.ts';
 import { judgeInstances, instanceCheck } from './checks/instances.ts';
@@ -26,6 +25,8 @@ import { overviewLimits } from './limits.ts';
 import type { LocalKnowledge } from './report.ts';
 import { Load, type Reports } from './reports.ts';
 import type { InstanceOverview, Overview, Problem, Note } from './shape.ts';
+
+const featureCheck: Check = { judge: ({ known }) => ({ notes: known.featureNotes() }) };
 
 /** Problems of one severity are listed in this order, so a cause belongs before its consequences. */
 export const checks: readonly Check[] = [
@@ -52,7 +53,7 @@ export const checks: readonly Check[] = [
   oldReleaseCheck,
   moduleCheck,
   repairCheck,
-  guesserCheck,
+  featureCheck,
   handshakeCheck,
 ];
 

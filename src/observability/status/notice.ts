@@ -2,7 +2,7 @@ import { durationText } from '../../base/time-text.ts';
 
 /**
  * A lasting fault that a peer finds in itself, and for which the overview has no row. The component that has the fault
- * returns the notice for as long as the fault lasts, and `peer/admin.ts` collects the notices for the peer's report.
+ * returns the notice for as long as the fault lasts, and `peer/peer-status.ts` collects the notices for the peer's report.
  */
 export interface Notice {
   readonly severity: 'warning' | 'critical';

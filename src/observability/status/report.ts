@@ -1,11 +1,10 @@
-import type { InstanceOverview } from './shape.ts';
+import type { InstanceOverview, Note } from './shape.ts';
 import type { Unavailability } from '../../base/health.ts';
 import type { Server } from '../../base/server.ts';
 import type { ListedCall } from '../../cluster/calls/dialogs.ts';
 import type { UnconfirmedCalls } from '../../cluster/calls/instance-audit.ts';
 import { PeerRequest } from '../../cluster/messages/index.ts';
 import type { AnnouncedMember, ClusterView } from '../../cluster/view/index.ts';
-import type { Ban } from '../../proxy/sip-proxy/bans/ban-list.ts';
 import { overviewLimits } from './limits.ts';
 import type { Notice } from './notice.ts';
 import type { OwnErrors, RequestKind, TallyRow } from './tally.ts';
@@ -148,7 +147,7 @@ export interface LocalKnowledge {
   /** All members that gossip knows, including dead ones. */
   readonly members: readonly AnnouncedMember[];
   readonly servers: readonly Server[];
-  bans(): readonly Ban[];
+  featureNotes(): Note[];
   /** Returns the status that an operator has set for an instance. */
   overrideOf(instance: string): InstanceOverview['override'];
   /** Whether a reload has removed the address of a member from `gossip.seeds`. */

@@ -55,11 +55,12 @@ import { forwardedTarget, type ReplacedPrefix } from './path-prefix.ts';
 import type { HttpRouting } from './routing.ts';
 import type { HttpRoute } from './route.ts';
 import type { HttpWindows } from '../overload/http-windows.ts';
+import type { HttpStage, StageResponse } from './stage.ts';
 
 /*
  * Routes HTTP requests at their ingress peer. This code decides, and `exchange/` carries out each decision.
  *
- * 1. `admit` applies the address lists, the rate limits and the body size limit (access-control.ts).
+ * 1. A feature's stage may respond (stage.ts). Otherwise `admit` applies the address lists, the rate limits and the body size limit (access-control.ts).
  * 2. `decide` selects the context root and the pool, and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (chooser.ts) and builds the forwarded headers.
  *    A new session avoids a slow or overloaded instance (overload/http-windows.ts).
@@ -87,7 +88,8 @@ export interface HttpPipelineParts extends PoolRouterParts, ObserverParts {
   readonly polledRooms?: PolledRooms;
   /** The requests that wait for a link. If it is undefined, every request fails over at once. */
   readonly linkWaits?: LinkWaits;
-  readonly acmeResponse?: ((host: string, target: string) => string | undefined) | undefined;
+  /** The stages of the features, in their order. */
+  readonly stages?: readonly HttpStage[];
   /** Returns whole seconds since 1970. */
   readonly epochSeconds: () => number;
   /** The generator of new trace IDs. If it is undefined, `traceparent` is passed on unchanged. */
@@ -165,10 +167,13 @@ export class HttpPipeline {
     this.#routers = new PoolRouters(this.#parts, this.#newVisitor, this.issuedIds);
   }
 
-  /** Returns the body for an ACME challenge. No access rule or redirect applies to it, because the CA's addresses are unknown. */
-  acmeResponse({ method, host, target }: ReceivedRequest): string | undefined {
-    const { acmeResponse } = this.#parts;
-    return acmeResponse !== undefined && method === 'GET' ? acmeResponse(host, target) : undefined;
+  /** Returns the response of the first stage that does not pass a request on. */
+  stageResponse(request: ReceivedRequest): StageResponse | undefined {
+    for (const stage of this.#parts.stages ?? []) {
+      const response = stage(request);
+      if (response !== undefined) return response;
+    }
+    return undefined;
   }
 
   /** Call this once for each request, before {@link decide}; see {@link AccessControl.admit}. */

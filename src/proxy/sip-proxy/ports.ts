@@ -7,7 +7,6 @@ import type { SipMessage, TransactionMemory } from '../../protocol/sip/index.ts'
 import type { OwnPresence, Presence } from '../../cluster/presence/index.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import type { Arrival, SipNames } from './arrival.ts';
-import type { BanScreen } from './bans/ban-list.ts';
 import type { CallCounts } from '../../cluster/calls/call-counts.ts';
 import type { KeyOverrides } from '../../cluster/affinity/key-overrides.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
@@ -110,7 +109,7 @@ export interface PipelinePorts extends Messenger {
   defect(error: unknown): void;
 }
 
-/** The dependencies of the pipeline. `core/sip-proxy.ts` supplies them for real, simulated and offline peers alike. */
+/** The dependencies of the pipeline. `core/sip-options.ts` supplies them for real, simulated and offline peers alike. */
 export interface PipelineOptions {
   readonly config: PipelineConfig;
   readonly names: SipNames;
@@ -166,9 +165,20 @@ export interface PipelineOptions {
   media?: MediaAnchoring | undefined;
 }
 
+/** A stage that `stages.ts` knows only by its place in the list. */
+export interface PlacedStage {
+  /**
+   * At `screen`, a request is well-formed, and nothing has been spent on it. At `decide`, its trunk is known,
+   * but no limit has counted it and no media is reserved.
+   */
+  readonly place: 'screen' | 'decide';
+  /** Runs at the start and after each reload. Returns undefined if the configuration turns the feature off. */
+  readonly create: (options: PipelineOptions) => SipStage | undefined;
+}
+
 /** The dependencies that only one stage has. A peer or a dry run that lacks one does without its feature. */
 export interface StageServices {
-  readonly bans?: BanScreen | undefined;
+  readonly placed?: readonly PlacedStage[] | undefined;
   readonly sessionValues?: SessionValues | undefined;
   /** Handles the response to a gateway probe or to the cluster's own REGISTER, and returns false for any other response. */
   readonly takesProbeResponse?: (response: SipMessage, arrival: Arrival | undefined) => boolean;

@@ -38,8 +38,6 @@ export interface RequestContext {
   readonly media?: RequestMedia | undefined;
   /** Set if the peer sends the request in the name of a server or of its party, to hang up or repair their call. */
   readonly isStandIn?: true;
-  /** Set for a BYE that passes a ban, and therefore loses its credentials. */
-  readonly isBanned?: true;
   /** The routing key of a lost call that is offered again. The rules could no longer derive it. */
   readonly routingKey?: Key;
 }

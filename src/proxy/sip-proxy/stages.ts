@@ -1,5 +1,4 @@
 import { scannerStage } from './admission/scanners.ts';
-import { banStage } from './bans/ban-stage.ts';
 import { internalListenerStage, routeStage, validationStage } from './classify.ts';
 import type { Directory } from './directory/directory.ts';
 import { farEndStage } from './flows/learn-far-end.ts';
@@ -9,7 +8,7 @@ import { mediaWait } from './media/anchoring.ts';
 import { followInvite } from './outgoing/follow-invite.ts';
 import { sendIfOutgoing } from './outgoing/outgoing.ts';
 import type { Outgoing } from './outgoing/to-target.ts';
-import type { PipelineOptions, StageServices } from './ports.ts';
+import type { PipelineOptions, PlacedStage, StageServices } from './ports.ts';
 import { returnResponse } from './return-response.ts';
 import { withViasOf } from './rewrite/missing-vias.ts';
 import { sourceHeaderStage, trustedHeaderStage } from './rewrite/trusted-headers.ts';
@@ -56,6 +55,8 @@ export function listStages(
   const { diverted, strayCancels, pausedDialogs } = transactions;
   const { windows, events, media } = options;
   const recovery = services.recovery?.(options);
+  const placedAt = (place: PlacedStage['place']): (SipStage | undefined)[] =>
+    (services.placed ?? []).filter((it) => it.place === place).map((it) => it.create(options));
   return [
     services.resumePoints?.(options),
     // All later stages see a recovered call as its party does.
@@ -66,7 +67,7 @@ export function listStages(
     validationStage(options),
     routeStage(options),
     internalListenerStage(options),
-    banStage(services.bans),
+    ...placedAt('screen'),
     acceptStage(options, services.trunkLogins),
     farEndStage(options),
 
@@ -86,6 +87,7 @@ export function listStages(
         return request ? { ...response, message: withViasOf(request, message) } : response;
       },
     },
+    ...placedAt('decide'),
     catchUpStage(options),
     serviceRouteStage(options),
     translationStage(options),

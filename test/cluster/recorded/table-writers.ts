@@ -1,4 +1,5 @@
 import type { WireEntry } from '../../../src/cluster/tables/table-sync.ts';
+import { bans as banFeature } from '../../../src/host/features/bans/index.ts';
 import { HeaderBlock } from '../../../src/protocol/http/index.ts';
 import { buildRequest } from '../../../src/protocol/sip/index.ts';
 import { moduleConfig } from '../../../src/testing/module-host.ts';
@@ -51,7 +52,7 @@ function calls(seed: number, watch: Watch): void {
     clock.run(2_000);
   }
   const { core } = site.cluster.peer('p1');
-  core.sip.media.engines.setDraining('rtp-1', true);
+  core.features.media.engines.setDraining('rtp-1', true);
   core.monitor.knowledge();
   core.tracker.history.reportClosed('s1', 'p1', 'was-open');
   core.tracker.history.reportClosed('s2', 'p1', 'never-open');
@@ -68,7 +69,7 @@ function media(seed: number, watch: Watch): void {
     server.behaviour = () => ({ ringMs: 10 });
     server.mediaProtocol = 'RTP/SAVP';
   }
-  site.cluster.peer('p1').core.sip.media.reload();
+  site.cluster.peer('p1').core.features.media.reload();
   site.engines[1]!.portsMax = 0;
   const call = site.client('ann', 'UDP').call('sip:lobby@example.com');
   clock.run(100);
@@ -102,7 +103,7 @@ function ringingLegs(seed: number, watch: Watch): void {
   }));
   watch(cluster);
   const uri = `sip:ring@${cluster.phone().options.address}`;
-  cluster.peer('p2').core.sip.sipRequest(
+  cluster.peer('p2').core.outlet.sipRequest(
     buildRequest({
       ...{ method: 'INVITE', uri, from: '<sip:p2@example.com>;tag=1', to: `<${uri}>`, routes: [] },
       ...{ callId: 'leg', sequence: 1, sentBy: 'p2.invalid', branch: 'z9hG4bK1' },
@@ -210,7 +211,7 @@ function bans(seed: number, watch: Watch): void {
     clock.run(500);
     logIn(guesser, 'UDP', { user: 'bruno', password: `guess${guess}` });
   }
-  const { list } = site.cluster.peer('p1').core.sip.bans;
+  const { list } = site.cluster.peer('p1').core.features.of(banFeature);
   list.add('203.0.113.0/24', 60_000);
   list.add('2001:db8::/32', undefined);
   clock.run(5_000);
@@ -221,7 +222,7 @@ function trunks(seed: number, watch: Watch): void {
   watch(rig.site.cluster);
   const limits = { callsMax: 10, callsPerSecond: 10 };
   rig.configure({ ...registering, limits, sources: ['acme.example'] });
-  rig.site.cluster.peer('p1').core.sip.trunks.sources.start(
+  rig.site.cluster.peer('p1').core.features.trunks.sources.start(
     (_name, found) => found({ addresses: ['203.0.113.1'] }),
     () => undefined,
   );

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { acmeLimits } from '../../../src/cluster/acme/limits.ts';
+import { acmeLimits } from '../../../src/host/features/acme/limits.ts';
 import { parseConfig } from '../../../src/host/config/parse.ts';
 import { acmeNamesOf, certificatesOf } from '../../../src/host/config/sections/acme.ts';
 

@@ -7,9 +7,9 @@ import {
   isNetwork,
   isWildcard,
   overlaps,
-  parseCaptureAddress,
   parseHostPort,
 } from '../../../src/host/config/address.ts';
+import { parseCaptureAddress } from '../../../src/host/config/sections/hep.ts';
 
 describe('host:port', () => {
   for (const [text, host, port] of [

@@ -2,9 +2,7 @@ import assert from 'node:assert/strict';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { parse, stringify } from 'yaml';
-import { clusterCounters } from '../../../src/host/admin/metrics/cluster-counters.ts';
-import { httpCounters } from '../../../src/host/admin/metrics/http-counters.ts';
-import { sipCounters } from '../../../src/host/admin/metrics/sip-counters.ts';
+import { counterTexts as counters } from '../../../src/host/admin/metrics/declared-counters.ts';
 import { configReference } from '../../../src/host/config/index.ts';
 import { run } from '../../cli/recorded-output.ts';
 import { Certificates, withoutOpenssl } from '../io/accept/certificates.ts';
@@ -32,7 +30,6 @@ describe('the generated documentation', () => {
   });
 
   it('names only keys and metrics that exist on the limits page', () => {
-    const counters = { ...sipCounters, ...httpCounters, ...clusterCounters };
     const keys = configReference();
     const unknown = Object.values(limitRows)
       .flat()

@@ -35,7 +35,7 @@ import {
 } from '../../../src/proxy/http-proxy/limits.ts';
 import { concurrencyLimits, queueGrowthLimits } from '../../../src/proxy/overload/http-limits.ts';
 import { acceptLimits, handshakeLogLimits } from '../../../src/host/io/accept/limits.ts';
-import { hepLimits } from '../../../src/host/io/hep/limits.ts';
+import { hepLimits } from '../../../src/host/features/hep/limits.ts';
 import { http2Limits } from '../../../src/host/io/http/limits.ts';
 import { descriptorLimits } from '../../../src/host/io/limits.ts';
 import { sharedQueueLimits, softLimits } from '../../../src/host/io/upstream-http/limits.ts';
@@ -45,7 +45,7 @@ import { catalogLimits } from '../../../src/sessions/catalog/limits.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
-import { banLimits } from '../../../src/proxy/sip-proxy/bans/limits.ts';
+import { banLimits } from '../../../src/host/features/bans/limits.ts';
 import {
   admissionLimits,
   forwardingLimits,
@@ -65,7 +65,7 @@ import {
   transactionLimits,
 } from '../../../src/protocol/sip/limits.ts';
 import { configDefaults } from './defaults.ts';
-import { acmeLimits } from '../../../src/cluster/acme/limits.ts';
+import { acmeLimits } from '../../../src/host/features/acme/limits.ts';
 import { candidateLimits } from '../../../src/cluster/routing/limits.ts';
 
 type Row = readonly [limit: string, value: string, effect: string, metricOrKey?: string];

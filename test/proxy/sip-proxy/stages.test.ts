@@ -20,6 +20,22 @@ describe('The list of stages', () => {
     const added = pipeline.stageNames.filter((name) => !plain.includes(name));
     assert.deepEqual(added, ['scanners', 'source-header']);
   });
+
+  it('has the stages of features at their places, in the order of their list', () => {
+    const placed = (
+      [
+        ['decide', 'third'],
+        ['screen', 'first'],
+        ['screen', 'second'],
+      ] as const
+    ).map(([place, name]) => ({ place, create: () => ({ name }) }));
+    const order = ['first', 'second', 'trying', 'third', 'transactions'];
+    const { stageNames } = new PipelinePeer('a', view, { placed }).pipeline;
+    assert.deepEqual(
+      stageNames.filter((name) => order.includes(name)),
+      order,
+    );
+  });
 });
 
 describe('An observer that throws', () => {

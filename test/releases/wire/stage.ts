@@ -103,7 +103,7 @@ export class Stage {
     // A real peer starts these in `src/host/peer/`, and the simulator leaves them off.
     for (const { core } of site.cluster.running) {
       core.membership.start();
-      core.sip.trunks.startProbes(core.sip.options!);
+      core.features.trunks.startProbes(core.sip.options!);
     }
     for (const instance of site.servers.keys()) this.#startHttpHealthCheck(instance);
   }

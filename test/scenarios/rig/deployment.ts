@@ -1,6 +1,6 @@
 import type { Overview } from '../../../src/observability/status/shape.ts';
 import type { SipSubject } from '../../../src/protocol/dcr/index.ts';
-import type { Ban } from '../../../src/proxy/sip-proxy/bans/ban-list.ts';
+import type { Ban } from '../../../src/host/features/bans/ban-list.ts';
 import type { Death } from '../../../src/testing/simulated-cluster.ts';
 import type { AccountCarrier } from '../../sim/site/account-carrier.ts';
 import type { SimulatedEngine } from '../../sim/site/simulated-engine.ts';

@@ -15,7 +15,7 @@ import { fetchAdmin } from '../../../src/host/admin/generated-token.ts';
 import type { Overview } from '../../../src/observability/status/shape.ts';
 import type { PeerStatus } from '../../../src/host/admin/status.ts';
 import { processLimits } from '../../../src/host/config/limits.ts';
-import type { Ban } from '../../../src/proxy/sip-proxy/bans/ban-list.ts';
+import type { Ban } from '../../../src/host/features/bans/ban-list.ts';
 import { run } from '../../cli/recorded-output.ts';
 import { AccountCarrier } from '../../sim/site/account-carrier.ts';
 import { listenerPorts } from '../../sim/site/peer-sockets.ts';

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { pathLimits } from '../../../src/observability/diagnostics/paths/limits.ts';
+import { bans as banFeature } from '../../../src/host/features/bans/index.ts';
 import type { ProbePort } from '../../../src/observability/diagnostics/paths/ports.ts';
 import { inspect } from 'node:util';
 import { requestMetrics, windowMetrics } from '../../../src/host/admin/metrics/request-metrics.ts';
@@ -9,7 +10,7 @@ import type { Application } from '../../../src/host/core/application.ts';
 import type { Rules, SipSubject } from '../../../src/protocol/dcr/index.ts';
 import { discardBody, HeaderBlock, parseRequestHead } from '../../../src/protocol/http/index.ts';
 import { httpTimeouts } from '../../../src/protocol/http/limits.ts';
-import type { Ban } from '../../../src/proxy/sip-proxy/bans/ban-list.ts';
+import type { Ban } from '../../../src/host/features/bans/ban-list.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { hostModule, type HostedModule } from '../../../src/testing/module-host.ts';
 import type { Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';
@@ -302,7 +303,9 @@ export class SimulatedDeployment implements Deployment {
 
   bans(): Promise<Map<string, readonly Ban[]>> {
     const { running } = this.site.cluster;
-    return Promise.resolve(new Map(running.map(({ name, core }) => [name, core.bans()])));
+    return Promise.resolve(
+      new Map(running.map(({ name, core }) => [name, core.features.of(banFeature).list.all()])),
+    );
   }
 
   metrics(): Promise<string> {
@@ -405,13 +408,13 @@ export class SimulatedDeployment implements Deployment {
   }
 
   #startMonitors({ core }: SimulatedPeer<unknown>): void {
-    core.sip.trunks.sources.start(
+    core.features.trunks.sources.start(
       (_, found) => found({ addresses: this.plan.gatewayHosts }),
       () => undefined,
     );
     core.membership.start();
     core.monitor.start({ version: 'simulated', notices: () => [] });
-    core.sip.trunks.startProbes(core.sip.options!);
+    core.features.trunks.startProbes(core.sip.options!);
   }
 
   /** A kernel responds whatever its processes do, and so does a firewall that rejects. It needs power and a network. */

@@ -528,7 +528,7 @@ describe('media.recover', () => {
     const rig = new RecoverySite({ lostCalls: 'ignore' });
     rig.conference();
     for (const { core } of rig.site.cluster.running)
-      assert.equal(core.sip.recovery.running, undefined);
+      assert.equal(core.features.recovery.running, undefined);
   });
 
   it('can be turned off', () => {

@@ -32,7 +32,7 @@ function host(peer: SimulatedPeer<{ web: WebEntry }>): Hosted<{ web: WebEntry }>
       const { message } = parsed;
       const headers = fieldsFor((name) => message.header(name));
       later(() =>
-        peer.core.sip.sipResponse(buildResponse(message, { status: 200, toTag: 's', headers })),
+        peer.core.outlet.sipResponse(buildResponse(message, { status: 200, toTag: 's', headers })),
       );
       return true;
     },

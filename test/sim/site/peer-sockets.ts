@@ -110,7 +110,7 @@ export class PeerSockets {
     for (const [flow, { transport, isOpen }] of this.#connections) {
       if (transport !== 'WS' || isOpen) continue;
       this.#connections.delete(flow);
-      this.#peer.run(() => this.#peer.core.sip.pages.closed(flow));
+      this.#peer.run(() => this.#peer.core.features.pages.closed(flow));
     }
   }
 
@@ -198,7 +198,7 @@ export class PeerSockets {
       },
       sendToEngine: (address, datagram) => {
         const peer = this.#peer;
-        const { engines } = peer.core.sip.media;
+        const { engines } = peer.core.features.media;
         this.#options.engines
           .find((it) => it.address === address)
           ?.receive(

@@ -60,8 +60,6 @@ export const clusterCounters: CounterTexts = {
     late`,
   keyring_files: `Writes and errors of the gossip key file in dataDir.
     ${storedFiles}`,
-  acme: `Orders of automatic certificates by result, and the CA's challenges.
-    issued failed duplicates challenge no-renewal-info`,
   link_ask_drops: `Queries to other peers, or their responses, that were dropped.
     not_up congested broken late limit`,
   link_asks: `Queries to other peers, by result.

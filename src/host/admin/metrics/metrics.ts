@@ -1,13 +1,11 @@
 import { Registry, collectDefaultMetrics } from 'prom-client';
 import type { Counters } from '../../../base/counters.ts';
+import { featureDefinitions } from '../../features/index.ts';
 import type { AdminSource } from '../status.ts';
-import { clusterCounters } from './cluster-counters.ts';
-import type { CounterTexts } from './counter-texts.ts';
-import { httpCounters } from './http-counters.ts';
+import { counterTexts } from './declared-counters.ts';
 import { httpWindowMetrics } from './http-window-metrics.ts';
 import { overviewMetrics } from './overview-metrics.ts';
 import { linkMetrics, requestMetrics, windowMetrics } from './request-metrics.ts';
-import { sipCounters } from './sip-counters.ts';
 import {
   callMetrics,
   hasInstance,
@@ -22,8 +20,6 @@ export interface Metrics {
   readonly contentType: string;
   page(): Promise<string>;
 }
-
-const counterTexts: CounterTexts = { ...sipCounters, ...httpCounters, ...clusterCounters };
 
 /**
  * Exports the counters as `sailring_<name>_total{reason}`, together with request counts and latencies, status gauges
@@ -57,7 +53,7 @@ export function createMetrics(source: AdminSource): Metrics {
         statusMetrics(status, Date.now()),
         callMetrics(status, source.countedCalls?.() ?? [[status.name, status.calls]]),
         splitMetrics(source.splits?.() ?? [], [...instances, ...(source.instanceNames?.() ?? [])]),
-        banMetrics(source),
+        featureGauges(source),
         counterMetrics(
           counters,
           status.members.map(({ name }) => name),
@@ -73,17 +69,14 @@ async function clusterMetrics(source: AdminSource): Promise<string> {
   return overviewMetrics(await source.overview?.());
 }
 
-function banMetrics(source: AdminSource): string {
-  const bans = source.bans?.() ?? [];
-  return metricText(
-    'gauge',
-    'sip_active_bans',
-    'Bans in the cluster, and guessers that are only reported. Every peer exports the same values.',
-    ['manual', 'automatic', 'reported'].map((kind) => ({
-      labels: { kind },
-      value: bans.filter((ban) => ban.kind === kind).length,
-    })),
-  );
+function featureGauges(source: AdminSource): string {
+  return featureDefinitions
+    .flatMap((definition) =>
+      (definition.gauges ?? []).map((gauge) =>
+        metricText('gauge', gauge.name, gauge.help, gauge.samples(source.featureOf?.(definition))),
+      ),
+    )
+    .join('');
 }
 
 /**

@@ -31,8 +31,6 @@ export const sipCounters: CounterTexts = {
     sdp-timeout early-response-limit ringing-copy-limit own-dialog-limit session-full
     bye-failed bye-timeout transfer-timeout page-closed call-vanished callee-silent prack-missing retry-limit registration-limit glare-limit offer-limit offer-timeout
     credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable ${badMessages}`,
-  hep_packets: `HEP copies of SIP messages that were sent to the capture server or dropped.
-    sent slow too-large unreachable`,
   media_commands: `Commands to media engines, including health checks, by result.
     replied timeout refused malformed too-many`,
   media_limits: `Limits of media anchoring that were reached.
@@ -45,11 +43,6 @@ export const sipCounters: CounterTexts = {
     no-session timeout refused too-many too-large bad-sdp error`,
   sip_admission_queue: `New sessions that waited at this peer for room at an overloaded instance, or found that queue full.
     waited full`,
-  sip_auth_failures: `Requests with credentials that a server challenged again without stale=true, or rejected with 403.
-    challenged forbidden`,
-  sip_bans: `Bans that this peer has issued, guessers that it has only reported, attempts that it has let pass a ban, and limits of the ban tables that were reached.
-    account source manual reported attempt-passed attempts-full evidence-full bans-full
-    manual-full logins-full phones-full long-account`,
   sip_retries_withheld: `Rejected requests that were not offered to another instance: other servers reject the callee too, or the retry budget is used up.
     callee budget`,
   sip_certificates: `Reloads of changed TLS files of SIP listeners, by result.
@@ -66,7 +59,7 @@ export const sipCounters: CounterTexts = {
     amplification application-lost application-slow application-unreachable bad-response connection-ending defect
     abandoned-attempt duplicate-invite flow-lost instance-silent keep-alive no-listener-for-target not-a-response not-serving not-the-application
     own-ack pong response-not-ours response-without-via retransmitted-while-asking source-port-0 source-rate
-    still-queued banned-account banned-manually banned-source
+    still-queued
     stale stale-relayed stood-still awaits-registration too-many-asks unanswerable unanswered-challenge unknown-destination unknown-flow user-agent waiting-for-enum waiting-for-media ${badMessages}
     ${badStreams} ${rejectedAcks}`,
   sip_failovers: `SIP requests that failed over to another instance, by cause or original routing reason.
@@ -82,7 +75,6 @@ export const sipCounters: CounterTexts = {
   sip_received: `SIP messages received by transport, and keep-alives.
     udp tcp tls ws wss keep-alive pong stun`,
   sip_refusals: `SIP requests to which the peer responded itself, by cause.
-    banned-account banned-source
     options options-not-ready shutting-down heartbeat cancel no-response call-recovered call-recovering resume-point bad-resume-point subscription-moved trunk-challenge trunk-nonce trunk-password trunk-register trunk-limit trunk-limit-queue no-media-engine media-sdp media-sdp-too-large ${rejections}`,
   sip_resends: `Requests on a broken outgoing connection that were resent or failed again, or were not kept for resending.
     resent failed limit`,

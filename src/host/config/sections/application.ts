@@ -24,9 +24,9 @@ import {
   type Parsed,
   type Resolved,
 } from '../values.ts';
-import { acmeNamesOf } from './acme.ts';
 import { floatingServerErrors } from './floating.ts';
 import type { HttpConfig } from './http.ts';
+import { issuedNamesOf } from './tls.ts';
 import {
   inheritedResponseMs,
   resolveServerFiles,
@@ -264,8 +264,9 @@ function unservedErrors(
     ];
   // Remote servers may serve a protocol that the local application does not.
   if (instances !== undefined) return [];
+  const isChallenged = [...sip.listeners, ...http.listeners].some(({ tls }) => issuedNamesOf(tls));
   if (upstream.http === undefined && http.listeners.length > 0)
-    return acmeNamesOf({ sip, http }).length > 0 ? challengeErrors(http) : [notServed('http')];
+    return isChallenged ? challengeErrors(http) : [notServed('http')];
   if (upstream.sip === undefined && sip.listeners.length > 0) return [notServed('sip')];
   return [];
 }

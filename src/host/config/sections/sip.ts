@@ -5,7 +5,7 @@ import { algorithms } from '../../../base/algorithm.ts';
 import { fallbackKeys } from '../../../base/fallback-key.ts';
 import { formatHostPort } from '../../../base/network.ts';
 import { isCountry } from '../../../base/number-formats.ts';
-import { banDefaults } from '../../../proxy/sip-proxy/bans/limits.ts';
+import { banDefaults } from '../../features/bans/limits.ts';
 import { sipLimits } from '../../../protocol/sip/limits.ts';
 import {
   canonicalHost,

@@ -1,6 +1,6 @@
 import { domainToASCII } from 'node:url';
 import { z } from 'zod';
-import { acmeLimits } from '../../../cluster/acme/limits.ts';
+import { acmeLimits } from '../../features/acme/limits.ts';
 import { repeats, formatPath, valueError, type ConfigError, type KeyPath } from '../problem.ts';
 import type { Resolver } from '../resolve.ts';
 import { filePath, serverName, text, type Parsed } from '../values.ts';
@@ -62,6 +62,13 @@ export const serverTls = z
   }));
 
 export type ServerTlsConfig = Parsed<typeof serverTls>;
+
+/** Returns the DNS names for which a listener gets a certificate from a CA, or undefined if it has only files. */
+export function issuedNamesOf(
+  tls: Partial<ServerTlsConfig> | undefined,
+): readonly string[] | undefined {
+  return tls?.acme;
+}
 
 /** Returns the files of a listener's default certificate, which it need not have with `acme`. */
 export function pairFilesOf({

@@ -11,7 +11,7 @@ import {
   type PairFiles,
   type ShownCertificate,
 } from '../certificate-files.ts';
-import { pairFilesOf } from '../../config/sections/tls.ts';
+import { issuedNamesOf, pairFilesOf } from '../../config/sections/tls.ts';
 import { selfSignedPair } from '../self-signed.ts';
 
 /** The material for TLS handshakes, built from the last usable content of each file. */
@@ -45,7 +45,7 @@ export type IssuedPairs = (names: readonly string[]) => CertificatePair | undefi
 /** The name of that certificate among the pairs. */
 const issuedName = 'acme';
 
-type TlsFiles = Pick<ServerTlsConfig, 'acme' | 'certificate' | 'key' | 'servers' | 'clientCa'>;
+type TlsFiles = Pick<ServerTlsConfig, 'certificate' | 'key' | 'servers' | 'clientCa'>;
 
 const minVersion = 'TLSv1.2';
 
@@ -54,6 +54,7 @@ export class TlsCredentials {
   readonly #files: TlsFiles;
   readonly #serverCa: string | undefined;
   readonly #issued: IssuedPairs | undefined;
+  #issuedNames: readonly string[] | undefined;
   #loaded: Loaded | undefined;
   /** The error that the most recent check of the files found. */
   #fault: FileError | undefined;
@@ -61,6 +62,7 @@ export class TlsCredentials {
   /** @param serverCa the CA file that verifies servers on outgoing connections; by default, Node's built-in CAs */
   constructor(files: TlsFiles, serverCa: string | undefined, issued?: IssuedPairs) {
     this.#issued = issued;
+    this.#issuedNames = issuedNamesOf(files);
     this.#files = files;
     this.#serverCa = serverCa;
   }
@@ -82,9 +84,11 @@ export class TlsCredentials {
 
   /** Returns unread credentials for outgoing connections, in which the given files replace this listener's. */
   overriddenBy(files: Partial<PairFiles> & { readonly ca?: string }): TlsCredentials {
-    const { acme } = this.#files;
-    const own = pairFilesOf(files) ?? { ...pairFilesOf(this.#files), ...(acme && { acme }) };
-    return new TlsCredentials({ ...own, servers: [] }, files.ca ?? this.#serverCa, this.#issued);
+    const given = pairFilesOf(files);
+    const own = { ...(given ?? pairFilesOf(this.#files)), servers: [] };
+    const credentials = new TlsCredentials(own, files.ca ?? this.#serverCa, this.#issued);
+    if (given === undefined) credentials.#issuedNames = this.#issuedNames;
+    return credentials;
   }
 
   /** Returns the TLS context for an SNI name. In a configured name, a leading `*.` matches one label. */
@@ -99,10 +103,10 @@ export class TlsCredentials {
     const pairs = this.#loaded?.pairs;
     if (pairs === undefined) return [];
     const fault = this.#fault?.message;
-    const { acme = [], servers } = this.#files;
+    const { servers } = this.#files;
     const sources = pairs.has(issuedName) ? [undefined, ...servers] : this.#pairFiles;
     return sources.map((files, index) => ({
-      file: files?.certificate ?? `acme:${acme.join()}`,
+      file: files?.certificate ?? `acme:${this.#issuedNames?.join()}`,
       certificate: pairs.get(files ? nameOf(files) : issuedName)!.certificate,
       // The error message names the unusable file, so it is attached only to the first certificate in the list.
       ...(fault === undefined || index > 0 ? {} : { fault }),
@@ -145,7 +149,7 @@ export class TlsCredentials {
 
   #servedCount(pair: CertificatePair | undefined): number {
     if (pair === undefined || pair.certificate.validToDate.getTime() < Date.now()) return 0;
-    return this.#files.acme!.filter((name) => pair.certificate.checkHost(name)).length;
+    return this.#issuedNames!.filter((name) => pair.certificate.checkHost(name)).length;
   }
 
   get #pairFiles(): readonly PairFiles[] {
@@ -153,7 +157,7 @@ export class TlsCredentials {
   }
 
   get #issuedPair(): CertificatePair | undefined {
-    return this.#files.acme && this.#issued?.(this.#files.acme);
+    return this.#issuedNames && this.#issued?.(this.#issuedNames);
   }
 
   get #current(): Loaded {

@@ -1,3 +1,2 @@
 export { KeyringFile, type PersistedKeys } from './keyring-file.ts';
-export { LoginFile } from './login-file.ts';
 export { StateFolder } from './state-folder.ts';

@@ -20,7 +20,6 @@ import { routeOf } from '../../../proxy/sip-proxy/trunks/outbound-routes.ts';
 import type { Stamper } from '../../../cluster/routing/stamp.ts';
 import { readReturnPath } from '../../../proxy/sip-proxy/rewrite/return-path.ts';
 import {
-  readOnlyBans,
   ReadOnlyCalls,
   ReadOnlyCounts,
   ReadOnlyMemory,
@@ -46,8 +45,14 @@ import { TracedKeys, type TracedRun } from './traced-keys.ts';
 import { whatIfOutcomes, widenRoundRobin } from './what-if.ts';
 import { restored } from '../../../proxy/sip-proxy/trunks/border/restore.ts';
 
+/** The services that a dry run may have. Its `placed` stages change nothing, and it only reads the others. */
+export type DryServices = Pick<
+  StageServices,
+  'placed' | 'flowRegistry' | 'trunkLogins' | 'trunkAdmission'
+>;
+
 /** The options and services of a SIP pipeline without the ports through which it sends. */
-export type SilentOptions = Omit<PipelineOptions, 'ports'> & StageServices;
+export type SilentOptions = Omit<PipelineOptions, 'ports'> & DryServices;
 
 /** The state of a peer that is needed to explain a SIP request. */
 export interface SipScene {
@@ -142,7 +147,7 @@ async function run(
   const ports = new RecordingPorts(surroundings);
   const counters = new Counters();
   const keys = new TracedKeys(options.keys());
-  const { memory, callCounts, callsAtServers, bans, flowRegistry, trunkAdmission } = options;
+  const { memory, callCounts, callsAtServers, placed, flowRegistry, trunkAdmission } = options;
   let overloaded: string | undefined;
   // A call moves on in its route if a trunk is full or unusable.
   const fullTrunks = new Set<string>();
@@ -178,7 +183,7 @@ async function run(
     callCounts: new ReadOnlyCounts(callCounts),
   };
   const services = {
-    bans: readOnlyBans(bans),
+    placed,
     flowRegistry,
     trunkLogins: readOnlyLogins(options),
     trunkAdmission: trunkAdmission && dryAdmission(trunkAdmission, (name) => fullTrunks.add(name)),

@@ -1,4 +1,3 @@
-import type { BanScreen } from '../../../proxy/sip-proxy/bans/ban-list.ts';
 import type { PipelineWindows } from '../../../proxy/overload/sip-windows.ts';
 import { TransactionMemory, type Assignment } from '../../../protocol/sip/index.ts';
 import { CallCounts } from '../../../cluster/calls/call-counts.ts';
@@ -71,23 +70,5 @@ export function readOnlyWindows(
     undelivered: ignored,
     onChallenge: ignored,
     responded: ignored,
-  };
-}
-
-/** Lets a dry run meet the bans without using up an attempt that a default ban allows. */
-export function readOnlyBans(bans: BanScreen | undefined): BanScreen | undefined {
-  if (bans === undefined) return undefined;
-  const { list } = bans;
-  return {
-    list: {
-      isEmpty: list.isEmpty,
-      covering: (...query) => list.covering(...query),
-      manualAround: (network) => list.manualAround(network),
-      takeTurn: (source, ban, applicant) =>
-        list.takeTurn(source, ban, { ...applicant, isDryRun: true }),
-    },
-    isEnforcedAt: (address) => bans.isEnforcedAt(address),
-    isStrict: () => bans.isStrict(),
-    isExempt: (address) => bans.isExempt(address),
   };
 }

@@ -113,8 +113,8 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   /** Makes the routing decision and starts the first attempt. */
   start(): void {
     const { pipeline } = this.#host.context;
-    const challenge = pipeline.acmeResponse(this.request);
-    if (challenge !== undefined) return this.#respond(textResponse(200, challenge));
+    const own = pipeline.stageResponse(this.request);
+    if (own !== undefined) return this.#respond(textResponse(own.status, own.text));
     const admitted = pipeline.admit(this.request, this.#remote);
     if (typeof admitted === 'object') return this.#deny(admitted);
     this.#bodyBytesLeft = admitted;

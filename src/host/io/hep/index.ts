@@ -1,1 +1,0 @@
-export { HepMirror } from './hep-mirror.ts';
