@@ -260,7 +260,8 @@ interface Diagnostic {
 function lint(files: Readonly<Record<string, string>>): Record<string, string[]> {
   const tree = mkdtempSync(join(tmpdir(), 'sailring-lint-'));
   try {
-    for (const name of ['oxlint.config.ts', 'package.json', 'tsconfig.json', '.gitignore'])
+    const projects = ['tsconfig.json', 'test/tsconfig.json', 'bench/tsconfig.json'];
+    for (const name of ['oxlint.config.ts', 'package.json', '.gitignore', ...projects])
       cpSync(join(root, name), join(tree, name));
     symlinkSync(join(root, 'node_modules'), join(tree, 'node_modules'));
     for (const [path, code] of Object.entries(files)) {
@@ -309,6 +310,9 @@ describe('The lint rules', () => {
     `export function step(): unknown {\n  return ${expression};\n}\n`;
   const digest = "type KeyDigest = 'a';\nexport const digest = String(1) as KeyDigest;\n";
   const floating = 'Promise.resolve(1);\n';
+  const unsafe = "export const count: number = JSON.parse('1');\n";
+  // This code passes only with Node's types and with `noUncheckedIndexedAccess`.
+  const indexed = "export const first: string = process.argv[0] ?? '';\n";
 
   it('find the clock, timers, randomness and the process in pure code', () => {
     const files = folders.flatMap((folder) =>
@@ -336,7 +340,11 @@ describe('The lint rules', () => {
       ],
       ['src/protocol/sip/loose.ts', 'export type Loose = any;\n', 'typescript(no-explicit-any)'],
       ['src/protocol/sip/floating.ts', floating, 'typescript(no-floating-promises)'],
-      ['test/docs/floating.test.ts', floating, 'typescript(no-floating-promises)'],
+      ...['test/docs', 'bench'].flatMap((folder): typeof cases => [
+        [`${folder}/floating.ts`, floating, 'typescript(no-floating-promises)'],
+        [`${folder}/unsafe.ts`, unsafe, 'typescript(no-unsafe-assignment)'],
+        [`${folder}/indexed.ts`, indexed],
+      ]),
     ];
     assert.deepEqual(
       lint(Object.fromEntries(cases.map(([path, code]) => [path, code]))),
