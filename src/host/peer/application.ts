@@ -3,10 +3,7 @@ import { loadEnvFile, type Config } from '../config/index.ts';
 import type { Application } from '../core/application.ts';
 import type { Core } from '../core/core.ts';
 import { BodyPacer } from '../io/application/body-pacer.ts';
-import { paceHiddenProducers } from '../io/application/hidden-producers.ts';
 import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
-import { watchTimers } from '../io/node-internals/timer-watch.ts';
-import { timerFired, timerStarted } from '../../sessions/module/pending-timers.ts';
 import { UpstreamApplication } from '../io/application/upstream.ts';
 import { atTurnEnd } from '../io/turn.ts';
 import { peerClock } from './clock.ts';
@@ -34,6 +31,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
   if (application.kind !== 'embedded') return upstream;
   loadEnvFile(application);
   const { EmbeddedApplicationHost } = await import('../io/application/embedded.ts');
+  const { replaceSchedulingGlobals } = await import('../io/application/globals.ts');
   const module =
     application.module === 'demo'
       ? (await import('../../sessions/demo/conference.ts')).createApplication
@@ -45,8 +43,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
     surviveUncaughtErrors(log, counters);
     // The end of this turn would come before the next read of the sockets.
     const pacer = new BodyPacer(peerClock.now, (next) => atTurnEnd(() => atTurnEnd(next)));
-    paceHiddenProducers(pacer);
-    if (core.database !== undefined) watchTimers(timerStarted, timerFired);
+    replaceSchedulingGlobals(pacer, core.database !== undefined);
     return new EmbeddedApplicationHost({
       instance: core.config.name,
       pool: core.config.pool,

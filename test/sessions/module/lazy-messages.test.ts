@@ -6,8 +6,8 @@ import * as fc from 'fast-check';
 import { HeaderBlock, type RequestHead } from '../../../src/protocol/http/index.ts';
 import type { EmbeddedHttpRequest } from '../../../src/sessions/module/interface.ts';
 import {
-  replaceGlobals,
-  restoreGlobals,
+  useLazyGlobals,
+  useStandardGlobals,
 } from '../../../src/sessions/module/web/lazy/lazy-globals.ts';
 import { LazyRequest } from '../../../src/sessions/module/web/lazy/lazy-request.ts';
 import { LazyResponse } from '../../../src/sessions/module/web/lazy/lazy-response.ts';
@@ -15,8 +15,8 @@ import { LazyResponse } from '../../../src/sessions/module/web/lazy/lazy-respons
 const standard = { Request, Response, fetch };
 
 function replaced(t: TestContext): void {
-  replaceGlobals();
-  t.after(restoreGlobals);
+  useLazyGlobals();
+  t.after(useStandardGlobals);
 }
 
 type Message = Request | Response;
@@ -198,7 +198,7 @@ describe('a lazy message', () => {
     assert.equal(await standard.Response.prototype.text.call(page), 'a');
     for (const it of [new Response(''), Response.error()]) assert.equal(it.constructor, Response);
     assert.match(inspect(new Response('', { status: 201 })), /^Response \{\s+status: 201/u);
-    restoreGlobals();
+    useStandardGlobals();
     assert.deepEqual({ Request, Response, fetch }, standard);
     assert.equal(new Response('').constructor, standard.Response);
   });

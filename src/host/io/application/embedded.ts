@@ -33,10 +33,9 @@ import { startWaking, type SessionPlaces } from '../../../sessions/store/waker.t
 import { serviceRestart } from './embedded-web-socket.ts';
 import { Alarms } from '../../../sessions/module/alarms/alarms.ts';
 import { InternalRequests } from '../../../sessions/module/web/internal-requests.ts';
-import { replaceGlobals, restoreGlobals } from '../../../sessions/module/web/lazy/lazy-globals.ts';
-import { trackChangedBodies } from '../../../sessions/module/web/body-headers.ts';
 import { BodyPacer } from './body-pacer.ts';
 import { EmbeddedWeb, type EmbeddedWebOptions, type HttpEnvelope } from './embedded-web.ts';
+import { replaceWebGlobals, useStandardGlobals } from './globals.ts';
 import { loadModule } from './load-module.ts';
 import { EmbeddedSip } from '../../../sessions/module/embedded-sip.ts';
 import { lateApplication } from '../../../sessions/module/late-application.ts';
@@ -227,8 +226,7 @@ export class EmbeddedApplicationHost implements Application {
    */
   async start(): Promise<void> {
     const { instance, module, log, outlet, replacesGlobals = false } = this.#options;
-    trackChangedBodies();
-    if (replacesGlobals) replaceGlobals();
+    replaceWebGlobals(replacesGlobals);
     const create = typeof module === 'string' ? await loadModule(module) : module;
     const needsNetwork: PromiseWithResolvers<void> = Promise.withResolvers();
     if (outlet.publicAddress() === '') this.#network = Promise.withResolvers();
@@ -252,7 +250,7 @@ export class EmbeddedApplicationHost implements Application {
     };
     this.#created = (async () => {
       const application = await create(context);
-      if (replacesGlobals && application.fetch === undefined) restoreGlobals();
+      if (replacesGlobals && application.fetch === undefined) useStandardGlobals();
       this.#serve(application);
     })();
     await Promise.race([this.#created, needsNetwork.promise]);

@@ -97,11 +97,11 @@ export function hasLazyGlobals(): boolean {
 }
 
 /** Must be called before the module is imported, because a library may keep a global or extend it. */
-export function replaceGlobals(): void {
+export function useLazyGlobals(): void {
   use(replacements, standard);
 }
 
-export function restoreGlobals(): void {
+export function useStandardGlobals(): void {
   use(standard, replacements);
 }
 
