@@ -68,10 +68,10 @@ module.exports = {
     ),
     forbid(
       'pure-code-does-no-io',
-      // The number library is loaded on first use, which needs `node:module`. The demo is a module like a user's.
+      // The number library is loaded on first use, which needs `node:module`.
       {
         path: folders(pure, 'host/core', 'host/features'),
-        pathNot: [hostedParts, '/number-library\\.ts$', folders('sessions/demo')],
+        pathNot: [hostedParts, '/number-library\\.ts$'],
       },
       { dependencyTypes: ['core'], pathNot: '^(node:)?(async_hooks|buffer|crypto|zlib)$' },
     ),
@@ -151,10 +151,17 @@ module.exports = {
         ],
       },
     ),
-    only('demo-uses-the-public-interface', folders('sessions/demo'), [
-      folders('sessions/demo'),
-      '^src/sessions/module/interface\\.ts$',
-    ]),
+    only('demo-uses-the-public-interface', folders('demo'), [folders('demo'), '^src/index\\.ts$']),
+    // Users copy the examples, so these must import the package by its name, which `tsconfig.json` maps to the source.
+    forbid(
+      'examples-use-the-public-interface',
+      { path: '^(docs/)?examples/' },
+      {
+        pathNot: '^(docs/)?examples/',
+        dependencyTypes: ['local'],
+        dependencyTypesNot: ['aliased'],
+      },
+    ),
     forbid(
       'peer-is-the-top-of-the-host',
       { path: folders('host'), pathNot: folders('host/peer') },

@@ -24,13 +24,13 @@ interface Violation {
   readonly to: string;
 }
 
-/** Runs the import rules over `src` of a tree. */
+/** Runs the import rules over the source and the examples of a tree. */
 async function cruise(tree: string): Promise<readonly Violation[]> {
   const program = join(root, 'node_modules/dependency-cruiser/bin/dependency-cruiser.mjs');
   const text = await new Promise<string>((resolve, reject) => {
     execFile(
       process.execPath,
-      [program, '--config', config, '--output-type', 'json', 'src'],
+      [program, '--config', config, '--output-type', 'json', 'src', 'examples', 'docs/examples'],
       { cwd: tree, maxBuffer: 64 * 1024 * 1024 },
       // Violations make the exit code; only output that cannot be read is a fault.
       (error, stdout, stderr) => {
@@ -151,7 +151,10 @@ const planted: readonly (readonly [rule: string, from: string, to: string])[] = 
   ['config-stands-alone', 'src/host/config/planted.ts', 'src/protocol/sip/target.ts'],
   ['admin-uses-interfaces-from-peer', 'src/host/admin/planted.ts', 'src/host/io/link/target.ts'],
   ['cli-opens-no-peer-sockets', 'src/cli/planted.ts', 'src/host/io/gossip/target.ts'],
-  ['demo-uses-the-public-interface', 'src/sessions/demo/planted.ts', 'src/protocol/sip/target.ts'],
+  ['demo-uses-the-public-interface', 'src/demo/planted.ts', 'src/sessions/module/interface.ts'],
+  ['examples-use-the-public-interface', 'examples/planted.ts', 'src/index.ts'],
+  ['examples-use-the-public-interface', 'docs/examples/planted.mjs', 'src/base/target.ts'],
+  ['no-unresolved', 'docs/examples/reaches-in.mjs', 'sailring/dist/base/target.js'],
   ['peer-is-the-top-of-the-host', 'src/host/admin/starts.ts', 'src/host/peer/peer.ts'],
   ['no-development-dependency-at-run-time', 'src/protocol/sip/generates.ts', 'fast-check'],
 ];
@@ -170,6 +173,9 @@ const allowed: readonly (readonly [from: string, to: string])[] = [
   ['src/host/features/index.ts', 'src/host/features/one/target.ts'],
   ['src/host/features/one/hosted/reads-files.ts', 'node:fs'],
   ['src/host/config/sections/bounds.ts', 'src/host/features/one/limits.ts'],
+  ['src/demo/serves.ts', 'src/index.ts'],
+  ['examples/serves.ts', 'sailring'],
+  ['docs/examples/serves.mjs', 'sailring'],
   ['src/cli/sprays.ts', 'src/host/io/sprayer/target.ts'],
   ['src/cli/starts.ts', 'src/host/peer/peer.ts'],
   ['src/testing/assembles.ts', 'src/host/peer/peer.ts'],
@@ -190,7 +196,7 @@ function plantTree(imports: readonly (readonly [from: string, to: string])[]): s
     const isLocal = to.startsWith('src/');
     if (isLocal) write(to, `export const target: string = '${to}';\n`);
     const path = isLocal ? `./${relative(dirname(from), to)}` : to;
-    write(from, `import * as found from '${path}';\nexport const used: unknown = found;\n`);
+    write(from, `import * as found from '${path}';\nexport const used = found;\n`);
   }
   return tree;
 }
@@ -212,7 +218,7 @@ describe('The import rules', () => {
 
   it('know every folder of the source', () => {
     const folders = readdirSync(join(root, 'src')).filter((name) => !name.endsWith('.ts'));
-    assert.deepEqual(folders.toSorted(), layers.toSorted());
+    assert.deepEqual(folders.toSorted(), [...layers, 'demo'].toSorted());
   });
 
   it('every rule has a planted violation', () => {
@@ -285,9 +291,11 @@ describe('The lint rules', () => {
     'protocol/sip',
     'cluster',
     'proxy/sip-proxy',
+    'sessions/catalog',
     'sessions/module',
     'sessions/recovery',
     'sessions/replication',
+    'sessions/store',
     'observability/status',
     'host/core',
   ];

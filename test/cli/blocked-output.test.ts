@@ -19,7 +19,7 @@ const floodLines = (2 * outputLimits.bufferBytesMax) / 1_024;
 
 /** On SIGWINCH this module prints more than the buffer holds. It also prints while it loads. */
 const noisyModule = `
-export * from ${JSON.stringify(new URL('../../src/sessions/demo/conference.ts', import.meta.url).href)};
+export * from ${JSON.stringify(new URL('../../src/demo/conference.ts', import.meta.url).href)};
 console.log('loading');
 process.on('SIGWINCH', () => {
   for (let n = 0; n < ${floodLines}; n++) console.error('x'.repeat(1023));

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { parse } from 'yaml';
@@ -57,7 +57,7 @@ describe('what was written for a release', () => {
       });
 
       await t.test('the demo as an embedded module', async (context) => {
-        const module = join(folder, 'src/sessions/demo/conference.ts');
+        const module = globSync(join(folder, 'src/**/demo/conference.ts'))[0];
         const config = { application: { kind: 'embedded', module, store: 'memory' } };
         const { http: address } = await startPeerProcess(context, 'one', config);
         const page = await fetch(`http://${address}/conference?ConferenceName=42`);

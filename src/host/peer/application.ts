@@ -34,7 +34,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
   const { replaceSchedulingGlobals } = await import('../io/application/globals.ts');
   const module =
     application.module === 'demo'
-      ? (await import('../../sessions/demo/conference.ts')).createApplication
+      ? (await import('../../demo/conference.ts')).createApplication
       : application.module;
   return (peer) => {
     const { core, log, moduleLog } = peer;

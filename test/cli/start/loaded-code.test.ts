@@ -17,7 +17,7 @@ instances: { register: { from: [127.0.0.1] } }
 const optional = [
   /\/src\/cli\/(?:commands|doctor|import|init|status)\//u,
   /\/src\/host\/admin\/(?:dashboard|metrics|openapi)\//u,
-  /\/src\/(?:sessions\/demo\/|host\/io\/application\/embedded)/u,
+  /\/src\/(?:demo\/|host\/io\/application\/embedded)/u,
   /\/node_modules\/(?:jose|libphonenumber-js|prom-client|protobufjs)\//u,
   /internal\/deps\/undici/u,
   /\/src\/cluster\/acme\/(?!limits)/u,

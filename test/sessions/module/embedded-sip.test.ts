@@ -327,7 +327,7 @@ describe('the host', () => {
 
   it('loads a module by its path, and says why it cannot', async () => {
     const path = (name: string): string => new URL(`../../../${name}`, import.meta.url).pathname;
-    const bench = new HostBench(path('src/sessions/demo/conference.ts'));
+    const bench = new HostBench(path('src/demo/conference.ts'));
     await bench.host.start();
     assert.deepEqual(statuses(bench.send('OPTIONS')), [200]);
     await bench.host.stop();

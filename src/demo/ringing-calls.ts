@@ -1,4 +1,4 @@
-import type { EmbeddedSipRequest, EmbeddedSipResponse } from '../module/interface.ts';
+import type { EmbeddedSipRequest, EmbeddedSipResponse } from '../index.ts';
 import { demoLimits } from './limits.ts';
 import { plainSipUri } from './name-address.ts';
 import type { DemoWorld } from './world.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { createConference } from '../../../src/sessions/demo/conference.ts';
-import type { SipMessage } from '../../../src/protocol/sip/index.ts';
-import type { SipRequestParts } from '../module/embedded-bench.ts';
-import { FarEnd } from '../module/far-end.ts';
+import { createConference } from '../../src/demo/conference.ts';
+import type { SipMessage } from '../../src/protocol/sip/index.ts';
+import type { SipRequestParts } from '../sessions/module/embedded-bench.ts';
+import { FarEnd } from '../sessions/module/far-end.ts';
 
 /** The demo behind the real host, with phones on the other side, on one virtual clock. */
 export async function conference(): Promise<FarEnd> {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { demoLimits } from '../../../src/sessions/demo/limits.ts';
-import { conferencePage } from '../../../src/sessions/demo/page.ts';
-import { lowerLimits } from '../../support/lower-limits.ts';
-import type { HttpClient } from '../module/embedded-bench.ts';
-import { settled, words, type FarEnd } from '../module/far-end.ts';
+import { demoLimits } from '../../src/demo/limits.ts';
+import { conferencePage } from '../../src/demo/page.ts';
+import { lowerLimits } from '../support/lower-limits.ts';
+import type { HttpClient } from '../sessions/module/embedded-bench.ts';
+import { settled, words, type FarEnd } from '../sessions/module/far-end.ts';
 import { call, callIds, conference } from './conference-bench.ts';
 
 const json = ['Accept', 'application/json'] as const;

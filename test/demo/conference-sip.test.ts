@@ -1,9 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { demoLimits } from '../../../src/sessions/demo/limits.ts';
-import type { SipMessage } from '../../../src/protocol/sip/index.ts';
-import { envelope, sipRequest, statuses, type SipRequestParts } from '../module/embedded-bench.ts';
-import { settled, words, type FarEnd } from '../module/far-end.ts';
+import { demoLimits } from '../../src/demo/limits.ts';
+import type { SipMessage } from '../../src/protocol/sip/index.ts';
+import {
+  envelope,
+  sipRequest,
+  statuses,
+  type SipRequestParts,
+} from '../sessions/module/embedded-bench.ts';
+import { settled, words, type FarEnd } from '../sessions/module/far-end.ts';
 import { call, callIds, conference } from './conference-bench.ts';
 
 function media(answer: SipMessage | undefined): string[] {

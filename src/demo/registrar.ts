@@ -1,4 +1,4 @@
-import type { EmbeddedSipRequest, EmbeddedSipResponse } from '../module/interface.ts';
+import type { EmbeddedSipRequest, EmbeddedSipResponse } from '../index.ts';
 import { ExpiringMap } from './expiring-map.ts';
 import { demoLimits } from './limits.ts';
 import { parseNameAddress } from './name-address.ts';

@@ -7,7 +7,7 @@ import type {
   EmbeddedHttpResponse,
   EmbeddedSipRequest,
   Session,
-} from '../module/interface.ts';
+} from '../index.ts';
 import { demoLimits } from './limits.ts';
 import { OpenPages } from './open-pages.ts';
 import { Participants } from './participants.ts';

@@ -1,4 +1,4 @@
-import type { EmbeddedWebSocket, Session } from '../module/interface.ts';
+import type { EmbeddedWebSocket, Session } from '../index.ts';
 import { demoLimits } from './limits.ts';
 import type { DemoWorld } from './world.ts';
 

@@ -3,7 +3,7 @@ import type {
   EmbeddedHttpRequest,
   EmbeddedHttpResponse,
   Session,
-} from '../module/interface.ts';
+} from '../index.ts';
 import { demoLimits } from './limits.ts';
 import type { OpenPages } from './open-pages.ts';
 import { pageScriptSource } from './page-script.ts';

@@ -1,4 +1,4 @@
-import type { Dialog, EmbeddedSipRequest, Session } from '../module/interface.ts';
+import type { Dialog, EmbeddedSipRequest, Session } from '../index.ts';
 import { conferenceInfo } from './conference-info.ts';
 import { demoLimits } from './limits.ts';
 import { plainSipUri } from './name-address.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ExpiringMap } from '../../../src/sessions/demo/expiring-map.ts';
+import { ExpiringMap } from '../../src/demo/expiring-map.ts';
 
 describe('a map that forgets', () => {
   it('gives an entry until its time, and removes it with the sweep', () => {
