@@ -6,7 +6,7 @@ const pure = [
   'protocol',
   'cluster',
   'proxy',
-  'sessions/{replication,recovery,module}',
+  'sessions',
   'observability',
   'host/core',
   'host/features',
