@@ -28,7 +28,7 @@ function listMembers(): Map<string, Member> {
     addMembers(members, `${name}.`, value);
   }
   for (const name of builtinModules.filter((each) => !skippedModules.test(each))) {
-    const exported = process.getBuiltinModule(name) as object;
+    const exported = process.getBuiltinModule(name)!;
     addMembers(members, `${name}.`, exported);
     for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(exported)))
       if (typeof value === 'function' && !(key in globalThis))
@@ -38,7 +38,7 @@ function listMembers(): Map<string, Member> {
 }
 
 // Node replaces the accessors of lazily loaded members when they are first read.
-void process.allowedNodeEnvironmentFlags;
+Reflect.get(process, 'allowedNodeEnvironmentFlags');
 listMembers();
 const original = listMembers();
 

@@ -12,7 +12,9 @@ const namesIn = (text: string): string[] => text.match(/(?<=`)[\w./]+(?=`)/gu) ?
 
 it('a peer with a module replaces exactly the globals that are listed', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'sailring-globals-'));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true, force: true });
+  });
   // The probe is imported before any code of the peer, and then again as the peer's module.
   const module = join(import.meta.dirname, 'replaced-globals-probe.ts');
   const program = join(folder, 'main.mjs');
