@@ -6,6 +6,9 @@
  * iterator retains every hash table that the map has outgrown, so it is dropped after `sizeMax` writes.
  */
 export class OldestFirstMap<Key, Value> extends Map<Key, Value> {
+  /** These two methods of `Map` do not call `set`, so they would exceed the size limit. */
+  declare readonly getOrInsert: never;
+  declare readonly getOrInsertComputed: never;
   readonly #sizeMax: number;
   #oldest: MapIterator<[Key, Value]> | undefined;
   #writesLeft = 0;

@@ -213,8 +213,7 @@ export class OutgoingCall {
     const state = dialogOfResponse(response, cseqNumber);
     if (response.status === 100 || toTag === undefined || state === undefined)
       return this.#move('ringing');
-    const dialog = this.#early.get(toTag) ?? { state };
-    this.#early.set(toTag, dialog);
+    const dialog = this.#early.getOrInsert(toTag, { state });
     this.dialog ??= dialog;
     const sequence = response.header('RSeq');
     if (sequence !== undefined && !this.#pracked.has(`${toTag} ${sequence}`)) {

@@ -172,8 +172,7 @@ export class Carriers {
     const name = sourceNameOf(host);
     if (name === undefined) return host;
     const number = this.#dns.size + 1;
-    if (!this.#dns.has(name)) this.#dns.set(name, `198.18.${number >> 8}.${number & 255}`);
-    return this.#dns.get(name)!;
+    return this.#dns.getOrInsert(name, `198.18.${number >> 8}.${number & 255}`);
   }
 }
 

@@ -66,11 +66,9 @@ export class SimulatedPhone implements Phone {
   }
 
   get calls(): readonly Call[] {
-    return [...this.#line.agent.incoming.values()].map((incoming) => {
-      const call = this.#calls.get(incoming) ?? new ReceivedCall(this.#line, incoming);
-      this.#calls.set(incoming, call);
-      return call;
-    });
+    return [...this.#line.agent.incoming.values()].map((incoming) =>
+      this.#calls.getOrInsertComputed(incoming, () => new ReceivedCall(this.#line, incoming)),
+    );
   }
 
   get requests(): readonly SipMessage[] {

@@ -32,10 +32,9 @@ export class Sprayer<Target> {
   choose(source: string): Target | undefined {
     if (this.#targets.length === 0) return undefined;
     if (this.#mode === 'per-packet') return this.#targets[this.#turn++ % this.#targets.length];
-    const known = this.#stuck.get(source);
-    if (known !== undefined) return known;
-    const chosen = this.#targets[Math.floor(this.#random() * this.#targets.length)]!;
-    this.#stuck.set(source, chosen);
-    return chosen;
+    return this.#stuck.getOrInsertComputed(
+      source,
+      () => this.#targets[Math.floor(this.#random() * this.#targets.length)]!,
+    );
   }
 }

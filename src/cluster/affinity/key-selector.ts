@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import { memoized } from '../../base/memoized.ts';
 import type { Pin } from '../state/index.ts';
 import type { KeyResult, Rules } from '../../protocol/dcr/index.ts';
 import { KeyDeriver } from '../routing/routing-key.ts';
@@ -96,11 +97,8 @@ function followingPins(rules: Rules, merged: Rules, pins: PinnedKeys): Rules {
   };
 }
 
-/** Compiling takes about 1 ms per KiB of rules, so each set of rules is compiled once. */
-const mergedForms = new WeakMap<Rules, Rules | undefined>();
-
-/** Returns undefined for a plug-in, whose routing keys are never changed. */
-function mergedFormOf(rules: Rules): Rules | undefined {
-  if (!mergedForms.has(rules)) mergedForms.set(rules, rules.inScheme?.('merged'));
-  return mergedForms.get(rules);
-}
+/**
+ * Returns undefined for a plug-in, whose routing keys are never changed. Compiling takes about 1 ms per KiB of rules, so
+ * each set of rules is compiled once.
+ */
+const mergedFormOf = memoized((rules: Rules): Rules | undefined => rules.inScheme?.('merged'));

@@ -314,8 +314,7 @@ export class OpenConnections {
       const lastTurnMs =
         this.#shutdownSinceMs + connectionLimits.drainDelayMs + this.#spreadMs('drain');
       const untilMs = Math.min(clock.now(), lastTurnMs) + finishMs;
-      const finishing = this.#finishing.get(room) ?? { id, cause, untilMs };
-      this.#finishing.set(room, finishing);
+      const finishing = this.#finishing.getOrInsert(room, { id, cause, untilMs });
       if (clock.now() < finishing.untilMs) return;
       counters.count('http_reconnects', 'unfinished');
     }

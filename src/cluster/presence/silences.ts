@@ -32,8 +32,7 @@ export class Silences {
       else this.#mayResumeUntilMs.set(name, isDown ? Math.min(untilMs, latestMs) : Infinity);
     }
     for (const name of view().unavailable.keys())
-      if (!this.#mayResumeUntilMs.has(name) && this.#isRemoteServerDown(name))
-        this.#mayResumeUntilMs.set(name, latestMs);
+      if (this.#isRemoteServerDown(name)) this.#mayResumeUntilMs.getOrInsert(name, latestMs);
     for (const [name] of silent)
       if (view().instances.get(name)?.applications[0] !== undefined)
         this.#mayResumeUntilMs.set(name, Infinity);

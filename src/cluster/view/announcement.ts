@@ -471,9 +471,7 @@ export function instanceNameOf({
 const announcements = new WeakMap<Member['tags'], Announcement | undefined>();
 
 export function announcedMember(member: Member): AnnouncedMember {
-  const { tags } = member;
-  if (!announcements.has(tags)) announcements.set(tags, readAnnouncement(tags));
-  const announced = announcements.get(tags);
+  const announced = announcements.getOrInsertComputed(member.tags, readAnnouncement);
   if (announced === undefined || announced.level >= oldestLevel) return { ...member, announced };
   return { ...member, announced: undefined, refused: announced };
 }

@@ -13,7 +13,7 @@ export class HistoryCopies {
 
   add(process: string, row: HistoryRow): void {
     const [step] = row;
-    this.#rows.set(step, (this.#rows.get(step) ?? new Map<string, HistoryRow>()).set(process, row));
+    this.#rows.getOrInsert(step, new Map()).set(process, row);
     for (const other of this.#rows.keys())
       if (Math.abs(step - other) > stepsKept) this.#rows.delete(other);
   }

@@ -96,9 +96,7 @@ export class Reports {
   }
 
   of(instance: string): Load {
-    let load = this.loads.get(instance);
-    if (load === undefined) this.loads.set(instance, (load = new Load()));
-    return load;
+    return this.loads.getOrInsertComputed(instance, () => new Load());
   }
 
   #addResponses({ probes = [], registers = [] }: PeerReport): void {
@@ -112,8 +110,7 @@ export class Reports {
 
   #addTraffic({ traffic, trunkTraffic, spanMs }: PeerReport): void {
     for (const [trunk, kind, row, own] of trunkTraffic) {
-      const load = this.trunkLoads.get(trunk) ?? new Load();
-      this.trunkLoads.set(trunk, load);
+      const load = this.trunkLoads.getOrInsertComputed(trunk, () => new Load());
       load.tallies[kind].add(Tally.ofRow(row, own));
     }
     this.rows += traffic.length;

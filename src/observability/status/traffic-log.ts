@@ -34,8 +34,7 @@ export class TrafficLog {
   read(instances: ReadonlyMap<string, InstanceStats>): void {
     const { tallies } = this.#samples.at(-1)!;
     for (const [instance, stats] of instances) {
-      const before = this.#read.get(stats) ?? {};
-      this.#read.set(stats, before);
+      const before = this.#read.getOrInsert(stats, {});
       for (const kind of requestKinds) {
         const tally = Tally.of(stats, kind);
         const last = before[kind] ?? new Tally();
@@ -120,7 +119,7 @@ function newSample(startMs: number): Sample {
 }
 
 function addTo(tallies: Map<string, Tally>, instance: string, tally: Tally): void {
-  tallies.set(instance, (tallies.get(instance) ?? new Tally()).add(tally));
+  tallies.getOrInsertComputed(instance, () => new Tally()).add(tally);
 }
 
 function rowsOf(samples: readonly Sample[], kind: RequestKind, name: TrafficRow[1]): TrafficRow[] {

@@ -1,4 +1,5 @@
 import type { Counters } from '../../base/counters.ts';
+import { memoized } from '../../base/memoized.ts';
 import {
   clientAddress,
   endToEndRequestHeaders,
@@ -151,13 +152,9 @@ function appended(
   return headers;
 }
 
-const parsedProxies = new WeakMap<ForwardTools['routing'], NetworkSet>();
-
-export function proxiesOf(routing: ForwardTools['routing']): NetworkSet {
-  if (!parsedProxies.has(routing))
-    parsedProxies.set(routing, new NetworkSet(routing.trustedProxies));
-  return parsedProxies.get(routing)!;
-}
+export const proxiesOf = memoized(
+  (routing: ForwardTools['routing']): NetworkSet => new NetworkSet(routing.trustedProxies),
+);
 
 function isAlike(one: RequestTraits, other: RequestTraits): boolean {
   return (

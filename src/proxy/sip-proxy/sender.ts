@@ -37,8 +37,7 @@ function byHostAndPort(applications: ClusterView['applications']): ByHostAndPort
   for (const [address, instance] of applications) {
     const colon = address.lastIndexOf(':');
     const host = address.slice(0, colon);
-    const ports = index.get(host) ?? new Map<number, string>();
-    index.set(host, ports.set(Number(address.slice(colon + 1)), instance));
+    index.getOrInsert(host, new Map()).set(Number(address.slice(colon + 1)), instance);
   }
   indexes.set(applications, index);
   return index;

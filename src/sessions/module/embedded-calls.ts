@@ -648,9 +648,7 @@ export class EmbeddedCalls implements DialogActions {
       if (!isOld && this.#orphans.size < orphansMax) break;
       this.#orphans.delete(name);
     }
-    const sinceMs = this.#orphans.get(dialog) ?? nowMs;
-    this.#orphans.set(dialog, sinceMs);
-    return nowMs - sinceMs >= orphanedMs;
+    return nowMs - this.#orphans.getOrInsert(dialog, nowMs) >= orphanedMs;
   }
 }
 

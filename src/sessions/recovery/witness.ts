@@ -99,16 +99,15 @@ export class Witness {
   #findingsOf(instance: string, nowMs: number): Findings {
     for (const [name, { askedAtMs }] of this.#findings)
       if (nowMs - askedAtMs > 2 * recoveryLimits.freshMs) this.#findings.delete(name);
-    const findings = this.#findings.get(instance) ?? {
+    const findings = this.#findings.getOrInsert(instance, {
       ...{ askedAtMs: nowMs, probedAtMs: -Infinity, respondedAtMs: -Infinity },
       ...{ failedSinceMs: nowMs, failedUntilMs: nowMs, responses: Infinity },
-    };
+    });
     const responses = this.#senses.signsOfLife(instance)?.responses ?? 0;
     if (responses > findings.responses)
       findings.respondedAtMs = findings.failedSinceMs = findings.failedUntilMs = nowMs;
     findings.responses = responses;
     findings.askedAtMs = nowMs;
-    this.#findings.set(instance, findings);
     return findings;
   }
 

@@ -15,9 +15,7 @@ export class Causes {
   add(cause: string, place: Place, count = 1): void {
     let text = shortened(cause);
     if (!this.#causes.has(text) && this.#causes.size >= tryLimits.listedMax) text = '(others)';
-    const known = this.#causes.get(text);
-    if (known === undefined) this.#causes.set(text, { text, count, first: place });
-    else known.count += count;
+    this.#causes.getOrInsert(text, { text, count: 0, first: place }).count += count;
   }
 
   list(): readonly Cause[] {

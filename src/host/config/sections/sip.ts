@@ -560,8 +560,7 @@ export function isOwn(sip: SipConfig, node: { host: string; port: number }): boo
 const ownNamesBySection = new WeakMap<SipConfig, ReadonlySet<string>>();
 
 function isOwnName(sip: SipConfig, node: { host: string; port: number }): boolean {
-  const names = ownNamesBySection.get(sip) ?? ownNames(sip);
-  ownNamesBySection.set(sip, names);
+  const names = ownNamesBySection.getOrInsertComputed(sip, ownNames);
   return names.has(formatHostPort(node.host, node.port));
 }
 

@@ -11,9 +11,8 @@ export function parseHosts(text: string): ReadonlyMap<string, readonly string[]>
     for (const word of names) {
       const name = parseDnsName(word);
       if (name === undefined) continue;
-      const addresses = hosts.get(name) ?? [];
+      const addresses = hosts.getOrInsert(name, []);
       if (!addresses.includes(address)) addresses.push(address);
-      hosts.set(name, addresses);
     }
   }
   return hosts;

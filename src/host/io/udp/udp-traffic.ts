@@ -89,8 +89,7 @@ export class UdpTraffic {
     this.#now = now;
     this.#descriptor = udpHandleOf(socket)?.fd ?? -1;
     if (calls !== null && this.#descriptor >= 0) {
-      this.#tables = allTables.get(calls) ?? tablesFor(calls);
-      allTables.set(calls, this.#tables);
+      this.#tables = allTables.getOrInsertComputed(calls, tablesFor);
     }
     socket.on('message', (message, source) => {
       this.#reads.add();

@@ -80,11 +80,7 @@ function indexOf(instances: ClusterView['instances']): SenderIndex {
           `${address} ${port}`,
         ]),
       );
-    for (const source of new Set(sources)) {
-      const known = bySource.get(source);
-      if (known === undefined) bySource.set(source, [instance]);
-      else known.push(instance);
-    }
+    for (const source of new Set(sources)) bySource.getOrInsert(source, []).push(instance);
   }
   indexes.set(instances, { positions, bySource });
   return { positions, bySource };

@@ -13,9 +13,8 @@ export class ServerIndex {
       const { isName, hasExtra, first = '' } = one.addresses;
       if (isName || hasExtra) this.#searched.push(one);
       if (isName) continue;
-      const ports = this.#byAddress.get(first) ?? new Map<number, UpstreamSipServer>();
+      const ports = this.#byAddress.getOrInsert(first, new Map());
       if (!ports.has(one.server.port)) ports.set(one.server.port, one);
-      this.#byAddress.set(first, ports);
     }
   }
 

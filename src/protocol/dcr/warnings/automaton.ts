@@ -31,9 +31,7 @@ export class Automaton {
   }
 
   stateOf(id: number): State {
-    const state = this.#states.get(id) ?? this.#create(id);
-    this.#states.set(id, state);
-    return state;
+    return this.#states.getOrInsertComputed(id, () => this.#create(id));
   }
 
   #create(id: number): State {

@@ -42,14 +42,12 @@ export class Examples {
 
   /** Returns the automaton for the texts to which a rule applies. */
   automatonOf(rule: MatchRule): Automaton {
-    const known = this.#automata.get(rule);
-    if (known !== undefined) return known;
-    const { expression, groupNumber } = rule.pattern;
-    const program = new Program(expression);
-    this.spend(program.size);
-    const created = new Automaton(program, rule.isCondition ? undefined : groupNumber);
-    this.#automata.set(rule, created);
-    return created;
+    return this.#automata.getOrInsertComputed(rule, () => {
+      const { expression, groupNumber } = rule.pattern;
+      const program = new Program(expression);
+      this.spend(program.size);
+      return new Automaton(program, rule.isCondition ? undefined : groupNumber);
+    });
   }
 
   /** Returns a shortest text that satisfies a search, by a breadth-first walk of the product of its automata. */

@@ -84,9 +84,7 @@ export class Program {
   charactersOf(at: number): readonly string[] | undefined {
     const instruction = this.#instructions[at]!;
     if (instruction.op < operations.firstRune) return undefined;
-    const characters = this.#characters.get(instruction.runes) ?? charactersOf(instruction);
-    this.#characters.set(instruction.runes, characters);
-    return characters;
+    return this.#characters.getOrInsertComputed(instruction.runes, () => charactersOf(instruction));
   }
 
   /** Whether an instruction consumes one of several characters that differ in more than their case. */

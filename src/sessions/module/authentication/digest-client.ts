@@ -24,10 +24,7 @@ export class DigestClient {
 
   constructor(credentialsOf: (realm: string) => Credentials | undefined, newToken: () => string) {
     const known = new Map<string, Credentials | undefined>();
-    this.#credentialsOf = (realm) => {
-      if (!known.has(realm)) known.set(realm, credentialsOf(realm));
-      return known.get(realm);
-    };
+    this.#credentialsOf = (realm) => known.getOrInsertComputed(realm, credentialsOf);
     this.#newToken = newToken;
   }
 

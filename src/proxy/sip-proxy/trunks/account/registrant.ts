@@ -230,8 +230,7 @@ export class Registrant {
   }
 
   #checkTrunk(trunk: Registering, candidates: readonly Candidate[], tools: Tools): void {
-    const work = this.#work.get(trunk.name) ?? { isBusy: false, dueSinceMs: Infinity };
-    this.#work.set(trunk.name, work);
+    const work = this.#work.getOrInsert(trunk.name, { isBusy: false, dueSinceMs: Infinity });
     const attempt = this.attemptAt(trunk.name);
     const order = ranked(trunk.name, candidates, attempt);
     const rank = order.indexOf(tools.names.self);

@@ -1,18 +1,13 @@
+import { memoized } from '../../../../base/memoized.ts';
 import { limitsOf } from '../limits/settings.ts';
 import type { Trunk } from '../trunks.ts';
 
-const summaries = new WeakMap<Trunk, string>();
-
 /** Describes those keys for `status`, `explain` and `trace`, or returns an empty string. */
-export function borderSummary(trunk: Trunk): string {
-  let summary = summaries.get(trunk);
-  if (summary === undefined) {
-    const hiding = trunk.hideTopology === true ? ['topology hidden'] : [];
-    const login = trunk.accept === undefined ? [] : ['known by its password'];
-    summaries.set(trunk, (summary = [...hiding, ...login, ...durationsOf(trunk)].join(', ')));
-  }
-  return summary;
-}
+export const borderSummary = memoized((trunk: Trunk): string => {
+  const hiding = trunk.hideTopology === true ? ['topology hidden'] : [];
+  const login = trunk.accept === undefined ? [] : ['known by its password'];
+  return [...hiding, ...login, ...durationsOf(trunk)].join(', ');
+});
 
 function durationsOf(trunk: Trunk): string[] {
   const [incoming, outgoing] = (['incoming', 'outgoing'] as const).map(
