@@ -17,7 +17,7 @@ import type { MovableRequest } from '../../proxy/http-proxy/exchange/ports.ts';
 import type { TraceIdSource } from '../../proxy/http-proxy/traceparent.ts';
 import type { Links } from '../io/link/link.ts';
 import type { SipServer } from '../io/upstream-sip/server.ts';
-import type { SessionTime } from '../../sessions/replication/session-router.ts';
+import type { SessionTime } from '../../sessions/replication/ports.ts';
 import type { StoreDriver } from '../../sessions/store/driver.ts';
 import type { HttpLimit } from '../../proxy/overload/http-windows.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';

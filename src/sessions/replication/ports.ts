@@ -60,3 +60,6 @@ export interface SessionPorts {
    */
   after(delayMs: number, callback: () => void): () => void;
 }
+
+/** The clock that replication runs on. */
+export type SessionTime = Pick<SessionPorts, 'originMs' | 'after'> & { readonly now: () => number };
