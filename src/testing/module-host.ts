@@ -1,5 +1,5 @@
 import { EmbeddedApplicationHost } from '../host/io/application/embedded.ts';
-import { idleMsIn } from '../host/core/cluster-node.ts';
+import { idleMsIn } from '../host/core/assembly/sessions.ts';
 import type { ApplicationContext, CreateApplication } from '../sessions/module/interface.ts';
 import type { ReplicatedStore } from '../sessions/replication/index.ts';
 import type { ConfigKeys } from './configs.ts';

@@ -8,6 +8,7 @@ import {
   type CallQuery,
   type FoundCalls,
 } from '../../cluster/calls/call-query.ts';
+import type { CallTracker } from '../../cluster/calls/call-tracker.ts';
 import { DialogProbes } from '../../cluster/calls/dialog-probes.ts';
 import {
   InstanceAudit,
@@ -17,19 +18,30 @@ import {
 import { probeLimits } from '../../cluster/calls/limits.ts';
 import type { TrunkCalls } from '../../cluster/calls/trunk-calls.ts';
 import type { MessageDispatcher } from '../../cluster/messages/index.ts';
+import type { Presence } from '../../cluster/presence/index.ts';
+import type { SharedTables } from '../../cluster/tables/index.ts';
+import type { ClusterView, InstanceStatus } from '../../cluster/view/index.ts';
 import { isLoopback, parseHostPort } from '../config/address.ts';
 import { poolHealth, type Config } from '../config/index.ts';
 import { hash64, readUri } from '../../protocol/sip/index.ts';
 import { addressOf } from '../../proxy/sip-proxy/addressed.ts';
-import type { TrackingNode } from './call-tracking.ts';
+import type { RemoteServers } from './remote-servers.ts';
+import type { World } from './world.ts';
 
-/** The parts of a peer that {@link CallAudit} uses. Some of them are built after it. */
-interface Node extends TrackingNode {
+interface CallAuditParts {
   readonly config: Config;
-  readonly dispatcher: MessageDispatcher;
+  readonly instance: string;
+  readonly world: Pick<World, 'clock' | 'counters' | 'epoch' | 'sipServers'>;
+  readonly view: () => ClusterView;
+  readonly ownStatus: () => InstanceStatus;
+  readonly dispatcher: Pick<MessageDispatcher, 'serve'>;
+  readonly tables: SharedTables;
+  readonly tracker: CallTracker;
+  readonly servers: Pick<RemoteServers, 'servers'>;
+  readonly presence: Presence;
   readonly trunkCalls: TrunkCalls;
-  readonly calls: CallLimits;
-  readonly affinity: Affinity;
+  readonly limits: Pick<CallLimits, 'isFull'>;
+  readonly affinity: Pick<Affinity, 'shared'>;
 }
 
 /*
@@ -43,8 +55,8 @@ interface Node extends TrackingNode {
  */
 export class CallAudit {
   readonly probes: DialogProbes;
-  readonly #node: Node;
-  readonly #parts: InstanceAuditParts;
+  readonly #parts: CallAuditParts;
+  readonly #auditParts: InstanceAuditParts;
   /** The audits of the instances whose shard this peer owns. */
   readonly #audits = new Map<string, InstanceAudit>();
   /** The audits whose routing keys must be ranked again once they are verified. */
@@ -58,22 +70,22 @@ export class CallAudit {
   /** The latest time at which other peers may have adopted this peer's server. */
   #bypassedAtMs = -Infinity;
 
-  constructor(node: Node) {
-    const { config, world, tracker, trunkCalls } = node;
+  constructor(parts: CallAuditParts) {
+    const { config, world, tracker, trunkCalls } = parts;
     const { clock, counters, epoch } = world;
-    this.#node = node;
+    this.#parts = parts;
     this.probes = new DialogProbes({
       ...{ clock, counters, token: hash64(config.name, ` ${epoch}`) },
       send: (instance, build) => world.sipServers?.sendProbe(instance, build),
     });
-    this.#parts = {
+    this.#auditParts = {
       ...{ clock, counters, tracker, trunkCalls, probes: this.probes },
       isEnabled: (name) => this.#settingOf(name) ?? tracker.probeSafety.isAsterisk(name),
       isHarmless: (name, call, { uri, isCaller }) =>
         this.#settingOf(name) ??
         ((!isCaller || tracker.probeSafety.sparesCallee(call)) && this.#mayBeOwnContact(name, uri)),
     };
-    node.dispatcher.serve(callsRequest, this.apply);
+    parts.dispatcher.serve(callsRequest, this.apply);
     this.#steppedAtMs = this.#awayAtMs = this.#startedAtMs = clock.now();
     this.#timer = new Timer(clock, () => this.#step());
     this.#timer.set(clock.now() + probeLimits.roundPauseMs);
@@ -81,11 +93,11 @@ export class CallAudit {
 
   /** Returns the audit of an instance if this peer owns its shard. */
   of(instance: string): InstanceAudit | undefined {
-    const { tables } = this.#node;
+    const { tables } = this.#parts;
     if (!tables.owns(instance)) return undefined;
     let audit = this.#audits.get(instance);
     if (audit === undefined) {
-      this.#audits.set(instance, (audit = new InstanceAudit(instance, this.#parts)));
+      this.#audits.set(instance, (audit = new InstanceAudit(instance, this.#auditParts)));
       // The former owner may have left questions open.
       audit.doubt();
     }
@@ -94,7 +106,7 @@ export class CallAudit {
 
   /** Applies an operator's query to the instances whose shard this peer owns. */
   readonly apply = (query: CallQuery): FoundCalls[] => {
-    const { tables, tracker } = this.#node;
+    const { tables, tracker } = this.#parts;
     this.#timer.noLaterThan(this.#steppedAtMs + probeLimits.stepMs);
     return (query.instance === undefined ? tables.keptInstances() : [query.instance]).flatMap(
       (name) => {
@@ -108,7 +120,7 @@ export class CallAudit {
   isUnverified(instance: string): boolean {
     const audit = this.of(instance);
     if (audit === undefined) return false;
-    const { view, servers, tracker } = this.#node;
+    const { view, servers, tracker } = this.#parts;
     const returnedMs = tracker.history.sinceReturnMs(instance);
     if (!audit.isEnabled)
       return returnedMs <= probeLimits.unprobedDoubtMs && !this.#isOnLoopback(instance);
@@ -127,7 +139,7 @@ export class CallAudit {
 
   /** Must be called when a peer has come or gone, because the end of any call may have been lost with it. */
   peersChanged(): void {
-    this.#awayAtMs = this.#node.world.clock.now();
+    this.#awayAtMs = this.#parts.world.clock.now();
     this.#doubtAll();
   }
 
@@ -137,7 +149,7 @@ export class CallAudit {
 
   /** Returns `health.probeCalls` for an instance. */
   #settingOf(instance: string): boolean | undefined {
-    const { config, view } = this.#node;
+    const { config, view } = this.#parts;
     return poolHealth(config, view().instances.get(instance)?.pool).probeCalls;
   }
 
@@ -148,7 +160,7 @@ export class CallAudit {
   #mayBeOwnContact(instance: string, uri: string): boolean {
     const target = readUri(uri);
     const contact = target && parseHostPort(addressOf(target));
-    const { applications = [] } = this.#node.view().instances.get(instance) ?? {};
+    const { applications = [] } = this.#parts.view().instances.get(instance) ?? {};
     return applications.some((address) => {
       const { host = '', port } = parseHostPort(address) ?? {};
       const isComparable = parseAddress(host) !== undefined && !isLoopback(host);
@@ -158,7 +170,7 @@ export class CallAudit {
 
   /** Such a server is also away whenever its peer is, so its return is no sign that it has lost its calls. */
   #isOnLoopback(instance: string): boolean {
-    const [address = ''] = this.#node.view().instances.get(instance)?.applications ?? [];
+    const [address = ''] = this.#parts.view().instances.get(instance)?.applications ?? [];
     return isLoopback(parseHostPort(address)?.host ?? '');
   }
 
@@ -167,7 +179,7 @@ export class CallAudit {
   }
 
   #step(): void {
-    const { world, tables, affinity } = this.#node;
+    const { world, tables, affinity } = this.#parts;
     const nowMs = world.clock.now();
     this.#recordGaps(nowMs);
     this.#steppedAtMs = nowMs;
@@ -187,7 +199,7 @@ export class CallAudit {
 
   /** Records the times at which messages may have gone unrecorded. */
   #recordGaps(nowMs: number): void {
-    const { instance: own, presence, tracker } = this.#node;
+    const { instance: own, presence, tracker } = this.#parts;
     const hasStalled = nowMs - this.#steppedAtMs > probeLimits.stalledMs;
     if (hasStalled) this.#doubtAll();
     if (presence.isAnyPeerAway) this.#awayAtMs = nowMs;
@@ -197,27 +209,27 @@ export class CallAudit {
   }
 
   #mayMissAcks(instance: string): boolean {
-    const { instance: own, config, world } = this.#node;
+    const { instance: own, config, world } = this.#parts;
     if (instance !== own || config.application.kind !== 'upstream') return false;
     if (this.#isOnLoopback(instance)) return false;
     return world.clock.now() - this.#bypassedAtMs < probeLimits.doubtMs;
   }
 
   #canProbe(instance: string): boolean {
-    const health = this.#node.world.sipServers?.healthOf(instance) ?? 'gone';
-    return health !== 'gone' && this.#parts.isEnabled(instance);
+    const health = this.#parts.world.sipServers?.healthOf(instance) ?? 'gone';
+    return health !== 'gone' && this.#auditParts.isEnabled(instance);
   }
 
   #circumstancesOf(instance: string): Circumstances {
-    const { instance: own, world, tables, tracker, calls, life, view } = this.#node;
-    const status = instance === own ? life.status : view().instances.get(instance)?.status;
+    const { instance: own, world, tables, tracker, limits, ownStatus, view } = this.#parts;
+    const status = instance === own ? ownStatus() : view().instances.get(instance)?.status;
     const nowMs = world.clock.now();
     const isInformed = nowMs - this.#awayAtMs > probeLimits.informedMs && !tables.isCopying;
     const isClosed = world.sipServers?.closedPortOf(instance) !== undefined;
     const closedMs = isClosed ? tracker.history.sinceRestartMs(instance) : 0;
     return {
       canProbe: this.#canProbe(instance),
-      matters: status === 'draining' || status === 'disabled' || calls.isFull(instance),
+      matters: status === 'draining' || status === 'disabled' || limits.isFull(instance),
       isInformed,
       mayMissAcks: this.#mayMissAcks(instance),
       recordedMs: nowMs - this.#startedAtMs,

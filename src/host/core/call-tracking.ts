@@ -12,26 +12,24 @@ import type { Envelope } from '../../cluster/routing/envelope.ts';
 import type { Stamper } from '../../cluster/routing/stamp.ts';
 import { otherOwnerOf } from '../../proxy/sip-proxy/rewrite/route-owner.ts';
 import { splitHostPort, type SipMessage } from '../../protocol/sip/index.ts';
-import type { LifeCycle } from './life-cycle.ts';
 import type { RemoteServers } from './remote-servers.ts';
 import type { World } from './world.ts';
 
-/** The parts of a peer that {@link CallTracking} uses. Some of them are built after it. */
-export interface TrackingNode {
+interface CallTrackingParts {
   readonly instance: string;
-  readonly world: World;
+  readonly world: Pick<World, 'clock' | 'sipServers'>;
   readonly view: () => ClusterView;
+  readonly hasJoined: () => boolean;
   readonly tables: SharedTables;
   readonly tracker: CallTracker;
-  readonly servers: RemoteServers;
-  readonly life: LifeCycle;
+  readonly servers: Pick<RemoteServers, 'servers'>;
   readonly presence: Presence;
   readonly stamper: Stamper;
 }
 
 /** Passes the messages of all instances, and the changes of their health, to the call tracker. */
 export class CallTracking {
-  readonly #node: TrackingNode;
+  readonly #parts: CallTrackingParts;
   readonly #timer: Timer;
   /** The instances that were down in the previous view. */
   readonly #down = new Set<string>();
@@ -49,16 +47,16 @@ export class CallTracking {
   /** Whether this process has joined with a server of its own. */
   #hasServed = false;
 
-  constructor(node: TrackingNode) {
-    const { clock } = node.world;
-    this.#node = node;
+  constructor(parts: CallTrackingParts) {
+    const { clock } = parts.world;
+    this.#parts = parts;
     this.#timer = new Timer(clock, () => this.#tick());
     this.#timer.set(clock.now() + callCountLimits.reportIntervalMs);
   }
 
   /** @param envelope the envelope of a request to the instance */
   observe(instance: string, message: SipMessage, direction: Direction, envelope?: Envelope): void {
-    const { instance: own, tracker } = this.#node;
+    const { instance: own, tracker } = this.#parts;
     // The re-INVITE of a repair may overtake the call's first 2xx, so only the repair can judge its 481.
     if (message.status === 481 && isOfStandIn(message)) return;
     const dialogs = instance === own ? tracker.own : tracker.of(instance);
@@ -73,7 +71,7 @@ export class CallTracking {
    * re-INVITE from there makes the call count at both.
    */
   #endAtOtherPorts(instance: string, bye: SipMessage, direction: Direction): void {
-    const { tracker, tables, stamper, view } = this.#node;
+    const { tracker, tables, stamper, view } = this.#parts;
     const owner = direction === 'from' ? otherOwnerOf(bye, instance, stamper) : undefined;
     if (owner !== undefined && view().instances.has(owner)) this.missedBye(owner, bye);
     const poolOf = (name: string): string | undefined => view().instances.get(name)?.pool;
@@ -88,13 +86,13 @@ export class CallTracking {
 
   /** Observes that a request could not be delivered to an instance after all. */
   undelivered(instance: string, request: SipMessage): void {
-    const { tracker } = this.#node;
+    const { tracker } = this.#parts;
     tracker.of(instance).undelivered(request);
   }
 
   /** Ends a call although its BYE has not reached its instance. */
   missedBye(instance: string, bye: SipMessage): void {
-    const { tracker } = this.#node;
+    const { tracker } = this.#parts;
     tracker.of(instance).ended(callName(bye.callId), dialogOf(bye));
   }
 
@@ -103,7 +101,7 @@ export class CallTracking {
    * its calls. A firewall can look the same to one host, so a second one must confirm it if there is any.
    */
   healthChanged(instance: string): void {
-    const { sipServers, clock } = this.#node.world;
+    const { sipServers, clock } = this.#parts.world;
     const closedPort = sipServers?.closedPortOf(instance);
     if (closedPort === undefined) {
       this.#closed.delete(instance);
@@ -116,12 +114,12 @@ export class CallTracking {
 
   /** Returns the time since this peer found the port of an instance closed, or Infinity if the port counts as open. */
   sinceClosedMs(instance: string): number {
-    return this.#node.world.clock.now() - (this.#closedSinceMs.get(instance) ?? -Infinity);
+    return this.#parts.world.clock.now() - (this.#closedSinceMs.get(instance) ?? -Infinity);
   }
 
   /** Confirms another host's report of a closed port, or tests that port, because an idle peer would not notice. */
   confirmClosed(instance: string): void {
-    const { world, tracker, view } = this.#node;
+    const { world, tracker, view } = this.#parts;
     if (tracker.history.openReports(instance, hostOf(view().self)).length === 0) return;
     const closedPort = world.sipServers?.closedPortOf(instance);
     if (closedPort === undefined) world.sipServers?.testPort(instance);
@@ -129,7 +127,7 @@ export class CallTracking {
   }
 
   #recordClosed(instance: string, closedPort: ClosedPort): void {
-    const { instance: own, presence, tables, tracker, view } = this.#node;
+    const { instance: own, presence, tables, tracker, view } = this.#parts;
     // An error that has waited while this process was paused says nothing about the calls that began meanwhile.
     if (presence.own.isResuming()) return;
     const host = hostOf(view().self);
@@ -152,32 +150,32 @@ export class CallTracking {
    * restarted with it.
    */
   viewChanged(): void {
-    const { instance: own, tracker, servers, life, view } = this.#node;
+    const { instance: own, tracker, servers, hasJoined, view } = this.#parts;
     const remote = servers.servers.map((server) => server.name);
     const byHost = Map.groupBy(
       remote,
       (name) => splitHostPort(view().instances.get(name)?.applications[0] ?? name)?.host,
     );
     this.#neighbours = new Map([...byHost.values()].flatMap((all) => all.map((it) => [it, all])));
-    for (const name of life.hasJoined ? [own, ...remote] : remote) {
+    for (const name of hasJoined() ? [own, ...remote] : remote) {
       const { health, applications = [] } = view().instances.get(name) ?? {};
       if (health === 'gone') this.#down.add(name);
       else if (applications.length > 0 && this.#down.delete(name)) tracker.history.returned(name);
     }
-    if (life.hasJoined && !this.#hasServed) this.#recordOwnStart();
+    if (hasJoined() && !this.#hasServed) this.#recordOwnStart();
     this.#recordOtherReturns();
     this.#recordAdoptions();
   }
 
   #recordOwnStart(): void {
-    const { instance: own, view } = this.#node;
+    const { instance: own, view } = this.#parts;
     this.#hasServed = (view().instances.get(own)?.applications.length ?? 0) > 0;
     if (this.#hasServed) this.#recordReturnOfPeer(own);
   }
 
   /** A server that has served throughout the absence of its peer keeps the rank of its calls. */
   #recordReturnOfPeer(instance: string): void {
-    const { tracker } = this.#node;
+    const { tracker } = this.#parts;
     if (!tracker.history.wasJustAdopted(instance)) tracker.history.returned(instance);
   }
 
@@ -186,7 +184,7 @@ export class CallTracking {
    * so gets calls first. A peer that was cut off takes the others for absent, so only the majority judges a partition.
    */
   #recordOtherReturns(): void {
-    const { instance: own, tables, presence, view } = this.#node;
+    const { instance: own, tables, presence, view } = this.#parts;
     const { instances } = view();
     const isAbsent = (name: string): boolean =>
       (instances.get(name)?.status ?? 'joining') === 'joining';
@@ -207,7 +205,7 @@ export class CallTracking {
   }
 
   #tick(): void {
-    const { world, tables, tracker, view } = this.#node;
+    const { world, tables, tracker, view } = this.#parts;
     const { instances } = view();
     this.#timer.set(world.clock.now() + callCountLimits.reportIntervalMs);
     tracker.retain((name) => instances.has(name));
@@ -219,7 +217,7 @@ export class CallTracking {
   }
 
   #recordAdoptions(): void {
-    const { servers, tables, tracker, view } = this.#node;
+    const { servers, tables, tracker, view } = this.#parts;
     const remote = new Set(servers.servers.map(({ name }) => name));
     for (const { name, isServer, health } of view().instances.values()) {
       const isAdopted = isServer === true && !remote.has(name) && health === undefined;

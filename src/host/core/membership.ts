@@ -82,7 +82,7 @@ export interface MembershipOptions {
   readonly state: Pick<SharedState, 'bytes' | 'announced' | 'isCaughtUp' | 'flags' | 'received'>;
   readonly absent: Pick<AbsentPeers, 'follow'>;
   readonly upstreams: Pick<DirectUpstreams, 'withInstances'>;
-  readonly tables: () => Pick<SharedTables, 'isCopying' | 'isOutdated'>;
+  readonly tables: Pick<SharedTables, 'isCopying' | 'isOutdated'>;
   /** Returns what this peer announces about its instance's health, its load, a handover and the floating addresses. */
   readonly condition: () => Partial<Announcement>;
   /** Called when the view may have changed. */
@@ -185,7 +185,7 @@ export class Membership {
 
   /** Whether new sessions should go to other peers. */
   get isUnready(): boolean {
-    const { isOutdated } = this.#options.tables();
+    const { isOutdated } = this.#options.tables;
     return this.minority === 'unready' || this.differences.isHarmful || isOutdated;
   }
 
@@ -259,7 +259,7 @@ export class Membership {
       new Promise<void>((resolve) => world.clock.after(quorumLimits.joinWaitMs, resolve)),
     ]);
     await this.#until(
-      () => !this.#isRejected() && !this.#stores.isBlocking && !this.#options.tables().isCopying,
+      () => !this.#isRejected() && !this.#stores.isBlocking && !this.#options.tables.isCopying,
     );
     if (state.isCaughtUp) return;
     world.counters.count('cluster_state', 'not-caught-up');

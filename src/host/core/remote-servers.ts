@@ -35,7 +35,7 @@ export interface RemoteServersOptions {
   /** Returns all members that gossip knows, including dead ones. */
   readonly members: () => readonly AnnouncedMember[];
   readonly view: () => ClusterView;
-  readonly unlisted: () => Pick<UnlistedServers, 'compare' | 'of'>;
+  readonly unlisted: Pick<UnlistedServers, 'compare' | 'of'>;
   /** Whether this peer has joined its cluster. */
   readonly hasJoined: () => boolean;
   /** Receives the new value of {@link RemoteServers.servers} whenever it changes. */
@@ -83,7 +83,7 @@ export class RemoteServers {
 
   /** Replaces the servers that a DNS name resolves to. */
   discovered(servers: readonly Server[], dnsName = ''): void {
-    this.#options.unlisted().compare(dnsName, this.#found.get(dnsName) ?? [], servers);
+    this.#options.unlisted.compare(dnsName, this.#found.get(dnsName) ?? [], servers);
     this.#found.set(dnsName, servers);
     this.membersChanged();
   }
@@ -116,7 +116,7 @@ export class RemoteServers {
     // The names are sorted, so that the order in which lookups finish cannot make peers differ.
     const dnsNames = [...this.#found.keys()].sort();
     const found = dnsNames.flatMap((name) => this.#found.get(name)!);
-    const unlisted = dnsNames.flatMap((name) => this.#options.unlisted().of(name));
+    const unlisted = dnsNames.flatMap((name) => this.#options.unlisted.of(name));
     // A server that sends heartbeats without a pool must not leave the pool of its DNS name.
     const pooled = found.filter(({ pool }) => pool !== undefined);
     const inPool = new Set(pooled.map(serverAddressText));

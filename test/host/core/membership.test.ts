@@ -109,7 +109,7 @@ async function start(
   };
   const side: Membership = new Membership({
     messenger: { notify: () => undefined, query: () => undefined },
-    tables: () => ({ isCopying: false, isOutdated: false }),
+    tables: { isCopying: false, isOutdated: false },
     config,
     world,
     stamper: stamperOf(),

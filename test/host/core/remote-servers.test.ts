@@ -35,7 +35,7 @@ class Given {
     const { state } = this;
     const ignore = (): void => undefined;
     this.side = new RemoteServers({
-      unlisted: () => ({ compare: () => undefined, of: () => [] }),
+      unlisted: { compare: () => undefined, of: () => [] },
       config: parsed.config,
       clock: this.#clock,
       log: { info: ignore },

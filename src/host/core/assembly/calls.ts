@@ -1,0 +1,61 @@
+import type { Algorithm } from '../../../base/algorithm.ts';
+import type { Affinity } from '../../../cluster/affinity/affinity.ts';
+import { CallLimits } from '../../../cluster/calls/call-limits.ts';
+import { CallTracker } from '../../../cluster/calls/call-tracker.ts';
+import { TrunkCalls } from '../../../cluster/calls/trunk-calls.ts';
+import type { MessageDispatcher } from '../../../cluster/messages/index.ts';
+import type { Presence } from '../../../cluster/presence/index.ts';
+import type { Stamper } from '../../../cluster/routing/stamp.ts';
+import type { SharedTables } from '../../../cluster/tables/index.ts';
+import { countsCalls } from '../../../proxy/sip-proxy/trunks/limits/settings.ts';
+import { CallAudit } from '../call-audit.ts';
+import { CallTracking } from '../call-tracking.ts';
+import type { RemoteServers } from '../remote-servers.ts';
+import type { Common } from './common.ts';
+
+interface EarlierParts {
+  readonly dispatcher: MessageDispatcher;
+  readonly stamper: Stamper;
+  readonly presence: Presence;
+  readonly tables: SharedTables;
+  readonly servers: RemoteServers;
+  readonly affinity: Affinity;
+  readonly algorithm: (pool?: string) => Algorithm;
+}
+
+interface Calls {
+  readonly tracker: CallTracker;
+  readonly trunkCalls: TrunkCalls;
+  readonly limits: CallLimits;
+  readonly tracking: CallTracking;
+  readonly audit: CallAudit;
+}
+
+/** Builds the parts that track, count and audit the calls of all instances. */
+export function buildCalls(common: Common, earlier: EarlierParts): Calls {
+  const { config, world, later, reactions } = common;
+  const { dispatcher, stamper, presence, tables, servers, affinity, algorithm } = earlier;
+  const hasWorkers = config.others !== undefined && config.application.kind === 'upstream';
+  const tracker = new CallTracker({
+    ...{ ...common, tables },
+    coverage: hasWorkers ? 'some' : 'all',
+    keysOf: (name) => affinity.keysOf(name),
+    hasRules: () => world.rules.keys.hasRules,
+    mayBatch: () => !later.life().isStopping && !config.trunks.some(countsCalls),
+    opaqueNames: stamper.opaqueNames,
+    onRestart: reactions.serverRestarted,
+    onReturn: reactions.serverReturned,
+    onClosedReport: reactions.closedPortReported,
+    onTrunkCall: reactions.trunkCallChanged,
+    onTrunkCallEnded: reactions.trunkCallEnded,
+  });
+  const tracked = { ...common, tables, tracker };
+  const trunkCalls = new TrunkCalls(tracked);
+  const limits = new CallLimits({ ...tracked, algorithm, onChange: reactions.healthChanged });
+  const tracking = new CallTracking({ ...tracked, servers, presence, stamper });
+  const audit = new CallAudit({
+    ...{ ...tracked, dispatcher, servers, presence, trunkCalls, limits, affinity },
+    ownStatus: () => later.life().status,
+  });
+  return { tracker, trunkCalls, limits, tracking, audit };
+}

@@ -1,0 +1,50 @@
+import { Affinity } from '../../../cluster/affinity/affinity.ts';
+import { KeySelector } from '../../../cluster/affinity/key-selector.ts';
+import type { MessageDispatcher } from '../../../cluster/messages/index.ts';
+import type { SharedTables } from '../../../cluster/tables/index.ts';
+import type { Membership } from '../membership.ts';
+import type { SharedState } from '../shared-state.ts';
+import type { Common } from './common.ts';
+
+/* Builds the parts that derive routing keys, and that keep each active one at its instance. */
+
+interface EarlierParts {
+  readonly dispatcher: MessageDispatcher;
+  readonly state: SharedState;
+  readonly tables: SharedTables;
+  readonly membership: Membership;
+}
+
+export function buildKeySelector({ config, world, reactions }: Common): KeySelector {
+  return new KeySelector({
+    base: () => world.rules.keys,
+    mergesSimilarKeys: () => config.rules.mergeSimilarKeys,
+    onChange: reactions.routingChanged,
+  });
+}
+
+export function buildAffinity(common: Common, earlier: EarlierParts): Affinity {
+  const { config, world, view, later, reactions } = common;
+  const { dispatcher, state, tables, membership } = earlier;
+  const { epoch } = world;
+  return new Affinity({
+    ...{ ...common, tables, dispatcher },
+    self: { name: config.name, epoch },
+    peers: () => [...reactions.peers.keys()],
+    isAlive: (peer, started) =>
+      started === (peer === config.name ? epoch : reactions.peers.get(peer)?.announced.epoch),
+    returnedUnixMs: (name) => later.tracker().history.returnedUnixMs(name),
+    isUnverified: (name) => later.audit().isUnverified(name),
+    haveClocksDiffered: () => membership.clocks.haveDiffered,
+    followsRegistrations: () => world.rules.keys.hasRules && config.sip.registrationAffinity,
+    mayServeHttp: (name) =>
+      view().instances.get(name)?.isServer !== true || world.httpServers.poolOf(name) !== undefined,
+    isShuttingDown: () => later.life().leftMs > 0,
+    isRetiring: (name) => {
+      const { status, health, isServer = false } = view().instances.get(name) ?? {};
+      const isLeaving = status === 'draining' || status === 'disabled';
+      const isOrdered = state.instance(name)?.status === status;
+      return isLeaving && !isOrdered && !isServer && health !== 'gone';
+    },
+  });
+}

@@ -1,0 +1,80 @@
+import { defaultPool } from '../../../base/pool.ts';
+import type { Affinity } from '../../../cluster/affinity/affinity.ts';
+import type { Dialogs } from '../../../cluster/calls/dialogs.ts';
+import type { Detours } from '../../../cluster/routing/detours.ts';
+import { tagOfPool } from '../../../protocol/ring/index.ts';
+import { SessionCatalog } from '../../../sessions/catalog/catalog.ts';
+import { DatabaseCatalog } from '../../../sessions/catalog/database-catalog.ts';
+import { SessionRouter } from '../../../sessions/replication/session-router.ts';
+import { SessionDatabase } from '../../../sessions/store/session-database.ts';
+import { sessionKeeperOf, type Config } from '../../config/index.ts';
+import type { Membership } from '../membership.ts';
+import type { Common } from './common.ts';
+
+/* Builds the parts that keep the sessions of a module, or the values that a server stores in its peer. */
+
+interface EarlierParts {
+  readonly detours: Detours;
+  readonly membership: Membership;
+  readonly affinity: Pick<Affinity, 'keyOverrides'>;
+  readonly dialogs: Dialogs;
+}
+
+export function buildSessions(common: Common, earlier: EarlierParts): SessionRouter | undefined {
+  const { application } = common.config;
+  if (sessionKeeperOf(application) === undefined) return undefined;
+  const { detours, membership, affinity, dialogs } = earlier;
+  return new SessionRouter({
+    ...{ ...common, detours, dialogs },
+    keyOverrides: affinity.keyOverrides,
+    isUpstream: application.kind === 'upstream',
+    epoch: common.world.epoch,
+    cluster: membership,
+  });
+}
+
+export function buildDatabase({
+  config,
+  world,
+  clock,
+  counters,
+  log,
+}: Common): SessionDatabase | undefined {
+  if (world.sessionStore === undefined) return undefined;
+  return new SessionDatabase({
+    driver: world.sessionStore,
+    name: config.name,
+    poolTag: tagOfPool(config.pool ?? defaultPool),
+    idleMs: idleMsIn(config),
+    clock,
+    counters,
+    log,
+  });
+}
+
+export function buildCatalog(
+  { config, world, view, links }: Common,
+  membership: Membership,
+  router: SessionRouter | undefined,
+): SessionCatalog | undefined {
+  const { application } = config;
+  if (router === undefined || application.kind !== 'embedded') return undefined;
+  const { clock, counters, random, epoch, sessionStore: driver } = world;
+  const { idleMs } = application;
+  return new SessionCatalog({
+    ...{ clock, counters, random, epoch, view, links, router },
+    isInMinority: () => membership.minority !== undefined,
+    failedPeers: () =>
+      membership
+        .members()
+        .flatMap(({ name, state, announced }) =>
+          state === 'dead' && announced?.sessions === 'module' ? name : [],
+        ),
+    access: () => world.application.sessions,
+    database: driver && new DatabaseCatalog({ driver, idleMs, unixMs: clock.unixMs, random }),
+  });
+}
+
+export function idleMsIn({ application }: Config): number | undefined {
+  return application.kind === 'embedded' ? application.idleMs : undefined;
+}
