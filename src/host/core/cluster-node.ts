@@ -163,14 +163,14 @@ export class ClusterNode {
     this.affinity = buildAffinity(common, { dispatcher, state, tables, membership });
 
     // 5. The calls, and the instances that accept new ones.
-    const calls = buildCalls(common, { ...basics, servers, affinity: this.affinity, algorithm });
-    this.tracker = calls.tracker;
-    this.dialogs = calls.tracker.own;
-    this.trunkCalls = calls.trunkCalls;
-    this.calls = calls.limits;
-    this.tracking = calls.tracking;
-    this.audit = calls.audit;
-    this.availability = buildAvailability(common, membership, calls.limits);
+    const ofCalls = buildCalls(common, { ...basics, servers, affinity: this.affinity, algorithm });
+    this.tracker = ofCalls.tracker;
+    this.dialogs = ofCalls.tracker.own;
+    this.trunkCalls = ofCalls.trunkCalls;
+    this.calls = ofCalls.calls;
+    this.tracking = ofCalls.tracking;
+    this.audit = ofCalls.audit;
+    this.availability = buildAvailability(common, membership, this.calls);
     const { dialogs, affinity } = this;
 
     // 6. The sessions.

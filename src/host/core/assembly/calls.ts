@@ -1,35 +1,21 @@
 import type { Algorithm } from '../../../base/algorithm.ts';
-import type { Affinity } from '../../../cluster/affinity/affinity.ts';
 import { CallLimits } from '../../../cluster/calls/call-limits.ts';
 import { CallTracker } from '../../../cluster/calls/call-tracker.ts';
 import { TrunkCalls } from '../../../cluster/calls/trunk-calls.ts';
-import type { MessageDispatcher } from '../../../cluster/messages/index.ts';
-import type { Presence } from '../../../cluster/presence/index.ts';
-import type { Stamper } from '../../../cluster/routing/stamp.ts';
-import type { SharedTables } from '../../../cluster/tables/index.ts';
 import { countsCalls } from '../../../proxy/sip-proxy/trunks/limits/settings.ts';
 import { CallAudit } from '../call-audit.ts';
 import { CallTracking } from '../call-tracking.ts';
-import type { RemoteServers } from '../remote-servers.ts';
 import type { Common } from './common.ts';
+import type { Parts } from './parts.ts';
 
-interface EarlierParts {
-  readonly dispatcher: MessageDispatcher;
-  readonly stamper: Stamper;
-  readonly presence: Presence;
-  readonly tables: SharedTables;
-  readonly servers: RemoteServers;
-  readonly affinity: Affinity;
+interface EarlierParts extends Pick<
+  Parts,
+  'dispatcher' | 'stamper' | 'presence' | 'tables' | 'servers' | 'affinity'
+> {
   readonly algorithm: (pool?: string) => Algorithm;
 }
 
-interface Calls {
-  readonly tracker: CallTracker;
-  readonly trunkCalls: TrunkCalls;
-  readonly limits: CallLimits;
-  readonly tracking: CallTracking;
-  readonly audit: CallAudit;
-}
+type Calls = Pick<Parts, 'tracker' | 'trunkCalls' | 'calls' | 'tracking' | 'audit'>;
 
 /** Builds the parts that track, count and audit the calls of all instances. */
 export function buildCalls(common: Common, earlier: EarlierParts): Calls {
@@ -57,5 +43,5 @@ export function buildCalls(common: Common, earlier: EarlierParts): Calls {
     ...{ ...tracked, dispatcher, servers, presence, trunkCalls, limits, affinity },
     ownStatus: () => later.life().status,
   });
-  return { tracker, trunkCalls, limits, tracking, audit };
+  return { tracker, trunkCalls, calls: limits, tracking, audit };
 }

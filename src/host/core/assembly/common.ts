@@ -1,22 +1,13 @@
-import type { Availability } from '../../../cluster/availability/availability.ts';
-import type { CallTracker } from '../../../cluster/calls/call-tracker.ts';
 import { createMessenger, type Messenger } from '../../../cluster/messages/index.ts';
 import type { ClusterView } from '../../../cluster/view/index.ts';
 import { instanceOf, type Config } from '../../config/index.ts';
-import type { CallAudit } from '../call-audit.ts';
-import type { LifeCycle } from '../life-cycle.ts';
-import type { Membership } from '../membership.ts';
 import type { World } from '../world.ts';
+import type { Parts } from './parts.ts';
 import type { Reactions } from './reactions.ts';
 
 /** The parts that an earlier part queries. They do not exist yet when that part is built, so only a callback may read them. */
-export interface LaterParts {
-  readonly membership: () => Membership;
-  readonly tracker: () => CallTracker;
-  readonly audit: () => CallAudit;
-  readonly availability: () => Availability;
-  readonly life: () => LifeCycle;
-}
+export type LaterParts = { readonly [Name in LaterName]: () => Parts[Name] };
+type LaterName = 'membership' | 'tracker' | 'audit' | 'availability' | 'life';
 
 /** What the constructor of `ClusterNode` gives to each function in this folder, besides the earlier parts that it needs. */
 export interface Common extends Pick<World, 'clock' | 'counters' | 'log'> {

@@ -1,8 +1,5 @@
 import { Availability } from '../../../cluster/availability/availability.ts';
 import type { CallLimits } from '../../../cluster/calls/call-limits.ts';
-import type { Presence } from '../../../cluster/presence/index.ts';
-import type { Stamper } from '../../../cluster/routing/stamp.ts';
-import type { SharedTables } from '../../../cluster/tables/index.ts';
 import { traitsOf } from '../../../cluster/view/index.ts';
 import { poolHealth } from '../../config/index.ts';
 import { remoteSipSettings } from '../../config/sections/remote-settings.ts';
@@ -10,29 +7,22 @@ import { AdoptedWebServers } from '../adopted-web-servers.ts';
 import { DirectUpstreams } from '../direct-upstreams.ts';
 import { Floating } from '../floating.ts';
 import { Membership } from '../membership.ts';
-import type { OverloadWatch } from '../overload-watch.ts';
 import { RemoteServers } from '../remote-servers.ts';
 import { ServerRampUp } from '../server-ramp-up.ts';
-import type { SharedState } from '../shared-state.ts';
 import { UnlistedServers } from '../unlisted-servers.ts';
 import type { Common } from './common.ts';
+import type { Parts } from './parts.ts';
 
 /* Builds the parts that know the members and the servers of the cluster, and which of them accept new sessions. */
 
-interface EarlierParts {
-  readonly stamper: Stamper;
-  readonly overload: OverloadWatch;
-  readonly state: SharedState;
-  readonly presence: Presence;
-  readonly tables: SharedTables;
-  readonly floating: Floating | undefined;
+interface EarlierParts extends Pick<
+  Parts,
+  'stamper' | 'overload' | 'state' | 'presence' | 'tables' | 'floating'
+> {
   readonly longWaitMsOf: (pool: string | undefined) => number;
 }
 
-export interface Instances {
-  readonly upstreams: DirectUpstreams;
-  readonly membership: Membership;
-  readonly servers: RemoteServers;
+export interface Instances extends Pick<Parts, 'upstreams' | 'membership' | 'servers'> {
   stop(): void;
 }
 

@@ -1,19 +1,9 @@
 import { Affinity } from '../../../cluster/affinity/affinity.ts';
 import { KeySelector } from '../../../cluster/affinity/key-selector.ts';
-import type { MessageDispatcher } from '../../../cluster/messages/index.ts';
-import type { SharedTables } from '../../../cluster/tables/index.ts';
-import type { Membership } from '../membership.ts';
-import type { SharedState } from '../shared-state.ts';
 import type { Common } from './common.ts';
+import type { Parts } from './parts.ts';
 
 /* Builds the parts that derive routing keys, and that keep each active one at its instance. */
-
-interface EarlierParts {
-  readonly dispatcher: MessageDispatcher;
-  readonly state: SharedState;
-  readonly tables: SharedTables;
-  readonly membership: Membership;
-}
 
 export function buildKeySelector({ config, world, reactions }: Common): KeySelector {
   return new KeySelector({
@@ -23,7 +13,10 @@ export function buildKeySelector({ config, world, reactions }: Common): KeySelec
   });
 }
 
-export function buildAffinity(common: Common, earlier: EarlierParts): Affinity {
+export function buildAffinity(
+  common: Common,
+  earlier: Pick<Parts, 'dispatcher' | 'state' | 'tables' | 'membership'>,
+): Affinity {
   const { config, world, view, later, reactions } = common;
   const { dispatcher, state, tables, membership } = earlier;
   const { epoch } = world;

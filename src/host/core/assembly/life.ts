@@ -1,20 +1,14 @@
-import type { Dialogs } from '../../../cluster/calls/dialogs.ts';
-import type { SessionRouter } from '../../../sessions/replication/session-router.ts';
 import { handoverObstacle } from '../handover.ts';
 import { LifeCycle } from '../life-cycle.ts';
-import type { Membership } from '../membership.ts';
 import type { Common } from './common.ts';
-
-interface EarlierParts {
-  readonly membership: Membership;
-  readonly dialogs: Dialogs;
-  readonly sessions: SessionRouter | undefined;
-}
+import type { Parts } from './parts.ts';
 
 /** Builds the life cycle of the local instance, and tells it which work a drain must wait for. */
-export function buildLife(common: Common, earlier: EarlierParts): LifeCycle {
+export function buildLife(
+  common: Common,
+  { membership, dialogs, sessions }: Pick<Parts, 'membership' | 'dialogs' | 'sessions'>,
+): LifeCycle {
   const { config, world, view } = common;
-  const { membership, dialogs, sessions } = earlier;
   return new LifeCycle({
     ...common,
     dialogs,

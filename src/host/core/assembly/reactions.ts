@@ -1,63 +1,20 @@
-import type { Affinity } from '../../../cluster/affinity/affinity.ts';
-import type { KeySelector } from '../../../cluster/affinity/key-selector.ts';
-import type { CallLimits } from '../../../cluster/calls/call-limits.ts';
 import type { Call } from '../../../cluster/calls/call-state.ts';
-import type { TrunkCalls } from '../../../cluster/calls/trunk-calls.ts';
-import type { Messenger } from '../../../cluster/messages/index.ts';
-import type { Presence } from '../../../cluster/presence/index.ts';
 import type { InstanceFlags, Pin } from '../../../cluster/state/index.ts';
-import type { SharedTables, TableChange, TablePeer } from '../../../cluster/tables/index.ts';
+import type { TableChange, TablePeer } from '../../../cluster/tables/index.ts';
 import { instanceNameOf, type LivingPeer } from '../../../cluster/view/index.ts';
 import type { Server } from '../../../base/server.ts';
-import type { SipLogs } from '../../../observability/diagnostics/logs/sip-logs.ts';
-import type { SessionRouter } from '../../../sessions/replication/session-router.ts';
-import type { SessionDatabase } from '../../../sessions/store/session-database.ts';
-import type { CallAudit } from '../call-audit.ts';
-import type { CallTracking } from '../call-tracking.ts';
-import type { DirectUpstreams } from '../direct-upstreams.ts';
-import type { Floating } from '../floating.ts';
-import type { LifeCycle } from '../life-cycle.ts';
-import type { Membership } from '../membership.ts';
-import type { OverloadWatch } from '../overload-watch.ts';
-import type { RemoteServers } from '../remote-servers.ts';
-import type { SharedState } from '../shared-state.ts';
-import type { World } from '../world.ts';
-
-/** The parts of a `ClusterNode` that react to a change. */
-interface ReactingParts {
-  readonly config: { readonly name: string };
-  readonly world: World;
-  readonly messenger: Messenger;
-  readonly sipLogs: SipLogs | undefined;
-  readonly overload: OverloadWatch;
-  readonly state: SharedState;
-  readonly presence: Presence;
-  readonly tables: SharedTables;
-  readonly upstreams: DirectUpstreams;
-  readonly floating: Floating | undefined;
-  readonly membership: Membership;
-  readonly servers: RemoteServers;
-  readonly keySelector: KeySelector;
-  readonly affinity: Affinity;
-  readonly trunkCalls: TrunkCalls;
-  readonly calls: CallLimits;
-  readonly tracking: CallTracking;
-  readonly audit: CallAudit;
-  readonly sessions: SessionRouter | undefined;
-  readonly database: SessionDatabase | undefined;
-  readonly life: LifeCycle;
-}
+import type { Parts } from './parts.ts';
 
 /**
  * What a peer does when one of its parts reports a change. The order of the calls in a reaction is behaviour, because a
  * part may read what an earlier call has updated. A reaction may use any part, so no constructor may trigger one.
  */
 export class Reactions {
-  readonly #parts: ReactingParts;
+  readonly #parts: Parts;
   #peers: ReadonlyMap<string, LivingPeer> = new Map();
   #isStopped = false;
 
-  constructor(parts: ReactingParts) {
+  constructor(parts: Parts) {
     this.#parts = parts;
   }
 

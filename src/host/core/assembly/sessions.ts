@@ -1,7 +1,4 @@
 import { defaultPool } from '../../../base/pool.ts';
-import type { Affinity } from '../../../cluster/affinity/affinity.ts';
-import type { Dialogs } from '../../../cluster/calls/dialogs.ts';
-import type { Detours } from '../../../cluster/routing/detours.ts';
 import { tagOfPool } from '../../../protocol/ring/index.ts';
 import { SessionCatalog } from '../../../sessions/catalog/catalog.ts';
 import { DatabaseCatalog } from '../../../sessions/catalog/database-catalog.ts';
@@ -10,20 +7,21 @@ import { SessionDatabase } from '../../../sessions/store/session-database.ts';
 import { sessionKeeperOf, type Config } from '../../config/index.ts';
 import type { Membership } from '../membership.ts';
 import type { Common } from './common.ts';
+import type { Parts } from './parts.ts';
 
 /* Builds the parts that keep the sessions of a module, or the values that a server stores in its peer. */
 
-interface EarlierParts {
-  readonly detours: Detours;
-  readonly membership: Membership;
-  readonly affinity: Pick<Affinity, 'keyOverrides'>;
-  readonly dialogs: Dialogs;
-}
-
-export function buildSessions(common: Common, earlier: EarlierParts): SessionRouter | undefined {
+export function buildSessions(
+  common: Common,
+  {
+    detours,
+    membership,
+    affinity,
+    dialogs,
+  }: Pick<Parts, 'detours' | 'membership' | 'affinity' | 'dialogs'>,
+): SessionRouter | undefined {
   const { application } = common.config;
   if (sessionKeeperOf(application) === undefined) return undefined;
-  const { detours, membership, affinity, dialogs } = earlier;
   return new SessionRouter({
     ...{ ...common, detours, dialogs },
     keyOverrides: affinity.keyOverrides,

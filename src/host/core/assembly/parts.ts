@@ -1,0 +1,56 @@
+import type { Affinity } from '../../../cluster/affinity/affinity.ts';
+import type { KeySelector } from '../../../cluster/affinity/key-selector.ts';
+import type { Availability } from '../../../cluster/availability/availability.ts';
+import type { CallLimits } from '../../../cluster/calls/call-limits.ts';
+import type { CallTracker } from '../../../cluster/calls/call-tracker.ts';
+import type { Dialogs } from '../../../cluster/calls/dialogs.ts';
+import type { TrunkCalls } from '../../../cluster/calls/trunk-calls.ts';
+import type { MessageDispatcher, Messenger } from '../../../cluster/messages/index.ts';
+import type { Presence } from '../../../cluster/presence/index.ts';
+import type { Detours } from '../../../cluster/routing/detours.ts';
+import type { Stamper } from '../../../cluster/routing/stamp.ts';
+import type { SharedTables } from '../../../cluster/tables/index.ts';
+import type { SipLogs } from '../../../observability/diagnostics/logs/sip-logs.ts';
+import type { SessionRouter } from '../../../sessions/replication/session-router.ts';
+import type { SessionDatabase } from '../../../sessions/store/session-database.ts';
+import type { CallAudit } from '../call-audit.ts';
+import type { CallTracking } from '../call-tracking.ts';
+import type { DirectUpstreams } from '../direct-upstreams.ts';
+import type { Floating } from '../floating.ts';
+import type { LifeCycle } from '../life-cycle.ts';
+import type { Membership } from '../membership.ts';
+import type { OverloadWatch } from '../overload-watch.ts';
+import type { RemoteServers } from '../remote-servers.ts';
+import type { SharedState } from '../shared-state.ts';
+import type { World } from '../world.ts';
+
+/** The parts of a `ClusterNode` that the functions and reactions in this folder use. The class documents them. */
+export interface Parts {
+  readonly config: { readonly name: string };
+  readonly world: World;
+  readonly messenger: Messenger;
+  readonly dispatcher: MessageDispatcher;
+  readonly detours: Detours;
+  readonly stamper: Stamper;
+  readonly sipLogs: SipLogs | undefined;
+  readonly overload: OverloadWatch;
+  readonly state: SharedState;
+  readonly presence: Presence;
+  readonly tables: SharedTables;
+  readonly upstreams: DirectUpstreams;
+  readonly floating: Floating | undefined;
+  readonly membership: Membership;
+  readonly servers: RemoteServers;
+  readonly keySelector: KeySelector;
+  readonly affinity: Affinity;
+  readonly tracker: CallTracker;
+  readonly dialogs: Dialogs;
+  readonly trunkCalls: TrunkCalls;
+  readonly calls: CallLimits;
+  readonly tracking: CallTracking;
+  readonly audit: CallAudit;
+  readonly availability: Availability;
+  readonly sessions: SessionRouter | undefined;
+  readonly database: SessionDatabase | undefined;
+  readonly life: LifeCycle;
+}
