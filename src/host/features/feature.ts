@@ -41,7 +41,7 @@ export interface Feature extends Recorder {
   /** The number of unfinished commands that a shutdown waits for. */
   readonly pending?: number;
 
-  /** Returns notes for `sailring status`. Only the queried peer is asked, so they must rest on what all peers know. */
+  /** Returns notes for `sailring status`. Only the queried peer is asked, so use {@link Service.notices} for the state of one process. */
   notes?(): readonly Note[];
   /** Runs when the SIP sockets are bound, before the first message. */
   start?(pipeline: Pipeline): void;
@@ -81,7 +81,10 @@ export interface FeatureHost {
 
 /** The part of a feature that only a real peer has. */
 export interface HostedPart {
-  /** Routes of the admin API. `admin/openapi/operations.ts` must describe each one. */
+  /**
+   * Routes of the admin API. `admin/openapi/operations.ts` must describe each one. A request reaches one worker process,
+   * unless its route has `isForEach`.
+   */
   readonly routes?: readonly Route[];
   /** Starts after the stored cluster state has been read, and stops after the sockets have closed. */
   readonly service?: Service;

@@ -48,6 +48,7 @@ describe('A peer without admin.token', () => {
     assert.deepEqual(
       served.sort(),
       open.split(' ').map((path) => `get ${path}`),
+      "set isPrivate on a route that shows users' data, and list any other GET route here",
     );
   });
 
