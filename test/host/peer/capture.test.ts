@@ -100,4 +100,34 @@ describe('A capture server', { timeout: 60_000 }, () => {
       await asked(() => received.includes(`${name}: hidden\r\n\r\n${body}`));
     }
   });
+
+  it('gets copies only between the reloads that add and remove it', async (t) => {
+    const [capture, phone] = [await udpNode(t, host), await udpNode(t, host)];
+    const sipPort = await freeUdpPort();
+    const peer = await startPeerHere(t, 'peer-1', {
+      sip: { listeners: [{ transport: 'udp', port: sipPort }], internal: { port: 0 } },
+    });
+    await asked(async () => (await fetch(`${peer.admin}/readyz`)).ok);
+    let responses = '';
+    phone.on('message', (bytes) => (responses += bytes.toString()));
+    let branch = 0;
+    const send = (callId: string): void => {
+      const via = [`SIP/2.0/UDP ${host};branch=z9hG4bK${branch++};rport`];
+      phone.send(request({ method: 'OPTIONS', callId, via }), sipPort, host);
+    };
+    let copies = '';
+    capture.on('message', (bytes) => (copies += bytes.toString()));
+    for (const round of [1, 2]) {
+      send(`private-${round}`);
+      await asked(() => responses.includes(`private-${round}`));
+      await peer.reload({ hep: { address: `${host}:${capture.address().port}` } });
+      // The peer drops its copies until it has looked up the server's address.
+      await asked(() => {
+        send(`copied-${round}`);
+        return copies.includes(`copied-${round}`);
+      });
+      await peer.reload({});
+    }
+    assert.doesNotMatch(copies, /private/u);
+  });
 });
