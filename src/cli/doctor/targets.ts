@@ -1,4 +1,3 @@
-import { issuedNamesOf } from '../../host/config/sections/tls.ts';
 import { isIP } from 'node:net';
 import { formatHostPort } from '../../base/network.ts';
 import {
@@ -9,6 +8,7 @@ import {
   parseHostPort,
 } from '../../host/config/address.ts';
 import type { Config, SipListenerConfig } from '../../host/config/config.ts';
+import { issuedNamesOf } from '../../host/config/sections/tls.ts';
 import { listenerNames } from '../../host/io/sip/listener-names.ts';
 
 /** A configuration as `GET /config` shows it, where `advertise` still has its transport prefix. */

@@ -123,7 +123,7 @@ export interface SipSockets extends Pick<PipelinePorts, 'sendOnFlow' | 'send' | 
   answer(flow: string, target: ResponseTarget): void;
   /** Whether the connection with this flow name has closed. Sockets without connections leave it out. */
   isClosed?(flow: string): boolean;
-  /** Sends a command to the media engine at a `host:port`. Its replies go to `SipProxy.media`. */
+  /** Sends a command to the media engine at a `host:port`. Its replies go to `Features.media`. */
   sendToEngine?(address: string, datagram: Buffer): void;
   /** Whether a message on an internal listener comes from the address of a known application. */
   isApplication(arrival: Arrival): boolean;

@@ -60,7 +60,8 @@ import type { HttpStage, StageResponse } from './stage.ts';
 /*
  * Routes HTTP requests at their ingress peer. This code decides, and `exchange/` carries out each decision.
  *
- * 1. A feature's stage may respond (stage.ts). Otherwise `admit` applies the address lists, the rate limits and the body size limit (access-control.ts).
+ * 1. A feature's stage may respond (stage.ts). Otherwise `admit` applies the address lists, the rate limits and the body
+ *    size limit (access-control.ts).
  * 2. `decide` selects the context root and the pool, and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (chooser.ts) and builds the forwarded headers.
  *    A new session avoids a slow or overloaded instance (overload/http-windows.ts).
