@@ -9,9 +9,14 @@ import type { SipProxy } from './sip-proxy.ts';
 
 /** Passes the SIP messages of an embedded module to the pipeline, and answers its questions about them. */
 export function moduleOutlet(
-  { instance, dialogs, stamper, sessions }: ClusterNode,
-  { legs, pages }: Features,
-  sip: SipProxy,
+  {
+    instance,
+    dialogs,
+    stamper,
+    sessions,
+  }: Pick<ClusterNode, 'dialogs' | 'instance' | 'sessions' | 'stamper'>,
+  { legs, pages }: Pick<Features, 'legs' | 'pages'>,
+  sip: Pick<SipProxy, 'options' | 'pipeline'>,
 ): ApplicationOutlet {
   const publicAddress = (): string => sip.options?.names.publicAddress ?? '';
   return {

@@ -88,7 +88,7 @@ export interface HostedPart {
   readonly routes?: readonly Route[];
   /** Starts after the stored cluster state has been read, and stops after the sockets have closed. */
   readonly service?: Service;
-  /** Runs when a reload has changed these configuration keys, before the core learns of them. */
+  /** Runs when a reload has changed these configuration keys, before the core learns of them, and possibly before the service has started. */
   reload?(keys: readonly string[]): void;
 }
 
