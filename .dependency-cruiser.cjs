@@ -90,7 +90,7 @@ module.exports = {
     forbid(
       'only-the-list-knows-a-feature',
       { path: '^src/', pathNot: '^src/host/features/([^/]+/|index\\.ts$)' },
-      { path: '^src/host/features/[^/]+/', pathNot: '/limits\\.ts$' },
+      { path: '^src/host/features/[^/]+/', pathNot: '/(limits|interface)\\.ts$' },
     ),
     forbid(
       'features-stand-alone',

@@ -25,8 +25,9 @@ export function acceptedLogins({ tables, membership, world }: ClusterNode): Feat
     trunkOf: (request) => invites.get(globalShard, assignmentKey(request)),
   };
   // An unknown user is not logged, because it may be a password in the wrong field.
-  const passwordChecked: SipEvents['passwordChecked'] = ({ arrival }, isRight, trunk) => {
-    if (isRight) return;
+  const passwordChecked: SipEvents['passwordChecked'] = ({ arrival }, isRight, trunkLogin) => {
+    if (isRight || trunkLogin === undefined) return;
+    const { trunk } = trunkLogin;
     log.warn(
       { trunk, address: arrival.address },
       trunk === undefined

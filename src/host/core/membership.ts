@@ -413,8 +413,9 @@ export class Membership {
 
   get #selectsPools(): boolean {
     const { hasSipPools, hasHttpPools } = this.#options.world.rules.keys;
-    const { contextRoots } = this.#options.config.http;
-    return hasSipPools || hasHttpPools || contextRoots.some(({ pool }) => pool !== undefined);
+    const { http, rules } = this.#options.config;
+    if (hasSipPools || hasHttpPools || rules.script !== undefined) return true;
+    return http.contextRoots.some(({ pool }) => pool !== undefined);
   }
 
   #poolFacts(): Pick<Announcement, 'selectsPools' | 'fallbacksDigest'> {

@@ -9,6 +9,7 @@ import type { Trunks } from '../../proxy/sip-proxy/trunks/trunks.ts';
 import type { CounterTexts } from '../admin/metrics/counter-texts.ts';
 import type { Sample } from '../admin/metrics/text.ts';
 import type { Route } from '../admin/route.ts';
+import type { Config } from '../config/index.ts';
 import type { ClusterNode } from '../core/cluster-node.ts';
 import type { IssuedPairs } from '../io/accept/tls-credentials.ts';
 import type { CopyMessage } from '../io/sip-mirror.ts';
@@ -88,6 +89,11 @@ export interface HostedPart {
   readonly routes?: readonly Route[];
   /** Starts after the stored cluster state has been read, and stops after the sockets have closed. */
   readonly service?: Service;
+  /**
+   * Reads the feature's own files for a reload, and rejects if that must fail. It changes nothing.
+   * @returns a function that puts the result in force, and returns the keys whose files have changed
+   */
+  prepareReload?(config: Config): Promise<() => readonly string[]>;
   /** Runs when a reload has changed these configuration keys, before the core learns of them, and possibly before the service has started. */
   reload?(keys: readonly string[]): void;
 }

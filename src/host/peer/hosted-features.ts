@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import type { Route } from '../admin/route.ts';
+import type { Config } from '../config/index.ts';
 import type { Core } from '../core/core.ts';
 import type { FeatureHost, HostedPart, Service } from '../features/feature.ts';
 import { featureDefinitions } from '../features/index.ts';
@@ -32,6 +33,14 @@ export class HostedFeatures implements SipMirror {
     };
     for (const definition of featureDefinitions)
       this.#parts.push((await definition.host?.(core.features.of(definition), peer)) ?? {});
+  }
+
+  /** See {@link HostedPart.prepareReload}. */
+  async prepareReload(config: Config): Promise<() => readonly string[]> {
+    const prepared = await Promise.all(
+      this.#parts.flatMap((it) => it.prepareReload?.(config) ?? []),
+    );
+    return () => prepared.flatMap((use) => use());
   }
 
   reload(keys: readonly string[]): void {

@@ -21,6 +21,7 @@ import { missingPoolWarnings, servedPools } from '../../observability/diagnostic
 import { moduleVersion } from '../io/application/module-version.ts';
 import type { ModuleVersions } from '../../observability/status/checks/modules.ts';
 import type { Notice } from '../../observability/status/notice.ts';
+import type { HostedFeatures } from './hosted-features.ts';
 
 /*
  * Reloads the configuration file of a running peer, on SIGHUP or by the admin API.
@@ -59,7 +60,7 @@ export interface ReloadParts {
     loadPrefixes(config: Config): Promise<() => boolean>;
     readonly document?: RuleDocument | undefined;
   };
-  readonly hosted: { reload(keys: readonly string[]): void };
+  readonly hosted: Pick<HostedFeatures, 'prepareReload' | 'reload'>;
   /** Applies `instances.overrides` and the health settings of pools to the connections to remote SIP servers. */
   readonly overridesChanged: () => void;
   readonly seedsChanged: () => void;
@@ -153,19 +154,21 @@ export class Reload implements ConfigSource {
   }
 
   async #reload(): Promise<ReloadOutcome> {
-    const { read, rules, core } = this.#parts;
+    const { read, rules, core, hosted } = this.#parts;
     try {
       const found = await read();
       this.fileError = found.ok ? undefined : firstError(found.faults);
       if (!found.ok) return this.#reject(found.faults);
       await this.readModule();
-      // Loading the rules and prefixes is the last step that can fail, so it runs before any setting is changed.
+      // Loading these files is the last step that can fail, so it runs before any setting is changed.
       const useRules = await rules.load(found.config.rules.file);
       const usePrefixes = await rules.loadPrefixes(found.config);
+      const useOfFeatures = await hosted.prepareReload(found.config);
       if (core.life.isEnding) return this.#reject(['the peer is shutting down']);
       const edited = [
         ...(useRules() ? ['rules.file'] : []),
         ...(usePrefixes() ? ['rules.prefixes'] : []),
+        ...useOfFeatures(),
       ];
       return this.#apply(found.config, edited, found.warnings);
     } catch (error) {

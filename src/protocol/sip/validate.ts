@@ -11,6 +11,8 @@ export interface Rejection {
   readonly reason: string;
   /** The metric label under which the rejection is counted. */
   readonly cause: string;
+  /** Set if the site wants this response, so that it is no failure. */
+  readonly isPolicy?: true;
   readonly headers?: readonly (readonly [name: string, value: string])[];
 }
 

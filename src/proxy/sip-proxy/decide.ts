@@ -406,11 +406,12 @@ export class Decider {
    * Whether the chosen instance can be used without querying the transaction directory. That is the case if every peer
    * would choose this instance, or if the directory has already been queried.
    */
-  #isCertain({ message, lookedUp, queuedSinceMs }: SipRequest, located: Located): boolean {
+  #isCertain({ message, lookedUp, queuedSinceMs, decided }: SipRequest, located: Located): boolean {
     const { reason, disputedUntilMs, instance = '' } = located;
     if (followsAnother(message)) return true;
     // While the request was waiting, another peer may have rejected or delivered a retransmission of it.
-    if (queuedSinceMs !== undefined && !isAlone(this.#options.view())) return false;
+    const hasWaited = queuedSinceMs !== undefined || decided?.mayHaveRival === true;
+    if (hasWaited && !isAlone(this.#options.view())) return false;
     // Even if no instance has the call, the call may have just ended. The transaction directory then still knows where
     // its last requests went.
     if (isFreeChoice(reason) || lookedUp?.isCallUnknown === true) return false;

@@ -36,8 +36,15 @@ export interface SipEvents {
   dropped(request: SipRequest, reason: string): void;
   /** A request has come from a trunk, a server has named a trunk in a request, or a request's numbers were converted. */
   trunkUsed(trunk: string, count: TrunkCount): void;
-  /** The peer has checked the password of a request with a valid nonce. `trunk` is undefined if the user is unknown. */
-  passwordChecked(request: SipRequest, isRight: boolean, trunk: string | undefined): void;
+  /**
+   * The peer has checked the password of a request with a valid nonce.
+   * @param trunkLogin set for the login of a trunk; its `trunk` is undefined if the user is unknown
+   */
+  passwordChecked(
+    request: SipRequest,
+    isRight: boolean,
+    trunkLogin?: { trunk: string | undefined },
+  ): void;
   /** A request that was `received` without a trunk belongs to one that has logged in. */
   trunkIdentified(request: SipRequest): void;
   /** A BYE has released a media session, whose last state the engine has reported. */
@@ -100,11 +107,11 @@ export function requestMetrics(counts: RequestCounts, now: () => number): Partia
       if (!counts.answered(sender, response, now(), cause))
         counts.ofTrunks.answered(sender, response, now(), cause);
     },
-    rejected: ({ message, isStandIn }, { status, cause }) => {
+    rejected: ({ message, isStandIn }, { status, cause, isPolicy }) => {
       // Servers keep notifying and probing phones that are switched off, which is no failure of the cluster.
       if (cause === 'outgoing-unreachable' && message.method !== 'INVITE') return;
-      // A rejection by a limit that the operator has set is no failure either.
-      if (cause === 'trunk-limit' || isStandIn) return;
+      // A rejection by a limit or a rule that the operator has set is no failure either.
+      if (cause === 'trunk-limit' || isPolicy || isStandIn) return;
       counts.rejected(message, status, cause, now());
     },
   };

@@ -8,7 +8,7 @@ import type { Searcher } from './directory/search.ts';
 import { isRepeatable, spareFor } from './failover/stakes.ts';
 import { HeldRequests } from './held-requests.ts';
 import { pipelineLimits, retryLimits } from './limits.ts';
-import { cancelAccepted } from './own-response.ts';
+import { cancelAccepted, terminated } from './own-response.ts';
 import { RecentRequests, type RecentRequest } from './recent-requests.ts';
 import { asReceived, type SipRequest, type SipRoute } from './request.ts';
 import type { SipResponse, Verdict } from './stage.ts';
@@ -82,6 +82,8 @@ export class InstanceRouter {
   route(request: SipRequest): void {
     if (this.#isLeftBehind(request))
       return this.#tools.options.counters.count('sip_drops', 'stale');
+    if (this.#isCancelledEarly(request))
+      return this.#reject(request, { kind: 'answer', answer: terminated });
     if (this.#queue.absorbs(request)) return;
     if (this.#held.isBehind(request)) return this.#held.hold(request);
     if (this.#tools.options.peer.isRelinking()) return this.#reject(request, waitForInstance);
@@ -109,6 +111,14 @@ export class InstanceRouter {
     if (spare === undefined) return route;
     options.counters.count('sip_failovers', 'silent');
     return { ...route, located: spare };
+  }
+
+  /** Whether a CANCEL has overtaken its INVITE between a stage's decision and the first delivery. */
+  #isCancelledEarly(request: SipRequest): boolean {
+    const isCancelled = request.decided?.isCancelled?.() === true;
+    return (
+      isCancelled && request.message.method === 'INVITE' && !this.#tools.transactions.of(request)
+    );
   }
 
   /** Whether an INVITE has been moved or answered while this copy was waiting. The copy would begin another call. */
@@ -191,7 +201,8 @@ export class InstanceRouter {
     if (!isBound) directory.remember(request, decision, acceptedBy);
     if (isInvite) transactions.diverted.reportConflicts(decision.transaction);
     this.#track(request, decision, acceptedBy);
-    if (message.method !== 'ACK') this.#recent.keep(asReceived(request).bytes, arrival);
+    if (message.method !== 'ACK')
+      this.#recent.keep(request.decided?.received ?? asReceived(request).bytes, arrival);
   }
 
   /** Records a delivered request for failover and for the counts of calls. */

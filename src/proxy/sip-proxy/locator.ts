@@ -19,6 +19,7 @@ import {
   callDigest,
   fallbackKey,
   type Key,
+  type KeyDeriver,
   type PendingKey,
 } from '../../cluster/routing/routing-key.ts';
 import { LeastCalls, RoundRobin } from '../../cluster/routing/selection.ts';
@@ -104,7 +105,7 @@ export class Locator {
     const fallback = fallbackKey(request.message, config.sip.fallbackKey, callId);
     const keys = currentKeys();
     const subject = new RuleSubject(request);
-    const key = keys.sip(subject, fallback);
+    const key = keyOf(subject, fallback, keys);
     return key.kind === 'key' ? keyInPool(subject, withKind(key, view), keys, view) : key;
   }
 
@@ -256,10 +257,15 @@ export class Locator {
   #digestWithoutPool(subject: RuleSubject, view: ClusterView): KeyDigest {
     const { config, keys } = this.#options;
     const fallback = fallbackKey(subject.request.message, config.sip.fallbackKey);
-    const key = keys().sip(subject, fallback);
+    const key = keyOf(subject, fallback, keys());
     if (key.kind === 'key') return withKind(key, view).digest;
     return callDigest(keys().fallbackDigest(fallback), view);
   }
+}
+
+function keyOf(subject: RuleSubject, fallback: string, keys: KeyDeriver): Key | PendingKey {
+  const decided = subject.request.decided?.key;
+  return decided === undefined ? keys.sip(subject, fallback) : keys.affinity(decided);
 }
 
 /** Whether a stamp may lead to an instance that keeps sessions. The stamped instance may have left the default pool since. */

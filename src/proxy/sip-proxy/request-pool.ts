@@ -31,6 +31,11 @@ export const unknownCall: Rejection = {
 /** Stands for every text that is not a valid pool name, so that such texts are neither hashed nor cached. */
 export const noPool = '?';
 
+/** Returns the name of the pool that a stage or the rules select for a request. */
+export function poolOf(subject: RuleSubject, keys: KeyDeriver): string | PendingKey {
+  return subject.request.decided?.pool ?? (keys.hasSipPools ? keys.sipPool(subject) : defaultPool);
+}
+
 /** Moves a request's routing key into the pool that the rules select, or into that of the server that it addresses. */
 export function keyInPool(
   subject: RuleSubject,
@@ -38,11 +43,12 @@ export function keyInPool(
   keys: KeyDeriver,
   view: ClusterView,
 ): Key | PendingKey {
-  if (!keys.hasSipPools && view.pools === undefined) return key;
-  const pool = keys.hasSipPools ? keys.sipPool(subject) : defaultPool;
+  const decided = subject.request.decided?.pool;
+  if (decided === undefined && !keys.hasSipPools && view.pools === undefined) return key;
+  const pool = poolOf(subject, keys);
   if (typeof pool !== 'string') return pool;
   const digest = digestInPool(key.digest, isPoolName(pool) ? pool : noPool);
-  const named = trustedAddressee(subject.request, pool, view);
+  const named = decided === undefined ? trustedAddressee(subject.request, pool, view) : undefined;
   return { ...key, digest: named === undefined ? digest : digestAt(view, named, digest) };
 }
 
@@ -96,7 +102,10 @@ export function poolRejection(
   view: ClusterView,
 ): Rejection | undefined {
   const { message, recognised } = request;
-  if (!keys.hasSipPools || recognised.stamp !== undefined) return undefined;
+  if (recognised.stamp !== undefined) return undefined;
+  if (request.decided?.pool !== undefined)
+    return isPoolKnown(view, keyDigest) ? undefined : unknownPool;
+  if (!keys.hasSipPools) return undefined;
   const isInitial = message.toTag === undefined && !followsAnother(message);
   if (!isPoolKnown(view, keyDigest)) return isInitial ? unknownPool : unknownCall;
   if (isInitial) return undefined;

@@ -40,6 +40,24 @@ export interface RequestContext {
   readonly isStandIn?: true;
   /** The routing key of a lost call that is offered again. The rules could no longer derive it. */
   readonly routingKey?: Key;
+  /** Set if a feature's stage has decided about the request, or about its INVITE. */
+  readonly decided?: Decided;
+}
+
+/** The choices of a feature's stage, which take precedence over the rules and the trunks. */
+export interface Decided {
+  /** The name of the pool, in lower case. */
+  readonly pool: string | undefined;
+  /** The text of the routing key. */
+  readonly key: string | undefined;
+  /** The headers that the stage sets or removes, so that a trunk does not set them too. */
+  readonly headerNames: readonly string[];
+  /** The request before the stage changed its Request-URI. A request that an instance returns passes the stage again. */
+  readonly received: Buffer | undefined;
+  /** Whether another peer may have delivered or rejected a copy of the request, so that the directory must be queried. */
+  readonly mayHaveRival?: boolean | undefined;
+  /** Returns whether a CANCEL has entered at any peer since the decision. */
+  readonly isCancelled?: (() => boolean) | undefined;
 }
 
 /** See `trunks/outbound-routes.ts`. */

@@ -41,7 +41,7 @@ export class ModuleErrorLog {
  * Returns the stack traces of an error and its causes. Its other members are left out, because those of HTTP clients
  * hold credentials. Never throws, although a module can throw values whose conversion to text fails.
  */
-function errorText(error: unknown, seen = new Set<unknown>()): string {
+export function errorText(error: unknown, seen = new Set<unknown>()): string {
   try {
     if (!(error instanceof Error)) return String(error);
     const { stack, message, cause } = error;

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { scriptLimits } from '../../features/script/limits.ts';
 import { enumLimits } from '../../io/dns/limits.ts';
 import { configLimits } from '../limits.ts';
 import { moduleExtensions, type Resolver } from '../resolve.ts';
@@ -16,6 +17,19 @@ export const rules = z.strictObject({
     .describe(
       'CSV file that maps prefixes of the called number to pools. It applies if no rule selects a pool, and must be the same on all peers.',
     )
+    .meta({ reloadable: true }),
+  script: z
+    .exactOptional(filePath)
+    .describe(
+      'Routing script (`.js`, `.mjs`, `.ts`, `.mts`), which decides about each new request before the rules. It must be the same on all peers.',
+    )
+    .meta({ reloadable: true }),
+  scriptTimeoutMs: z
+    .int()
+    .min(scriptLimits.timeoutMsMin)
+    .max(scriptLimits.timeoutMsMax)
+    .default(scriptLimits.timeoutMs)
+    .describe('Time after which a request that waits for the routing script gets 500.')
     .meta({ reloadable: true }),
   mergeSimilarKeys: z
     .boolean()
@@ -51,13 +65,16 @@ export const rules = z.strictObject({
 export type RulesConfig = Parsed<typeof rules>;
 
 export function resolveRules(
-  { file, prefixes, ...rest }: RulesConfig,
+  { file, prefixes, script, ...rest }: RulesConfig,
   resolver: Resolver,
 ): RulesConfig {
   return {
     ...rest,
     ...(file !== undefined && {
       file: resolver.fileOfType(['rules', 'file'], file, ['.xml', ...moduleExtensions]),
+    }),
+    ...(script !== undefined && {
+      script: resolver.fileOfType(['rules', 'script'], script, [...moduleExtensions]),
     }),
     ...(prefixes !== undefined && {
       prefixes: resolver.fileOfType(['rules', 'prefixes'], prefixes, ['.csv', '.tsv', '.txt']),

@@ -19,14 +19,13 @@ type Calls = Pick<Parts, 'tracker' | 'trunkCalls' | 'calls' | 'tracking' | 'audi
 
 /** Builds the parts that track, count and audit the calls of all instances. */
 export function buildCalls(common: Common, earlier: EarlierParts): Calls {
-  const { config, world, later, reactions } = common;
+  const { config, later, reactions } = common;
   const { dispatcher, stamper, presence, tables, servers, affinity, algorithm } = earlier;
   const hasWorkers = config.others !== undefined && config.application.kind === 'upstream';
   const tracker = new CallTracker({
     ...{ ...common, tables },
     coverage: hasWorkers ? 'some' : 'all',
     keysOf: (name) => affinity.keysOf(name),
-    hasRules: () => world.rules.keys.hasRules,
     mayBatch: () => !later.life().isStopping && !config.trunks.some(countsCalls),
     opaqueNames: stamper.opaqueNames,
     onRestart: reactions.serverRestarted,

@@ -18,6 +18,8 @@ export interface Common extends Pick<World, 'clock' | 'counters' | 'log'> {
   readonly messenger: Messenger;
   readonly view: () => ClusterView;
   readonly hasJoined: () => boolean;
+  /** Whether the rules or a routing script may give a request a routing key. */
+  readonly hasRules: () => boolean;
   readonly later: LaterParts;
   readonly reactions: Reactions;
 }
@@ -33,5 +35,6 @@ export function commonOf(
     instance: instanceOf(config),
     messenger: createMessenger(links, () => view().level),
     hasJoined: () => later.life().hasJoined,
+    hasRules: () => world.rules.keys.hasRules || config.rules.script !== undefined,
   };
 }

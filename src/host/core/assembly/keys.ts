@@ -29,7 +29,7 @@ export function buildAffinity(
     returnedUnixMs: (name) => later.tracker().history.returnedUnixMs(name),
     isUnverified: (name) => later.audit().isUnverified(name),
     haveClocksDiffered: () => membership.clocks.haveDiffered,
-    followsRegistrations: () => world.rules.keys.hasRules && config.sip.registrationAffinity,
+    followsRegistrations: () => common.hasRules() && config.sip.registrationAffinity,
     mayServeHttp: (name) =>
       view().instances.get(name)?.isServer !== true || world.httpServers.poolOf(name) !== undefined,
     isShuttingDown: () => later.life().leftMs > 0,

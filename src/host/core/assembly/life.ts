@@ -17,7 +17,7 @@ export function buildLife(
     hasOtherWorker: () =>
       membership.otherWorkers.some(({ announced }) => announced?.status === 'ready'),
     handoverObstacle: () =>
-      handoverObstacle(config, view(), membership.members(), world.rules.keys.hasRules),
+      handoverObstacle(config, view(), membership.members(), common.hasRules()),
     handOverSessions: (stage) => sessions?.store.handOver(stage) === true,
     unsavedSessions: () => world.application.sessions?.unsaved ?? 0,
     strandedSessions: () => sessions?.store.room.stranded ?? 0,

@@ -347,6 +347,8 @@ export class BatchEncoder {
     this.#out.length(fieldTag, size);
     this.#out.utf8(0x0a, assignment.instance, Buffer.byteLength(assignment.instance));
     this.#out.ascii(0x12, assignment.keyDigest);
+    const { detail } = assignment;
+    if (detail !== undefined) this.#out.utf8(0x1a, detail, Buffer.byteLength(detail));
   }
 
   /** Caches the encoded instance, ring version and ingress peer, because they rarely change on a link. */
@@ -380,7 +382,9 @@ export class BatchEncoder {
 
 function assignmentSize(assignment: Assignment | undefined): number {
   if (assignment === undefined) return 0;
-  return bytesSize(Buffer.byteLength(assignment.instance)) + bytesSize(assignment.keyDigest.length);
+  const { instance, keyDigest, detail } = assignment;
+  const detailSize = detail === undefined ? 0 : bytesSize(Buffer.byteLength(detail));
+  return bytesSize(Buffer.byteLength(instance)) + bytesSize(keyDigest.length) + detailSize;
 }
 
 function partSize(data: Uint8Array, end: boolean): number {

@@ -145,12 +145,15 @@ function readTransaction(reader: WireReader, end: number): string {
 function readAssignment(reader: WireReader, end: number): Assignment {
   let instance = '';
   let keyDigest = '';
+  let detail: string | undefined;
   while (reader.more(end)) {
     const tag = reader.uint32(end);
     if (tag === 0x0a) instance = reader.shortText(end, linkLimits.nameBytesMax);
     else if (tag === 0x12) keyDigest = reader.shortLatin1(end, linkLimits.keyDigestCharactersMax);
+    else if (tag === 0x1a) detail = reader.text(end);
     else reader.skip(tag, end);
   }
   if (instance === '') reader.fail();
-  return { instance, keyDigest: keyDigest as KeyDigest };
+  const assignment = { instance, keyDigest: keyDigest as KeyDigest };
+  return detail === undefined ? assignment : { ...assignment, detail };
 }

@@ -18,6 +18,7 @@ import { exitOf } from '../outgoing/outgoing.ts';
 import { listenerOfFlow } from '../outgoing/to-flow.ts';
 import type { PipelineOptions } from '../ports.ts';
 import type { SipRequest } from '../request.ts';
+import { poolOf } from '../request-pool.ts';
 import { RuleSubject } from '../rule-subject.ts';
 import type { Trunk } from '../trunks/trunks.ts';
 import { partyOf, sessionIdOf, sideOf } from './anchor.ts';
@@ -156,7 +157,7 @@ function findPool(
   if (stamp !== undefined)
     return done(view.pools?.get(tagOfDigest(stamp.bekey))?.name ?? defaultPool);
   const matters = Object.values(config.pools ?? {}).some(({ media }) => media !== undefined);
-  const pool = matters && keys.hasSipPools ? keys.sipPool(new RuleSubject(request)) : defaultPool;
+  const pool = matters ? poolOf(new RuleSubject(request), keys) : defaultPool;
   if (typeof pool === 'string') return done(pool);
   if (lookups >= pipelineLimits.numbersPerRequestMax) return done(defaultPool);
   ports

@@ -216,6 +216,7 @@ function forEmergency(
  */
 function selectsPool(request: SipRequest, options: PipelineOptions): boolean {
   const keys = options.keys();
+  if (request.decided?.pool !== undefined) return true;
   if (!keys.hasSipPools) return false;
   const subject = new RuleSubject(request);
   const pool = keys.sipPool(Object.assign(subject, { prefixDigitsMin: ownDigitsMin }));
@@ -226,7 +227,7 @@ function selectsPool(request: SipRequest, options: PipelineOptions): boolean {
 }
 
 /** Appends the `fallback` of each trunk. A trunk whose gateways all fail their probes comes last, as such a gateway does. */
-function routeThrough(
+export function routeThrough(
   names: readonly string[],
   reason: string,
   trunks: Trunks,

@@ -13,30 +13,43 @@ import { filtersResponses, type HeaderChanges, type HeaderKey, type Trunk } from
 interface Compiled {
   /** The names of the headers that are removed or replaced. */
   readonly removed: readonly string[];
-  /** The names with a wildcard, which take longer to compare. */
-  readonly patterns: readonly string[];
   /** The header lines to add, as latin1 text. */
   readonly lines: string;
 }
 
 const compiled = new WeakMap<HeaderChanges, Compiled>();
 
-/** Applies the `incomingHeaders` or `outgoingHeaders` of a trunk to a request. */
+/**
+ * Applies the `incomingHeaders` or `outgoingHeaders` of a trunk to a request.
+ * @param decided the headers that a feature's stage sets or removes, and that the trunk therefore does not set
+ */
 export function applyHeaderChanges(
   edits: Edits,
   message: SipMessage,
   changes: HeaderChanges,
+  decided: readonly string[] = [],
 ): void {
-  const { removed, patterns, lines } = compiled.get(changes) ?? compile(changes);
+  const { removed, lines } = compiled.get(changes) ?? compile(changes);
   if (removed.length === 0) return;
-  for (let line = 0; line < message.lineCount; line++) {
-    const start = message.lineStart(line);
-    const isRemoved =
-      removed.some((name) => isHeaderNamed(message.text, start, name)) ||
-      patterns.some((pattern) => matchesHeader(pattern, nameOfLine(message, line)));
-    if (isRemoved) edits.remove(start, message.lineEnd(line));
+  removeHeaders(edits, message, removed);
+  const isFree = ([name]: readonly [string, Buffer]): boolean =>
+    !decided.some((it) => !it.includes('*') && matchesHeader(it, name));
+  const kept = decided.length === 0 ? lines : linesOf(Object.entries(changes.set).filter(isFree));
+  edits.insert(message.bodyStart - 2, kept);
+}
+
+/** Removes every spelling of the headers with these names. A name with a wildcard takes longer to compare. */
+export function removeHeaders(edits: Edits, message: SipMessage, names: readonly string[]): void {
+  for (const name of names) {
+    const isPattern = name.includes('*');
+    for (let line = 0; line < message.lineCount; line++) {
+      const start = message.lineStart(line);
+      const isNamed = isPattern
+        ? matchesHeader(name, nameOfLine(message, line))
+        : isHeaderNamed(message.text, start, name);
+      if (isNamed) edits.remove(start, message.lineEnd(line));
+    }
   }
-  edits.insert(message.bodyStart - 2, lines);
 }
 
 /** Applies a trunk's `remove` to a response. */
@@ -58,13 +71,14 @@ function compile(changes: HeaderChanges): Compiled {
   const { set, remove } = changes;
   const result = {
     removed: [...remove, ...Object.keys(set)].map((name) => canonicalName(name)),
-    patterns: remove.filter((name) => name.includes('*')),
-    lines: Object.entries(set)
-      .map(([name, value]) => `${name}: ${value.toString('latin1')}\r\n`)
-      .join(''),
+    lines: linesOf(Object.entries(set)),
   };
   compiled.set(changes, result);
   return result;
+}
+
+function linesOf(headers: readonly (readonly [string, Buffer])[]): string {
+  return headers.map(([name, value]) => `${name}: ${value.toString('latin1')}\r\n`).join('');
 }
 
 /** Returns the header lines that a trunk adds to every request to its carrier, as latin1 text. */

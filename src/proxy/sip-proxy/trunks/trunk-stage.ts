@@ -43,7 +43,8 @@ export function trunkStage(
     },
     edit: (edits, request, outside) => {
       const changes = outside ? outside.trunk?.outgoingHeaders : incomingChangesOf(request);
-      if (changes !== undefined) applyHeaderChanges(edits, request.message, changes);
+      if (changes !== undefined)
+        applyHeaderChanges(edits, request.message, changes, request.decided?.headerNames);
       if (outside?.trunk === undefined || outside.gateway === undefined) return;
       const uri = carrierRequestUri(
         request,

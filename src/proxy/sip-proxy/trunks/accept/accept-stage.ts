@@ -18,7 +18,7 @@ import { edited } from '../translation/edited.ts';
 import { senderFarEnd } from '../trunk-dialogs.ts';
 import type { Trunk } from '../trunks.ts';
 import { ClaimedTrunks } from './claimed-trunk.ts';
-import { isValidNonce, newNonce } from './nonce.ts';
+import { isValidAtAnyPeer, newNonce } from './nonce.ts';
 
 /*
  * Recognises the trunks that log in with the account of their `accept` (RFC 3261 section 22.3).
@@ -103,23 +103,16 @@ function authenticate(request: SipRequest, parts: Parts): SipRequest | Verdict {
   const { logins, claimed, events } = parts;
   const presented = readCredentials(message, realm, 'proxy-authorization');
   // Without a valid nonce the source is unproven and cannot be banned, so the response must not depend on the password.
-  if (!presented || !isValidAtAnyPeer(presented.nonce, request, parts))
+  if (!presented || !isValidAtAnyPeer(presented.nonce, request, parts.stamper, logins))
     return challenge(request, presented !== undefined, parts);
   const trunk = claimed.ofUser(presented.user, arrival.listener);
   const ha1 = presented.ha1Of(trunk?.accept?.password.toString() ?? '');
   const isRight = provesSecret(presented, ha1) && trunk !== undefined;
-  events.passwordChecked(request, isRight, trunk?.name);
+  events.passwordChecked(request, isRight, { trunk: trunk?.name });
   if (!isRight) return wrongPassword;
   const isEvident = recognised.stamp === undefined && claimed.of(request) === trunk;
   if (message.method === 'INVITE' && !isEvident) logins.share(message, trunk.name);
   return onTrunk(request, trunk, parts);
-}
-
-/** Any peer may have issued a nonce, and one wrong clock must not stop a trunk's calls. */
-function isValidAtAnyPeer(nonce: string, request: SipRequest, { logins, stamper }: Parts): boolean {
-  return [0, ...logins.clocksAheadMs()].some((aheadMs) =>
-    isValidNonce(nonce, request, stamper, logins.unixMs() + aheadMs),
-  );
 }
 
 /** Offers only MD5, because many clients fail on a second challenge, which would also amplify the request. */

@@ -15,6 +15,24 @@ export function newNonce(request: SipRequest, stamper: Stamper, unixMs: number):
   return `${issue}.${brief(stamper.sign('nonce', signedText(issue, request)))}`;
 }
 
+export interface NonceClocks {
+  readonly unixMs: () => number;
+  /** Returns how far the clock of each other peer is ahead of this one. */
+  clocksAheadMs(): Iterable<number>;
+}
+
+/** Any peer may have issued a nonce, and one wrong clock must not stop all logins. */
+export function isValidAtAnyPeer(
+  nonce: string,
+  request: SipRequest,
+  stamper: Stamper,
+  clocks: NonceClocks,
+): boolean {
+  return [0, ...clocks.clocksAheadMs()].some((aheadMs) =>
+    isValidNonce(nonce, request, stamper, clocks.unixMs() + aheadMs),
+  );
+}
+
 export function isValidNonce(
   nonce: string,
   request: SipRequest,

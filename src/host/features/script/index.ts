@@ -1,0 +1,16 @@
+import type { FeatureDefinition } from '../feature.ts';
+import { ScriptRouting } from './routing.ts';
+
+/** The site's routing script, which decides about each new request before the rules. `interface.ts` has what it sees and returns. */
+export const script: FeatureDefinition<ScriptRouting> = {
+  create: (node) => new ScriptRouting(node),
+  counters: {
+    script_runs: `Runs of the routing script, its failures by cause, and the runs whose claim had no response in time.
+      started exception timeout invalid full unclaimed`,
+  },
+  reasons: {
+    sip_drops: ['waiting-for-script', 'script-mismatch'],
+    sip_refusals: ['script', 'script-challenge', 'script-failed'],
+  },
+  host: async (routing, peer) => (await import('./hosted/index.ts')).hostScript(routing, peer),
+};

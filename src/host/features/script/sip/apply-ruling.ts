@@ -1,0 +1,85 @@
+import { tagOfDigest, tagOfPool } from '../../../../protocol/ring/index.ts';
+import { Edits, type Rejection } from '../../../../protocol/sip/index.ts';
+import { followsAnother } from '../../../../proxy/sip-proxy/classify.ts';
+import type { PipelineOptions } from '../../../../proxy/sip-proxy/ports.ts';
+import {
+  asReceived,
+  withMessage,
+  type Decided,
+  type SipRequest,
+} from '../../../../proxy/sip-proxy/request.ts';
+import type { Verdict } from '../../../../proxy/sip-proxy/stage.ts';
+import { routeOf, routeThrough } from '../../../../proxy/sip-proxy/trunks/outbound-routes.ts';
+import { edited } from '../../../../proxy/sip-proxy/trunks/translation/edited.ts';
+import { removeHeaders } from '../../../../proxy/sip-proxy/trunks/trunk-headers.ts';
+import type { HeaderLine } from '../decision.ts';
+import type { Forwarding, Ruling } from './ruling.ts';
+
+declare module '../../../../proxy/sip-proxy/request.ts' {
+  interface Decided {
+    /** The header lines that the routing script adds. */
+    readonly lines?: readonly HeaderLine[];
+  }
+}
+
+const uriTooLong: Rejection = {
+  status: 414,
+  reason: 'Request-URI Too Long',
+  cause: 'uri-too-long',
+};
+
+/** What the peer knows about the other copies of a request. */
+export type Certainty = Pick<Decided, 'mayHaveRival' | 'isCancelled'>;
+
+/** Returns a request as the later stages must see it, or the response that ends it. */
+export function applyRuling(
+  request: SipRequest,
+  ruling: Ruling,
+  options: PipelineOptions,
+  { mayHaveRival, isCancelled }: Certainty = {},
+): SipRequest | Verdict {
+  if ('answer' in ruling) return { kind: 'answer', answer: ruling.answer };
+  const { message } = request;
+  const { uri, pool, key, removed: headerNames, lines } = ruling;
+  const received = uri === undefined ? undefined : asReceived(request).bytes;
+  const decided = { pool, key, headerNames, lines, received, mayHaveRival, isCancelled };
+  let next: SipRequest = { ...request, decided };
+  if (uri !== undefined && uri !== message.requestUri) {
+    const edits = new Edits(message);
+    edits.replace(message.uriStart, message.uriEnd, uri);
+    const changed = edited(message, edits);
+    if (changed === message) return { kind: 'answer', answer: uriTooLong };
+    next = withMessage(next, changed, options);
+  }
+  return withRoute(inPool(next, pool), ruling, options);
+}
+
+/** The stamp in a Path or a registered Contact names an instance, and must not lead out of the script's pool. */
+function inPool(request: SipRequest, pool: string | undefined): SipRequest {
+  const { stamp } = request.recognised;
+  if (pool === undefined || stamp === undefined || tagOfDigest(stamp.bekey) === tagOfPool(pool))
+    return request;
+  return { ...request, recognised: { ...request.recognised, stamp: undefined } };
+}
+
+/** Chooses the trunks of a server's request again, because the earlier choice rests on the request as it arrived. */
+function withRoute(
+  request: SipRequest,
+  { trunks: names }: Forwarding,
+  options: PipelineOptions,
+): SipRequest {
+  const { trunks, config } = options;
+  if (request.sender === undefined || trunks === undefined) return request;
+  const route = names
+    ? routeThrough(names, 'the routing script', trunks, config.sip.country)
+    : routeOf({ ...request, route: undefined }, options);
+  return { ...request, route };
+}
+
+/** Changes the headers of each copy of a request. Its CANCEL and ACK have headers of their own. */
+export function editHeaders(edits: Edits, { message, decided, isOwn }: SipRequest): void {
+  if (decided === undefined || isOwn || followsAnother(message)) return;
+  removeHeaders(edits, message, decided.headerNames);
+  for (const [name, value] of decided.lines ?? [])
+    edits.insert(message.bodyStart - 2, Buffer.from(`${name}: ${value}\r\n`).toString('latin1'));
+}

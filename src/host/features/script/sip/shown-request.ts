@@ -1,0 +1,135 @@
+import {
+  digestChallenge,
+  HeaderId,
+  provesSecret,
+  readCredentials,
+  readRouteUri,
+  readUri,
+  type Rejection,
+} from '../../../../protocol/sip/index.ts';
+import { dialsEmergency } from '../../../../proxy/sip-proxy/emergency-call.ts';
+import type { PipelineOptions } from '../../../../proxy/sip-proxy/ports.ts';
+import type { SipRequest } from '../../../../proxy/sip-proxy/request.ts';
+import { RuleSubject } from '../../../../proxy/sip-proxy/rule-subject.ts';
+import {
+  isValidAtAnyPeer,
+  newNonce,
+  type NonceClocks,
+} from '../../../../proxy/sip-proxy/trunks/accept/nonce.ts';
+import type { SipLogin, SipScriptRequest } from '../interface.ts';
+import type { RunSubject } from '../runner.ts';
+
+export interface LoginParts extends Pick<PipelineOptions, 'events' | 'stamper'> {
+  readonly clocks: NonceClocks;
+}
+
+/** A request as the script reads it. Like the rules, the script does not see the headers that the peer removes. */
+export class ShownRequest implements SipScriptRequest, RunSubject {
+  readonly method: string;
+  readonly requestUri: string;
+  readonly clientHost: string;
+  readonly listener: string | undefined;
+  readonly transport: string;
+  readonly trunk: string | undefined;
+  readonly server: string | undefined;
+  readonly #subject: RuleSubject;
+  readonly #parts: LoginParts;
+  #controller: AbortController | undefined;
+
+  constructor(request: SipRequest, parts: LoginParts) {
+    const { message, arrival, trunk, sender } = request;
+    this.method = message.method;
+    this.requestUri = message.requestUri;
+    this.clientHost = arrival.address;
+    this.listener = arrival.listener.name;
+    this.transport = arrival.transport;
+    this.trunk = trunk?.name;
+    this.server = sender;
+    this.#subject = new RuleSubject(request);
+    this.#parts = parts;
+  }
+
+  get callee(): string {
+    return readUri(this.requestUri)?.user ?? '';
+  }
+
+  get caller(): string {
+    return readRouteUri(this.#subject.request.message.first(HeaderId.from))?.user ?? '';
+  }
+
+  get body(): string | undefined {
+    return this.#subject.body;
+  }
+
+  get isBodyRead(): boolean {
+    return this.#subject.isBodyRead;
+  }
+
+  /** A Priority header does not count, because it would let any caller reach any number while the script fails. */
+  get isEmergency(): boolean {
+    return this.method === 'INVITE' && dialsEmergency(this.#subject.request);
+  }
+
+  get signal(): AbortSignal {
+    return (this.#controller ??= new AbortController()).signal;
+  }
+
+  header(name: string): string | undefined {
+    return this.#subject.header(name);
+  }
+
+  headers(name: string): readonly string[] {
+    return this.#subject.headers(name);
+  }
+
+  /** Without a valid nonce the source is unproven and cannot be banned, so no password is checked. */
+  login(realm: string): SipLogin | undefined {
+    const { request } = this.#subject;
+    const { stamper, events, clocks } = this.#parts;
+    const presented = this.#credentials(realm);
+    if (!presented || !isValidAtAnyPeer(presented.nonce, request, stamper, clocks))
+      return undefined;
+    return {
+      user: presented.user,
+      matches: (secret) => {
+        // A database may give null for either column, and that must match nothing.
+        const { ha1, password }: { ha1?: unknown; password?: unknown } = secret ?? {};
+        const known = isSet(password) ? presented.ha1Of(password) : ha1;
+        const isRight = isSet(known) && provesSecret(presented, known.toLowerCase());
+        events.passwordChecked(request, isRight);
+        return isRight;
+      },
+    };
+  }
+
+  /** Offers only MD5, as the login of trunks does. With `stale`, a phone answers again without asking its user (RFC 7616 section 3.3). */
+  challenge(realm: string): Rejection {
+    const { stamper, clocks } = this.#parts;
+    const nonce = newNonce(this.#subject.request, stamper, clocks.unixMs());
+    const isStale = this.#credentials(realm) !== undefined && this.login(realm) === undefined;
+    const [status, reason, header] =
+      this.method === 'REGISTER'
+        ? [401, 'Unauthorized', 'WWW-Authenticate']
+        : [407, 'Proxy Authentication Required', 'Proxy-Authenticate'];
+    const headers = [[header, digestChallenge(realm, nonce, 'MD5', isStale)]] as const;
+    return { status, reason, headers, cause: 'script-challenge', isPolicy: true };
+  }
+
+  describe(): object {
+    const { method, callee, clientHost: client, listener } = this;
+    return { method, callee, client, listener, callId: this.#subject.request.message.callId };
+  }
+
+  abort(): void {
+    (this.#controller ??= new AbortController()).abort();
+  }
+
+  #credentials(realm: string): ReturnType<typeof readCredentials> {
+    const header = this.method === 'REGISTER' ? 'authorization' : 'proxy-authorization';
+    return readCredentials(this.#subject.request.message, realm, header);
+  }
+}
+
+function isSet(value: unknown): value is string {
+  return typeof value === 'string' && value !== '';
+}
