@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { tableLimits } from '../../src/cluster/tables/limits.ts';
-import { rowNamed } from '../scenarios/options.ts';
+import { rowNamed, withScript } from '../scenarios/options.ts';
 import { bySuite, suite } from '../support/suite.ts';
 import { overlappingHistory } from './embedded/histories.ts';
 import { allKinds } from './faults.ts';
@@ -21,7 +21,8 @@ const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env;
 
 describe('the guarantees hold ten seconds after overlapping faults', () => {
   for (const seed of seedsOf(bySuite({ full: 4, release: 60 }))) {
-    const history = selectedHistory(seed, simulatedChoices);
+    const drawn = selectedHistory(seed, simulatedChoices);
+    const history = seed % 2 === 0 ? { ...drawn, row: withScript(drawn.row) } : drawn;
     it(describeSite(history), async () => {
       const outcome = await simulate(history);
       const first = outcome.violations.find((it) => !it.isOfService);

@@ -10,6 +10,7 @@ import { anchoredMedia, refreshMedia } from './media-checks.ts';
 import { legsMeet, resumedCalls, resumeTraffic } from './resume-checks.ts';
 import { liveRingingCalls, lostRingingCalls } from './ringing-checks.ts';
 import { phantoms, serverCalls, type ServerCall } from './server-calls.ts';
+import { scriptViolations } from './service-checks.ts';
 import { isRecovered, type TrackedCall } from './workload.ts';
 import { topologyLeaks } from '../scenarios/invariants/topology.ts';
 
@@ -73,6 +74,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* liveRingingCalls(evidence);
   yield* resumeTraffic(evidence);
   yield* bannedRequests(evidence);
+  yield* scriptViolations(evidence);
   yield* accountTraffic(evidence);
   for (const [text, callId] of topologyLeaks(evidence.rig))
     yield { kind: 'topology-leaks', text, callId };

@@ -20,6 +20,7 @@ export const allowances = {
 const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
   'a peer leaks a secret': ['password-leaks', 'topology-leaks', 'point-leaks'],
   "a request opens another's session": ['write-in-other-session', 'former-cookie-opens'],
+  'a request passes the script that has rejected it': ['rejected-request-served'],
   'a peer throws': ['defect'],
   'the peers do not converge': [
     'tables-differ',

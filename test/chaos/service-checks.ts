@@ -1,3 +1,4 @@
+import { servedRejections, splitDecisions } from '../scenarios/invariants/script.ts';
 import type { Party } from '../scenarios/rig/deployment.ts';
 import type { Exchange } from '../scenarios/rig/journal.ts';
 import type { Evidence, Outcome, Violation } from './evidence.ts';
@@ -20,6 +21,13 @@ export function* serviceViolations(evidence: Evidence): Iterable<Violation> {
     const text = `a browser got no page at ${Math.round(period.fromMs)} ms`;
     yield { kind: 'page-fails', text, suspects: [{ instance: '', ...period }] };
   }
+}
+
+export function* scriptViolations({ rig }: Evidence): Iterable<Violation> {
+  if (!rig.plan.hasScript) return;
+  for (const [text, callId] of servedRejections(rig))
+    yield { kind: 'rejected-request-served', text, callId };
+  for (const [text, callId] of splitDecisions(rig)) yield { kind: 'split-decision', text, callId };
 }
 
 export function callsOf(evidence: Evidence): Pick<Outcome, 'callIds' | 'lostWithServer'> {

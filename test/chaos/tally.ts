@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { withScript } from '../scenarios/options.ts';
 import { nameOfFault, overlappingHistory, singleFaultHistory } from './embedded/histories.ts';
 import type { ViolationKind } from './evidence.ts';
 import { allowances, harmsOf, Series, type Allowance } from './gate.ts';
@@ -29,6 +30,7 @@ import type { Safeguard } from './database/safeguards.ts';
  *   --embedded     plays the embedded layout, with one fault for each seed
  *   --overlapping  plays that layout with several faults for each seed
  *   --database     plays that layout with a database, and several faults for each seed
+ *   --script       adds a routing script to the sites of any series, and calls that it rejects
  *   --without NAME removes a safeguard of the database: fence, gate, callback-gate, ended-receipt or answer-receipt
  *   --fault NAME   plays only the seeds that have this fault
  *   --seed N       plays one seed, and prints its violations with the trace of the first one
@@ -43,6 +45,7 @@ const { values: options, positionals } = parseArgs({
     embedded: { type: 'boolean', default: false },
     overlapping: { type: 'boolean', default: false },
     database: { type: 'boolean', default: false },
+    script: { type: 'boolean', default: false },
     without: { type: 'string' },
     fault: { type: 'string' },
     seed: { type: 'string' },
@@ -53,6 +56,7 @@ const shown = positionals as ViolationKind[];
 const isSingle = options.embedded && !options.overlapping;
 const histories = (options.seed === undefined ? seedsOf(200) : [Number(options.seed)])
   .map(historyOfSeed)
+  .map((history) => (options.script ? { ...history, row: withScript(history.row) } : history))
   .filter(({ faults }) => !options.fault || faults.some(({ kind }) => kind === options.fault));
 const series = new Series(allowance());
 

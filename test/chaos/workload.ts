@@ -1,6 +1,7 @@
 import type { Dialog } from '../sim/site/strict-agent.ts';
 import type { Member, Party } from '../scenarios/rig/deployment.ts';
 import { Office } from '../scenarios/rig/office.ts';
+import { barredPrefix, ficklePrefix } from '../scenarios/rig/site-script.ts';
 import type { Binding, Browser, PlacedCall, Rig, Target, User } from '../scenarios/rig/rig.ts';
 import { withCallId } from './dialog-index.ts';
 import { serverEnds, type Nemesis } from './faults.ts';
@@ -69,6 +70,7 @@ const callsPerSecond = 1.5;
 /** The number of tries of the guesser and of the mistyped phone. Their bans begin about halfway through the workload. */
 const wrongPasswordCount = 24;
 const accountCallCount = 10;
+const barredPerSecond = 2;
 const bridgeCount = 6;
 const pointsPerSecond = 4;
 const refreshesPerPhone = 4;
@@ -157,6 +159,7 @@ export class Workload {
       plan(anyTime(), () => this.#play(...route, plot, false));
     }
     if (this.hasResumePoints) this.#prepareResumePoints();
+    if (rig.plan.hasScript) this.#prepareBarredCalls();
   }
 
   /** Plans further calls that begin shortly before a moment, and of which most still ring or talk at that moment. */
@@ -287,6 +290,24 @@ export class Workload {
       this.#actions.push([anyTime(), () => this.#dial(phone, target, lasting, true)]);
       for (let count = 0; count < refreshesPerPhone; count++)
         this.#actions.push([anyTime(), () => office.refresh(phone)]);
+    }
+  }
+
+  /** These calls have dice of their own, so that all other calls are the same as without a script. */
+  #prepareBarredCalls(): void {
+    const rig = this.#rig;
+    const { seed, busyMs } = this.#history;
+    const dice = new Dice(seed, 'further');
+    for (let count = 0; count < (barredPerSecond * busyMs) / 1_000; count++) {
+      const target = rig.addressOf(dice.pick([barredPrefix, ficklePrefix]) + String(count));
+      const [from, forMs] = [dice.pick(this.#callers), dice.between(0, shortCallMsMax)];
+      const act = async (): Promise<void> => {
+        const { call } = rig.dial(from, target);
+        await rig.pass(forMs);
+        if (call.status === undefined) call.cancel();
+        for (const dialog of call.dialogs.values()) dialog.hangUp();
+      };
+      this.#actions.push([dice.between(0, busyMs), act]);
     }
   }
 

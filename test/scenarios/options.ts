@@ -5,6 +5,7 @@ import { accountInFrom, accountInvariants, noTrunkHost } from './invariants/acco
 import { requestHeaders, type Invariant } from './invariants/invariant.ts';
 import { accessLog, callRecords, noRecords } from './invariants/logs.ts';
 import { mediaInvariants } from './invariants/media.ts';
+import { scriptInvariants } from './invariants/script.ts';
 import { risingSequences } from './invariants/sip.ts';
 import type { Party } from './rig/deployment.ts';
 import { dialPrefix, userPrefix } from './rig/numbers.ts';
@@ -343,6 +344,7 @@ const table = {
       },
     },
   },
+  script: { none: {}, set: { ...set({ hasScript: true }), invariants: [scriptInvariants] } },
 } as const satisfies Record<string, Record<string, Value>>;
 
 /** One value for each option. */
@@ -362,16 +364,21 @@ const impossible = Object.entries(options).flatMap(([name, values]) =>
 
 /**
  * Returns rows that contain every possible pair, or larger combination, of values except the given ones. The option
- * `names` merely alternates, because one more option in the search would give every chaos seed another history.
+ * `names` merely alternates, and no row has a `script`, because one more option in the search would give every chaos
+ * seed another history. {@link withScript} adds one.
  */
 export function rowsWithout(excluded: readonly Partial<Row>[] = [], strength = 2, seed = 1): Row[] {
-  const { names: _, ...searched } = valueNames;
+  const { names: _names, script: _script, ...searched } = valueNames;
   const forbidden = [...impossible, ...excluded];
   return coveringRows(searched, forbidden, strength, seededRandom(seed)).map((row, at) => {
     const derived = { ...row, names: 'derived' };
     const isDerived = at % 2 === 1 && !forbidden.some((it) => includes(derived, it));
-    return (isDerived ? derived : { ...row, names: 'chosen' }) as Row;
+    return { ...row, names: isDerived ? 'derived' : 'chosen', script: 'none' } as Row;
   });
+}
+
+export function withScript(row: Row): Row {
+  return { ...row, script: 'set' };
 }
 
 /** Returns the values of a row, in the order of the table. */

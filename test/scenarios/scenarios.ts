@@ -15,6 +15,7 @@ import { Office } from './rig/office.ts';
 import type { Plan } from './rig/plan.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
 import { SimulatedDeployment } from './rig/simulated-deployment.ts';
+import { barredPrefix, barredStatus, ficklePrefix } from './rig/site-script.ts';
 
 /**
  * A scenario drives the parties of a site, and states only the expectations that are its own. The invariants are
@@ -96,6 +97,23 @@ scenario('outgoing-call', async (rig) => {
   await rig.finish('a call to a busy user', callsOf(await rig.dialOut(several / 2, busy)), 486);
   await rig.hangUp(conversations);
 });
+
+scenario(
+  'barred',
+  async (rig) => {
+    const dial = (prefix: string): PlacedCall[] =>
+      Array.from({ length: several }, (_, at) =>
+        rig.dial(rig.caller(), rig.inside({}, prefix + String(at))),
+      );
+    const calls = callsOf([...dial(barredPrefix), ...dial(ficklePrefix)]);
+    const messages = [barredPrefix, ficklePrefix].map((name) =>
+      rig.send(rig.caller(), 'MESSAGE', rig.inside({}, name)),
+    );
+    await rig.finish('a request that the script rejects', [...calls, ...messages], barredStatus);
+    await rig.hangUp(await rig.establish(rig.dialIn(several)));
+  },
+  { hasScript: true },
+);
 
 scenario('trunk-limit', async (rig) => {
   const callsMax = several / 2;

@@ -7,7 +7,7 @@ import type { SavedRequest } from '../../src/observability/diagnostics/explain/s
 import { Stamper } from '../../src/cluster/routing/stamp.ts';
 import type { SipRequest } from '../../src/proxy/sip-proxy/request.ts';
 import { loginLimits } from '../../src/proxy/sip-proxy/trunks/accept/limits.ts';
-import { isValidNonce, newNonce } from '../../src/proxy/sip-proxy/trunks/accept/nonce.ts';
+import { isValidNonce, newNonce, scopeOf } from '../../src/proxy/sip-proxy/trunks/accept/nonce.ts';
 import { messageOf, type SipMessage } from '../../src/protocol/sip/index.ts';
 import { lowerLimits } from '../support/lower-limits.ts';
 import { logIn, PasswordCheck } from './site/passwords.ts';
@@ -247,9 +247,9 @@ describe('a trunk with accept', () => {
   it('keeps a nonce valid while the stamp keys rotate', () => {
     const [old, next] = ['a', 'b'].map((id) => ({ id, secret: Buffer.alloc(16, id) }));
     const request = { message: invite(), arrival: { address: '192.0.2.77' } } as SipRequest;
-    const nonce = newNonce(request, new Stamper([old!]), 0);
-    assert.ok(isValidNonce(nonce, request, new Stamper([next!, old!]), 0));
-    assert.ok(!isValidNonce(nonce, request, new Stamper([next!]), 0));
+    const nonce = newNonce(scopeOf(request), new Stamper([old!]), 0);
+    assert.ok(isValidNonce(nonce, scopeOf(request), new Stamper([next!, old!]), 0));
+    assert.ok(!isValidNonce(nonce, scopeOf(request), new Stamper([next!]), 0));
   });
 
   for (const [name, login] of [

@@ -7,8 +7,6 @@ import type { SipMessage } from './message.ts';
 export interface Assignment {
   readonly instance: string;
   readonly keyDigest: KeyDigest;
-  /** A longer text. Only some messages between peers have it, and the directory never does. */
-  readonly detail?: string;
 }
 
 /** The sizes and lifetimes of the table that maps transactions to instances, a subset of {@link transactionLimits}. */

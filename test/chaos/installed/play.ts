@@ -3,7 +3,7 @@ import type { Evidence, Outcome, Violation } from '../evidence.ts';
 import { Nemesis, serverEnds } from '../faults.ts';
 import type { History } from '../history.ts';
 import { SimulatorInsight } from '../insight.ts';
-import { callsOf, serviceViolations } from '../service-checks.ts';
+import { callsOf, scriptViolations, serviceViolations } from '../service-checks.ts';
 import { verdictsOf, withReason } from '../verdicts.ts';
 import { Workload } from '../workload.ts';
 import { endingViolations } from './ending-checks.ts';
@@ -44,7 +44,7 @@ export async function simulateInstalled(history: History, layout: LayoutName): P
   return {
     history,
     outages: nemesis.outages,
-    ...verdictsOf([...defects, ...judged]),
+    ...verdictsOf([...defects, ...scriptViolations(evidence), ...judged]),
     ...callsOf(evidence),
     trace: (callId) => trace.ofCall(callId),
   };

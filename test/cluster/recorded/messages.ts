@@ -1,3 +1,4 @@
+import { noDigest } from '../../../src/base/key-digest.ts';
 import { callName } from '../../../src/cluster/calls/call-names.ts';
 import type { Notification, Query, TrunkVerdict } from '../../../src/cluster/messages/index.ts';
 import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
@@ -16,6 +17,8 @@ const reporter = hash64('a');
 const branch = '0123456789abcdefghijkl';
 const instance = 'b';
 const assignment = { instance, keyDigest: digest };
+const run = `i${branch}`;
+const claim = { instance: 'a', keyDigest: noDigest };
 const sinceMs = 1_797_000_000_123;
 
 export const notifications: readonly (readonly [Notification, hex: string])[] = [
@@ -171,6 +174,14 @@ export const notifications: readonly (readonly [Notification, hex: string])[] = 
     },
     '0a1452120a0b7172317a31316570732d3112030a0162',
   ],
+  [
+    { kind: 'script-ruling', name: run, entry: claim },
+    '0a21521f0a187a69303132333435363738396162636465666768696a6b6c12030a0161',
+  ],
+  [
+    { kind: 'script-ruling', name: run, entry: { ...claim, detail: '["p",{"pool":"blue"}]' } },
+    '0a3852360a187a69303132333435363738396162636465666768696a6b6c121a0a01611a155b2270222c7b22706f6f6c223a22626c7565227d5d',
+  ],
 ];
 
 /** Each query has the ID 1. */
@@ -284,6 +295,22 @@ export const queries: readonly (readonly [Query, hex: string])[] = [
   [
     { kind: 'claim-forwarded', branch, peer: 'a' },
     '0a225a200801121778303132333435363738396162636465666768696a6b6c1a030a0161',
+  ],
+  [
+    { kind: 'claim-script', name: run, peer: 'a' },
+    '0a245a22080112197a6369303132333435363738396162636465666768696a6b6c1a030a0161',
+  ],
+  [
+    { kind: 'find-ruling', name: run, peer: 'a', purpose: 'cancel' },
+    '0a2c5a2a080112197a6669303132333435363738396162636465666768696a6b6c1a0b0a0161120663616e63656c',
+  ],
+  [
+    { kind: 'find-ruling', name: run, peer: 'a', purpose: 'ack' },
+    '0a295a27080112197a6669303132333435363738396162636465666768696a6b6c1a080a0161120361636b',
+  ],
+  [
+    { kind: 'find-ruling', name: run, peer: 'a', purpose: 'rival' },
+    '0a2b5a29080112197a6669303132333435363738396162636465666768696a6b6c1a0a0a01611205726976616c',
   ],
   [
     { kind: 'call-moved', transaction, call, assignment },

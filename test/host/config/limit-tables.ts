@@ -45,6 +45,7 @@ import { catalogLimits } from '../../../src/sessions/catalog/limits.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
+import { scriptLimits } from '../../../src/host/features/script/limits.ts';
 import { banLimits } from '../../../src/host/features/bans/limits.ts';
 import {
   admissionLimits,
@@ -120,6 +121,13 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Requests per second from one source', sip.protection.requestsPerSecond === 0 ? 'no limit' : count(sip.protection.requestsPerSecond), 'Excess requests are dropped.', 'sip.protection.requestsPerSecond sip_drops{source-rate}'],
     ['Event loop delay', time(sip.overload.eventLoopDelayMs), 'New sessions get 503, and new UDP requests that waited longer are dropped. Existing sessions continue.', 'sip.overload.eventLoopDelayMs sip_refusals{overload} sip_drops{stale}'],
     ['Emergency calls at an overloaded peer', `${admissionLimits.emergenciesPerSecond} per second, plus ${admissionLimits.spareEmergenciesPerSecond} shared`, 'Further emergency calls get 503 like other calls.', 'sip_refusals{overload}'],
+  ],
+  script: [
+    ['Time for a decision', time(scriptLimits.timeoutMs), `The request gets 500. An emergency call goes on after ${time(scriptLimits.emergencyMs)}.`, 'rules.scriptTimeoutMs script_runs{timeout}'],
+    ['SIP requests that wait for the script in one process', `${count(scriptLimits.waitingMax)} from one source`, 'A further request is dropped over UDP, and gets 500 on a connection. An emergency call goes on.', 'script_runs{full}'],
+    ['Size of a SIP decision as JSON', bytes(scriptLimits.decisionBytesMax), 'The request gets 500.', 'script_runs{invalid}'],
+    ['SIP decisions that a process keeps for retransmissions', `at least ${count(scriptLimits.recentMin)}`, 'The script runs again for a later retransmission.', 'script_runs{started}'],
+    ['Decisions about calls with a chosen Request-URI, pool or trunk', `at least ${count(scriptLimits.ringingMin)} in each process`, 'The CANCEL of an older call that still rings has the Request-URI that its caller has written.'],
   ],
   bans: [
     ['Automatic bans and reported guessers in the cluster', count(banLimits.automaticMax), 'The oldest ends early.', 'sip_bans{bans-full}'],

@@ -1,3 +1,4 @@
+import { barredStatus } from '../rig/site-script.ts';
 import type { Evidence, Invariant } from './invariant.ts';
 
 /** docs/reference/http.md: a web request stays in its pool, and only the peer describes the client and the routing. */
@@ -78,8 +79,8 @@ function* requestCounts({ journal, metrics }: Evidence): Iterable<string> {
     const last = receivers.at(-1);
     if (sent === undefined || method === 'ACK') continue;
     if (sent.party.role === 'server' && last?.role !== 'server' && !setsResumePoint) continue;
-    // The trunk's metrics count the rejections by its limits, which no server has seen.
-    if (last === undefined && final?.message.status === 486) continue;
+    // The rejections by a trunk's limits and by the script, which no server has seen, have their own metrics.
+    if (last === undefined && [486, barredStatus].includes(final?.message.status ?? 0)) continue;
     const status = final === undefined ? 'none' : `${Math.floor(final.message.status / 100)}xx`;
     add(seriesOf(method, status, last?.name ?? 'none'), 'sent', 1);
   }

@@ -66,6 +66,8 @@ export interface Plan extends Premises {
   prefixes?: string;
   /** Whether a rule makes the user in To, and the room of a web request, the routing key. */
   hasKeyRule: boolean;
+  /** Whether the peers run the script of `site-script.ts`. Only the simulator has it. */
+  hasScript?: boolean;
   /** The path prefix that browsers use and the peers strip. With one, each request also has a JSON body. */
   webPrefix: string;
   /** The configuration keys of all peers. A deployment adds those for addresses and instances. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { pathLimits } from '../../../src/observability/diagnostics/paths/limits.ts';
 import { bans as banFeature } from '../../../src/host/features/bans/index.ts';
+import { script as scriptFeature } from '../../../src/host/features/script/index.ts';
 import type { ProbePort } from '../../../src/observability/diagnostics/paths/ports.ts';
 import { inspect } from 'node:util';
 import { requestMetrics, windowMetrics } from '../../../src/host/admin/metrics/request-metrics.ts';
@@ -45,6 +46,7 @@ import {
   type Plan,
   type Premises,
 } from './plan.ts';
+import { SiteScript } from './site-script.ts';
 
 export const simulatedPremises: Premises = {
   hostCount: 3,
@@ -82,6 +84,7 @@ export class SimulatedDeployment implements Deployment {
   readonly #processes: SimulatedPeer<unknown>[] = [];
   readonly #weights = new Map<string, number>();
   readonly #members: RoomClient[] = [];
+  readonly #script = new SiteScript();
   readonly #rooms = new RoomServers();
   readonly #modules = new Map<string, ModuleAgent>();
   readonly #legs: Legs = new Map();
@@ -121,9 +124,10 @@ export class SimulatedDeployment implements Deployment {
       ...(rules !== undefined && { rules: this.#rulesOf(rules) }),
     });
     const { cluster, servers } = this.site;
-    // Only modules need their promises settled after each step, which is several times slower.
-    this.#time = new VirtualTime(cluster.clock, this.#modules.size > 0 ? 0 : promiseDelayMsMax);
-    this.#settlesPromises = isConcurrent || this.#modules.size > 0;
+    // Only modules and scripts need their promises settled after each step, which is several times slower.
+    const isAwaiting = this.#modules.size > 0 || plan.hasScript === true;
+    this.#time = new VirtualTime(cluster.clock, isAwaiting ? 0 : promiseDelayMsMax);
+    this.#settlesPromises = isConcurrent || isAwaiting;
     this.engines = this.site.engines;
     this.peers = [...new Set([...cluster.peers.keys()].map(peerOf))];
     this.servers = [...servers, ...this.#modules].map(([name, agent]) =>
@@ -407,7 +411,11 @@ export class SimulatedDeployment implements Deployment {
     };
   }
 
-  #startMonitors({ core }: SimulatedPeer<unknown>): void {
+  #startMonitors(peer: SimulatedPeer<unknown>): void {
+    const { core, environment } = peer;
+    const after = (delayMs: number, then: () => void): void =>
+      void environment.clock.after(delayMs, () => peer.run(then));
+    if (this.plan.hasScript) core.features.of(scriptFeature).use(this.#script.at(after));
     core.features.trunks.sources.start(
       (_, found) => found({ addresses: this.plan.gatewayHosts }),
       () => undefined,

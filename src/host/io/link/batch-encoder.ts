@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import { type BodyFraming, fieldLines } from '../../../protocol/http/index.ts';
 import type { Envelope } from '../../../cluster/routing/envelope.ts';
 import type { SipTarget } from '../../../proxy/sip-proxy/sip-target.ts';
+import type { DetailedAssignment } from '../../../cluster/messages/index.ts';
 import type { Assignment } from '../../../protocol/sip/index.ts';
 import { framingKinds, laneKinds, numberOf, reasonNumbers, resetCodes } from './frame.ts';
 import type { HelloFrame, HttpFrame, HttpHeadFrame, HttpOpenFrame, NoticeFrame } from './frame.ts';
@@ -342,7 +343,7 @@ export class BatchEncoder {
     if (envelope.keyHash !== undefined) this.#out.ascii(0x7a, envelope.keyHash);
   }
 
-  #assignment(fieldTag: number, assignment: Assignment | undefined, size: number): void {
+  #assignment(fieldTag: number, assignment: DetailedAssignment | undefined, size: number): void {
     if (assignment === undefined) return;
     this.#out.length(fieldTag, size);
     this.#out.utf8(0x0a, assignment.instance, Buffer.byteLength(assignment.instance));
@@ -380,7 +381,7 @@ export class BatchEncoder {
   }
 }
 
-function assignmentSize(assignment: Assignment | undefined): number {
+function assignmentSize(assignment: DetailedAssignment | undefined): number {
   if (assignment === undefined) return 0;
   const { instance, keyDigest, detail } = assignment;
   const detailSize = detail === undefined ? 0 : bytesSize(Buffer.byteLength(detail));

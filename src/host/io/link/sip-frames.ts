@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import type { KeyDigest } from '../../../base/key-digest.ts';
 import { linkLimits } from '../../../cluster/limits.ts';
 import type { SipTarget } from '../../../proxy/sip-proxy/sip-target.ts';
+import type { DetailedAssignment } from '../../../cluster/messages/index.ts';
 import type { Assignment } from '../../../protocol/sip/index.ts';
 import { transports, type SipFrameSink } from './frame.ts';
 import type { WireReader } from './wire-reader.ts';
@@ -142,7 +143,7 @@ function readTransaction(reader: WireReader, end: number): string {
 }
 
 /** Reads an `Assignment` of link.proto: an instance and a routing key digest. One without an instance is malformed. */
-function readAssignment(reader: WireReader, end: number): Assignment {
+function readAssignment(reader: WireReader, end: number): DetailedAssignment {
   let instance = '';
   let keyDigest = '';
   let detail: string | undefined;

@@ -1,6 +1,6 @@
 import { noDigest } from '../../../../base/key-digest.ts';
+import type { DetailedAssignment } from '../../../../cluster/messages/index.ts';
 import { sha256Of16 } from '../../../../cluster/routing/sha256.ts';
-import type { Assignment } from '../../../../protocol/sip/index.ts';
 import { followsAnother } from '../../../../proxy/sip-proxy/classify.ts';
 import type { SipRequest } from '../../../../proxy/sip-proxy/request.ts';
 import { branchOf } from '../../../../proxy/sip-proxy/rewrite/branch.ts';
@@ -43,13 +43,13 @@ export function isLasting(name: string, { ruling }: Entry): boolean {
   return (ruling.uri ?? ruling.pool ?? ruling.trunks) !== undefined;
 }
 
-export function onWire({ peer, print, ruling }: Entry): Assignment {
+export function onWire({ peer, print, ruling }: Entry): DetailedAssignment {
   const claim = { instance: peer, keyDigest: noDigest };
   return ruling === undefined ? claim : { ...claim, detail: JSON.stringify([print, ruling]) };
 }
 
 /** Peers are authenticated, so their JSON is trusted. */
-export function entryOf({ instance: peer, detail }: Assignment, sinceMs: number): Entry {
+export function entryOf({ instance: peer, detail }: DetailedAssignment, sinceMs: number): Entry {
   if (detail === undefined) return { peer, sinceMs };
   const [print, ruling] = JSON.parse(detail) as [string, Ruling];
   return { peer, sinceMs, print, ruling };

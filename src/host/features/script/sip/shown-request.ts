@@ -14,6 +14,7 @@ import { RuleSubject } from '../../../../proxy/sip-proxy/rule-subject.ts';
 import {
   isValidAtAnyPeer,
   newNonce,
+  scopeOf,
   type NonceClocks,
 } from '../../../../proxy/sip-proxy/trunks/accept/nonce.ts';
 import type { SipLogin, SipScriptRequest } from '../interface.ts';
@@ -87,7 +88,7 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
     const { request } = this.#subject;
     const { stamper, events, clocks } = this.#parts;
     const presented = this.#credentials(realm);
-    if (!presented || !isValidAtAnyPeer(presented.nonce, request, stamper, clocks))
+    if (!presented || !isValidAtAnyPeer(presented.nonce, scopeOf(request, false), stamper, clocks))
       return undefined;
     return {
       user: presented.user,
@@ -105,7 +106,7 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
   /** Offers only MD5, as the login of trunks does. With `stale`, a phone answers again without asking its user (RFC 7616 section 3.3). */
   challenge(realm: string): Rejection {
     const { stamper, clocks } = this.#parts;
-    const nonce = newNonce(this.#subject.request, stamper, clocks.unixMs());
+    const nonce = newNonce(scopeOf(this.#subject.request, false), stamper, clocks.unixMs());
     const isStale = this.#credentials(realm) !== undefined && this.login(realm) === undefined;
     const [status, reason, header] =
       this.method === 'REGISTER'

@@ -18,7 +18,7 @@ import { edited } from '../translation/edited.ts';
 import { senderFarEnd } from '../trunk-dialogs.ts';
 import type { Trunk } from '../trunks.ts';
 import { ClaimedTrunks } from './claimed-trunk.ts';
-import { isValidAtAnyPeer, newNonce } from './nonce.ts';
+import { isValidAtAnyPeer, newNonce, scopeOf } from './nonce.ts';
 
 /*
  * Recognises the trunks that log in with the account of their `accept` (RFC 3261 section 22.3).
@@ -103,7 +103,7 @@ function authenticate(request: SipRequest, parts: Parts): SipRequest | Verdict {
   const { logins, claimed, events } = parts;
   const presented = readCredentials(message, realm, 'proxy-authorization');
   // Without a valid nonce the source is unproven and cannot be banned, so the response must not depend on the password.
-  if (!presented || !isValidAtAnyPeer(presented.nonce, request, parts.stamper, logins))
+  if (!presented || !isValidAtAnyPeer(presented.nonce, scopeOf(request), parts.stamper, logins))
     return challenge(request, presented !== undefined, parts);
   const trunk = claimed.ofUser(presented.user, arrival.listener);
   const ha1 = presented.ha1Of(trunk?.accept?.password.toString() ?? '');
@@ -117,7 +117,7 @@ function authenticate(request: SipRequest, parts: Parts): SipRequest | Verdict {
 
 /** Offers only MD5, because many clients fail on a second challenge, which would also amplify the request. */
 function challenge(request: SipRequest, isStale: boolean, { stamper, logins }: Parts): Verdict {
-  const nonce = newNonce(request, stamper, logins.unixMs());
+  const nonce = newNonce(scopeOf(request), stamper, logins.unixMs());
   const answer: Rejection = {
     status: 407,
     reason: 'Trunk Login Required',

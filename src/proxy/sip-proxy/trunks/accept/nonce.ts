@@ -10,9 +10,18 @@ import { loginLimits } from './limits.ts';
  * credentials useless for another Call-ID or callee. It is short, because a challenge must not amplify a UDP request.
  */
 
-export function newNonce(request: SipRequest, stamper: Stamper, unixMs: number): string {
+/** The values of a request that its nonce is valid for. */
+export type NonceScope = readonly unknown[];
+
+/** @param hasCallId false for phones, because some of them answer a challenge with a new Call-ID */
+export function scopeOf({ message, arrival }: SipRequest, hasCallId = true): NonceScope {
+  const users = [HeaderId.from, HeaderId.to].map((id) => readRouteUri(message.first(id))?.user);
+  return [arrival.address, hasCallId ? message.callId : null, message.requestUri, users];
+}
+
+export function newNonce(scope: NonceScope, stamper: Stamper, unixMs: number): string {
   const issue = Math.floor(unixMs / 1_000).toString(36);
-  return `${issue}.${brief(stamper.sign('nonce', signedText(issue, request)))}`;
+  return `${issue}.${brief(stamper.sign('nonce', JSON.stringify([issue, ...scope])))}`;
 }
 
 export interface NonceClocks {
@@ -24,28 +33,23 @@ export interface NonceClocks {
 /** Any peer may have issued a nonce, and one wrong clock must not stop all logins. */
 export function isValidAtAnyPeer(
   nonce: string,
-  request: SipRequest,
+  scope: NonceScope,
   stamper: Stamper,
   clocks: NonceClocks,
 ): boolean {
   return [0, ...clocks.clocksAheadMs()].some((aheadMs) =>
-    isValidNonce(nonce, request, stamper, clocks.unixMs() + aheadMs),
+    isValidNonce(nonce, scope, stamper, clocks.unixMs() + aheadMs),
   );
 }
 
 export function isValidNonce(
   nonce: string,
-  request: SipRequest,
+  scope: NonceScope,
   stamper: Stamper,
   unixMs: number,
 ): boolean {
   const [, issue = '', signature = ''] = /^(\w{1,10})\.(.*)$/u.exec(nonce) ?? [];
   // The issuer's clock may be ahead of this one.
   const isRecent = Math.abs(unixMs - Number.parseInt(issue, 36) * 1_000) < loginLimits.nonceMs;
-  return isRecent && stamper.verifyBrief('nonce', signedText(issue, request), signature);
-}
-
-function signedText(issue: string, { message, arrival }: SipRequest): string {
-  const users = [HeaderId.from, HeaderId.to].map((id) => readRouteUri(message.first(id))?.user);
-  return JSON.stringify([issue, arrival.address, message.callId, message.requestUri, users]);
+  return isRecent && stamper.verifyBrief('nonce', JSON.stringify([issue, ...scope]), signature);
 }
