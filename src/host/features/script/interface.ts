@@ -16,6 +16,8 @@ export interface SipScriptRequest extends Omit<SipSubject, 'prefixDigitsMin'> {
   readonly callee: string;
   /** The user part of From, also escaped. The sender has chosen it, and a login does not prove it. */
   readonly caller: string;
+  /** The user part of To, also escaped. In a REGISTER, it names the user who is to be registered. */
+  readonly toUser: string;
   /** The `name` of the listener. */
   readonly listener: string | undefined;
   /** The transport in upper case, such as `UDP`. */

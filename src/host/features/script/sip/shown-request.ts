@@ -58,6 +58,10 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
     return readRouteUri(this.#subject.request.message.first(HeaderId.from))?.user ?? '';
   }
 
+  get toUser(): string {
+    return readRouteUri(this.#subject.request.message.first(HeaderId.to))?.user ?? '';
+  }
+
   get body(): string | undefined {
     return this.#subject.body;
   }
