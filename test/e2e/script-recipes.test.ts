@@ -190,7 +190,7 @@ it('The gateway example routes by source and port, and closes while its database
     Object.assign(sip.listeners[at], { address, port });
   for (const [at, port] of ports.entries()) instances.list[at].sip = `${address}:${port}`;
   const config = {
-    rules: { script: join(example, 'route.ts') },
+    rules: { script: join(example, 'route.ts'), file: join(example, 'rules.xml') },
     sip: { ...sip, internal: { address, port: 0 } },
     instances,
   };

@@ -1,6 +1,6 @@
 # The settings of a public gateway, for "sailring init --settings". The table of route.ts is:
 #   CREATE TABLE sources (network cidr PRIMARY KEY, servers text NOT NULL);
-rules: { script: route.ts }
+rules: { script: route.ts, file: rules.xml }
 sip:
   listeners:
     - { name: main, transport: udp, port: 5060 }
