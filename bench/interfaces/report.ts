@@ -32,7 +32,7 @@ export function interfacesReport(results: readonly RowResult[]): {
     comparesCheckouts ? [spread(ratios(result, result.other))] : [];
 
   const costs = results
-    .filter(({ operation }) => operation.rate === undefined)
+    .filter(({ operation, row }) => operation.rate === undefined || row.reference !== undefined)
     .map((result) => [
       result.operation.name,
       result.row.subject.name,
@@ -47,7 +47,7 @@ export function interfacesReport(results: readonly RowResult[]): {
     ]);
   const cores = results.flatMap((result) => {
     const { name, rate } = result.operation;
-    if (rate === undefined) return [];
+    if (rate === undefined || result.row.reference !== undefined) return [];
     return [
       [
         name,

@@ -23,7 +23,7 @@ export interface Operation {
   readonly name: string;
   readonly load: Load;
   readonly rows: readonly Row[];
-  /** The operations per second. Rows with a rate show cores, and the others the cost at saturation. */
+  /** The operations per second. Without a rate, the rows show the cost at saturation. Rows with a rate and no reference show cores. */
   readonly rate?: number;
   /** Whether the rows compare the median latency instead of processor time. */
   readonly isLatency?: boolean;
@@ -128,6 +128,15 @@ const operations: readonly Operation[] = [
     load: proxiedCalls,
     rows: beside(the.udpKamailio, the.udpThroughOne, the.udpThroughTwo),
   },
+  ...[
+    { subject: the.udpWithScript, reference: the.scriptedKamailio },
+    { subject: the.udpWithAsyncScript, reference: the.asyncKamailio },
+  ].map((row) => ({ name: 'Scripted call', load: proxiedCalls, rows: [row] })),
+  {
+    name: 'Scripted HTTP/1.1 request',
+    load: http1Requests,
+    rows: beside(the.scriptedHaproxy, the.httpWithScript, the.httpWithAsyncScript),
+  },
   {
     name: 'HTTP/1.1 request',
     load: http1Requests,
@@ -144,6 +153,15 @@ const operations: readonly Operation[] = [
   overHttp2('gRPC call with 64 kB', grpcCalls(64_000)),
   // Before the bridged calls, these would warm only this checkout. Right after them, they would pay for their clean-up.
   ...atRates('calls', answeredCalls, [100, 300], [...inMemory, the.threeWithRemoteServers]),
+  {
+    name: 'Scripted call, 300 a second',
+    load: answeredCalls,
+    rate: 300,
+    rows: [
+      { subject: the.threeWithScript, reference: the.threeWithRemoteServers, target: 1.3 },
+      { subject: the.threeWithAsyncScript, reference: the.threeWithRemoteServers },
+    ],
+  },
 ];
 
 /** Returns the text that `--only` searches, such as "Hono write; one peer, memory; Hono, Redis and a replica". */

@@ -108,20 +108,40 @@ export const threeWithPostgres: Subject = moduleOn('three peers, PostgreSQL', 3,
   'postgres',
 ]);
 
-export const threeWithRemoteServers: Subject = {
-  name: 'three peers, remote servers',
-  needs: [],
-  compilers: 3,
-  start: (site, program) => {
-    startCallees(site);
-    site.ingress = ingressPorts(site.ports);
-    return addPeers(
-      site,
-      program,
-      sitePeers('remote', site.ports).map((file) => ({ ...file, usesAllCores: true })),
-    );
-  },
-};
+/** The two routing scripts of the folder `peers`. */
+type Script = 'script.mjs' | 'async-script.mjs';
+
+function withScript(file: PeerFile, script: Script | undefined): PeerFile {
+  if (script === undefined) return file;
+  const path = join(import.meta.dirname, '..', 'peers', script);
+  const rules = { ...(file.settings['rules'] as object), script: path };
+  return { ...file, settings: { ...file.settings, rules } };
+}
+
+function remoteSite(name: string, script?: Script): Subject {
+  return {
+    name,
+    needs: [],
+    compilers: 3,
+    start: (site, program) => {
+      startCallees(site);
+      site.ingress = ingressPorts(site.ports);
+      const files = sitePeers('remote', site.ports).map((file) => withScript(file, script));
+      return addPeers(
+        site,
+        program,
+        files.map((file) => ({ ...file, usesAllCores: true })),
+      );
+    },
+  };
+}
+
+export const threeWithRemoteServers: Subject = remoteSite('three peers, remote servers');
+export const threeWithScript: Subject = remoteSite('three peers, script', 'script.mjs');
+export const threeWithAsyncScript: Subject = remoteSite(
+  'three peers, script that awaits',
+  'async-script.mjs',
+);
 
 function addHono(site: Site, storeUrl: string): Promise<void> {
   const { subject } = site.ports;
@@ -196,7 +216,7 @@ async function addCaller(site: Site): Promise<void> {
   site.onStop(() => caller.stop());
 }
 
-function udpProxy(name: string, peerNames: readonly string[]): Subject {
+function udpProxy(name: string, peerNames: readonly string[], script?: Script): Subject {
   return {
     name,
     needs: ['gcc'],
@@ -204,7 +224,7 @@ function udpProxy(name: string, peerNames: readonly string[]): Subject {
     start: async (site, program) => {
       await addCaller(site);
       const files = peerNames.map((peer, index) =>
-        sipPeer(peer, index, site.ports, peer === 'owner' ? 1 : 0),
+        withScript(sipPeer(peer, index, site.ports, peer === 'owner' ? 1 : 0), script),
       );
       await addPeers(site, program, files);
     },
@@ -213,6 +233,12 @@ function udpProxy(name: string, peerNames: readonly string[]): Subject {
 
 export const udpThroughOne: Subject = udpProxy('one peer', ['owner']);
 export const udpThroughTwo: Subject = udpProxy('two peers', ['entry', 'owner']);
+export const udpWithScript: Subject = udpProxy('one peer, script', ['owner'], 'script.mjs');
+export const udpWithAsyncScript: Subject = udpProxy(
+  'one peer, script that awaits',
+  ['owner'],
+  'async-script.mjs',
+);
 
 export const tlsThroughOne: Subject = {
   name: 'one peer',
@@ -247,11 +273,22 @@ function kamailio(
   };
 }
 
-export const udpKamailio: Subject = kamailio(['gcc'], async (site) => {
-  site.fillMs = transactionTableFillMs;
-  await addCaller(site);
-  return [];
-});
+function udpKamailioWith(name: string, ...macros: string[]): Subject {
+  const subject = kamailio(['gcc'], async (site) => {
+    site.fillMs = transactionTableFillMs;
+    await addCaller(site);
+    return macros;
+  });
+  return { ...subject, name };
+}
+
+export const udpKamailio: Subject = udpKamailioWith('Kamailio, stateful');
+export const scriptedKamailio: Subject = udpKamailioWith('Kamailio, same logic', 'WITH_SCRIPT');
+export const asyncKamailio: Subject = udpKamailioWith(
+  'Kamailio, same logic in `async`',
+  'WITH_SCRIPT',
+  'WITH_ASYNC',
+);
 
 export const registrarKamailio: Subject = kamailio([], (site) => {
   startCallees(site);
@@ -309,6 +346,41 @@ function httpProxy(upstream: Upstream): Subject {
     },
   };
 }
+
+function scriptedHttpProxy(name: string, script: Script): Subject {
+  return {
+    name,
+    needs: [],
+    compilers: 1,
+    start: async (site, program) => {
+      await origin();
+      await addPeers(site, program, [withScript(httpPeer('owner', 0, 1, site.ports), script)]);
+    },
+  };
+}
+
+export const httpWithScript: Subject = scriptedHttpProxy('one peer, script', 'script.mjs');
+export const httpWithAsyncScript: Subject = scriptedHttpProxy(
+  'one peer, script that awaits',
+  'async-script.mjs',
+);
+
+export const scriptedHaproxy: Subject = {
+  name: 'HAProxy, same logic',
+  needs: ['haproxy'],
+  compilers: 0,
+  start: async (site) => {
+    await origin();
+    const { subject } = site.ports;
+    const files = [
+      configure('haproxy.cfg', site.tlsPort),
+      configure('haproxy-script.cfg', subject),
+    ];
+    const parameters = ['-db', ...files.flatMap((file) => ['-f', file])];
+    const started = startProgram(findProgram('haproxy')!, parameters, subjectCore);
+    await addListening(site, 'HAProxy', started, subject);
+  },
+};
 
 export const httpThroughOne: Subject = httpProxy('http1');
 export const http2ThroughOne: Subject = httpProxy('http2');
