@@ -892,7 +892,8 @@ scenario('trunk-burst', async (rig) => {
   const placed: PlacedCall[] = [];
   for (let count = 0; count < callsMax + 20; count++) {
     placed.push(rig.dial(callers[count % several]!, rig.inside()));
-    await rig.pass(count < callsMax ? 12 : 100);
+    // A script's runs differ in length, so the first call above the limit must not follow the last one too closely.
+    await rig.pass(count < callsMax - 1 ? 12 : 100);
   }
   await rig.finish('a call above the limit', callsOf(placed.slice(callsMax)), 486);
   await rig.hangUp(await rig.establish(placed.slice(0, callsMax)));
