@@ -1,5 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { oldestLevel } from '../../src/cluster/features.ts';
+import { buildRequest, messageOf } from '../../src/protocol/sip/index.ts';
+import { branchOf } from '../../src/proxy/sip-proxy/rewrite/branch.ts';
+import { announceLevel } from './announce-level.ts';
 import { account } from './site/account-carrier.ts';
 import { publicAddressOf } from './site/peer-sockets.ts';
 import { uriOf, type TextMessage } from './site/text-message.ts';
@@ -102,6 +106,52 @@ for (const [title, [trunk, options]] of Object.entries(variants))
       }
     });
   });
+
+describe('a converted call without a magic cookie', () => {
+  /** Lets a call ring, cancels it, and returns its status and the requests that the servers have received. */
+  function cancelledCall(rig: TrunkSite, ringMs: number): [number, TextMessage[]] {
+    for (const server of rig.servers) server.behaviour = () => ({});
+    rig.gateways[0]!.transactions.branchStart = 'old';
+    const call = rig.gateways[0]!.call(`sip:02079460123@${publicAddressOf('UDP')}`);
+    rig.run(ringMs);
+    call.cancel();
+    rig.run(3_000);
+    return [call.status, rig.atServers.filter(({ status }) => status === 0)];
+  }
+  const branchesOf = (requests: TextMessage[]): Set<string | undefined> =>
+    new Set(requests.map((it) => /branch=([^;]+)/u.exec(it.first('via'))?.[1]));
+
+  for (const seed of [1, 2, 3])
+    it(`reaches its server once, rings on, and is cancelled at any peer (seed ${seed})`, () => {
+      const [status, requests] = cancelledCall(siteWith({ numbers }, { seed }), 40_000);
+      assert.equal(status, 487);
+      assert.equal(requests.filter(({ method }) => method === 'INVITE').length, 1);
+      assert.equal(branchesOf(requests).size, 1);
+    });
+
+  it('has the branch of the converted request while an older peer is in the cluster', () => {
+    const [mixed, upgraded] = [true, false].map((hasOldPeer) => {
+      const rig = siteWith({ numbers });
+      if (hasOldPeer) announceLevel(rig.site.cluster, 'p3', oldestLevel);
+      const [status, requests] = cancelledCall(rig, 200);
+      assert.equal(status, 487);
+      const invite = requests[0]!;
+      const [, ...vias] = invite.all('via');
+      // The carrier's Via is restored, because the peer has recorded the source in it.
+      const via = vias
+        .at(-1)!
+        .replace(/;received=[^;]*/u, '')
+        .replace(/;rport=\d+/u, ';rport');
+      const converted = buildRequest({
+        ...{ method: 'INVITE', uri: invite.uri, via, sentBy: '', branch: '', routes: [] },
+        ...{ from: invite.first('from'), to: invite.first('to') },
+        ...{ callId: invite.first('call-id'), sequence: invite.cseq },
+      });
+      return branchesOf(requests).has(branchOf(messageOf(converted)));
+    });
+    assert.deepEqual([mixed, upgraded], [true, false]);
+  });
+});
 
 describe('the numbers of a trunk', () => {
   it('give an emergency number only the prefix, and leave a name and the account as they are', () => {

@@ -11,6 +11,7 @@ import type { Located } from '../../cluster/routing/locate.ts';
 import type { Key } from '../../cluster/routing/routing-key.ts';
 import type { Stamper } from '../../cluster/routing/stamp.ts';
 import { recognise, type Recognised } from './recognise.ts';
+import { branchToKeep, keepBranch } from './rewrite/branch.ts';
 import type { Trunk } from './trunks/trunks.ts';
 
 /**
@@ -32,6 +33,8 @@ export interface RequestContext {
   readonly editors: readonly RequestEditor[];
   /** The text that follows the branch in our Via, to tell the responses of several attempts apart. */
   readonly attempt: string;
+  /** Our branch for the request as it was received. It is set once a request without a magic cookie has been rewritten. */
+  readonly keptBranch?: string | undefined;
   /** Set if the request may have to be translated for a carrier, or has been translated from one. */
   readonly translation?: RequestTranslation | undefined;
   /** Set if the request negotiates media that an engine relays. */
@@ -158,13 +161,15 @@ export function chargedAddress({ sender, arrival }: RequestContext): string | un
   return sender === undefined ? arrival.address : undefined;
 }
 
-/** Returns a request with the given context and text, whose Routes have been read. */
+/** Returns a request with the given context and text, whose Routes have been read. The new text keeps the branch of the former one. */
 export function withMessage(
-  context: RequestContext,
+  context: RequestContext & Partial<Pick<SipRequest, 'message'>>,
   message: SipMessage,
   { names, stamper }: { readonly names: SipNames; readonly stamper: Stamper },
 ): SipRequest {
-  return { ...context, message, recognised: recognise(message, names, stamper) };
+  const keptBranch = context.keptBranch ?? branchToKeep(context.message);
+  const recognised = recognise(message, names, stamper);
+  return { ...context, keptBranch, message: keepBranch(message, keptBranch), recognised };
 }
 
 /** The results of the lookups that a request has waited for. */
@@ -226,5 +231,5 @@ export function detached(request: SipRequest): SipRequest {
   const { bytes } = request.message;
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
-  return { ...request, message: messageOf(copy) };
+  return { ...request, message: keepBranch(messageOf(copy), request.keptBranch) };
 }

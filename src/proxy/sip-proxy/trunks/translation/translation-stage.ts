@@ -1,7 +1,9 @@
 import { splitChannel } from '../../../../cluster/calls/trunk-legs.ts';
+import { featureLevels } from '../../../../cluster/features.ts';
 import { Edits, type SipMessage } from '../../../../protocol/sip/index.ts';
 import type { PipelineOptions } from '../../ports.ts';
 import { withMessage, type SipRequest } from '../../request.ts';
+import { branchToKeep } from '../../rewrite/branch.ts';
 import type { SipStage } from '../../stage.ts';
 import { advertising } from '../advertised-names.ts';
 import { contactAddress, restoreTarget } from './advertised-contact.ts';
@@ -58,7 +60,11 @@ export function translationStage(options: PipelineOptions): SipStage | undefined
         restoreTarget(edits, message);
       const translated = { ...request, arrival, translation: new Translation(options, received) };
       if (edits.isEmpty) return translated;
-      return withMessage(translated, edited(message, edits), options);
+      const converted = edited(message, edits);
+      if (options.view().level >= featureLevels.keptBranches)
+        return withMessage(translated, converted, options);
+      const keptBranch = request.keptBranch ?? branchToKeep(converted);
+      return withMessage({ ...translated, keptBranch }, converted, options);
     },
     response: (response) => {
       const values = readSenderValues(response.message);
