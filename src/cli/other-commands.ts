@@ -121,6 +121,7 @@ function addDcr(program: Command, out: CliOutput, done: Done): void {
     .argument('[message]', 'URL, SIP URI or file with a request; - reads standard input', '-')
     .option('--json', 'print one JSON object')
     .option('--remote <host:port>', 'client address, for client.host and the HTTP fallback key')
+    .option('--listener <name>', 'name of the listener at which the request arrives')
     .option('--merge-similar-keys', 'derive routing keys as with rules.mergeSimilarKeys')
     .option('--enum-suffix <domain>', 'resolve telephone numbers with ENUM in this zone')
     .option('--enum-servers <list>', 'name servers as ip:port, separated by commas')

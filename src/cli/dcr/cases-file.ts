@@ -80,7 +80,15 @@ class CasesReader {
   }
 
   #case(path: KeyPath, entry: unknown): Case {
-    const keys = this.#keys(path, entry, ['name', 'sip', 'http', 'same', 'key', 'pool']);
+    const keys = this.#keys(path, entry, [
+      'name',
+      'sip',
+      'http',
+      'same',
+      'listener',
+      'key',
+      'pool',
+    ]);
     const key = keys['key'];
     const pool = this.#poolOf(path, keys['pool']);
     const checksKey = 'key' in keys || pool === undefined;
@@ -93,7 +101,8 @@ class CasesReader {
     }
     const messages = this.#list([...path, 'same'], keys['same'], 2).flatMap((message, at) => {
       const inner: KeyPath = [...path, 'same', at];
-      return this.#message(inner, this.#keys(inner, message, ['name', 'sip', 'http']));
+      const own = this.#keys(inner, message, ['name', 'sip', 'http', 'listener']);
+      return this.#message(inner, { listener: keys['listener'], ...own });
     });
     const name = 'name' in keys ? `${this.#text([...path, 'name'], keys['name'])}: ` : '';
     return {
@@ -123,7 +132,11 @@ class CasesReader {
       return [];
     }
     const place = [...path, protocol];
-    const read = readRequest(Buffer.from(this.#text(place, keys[protocol])));
+    const listener =
+      keys['listener'] === undefined
+        ? undefined
+        : this.#text([...path, 'listener'], keys['listener']);
+    const read = readRequest(Buffer.from(this.#text(place, keys[protocol])), { listener });
     if (!read.ok || read.request.kind !== protocol) {
       const reason = read.ok ? `it is ${read.request.kind.toUpperCase()}` : read.fault;
       this.#fault(

@@ -23,6 +23,8 @@ export interface ExplainOptions {
    * request that matches no rule.
    */
   readonly remote?: string;
+  /** The name of the listener at which the request arrives. */
+  readonly listener?: string;
   /** The ENUM zone. Without it, telephone numbers are not resolved. */
   readonly enumSuffix?: string;
   /** A comma-separated list of DNS servers as `host:port`. The default is the system's resolvers. */
@@ -64,7 +66,10 @@ export async function dcrExplain(
     out.err(`${messageFile}: error: cannot be read: ${reason}; ${advice}\n`);
     return 1;
   }
-  const read = readRequest(bytes, addressOf(options.remote)?.host);
+  const read = readRequest(bytes, {
+    clientHost: addressOf(options.remote)?.host,
+    listener: options.listener,
+  });
   if (!read.ok) {
     out.err(`${messageFile}: error: ${read.fault}\n`);
     return 1;

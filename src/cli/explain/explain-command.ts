@@ -23,7 +23,8 @@ export function addExplain(program: Command, out: CliOutput, done: Done): void {
       '--from <host:port>',
       'client address (default: taken from the capture or request)',
       from,
-    );
+    )
+    .option('--listener <name>', 'name of the listener at which the request arrives');
   withPeerOptions(explain)
     .addHelpText(
       'after',

@@ -33,6 +33,8 @@ export interface LocateOptions extends SourceOptions {
 export interface ExplainOptions extends SourceOptions {
   /** The client's `host:port`. */
   readonly from?: string;
+  /** The name of the listener at which the request arrives. */
+  readonly listener?: string;
 }
 
 /**
@@ -53,7 +55,7 @@ export async function explainFile(
     printError(out, `${file} cannot be read: ${(error as Error).message}`);
     return 1;
   }
-  const { from, config } = options;
+  const { from, listener, config } = options;
   if (config === undefined) {
     if (Buffer.byteLength(text) > adminLimits.bodyBytesMax) {
       printError(
@@ -63,7 +65,8 @@ export async function explainFile(
       return 1;
     }
     const client = clientOf(options, out);
-    const query = from === undefined ? '' : `?from=${encodeURIComponent(from)}`;
+    const stated = new URLSearchParams({ ...(from && { from }), ...(listener && { listener }) });
+    const query = stated.size === 0 ? '' : `?${stated.toString()}`;
     const call = { method: 'POST', path: `/explain${query}`, body: text } as const;
     return client.send(call, (body) => explainedText(body as Explanation));
   }
@@ -71,7 +74,7 @@ export async function explainFile(
   if (known === undefined) return 1;
   const source = from === undefined ? undefined : parseHostPort(from);
   const sender = source && { address: source.host, port: source.port };
-  const explained = await explain(text, sender, known);
+  const explained = await explain(text, sender, known, listener);
   if (typeof explained === 'string') {
     printError(out, `${file === '-' ? 'standard input' : file}: ${explained}`);
     return 1;

@@ -23,21 +23,20 @@ export type ReadRequest =
   | { readonly ok: true; readonly request: ExplainedRequest }
   | { readonly ok: false; readonly fault: string };
 
+/** What the user has stated about the arrival of a request. */
+type Stated = Pick<SipSubject, 'clientHost' | 'listener'>;
+
 /**
  * Parses a SIP or HTTP request from a file, log or capture (see {@link savedRequest}). A request is SIP if its first
  * line contains `SIP/2.0`.
- *
- * @param clientHost the client's IP address, if it is known
  */
-export function readRequest(bytes: Buffer, clientHost?: string): ReadRequest {
+export function readRequest(bytes: Buffer, stated: Stated = {}): ReadRequest {
   const saved = savedRequest(lenientText(bytes));
   if (typeof saved === 'string') return { ok: false, fault: saved };
   // If the text contains no request line, the parser's error describes it best.
   const message = saved?.bytes ?? repairHead(bytes);
   const [firstLine = ''] = message.toString('latin1').split('\r\n', 1);
-  return firstLine.includes('SIP/2.0')
-    ? readSip(message, clientHost)
-    : readHttp(message, clientHost);
+  return firstLine.includes('SIP/2.0') ? readSip(message, stated) : readHttp(message, stated);
 }
 
 /** Returns the method and target of a request. */
@@ -45,7 +44,7 @@ export function titleOf({ subject }: ExplainedRequest): string {
   return `${subject.method} ${'target' in subject ? subject.target : subject.requestUri}`;
 }
 
-function readSip(bytes: Buffer, clientHost: string | undefined): ReadRequest {
+function readSip(bytes: Buffer, { clientHost, listener }: Stated): ReadRequest {
   const parsed = parseSipMessage(bytes);
   if (!parsed.ok) return { ok: false, fault: `cannot parse the SIP message: ${parsed.fault}` };
   const { message } = parsed;
@@ -55,7 +54,7 @@ function readSip(bytes: Buffer, clientHost: string | undefined): ReadRequest {
     ok: true,
     request: {
       kind: 'sip',
-      subject: sipSubject(message, clientHost),
+      subject: sipSubject(message, clientHost, listener),
       callId: message.header('Call-ID') ?? '',
       isInDialog: tagOf(message.header('To') ?? '') !== undefined,
     },
@@ -71,11 +70,11 @@ const httpCauses: Readonly<Record<string, string>> = {
 const noRequestLine =
   'its first line is neither an address with a scheme nor a request line, such as "GET /page HTTP/1.1" or "INVITE sip:42@example.com SIP/2.0"';
 
-function readHttp(bytes: Buffer, clientHost: string | undefined): ReadRequest {
+function readHttp(bytes: Buffer, { clientHost, listener }: Stated): ReadRequest {
   const parsed = parseRequestHead(bytes);
   switch (parsed.kind) {
     case 'head': {
-      const subject = httpSubject(parsed.head, () => clientHost);
+      const subject = httpSubject(parsed.head, () => clientHost, listener);
       return { ok: true, request: { kind: 'http', subject } };
     }
     case 'more':

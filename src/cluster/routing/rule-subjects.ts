@@ -9,12 +9,18 @@ export const uriReader: UriReader = { uri: parseUri, nameAddr: parseNameAddress 
 /**
  * Adapts a SIP request to the interface that the rules read.
  * @param clientHost {@link SipSubject.clientHost}
+ * @param listener {@link SipSubject.listener}
  */
-export function sipSubject(message: SipMessage, clientHost?: string): SipSubject {
+export function sipSubject(
+  message: SipMessage,
+  clientHost?: string,
+  listener?: string,
+): SipSubject {
   return {
     method: message.method,
     requestUri: message.requestUri,
     clientHost,
+    listener,
     header: (name) => message.header(name),
     headers: (name) => message.headers(name),
     get body() {
@@ -34,9 +40,14 @@ type HttpHead = Omit<RequestHead, 'framing'>;
  * Adapts an HTTP request to the interface that the rules read.
  *
  * @param clientHost computes {@link HttpSubject.clientHost}, only if a rule reads it
+ * @param listener {@link HttpSubject.listener}
  */
-export function httpSubject(head: HttpHead, clientHost?: () => string | undefined): HttpSubject {
-  return new ReceivedHttp(head, clientHost);
+export function httpSubject(
+  head: HttpHead,
+  clientHost?: () => string | undefined,
+  listener?: string,
+): HttpSubject {
+  return new ReceivedHttp(head, clientHost, listener);
 }
 
 /**
@@ -46,13 +57,19 @@ export function httpSubject(head: HttpHead, clientHost?: () => string | undefine
 class ReceivedHttp implements HttpSubject {
   readonly method: string;
   readonly target: string;
+  readonly listener: string | undefined;
   readonly header: HttpSubject['header'];
   readonly parameter: HttpSubject['parameter'];
   readonly cookie: HttpSubject['cookie'];
   readonly #headers: HeaderBlock;
   readonly #clientHost: (() => string | undefined) | undefined;
 
-  constructor({ method, target, headers }: HttpHead, clientHost?: () => string | undefined) {
+  constructor(
+    { method, target, headers }: HttpHead,
+    clientHost?: () => string | undefined,
+    listener?: string,
+  ) {
+    this.listener = listener;
     this.method = method;
     this.target = target;
     this.header = (name) => headerOf(headers, name);

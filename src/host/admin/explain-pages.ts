@@ -15,12 +15,17 @@ export interface ExplainSource {
    *
    * @param text a SIP or HTTP request copied from a file, log or capture
    * @param client the client address; if undefined, it is taken from the text
+   * @param listener the name of the listener at which the request arrives
    */
-  explain(text: string, client: Source | undefined): Promise<Explanation | string>;
+  explain(
+    text: string,
+    client: Source | undefined,
+    listener?: string,
+  ): Promise<Explanation | string>;
   locate(key: string, pool: string): LocatedKey;
 }
 
-/** `POST /explain?from=HOST:PORT` with a request as its body, and `GET /locate?key=KEY&pool=NAME`. */
+/** `POST /explain?from=HOST:PORT&listener=NAME` with a request as its body, and `GET /locate?key=KEY&pool=NAME`. */
 export function explainPages(source: ExplainSource): readonly Route[] {
   return [
     {
@@ -40,7 +45,7 @@ async function explained(source: ExplainSource, { query, body }: AdminRequest): 
     return json(400, { error: 'expected /explain?from=HOST:PORT, the client address' });
   }
   const client = parsed && { address: parsed.host, port: parsed.port };
-  const found = await source.explain(await body(), client);
+  const found = await source.explain(await body(), client, query.get('listener'));
   return typeof found === 'string' ? json(422, { error: found }) : json(200, found);
 }
 

@@ -59,10 +59,10 @@ export function createAdmin(
       .map(memberStatus)
       .filter(({ instance }) => instance === undefined);
   const explainer: ExplainSource = {
-    explain: async (text, source) => {
+    explain: async (text, source, listener) => {
       const known = core.explainable();
       return known
-        ? explain(text, source, known)
+        ? explain(text, source, known, listener)
         : 'this peer is still starting; try again in a moment';
     },
     locate: (key, pool) =>

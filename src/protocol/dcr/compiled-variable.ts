@@ -31,6 +31,8 @@ export function compileVariable<Subject>(
       return readMatch(reading, resolution, scope);
     case 'client':
       return sources.client;
+    case 'listener':
+      return sources.listener;
     case 'constant': {
       const { text } = source;
       return () => text;

@@ -21,6 +21,7 @@ export function withTarget(subject: HttpSubject, target: string): HttpSubject {
     target,
     method: subject.method,
     clientHost: subject.clientHost,
+    listener: subject.listener,
     header: (name) => subject.header(name),
     headers: (name) => subject.headers(name),
     parameter: (name) => subject.parameter(name),

@@ -27,11 +27,15 @@ export type ParsedRules =
 /** A section returns routing keys (`rules`) or pool names (`pools`). */
 type SectionKind = 'rules' | 'pools';
 
-/** The names under which `header` can match parts of the request line. They follow HTTP/2 (RFC 9113 section 8.3.1). */
+/** The names under which `header` can match the listener and parts of the request line. They follow HTTP/2 (RFC 9113 section 8.3.1). */
 const pseudoHeaders: Readonly<Record<Protocol, readonly string[]>> = {
-  sip: [':method'],
-  http: [':method', ':path'],
+  sip: [':method', ':listener'],
+  http: [':method', ':path', ':listener'],
 };
+
+/** The peer of a module evaluates the rules for routing keys again, and does not know the listener. */
+const onlyInPools =
+  'is available only in sip-pools and http-pools; a listener selects a pool, and not a routing key';
 
 /**
  * Parses a rule file. No input makes it throw, fetch a resource or expand a custom entity. All errors are reported
@@ -233,9 +237,11 @@ class RuleReader {
     if (attribute === undefined || attribute.value === '' || isHeaderName(attribute.value)) return;
     const { offset, value } = attribute;
     const pseudo = pseudoHeaders[this.#protocol];
+    if (value === ':listener' && this.#section === 'rules')
+      return this.#report.add(offset, 'header', `<header>: "${value}" ${onlyInPools}`);
     if (hasMatch && pseudo.includes(value)) return;
     const hint = value.startsWith(':')
-      ? `; only ${pseudo.join(' and ')} may start with a colon, and only with <match>`
+      ? `; only ${pseudo.join(', ')} may start with a colon, and only with <match>`
       : '';
     this.#report.add(offset, 'header', `<header>: "${value}" is not a valid header name${hint}`);
   }
@@ -331,6 +337,8 @@ class RuleReader {
     if (needsMatch && !hasMatch) {
       return `variable "${text}" has no value here; use it only in an element that contains <match>`;
     }
+    if (source.kind === 'listener' && this.#section === 'rules')
+      return `variable "${text}" ${onlyInPools}`;
     if (source.kind === 'cookie' && this.#protocol === 'sip' && element.name !== 'cookie') {
       return `variable "${text}" has no value in sip-${this.#section}; SIP has no cookies`;
     }

@@ -26,6 +26,7 @@ export interface Sources<Subject> {
   readonly requestUri: Read<Subject>;
   readonly method: Read<Subject>;
   readonly client: Read<Subject>;
+  readonly listener: Read<Subject>;
   readonly body: Text<Subject>;
   target(part: TargetPart): Read<Subject>;
   /** Reads the Request-URI or HTTP request target for an expression that is only a condition. */
@@ -55,13 +56,13 @@ export function uniformSipSources(addresses: AddressReader): Sources<SipSubject>
     requestUri: (subject) => valueOf(subject.requestUri),
     method: (subject) => valueOf(subject.method),
     client: clientOf,
+    listener: listenerOf,
     body: (subject) => subject.body,
     target: () => () => null,
     uriSpellings: ({ requestUri }) => [uniformUriText(requestUri), requestUri],
     headerSpellings: (name) =>
-      name === ':method'
-        ? methodSpellings
-        : (subject) => subject.headers(name).map((text) => [uniformAddressText(text), text]),
+      pseudoSpellings.get(name) ??
+      ((subject) => subject.headers(name).map((text) => [uniformAddressText(text), text])),
     header: (name) => (subject) => subject.header(name),
     parameter: (name) => (subject) =>
       parameterOf(addresses.uri(subject.requestUri)?.parameters ?? [], name),
@@ -88,6 +89,7 @@ export const uniformHttpSources: Sources<HttpSubject> = {
   requestUri: (subject) => valueOf(subject.target),
   method: (subject) => valueOf(subject.method),
   client: clientOf,
+  listener: listenerOf,
   body: () => undefined,
   target: (part) => targetParts[part],
   uriSpellings: ({ target }) => targetSpellings(target),
@@ -129,12 +131,18 @@ function targetSpellings(target: string): Spellings {
   return [uniformTarget(resolved), resolved];
 }
 
-function methodSpellings({ method }: SipSubject | HttpSubject): readonly Spellings[] {
-  return [[method, method]];
-}
+/** Reads the pseudo-headers that both protocols have. */
+const pseudoSpellings = new Map<
+  string,
+  (subject: SipSubject | HttpSubject) => readonly Spellings[]
+>([
+  [':method', ({ method }) => [[method, method]]],
+  [':listener', ({ listener }) => (listener === undefined ? [] : [[listener, listener]])],
+]);
 
 function httpHeaderSpellings(name: string): (subject: HttpSubject) => readonly Spellings[] {
-  if (name === ':method') return methodSpellings;
+  const pseudo = pseudoSpellings.get(name);
+  if (pseudo !== undefined) return pseudo;
   if (name === ':path')
     return ({ target }) => [[pathOf(target), withoutDotSegments(target).replace(/\?.*/s, '')]];
   if (name.toLowerCase() === 'host')
@@ -146,6 +154,10 @@ function httpHeaderSpellings(name: string): (subject: HttpSubject) => readonly S
 function clientOf({ clientHost = '' }: SipSubject | HttpSubject): string | null {
   const isMapped = clientHost.startsWith('::ffff:') && clientHost.includes('.');
   return valueOf(isMapped ? clientHost.slice('::ffff:'.length) : clientHost);
+}
+
+function listenerOf({ listener }: SipSubject | HttpSubject): string | null {
+  return valueOf(listener);
 }
 
 function changed<Subject>(read: Text<Subject>, change: (text: string) => string): Text<Subject> {

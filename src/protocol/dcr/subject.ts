@@ -29,6 +29,8 @@ export interface UriReader {
 export interface SipSubject {
   /** The source IP address, or undefined for a request read from a file. */
   readonly clientHost?: string | undefined;
+  /** The `name` of the listener at which the request has arrived, or undefined if it has none. */
+  readonly listener?: string | undefined;
   readonly method: string;
   readonly requestUri: string;
   /** If set, the prefix table selects a pool only by a prefix of at least this many digits. */
@@ -48,6 +50,8 @@ export interface SipSubject {
 export interface HttpSubject {
   /** The client's IP address, taking trusted proxies into account, or undefined for a request read from a file. */
   readonly clientHost?: string | undefined;
+  /** The `name` of the listener at which the request has arrived, or undefined if it has none. */
+  readonly listener?: string | undefined;
   readonly method: string;
   /** The request target as received. */
   readonly target: string;

@@ -33,6 +33,8 @@ export function meantVariable(
   // A Kamailio pseudo-variable such as `$tU` is a valid header name, but is never meant as one.
   if (text.startsWith('$')) return undefined;
   const words = text.replace(/^request\./, '').split('.');
+  // A client could write a header of that name, and so choose the pool.
+  if (words[0]!.toLowerCase() === 'listener') return 'listener.name';
   const prefix = prefixes.get(words[0]!.toLowerCase());
   const isBare = !/^(?:request|parameter|cookie|match)(?:\.|$)/.test(text);
   if (prefix === undefined && !isBare) return undefined;

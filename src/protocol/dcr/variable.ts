@@ -20,6 +20,8 @@ export type Source =
   | { readonly kind: 'match' }
   /** The client's IP address. */
   | { readonly kind: 'client' }
+  /** The name of the listener at which the request has arrived. */
+  | { readonly kind: 'listener' }
   /** A literal text from the rule file. */
   | { readonly kind: 'constant'; readonly text: string };
 
@@ -113,6 +115,8 @@ export function parseVariable(text: string, protocol: Protocol): ParsedVariable 
       return parseNamed(text, 'cookie', rest, protocol);
     case 'client':
       return rest === 'host' ? known(text, { kind: 'client' }, plain) : unknown(text, protocol);
+    case 'listener':
+      return rest === 'name' ? known(text, { kind: 'listener' }, plain) : unknown(text, protocol);
     case 'constant':
       return rest === ''
         ? unknown(text, protocol)
@@ -216,8 +220,8 @@ function onlySip(text: string): ParsedVariable {
 function unknown(text: string, protocol: Protocol): ParsedVariable {
   const kinds =
     protocol === 'sip'
-      ? 'request.uri, request.method, request.HEADER, parameter.NAME, match, client.host, constant.TEXT'
-      : 'request.uri.host, request.uri.path, request.method, request.HEADER, parameter.NAME, cookie.NAME, match, client.host, constant.TEXT';
+      ? 'request.uri, request.method, request.HEADER, parameter.NAME, match, client.host, listener.name, constant.TEXT'
+      : 'request.uri.host, request.uri.path, request.method, request.HEADER, parameter.NAME, cookie.NAME, match, client.host, listener.name, constant.TEXT';
   return {
     ok: false,
     problem: `unknown variable "${text}"; expected one of ${kinds}, with an optional suffix such as .uri.user`,
@@ -231,7 +235,15 @@ function unknown(text: string, protocol: Protocol): ParsedVariable {
 /** Suggests a fix for a mistyped first word, as in `constnt.lobby`. */
 function withKnownKind(text: string, protocol: Protocol): string | undefined {
   const [word = ''] = text.split('.');
-  const kind = suggest(word, ['request', 'parameter', 'cookie', 'constant', 'client', 'match']);
+  const kind = suggest(word, [
+    'request',
+    'parameter',
+    'cookie',
+    'constant',
+    'client',
+    'listener',
+    'match',
+  ]);
   if (kind === undefined || !text.includes('.')) return undefined;
   const corrected = kind + text.slice(word.length);
   return parseVariable(corrected, protocol).ok ? `; did you mean "${corrected}"?` : undefined;
@@ -249,7 +261,7 @@ function withUri(text: string, protocol: Protocol): string | undefined {
 
 /** Returns the suggestions for a mistyped variable: its name with every suffix that the protocol supports. */
 function candidates(text: string, protocol: Protocol): readonly string[] {
-  const found = ['match', 'match.resolve.user', 'client.host'];
+  const found = ['match', 'match.resolve.user', 'client.host', 'listener.name'];
   const [, name = 'To'] = text.split('.');
   const readings = protocol === 'sip' ? sipHeaderReadings : httpReadings;
   for (const chain of readings.keys()) {

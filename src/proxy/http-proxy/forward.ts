@@ -55,6 +55,8 @@ export interface ResponseRules {
 export interface HttpRemote {
   /** Set if the client is this peer's module, which names the session itself. */
   readonly internal?: { readonly routingKey: string; readonly pool: string };
+  /** The `name` of the listener. */
+  readonly listener?: string | undefined;
   /** The Forwarded and X-Forwarded-* headers set in the configuration. They override those that a proxy sent. */
   readonly stated?: HeaderBlock | undefined;
   readonly requestChanges?: HeaderChanges | undefined;

@@ -14,6 +14,7 @@ import { hostOf } from './redirect.ts';
 
 /** The part of a listener's configuration from which its {@link ListenerRules} are built. */
 export interface ListenerRulesSettings {
+  readonly name?: string;
   readonly redirectToHttpsPort?: number;
   readonly requestHeaders?: HeaderChangeList;
   readonly responseHeaders?: HeaderChangeList;
@@ -69,7 +70,7 @@ function hasHeaderRules({ requestHeaders, responseHeaders }: ContextRoot): boole
 interface CompiledRules {
   readonly rules: Pick<
     HttpRemote,
-    'redirectToHttpsPort' | 'access' | 'stated' | 'requestChanges' | 'responseRules'
+    'listener' | 'redirectToHttpsPort' | 'access' | 'stated' | 'requestChanges' | 'responseRules'
   >;
   readonly hasVariables: boolean;
   /** The result for each open connection. */
@@ -90,6 +91,7 @@ function compiled(
   );
   return {
     rules: {
+      listener: settings.name,
       redirectToHttpsPort: settings.redirectToHttpsPort,
       access,
       stated: statedBy(ofRequests),

@@ -154,7 +154,7 @@ export class RequestKeys {
 
   /** Adapts a request to the interface that the rules read. */
   subjectOf(request: ReceivedRequest, remote: HttpRemote): HttpSubject {
-    return httpSubject(request, () => this.clientOf(request, remote));
+    return httpSubject(request, () => this.clientOf(request, remote), remote.listener);
   }
 
   clientOf(request: ReceivedRequest, remote: HttpRemote): string {

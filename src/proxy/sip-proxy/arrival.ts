@@ -24,7 +24,7 @@ export interface ListenerNames extends MediaKeys {
   readonly advertised: string;
   /** The `host:port` of the socket itself, for the Via of outgoing requests. */
   readonly own: string;
-  /** The listener's `name` in the configuration, by which a trunk selects it. */
+  /** The listener's `name` in the configuration, by which a trunk or a rule selects it. */
   readonly name?: string;
   /** Whether the listener rejects requests that come from neither a trunk nor a server. */
   readonly trunksOnly?: boolean;

@@ -138,6 +138,12 @@ class FollowingRequest implements LiveSipSubject {
     return this.#subject.requestUri;
   }
 
+  /** A CANCEL goes to the address of its INVITE (RFC 3261 section 9.1), whereas a request in a dialog may use another one. */
+  get listener(): string | undefined {
+    if (this.#subject.method !== 'CANCEL') this.isLikeInvite = false;
+    return this.#subject.listener;
+  }
+
   get body(): string | undefined {
     this.isLikeInvite = false;
     return this.#subject.body;

@@ -20,6 +20,10 @@ export class RuleSubject implements LiveSipSubject {
     this.clientHost = request.arrival.address;
   }
 
+  get listener(): string | undefined {
+    return this.request.arrival.listener.name;
+  }
+
   get method(): string {
     return this.request.message.method;
   }

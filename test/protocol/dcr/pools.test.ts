@@ -145,7 +145,10 @@ describe('match in header and cookie', () => {
 
   for (const [rule, error] of [
     ['<header name="A"><exist/></header>', /attribute "return" is missing/],
-    ['<header name=":path"><match>a</match></header>', /only :method may start with a colon/],
+    [
+      '<header name=":path"><match>a</match></header>',
+      /only :method, :listener may start with a colon/,
+    ],
     ['<header name=":method" return="request.A"><exist/></header>', /only with <match>/],
   ] as const)
     it(`rejects ${rule}`, () => {

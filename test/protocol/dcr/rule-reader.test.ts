@@ -130,7 +130,7 @@ const faulty: readonly [why: string, text: string, ...errors: string[]][] = [
   [
     'a variable that is the name of a header alone',
     section('sip', '\n<header name="Room" return="Room"><exist/></header>'),
-    '2:21: error: <header>: unknown variable "Room"; expected one of request.uri, request.method, request.HEADER, parameter.NAME, match, client.host, constant.TEXT, with an optional suffix such as .uri.user; did you mean "request.Room"?',
+    '2:21: error: <header>: unknown variable "Room"; expected one of request.uri, request.method, request.HEADER, parameter.NAME, match, client.host, listener.name, constant.TEXT, with an optional suffix such as .uri.user; did you mean "request.Room"?',
   ],
   [
     'a variable that is the name of a parameter alone',

@@ -21,6 +21,8 @@ export interface TryOptions {
   readonly instances: number;
   /** The rule file with which the draft is compared. */
   readonly against?: string;
+  /** The name of the listener at which all requests have arrived. */
+  readonly listener?: string;
   readonly mergeSimilarKeys?: boolean;
   readonly json?: boolean;
 }
@@ -41,7 +43,7 @@ export async function dcrTry(
   const other = against === undefined ? undefined : await loadTriedRules(against, options, out);
   if (draft === undefined || (against !== undefined && other === undefined)) return 1;
 
-  const trial = new Trial(draft, other, options.instances);
+  const trial = new Trial(draft, other, options.instances, options.listener);
   let isComplete = true;
   for (const file of files) {
     try {

@@ -20,12 +20,15 @@ export class InitialRequests implements TrafficSink {
   readonly errors = new Causes();
   readonly #recent = new OldestFirstMap<string, true>(tryLimits.recentRequestsMax);
   readonly #take: (request: InitialRequest) => void;
+  readonly #listener: string | undefined;
 
-  constructor(take: (request: InitialRequest) => void) {
+  constructor(take: (request: InitialRequest) => void, listener?: string) {
+    this.#listener = listener;
     this.#take = take;
   }
 
-  request(recorded: Recorded, place: Place): void {
+  request(input: Recorded, place: Place): void {
+    const recorded = { ...input, listener: this.#listener };
     if (recorded.protocol === 'sip') this.#sip(recorded, place);
     else this.#http(recorded, place);
   }

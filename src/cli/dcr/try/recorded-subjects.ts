@@ -28,6 +28,11 @@ class RecordedSubject {
     return this.#recorded.clientHost;
   }
 
+  get listener(): string | undefined {
+    if (this.#recorded.listener === undefined) this.missing.add('the listener (see --listener)');
+    return this.#recorded.listener;
+  }
+
   /** Returns whether the input has a part that only captures record. */
   protected has(part: string): boolean {
     const isCaptured = this.#recorded.knownHeaders === undefined;
@@ -58,12 +63,16 @@ export class RecordedSip extends RecordedSubject implements SipSubject {
     if (!this.isShortened) return undefined;
     const detailed = (text: string): string => text.replace(/sips?:[^>]*/u, '$&:5070;a=1');
     const headers = (name: string): string[] => this.headers(name).map(detailed);
+    const listener = (): string | undefined => this.listener;
     return {
       method: this.method,
       requestUri: detailed(this.requestUri),
       header: (name) => headers(name)[0],
       headers,
       clientHost: this.clientHost,
+      get listener() {
+        return listener();
+      },
       body: undefined,
     };
   }

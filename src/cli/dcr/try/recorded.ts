@@ -9,6 +9,8 @@ export interface Recorded {
   readonly protocol: 'sip' | 'http';
   readonly bytes: Buffer;
   readonly clientHost: string | undefined;
+  /** The name of the listener, which only the user can state. */
+  readonly listener?: string | undefined;
   /**
    * The lower-case names of the only headers that the input format records. Any other header in `bytes` is a
    * placeholder for the parser. It is absent for a capture, which records the whole request.

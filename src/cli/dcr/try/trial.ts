@@ -29,7 +29,7 @@ export interface TryReport {
 
 /** Evaluates a draft for each request, and collects the figures of the report. */
 export class Trial {
-  readonly input = new InitialRequests((request) => this.#add(request));
+  readonly input: InitialRequests;
   readonly requests = { total: 0, sip: 0, http: 0, withoutKey: 0 };
   readonly #draft: TriedRules;
   readonly #other: TriedRules | undefined;
@@ -40,7 +40,13 @@ export class Trial {
   readonly #missing = new Causes();
   readonly #pluginErrors = new Causes();
 
-  constructor(draft: TriedRules, other: TriedRules | undefined, instances: number) {
+  constructor(
+    draft: TriedRules,
+    other: TriedRules | undefined,
+    instances: number,
+    listener?: string,
+  ) {
+    this.input = new InitialRequests((request) => this.#add(request), listener);
     this.#draft = draft;
     this.#other = other;
     this.#spread = new Spread(instances);

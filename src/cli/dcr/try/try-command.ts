@@ -21,6 +21,7 @@ export function addTry(dcr: Command, out: CliOutput, done: Done): void {
       tryLimits.instancesDefault,
     )
     .option('--against <rules>', 'show what changes compared with this rule file')
+    .option('--listener <name>', 'name of the listener at which all requests have arrived')
     .option('--merge-similar-keys', 'derive routing keys as with rules.mergeSimilarKeys')
     .option('--json', 'print one JSON object')
     .addHelpText(

@@ -265,7 +265,10 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
   'POST /explain': {
     id: 'explain',
     summary: 'Explain where a SIP or HTTP request would be routed',
-    query: { from: 'host:port of the client' },
+    query: {
+      from: 'host:port of the client',
+      listener: 'name of the listener at which it arrives',
+    },
     body: ['text/plain', 'the request, or a capture or log that contains it'],
     answers: { 200: 'Explanation', 400: 'Fault', 422: 'Fault' },
     isReading: true,

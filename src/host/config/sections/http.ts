@@ -33,6 +33,10 @@ import { resolveListeners, serverTls, serverTlsErrors } from './tls.ts';
 
 const listener = z
   .strictObject({
+    name: z
+      .exactOptional(nameText)
+      .describe('Name that rules read as `listener.name`. Several listeners may share a name.')
+      .meta({ reloadable: true }),
     address: ipAddress.default('127.0.0.1').describe('IP address to listen on.'),
     port: port
       .exactOptional()

@@ -70,7 +70,9 @@ const listener = z
   .strictObject({
     name: z
       .exactOptional(nameText)
-      .describe('Name by which a trunk selects this listener. Several listeners may share a name.'),
+      .describe(
+        'Name by which a trunk selects this listener, and that rules read as `listener.name`. Several listeners may share a name.',
+      ),
     transport: z.enum(['udp', 'tcp', 'tls', 'ws', 'wss']).describe('Transport protocol.'),
     address: ipAddress.default('127.0.0.1').describe('IP address to listen on.'),
     port: port

@@ -41,6 +41,8 @@ export interface HttpScene {
   readonly parts: HttpPipelineParts;
   readonly surroundings: Surroundings;
   readonly entrances: HttpListenerSettings;
+  /** The name of the listener at which the request arrives, if the user has stated it. */
+  readonly listener?: string | undefined;
   /** Returns the instance that issued a session id, if this peer has seen it. */
   readonly issuerOf: (question: KeyDigest) => string | undefined;
   readonly stampKeys: readonly string[];
@@ -64,7 +66,7 @@ export async function explainHttp(
   const { address, port } = statedSource ?? saved.source ?? unknownSource;
   // Each run gets its own rules, so that it finds the rate limits unused.
   const newRemote = (): HttpRemote | undefined =>
-    syntheticRemote(entrances, { address, port }, head);
+    syntheticRemote(entrances, { address, port }, head, scene.listener);
   const runIn = (view: ClusterView): Promise<TracedRun> =>
     run(head, body, newRemote()!, view, scene);
   const remote = newRemote();
@@ -255,14 +257,17 @@ interface HttpListenerSettings {
 }
 
 /**
- * Reconstructs the client connection of a saved HTTP request. It uses the listener whose port is in the Host header, or
- * else the first one that does not redirect to HTTPS. Returns undefined if there is no listener.
+ * Reconstructs the client connection of a saved HTTP request. Among the listeners with the stated name, it uses
+ * the one whose port is in the Host header, or else the first one that does not redirect to HTTPS. Returns undefined if
+ * there is no listener.
  */
 function syntheticRemote(
-  { listeners, trustedProxies }: HttpListenerSettings,
+  { listeners: all, trustedProxies }: HttpListenerSettings,
   { address, port }: Source,
   request: ReceivedRequest,
+  statedName: string | undefined,
 ): HttpRemote | undefined {
+  const listeners = all.filter(({ name }) => statedName === undefined || name === statedName);
   const listener =
     listeners.find((each) => request.host.endsWith(`:${each.port}`)) ??
     listeners.find(({ redirectToHttpsPort }) => redirectToHttpsPort === undefined) ??

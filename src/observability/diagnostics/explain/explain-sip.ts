@@ -58,6 +58,8 @@ export type SilentOptions = Omit<PipelineOptions, 'ports'> & DryServices;
 export interface SipScene {
   readonly options: SilentOptions;
   readonly surroundings: Surroundings;
+  /** The name of the listener at which the request arrives, if the user has stated it. */
+  readonly listener?: string | undefined;
   /** The ids of the keys that verify stamps. */
   readonly stampKeys: readonly string[];
 }
@@ -82,7 +84,7 @@ export async function explainSip(
   const { message, delivered } = asSent(parsed.message, stamper);
   // A request captured at an application was sent by a peer, so the packet's source is not the client.
   const source = statedSource ?? (delivered === undefined ? saved.source : undefined);
-  const arrival = syntheticArrival(message, source, names, view, options.trunks);
+  const arrival = syntheticArrival(message, source, names, view, options.trunks, scene.listener);
   if (typeof arrival === 'string') return arrival;
 
   const first = await run(message, arrival, options, scene);

@@ -29,19 +29,24 @@ const noRequestFound =
  *
  * @param text any text that contains the request, which {@link savedRequest} extracts
  * @param statedSource the source address of the request; by default it is taken from the capture or the request
+ * @param listener the name of the listener at which the request arrives
  * @returns the explanation, or an error message if the request cannot be explained
  */
 export async function explain(
   text: string,
   statedSource: Source | undefined,
   { surroundings, stampKeys, sip, http }: KnownPeer,
+  listener?: string,
 ): Promise<Explanation | string> {
   const saved = savedRequest(text);
   if (saved === undefined) return noRequestFound;
   if (typeof saved === 'string') return saved;
+  const listeners = saved.protocol === 'sip' ? sip.names.listeners : http.entrances.listeners;
+  if (listener !== undefined && !listeners.some(({ name }) => name === listener))
+    return `no entry of ${saved.protocol}.listeners for clients has the name "${listener}"; correct or omit the listener`;
   // Use a new Stamper, because the peer's own would cache the verified signatures.
   const stamper = new Stamper(stampKeys);
-  const shared = { surroundings, stampKeys: stampKeys.map(({ id }) => id) };
+  const shared = { surroundings, listener, stampKeys: stampKeys.map(({ id }) => id) };
   if (saved.protocol === 'sip') {
     return explainSip(saved, statedSource, { ...shared, options: { ...sip, stamper } });
   }

@@ -18,6 +18,7 @@ import {
  * Reconstructs how a saved SIP request would have arrived: its source address, transport and listener.
  *
  * @param statedSource the source address from the user or the capture, which takes precedence over the top Via
+ * @param statedName the name of the listener from the user
  * @returns the arrival, or an error message if the request could not have been received
  */
 export function syntheticArrival(
@@ -26,8 +27,12 @@ export function syntheticArrival(
   names: SipNames,
   view: ClusterView,
   trunks?: Trunks,
+  statedName?: string,
 ): Arrival | string {
-  const [first] = names.listeners;
+  const listeners = names.listeners.filter(
+    ({ name }) => statedName === undefined || name === statedName,
+  );
+  const [first] = listeners;
   if (first === undefined) return 'this peer has no SIP listener (sip.listeners)';
   if (topVia === undefined)
     return 'the SIP request has no valid Via header, so a peer would drop it';
@@ -35,7 +40,13 @@ export function syntheticArrival(
   const { address, port } = statedSource ?? sourceOf(topVia);
   const host = address.includes(':') ? `[${address}]` : address;
   if (view.applications.has(`${host}:${port}`)) {
-    const listener = { ...first, type: 'internal', transport, flow: applicationUdpFlow } as const;
+    const { name: _, ...unnamed } = first;
+    const listener = {
+      ...(statedName === undefined ? unnamed : first),
+      type: 'internal',
+      transport,
+      flow: applicationUdpFlow,
+    } as const;
     return {
       transport,
       address,
@@ -44,7 +55,7 @@ export function syntheticArrival(
       listener,
     };
   }
-  const listener = listenerOf(transport, trunks?.at(address)[0]?.listener, names) ?? first;
+  const listener = listenerOf(transport, trunks?.at(address)[0]?.listener, listeners) ?? first;
   return { transport, address, port, flow: flowAt(listener, transport), listener };
 }
 
@@ -52,7 +63,7 @@ export function syntheticArrival(
 function listenerOf(
   transport: SipTransport,
   name: string | undefined,
-  { listeners }: SipNames,
+  listeners: readonly ListenerNames[],
 ): ListenerNames | undefined {
   const fitting = listeners.filter((each) => each.transport === transport);
   return fitting.find((each) => name !== undefined && each.name === name) ?? fitting[0];
