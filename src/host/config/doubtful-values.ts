@@ -10,18 +10,44 @@ type Doubt = readonly [message: string, remedy: string];
 /** A shorter prefix covers more than any one organisation has been allocated. */
 const prefixBitsMin = { v4: 8, v6: 16 } as const;
 
-/** The spellings of variables that are not expanded in each kind of header value, such as `$host`, `%[src]` and `%ci`. */
-const foreignVariables = new Map<JsonSchema['holds'], RegExp>([
-  [
-    'header-text',
-    /\$\{?(?:[a-z]+_[a-z_]+|host|hostname|scheme|uri|args|https|msec)\b|%\[\w|%(?:ci|ID)\b/u,
-  ],
-  ['header-template', /%\[\w|%(?:ci|ID)\b/u],
+/**
+ * The spellings of other products' variables. The short ones are listed by name, because a price such as `$5` or `$US`
+ * and a random token must not match.
+ */
+const variablesOf = {
+  nginx: /\$(?:[a-z]+_[a-z_]+|host|hostname|scheme|uri|args|https|msec)\b/u,
+  haproxy: /%\[\w|%(?:ci|ID)\b/u,
+  kamailio:
+    /\$(?:[dfort][Udnptu]|s[ip]|c[ist]|a[Udiu]|p[Udru]|R[ip]|T[Ss]|rm|ua)\b|\$\(?[a-z_]+\(|\$\([A-Za-z]+\{/u,
+  asterisk: /\$\{[A-Za-z_][^{}]{0,200}\}/u,
+};
+
+const scriptRemedy = 'compute the header in a routing script (rules.script)';
+const envRemedy = 'to read an environment variable, write { env: NAME } as the whole value';
+const templateRemedy = `write for example { template: $remote_addr } with the variables $${headerVariables.join(', $')}, or ${scriptRemedy}`;
+
+/** The variables that are not expanded in each kind of header value, and the next step. */
+const foreignVariables = new Map<JsonSchema['holds'], readonly [RegExp[], remedy: string]>([
+  ['sip-header-text', [Object.values(variablesOf), `${scriptRemedy}; ${envRemedy}`]],
+  ['header-text', [Object.values(variablesOf), `${templateRemedy}; ${envRemedy}`]],
+  ['header-template', [[variablesOf.haproxy], templateRemedy]],
 ]);
+
+/** Returns a warning about a header value with another product's variable. It never quotes the value, which may be a secret. */
+export function variableDoubt(text: string, schemas: readonly JsonSchema[]): Doubt | undefined {
+  const [spellings = [], remedy = ''] = foreignVariables.get(kindOf(schemas)) ?? [];
+  return spellings.some((spelling) => spelling.test(text))
+    ? ['looks like it has a variable of another product, which is sent as literal text', remedy]
+    : undefined;
+}
+
+function kindOf(schemas: readonly JsonSchema[]): JsonSchema['holds'] {
+  return schemas.find(({ holds }) => holds !== undefined)?.holds;
+}
 
 /** Returns a warning about a text that is valid for its key, but probably does something else than its author meant. */
 export function doubtAbout(text: string, schemas: readonly JsonSchema[]): Doubt | undefined {
-  const kind = schemas.find(({ holds }) => holds !== undefined)?.holds;
+  const kind = kindOf(schemas);
   if (kind === 'trusted-network') return isNetwork(text) ? networkDoubt(text) : undefined;
   if (kind === 'literal' && /[*|]|^\^/u.test(text))
     return [
@@ -38,15 +64,10 @@ export function doubtAbout(text: string, schemas: readonly JsonSchema[]): Doubt 
       `looks like a pattern, but "${text}" is compared literally`,
       'write only the prefix, such as /admin, which covers every path below it',
     ];
-  return textDoubt(text, kind);
+  return variableDoubt(text, schemas) ?? pastedDoubt(text);
 }
 
-function textDoubt(text: string, kind: JsonSchema['holds']): Doubt | undefined {
-  if (foreignVariables.get(kind)?.test(text) === true)
-    return [
-      'looks like it has a variable of nginx or HAProxy, which is sent as literal text',
-      `write for example { template: $remote_addr }; the variables are $${headerVariables.join(', $')}`,
-    ];
+function pastedDoubt(text: string): Doubt | undefined {
   const character = pastedDelimiter(text);
   if (character === undefined) return undefined;
   return [

@@ -14,6 +14,7 @@ export interface JsonSchema {
     | 'literal'
     | 'wildcard'
     | 'path-prefix'
+    | 'sip-header-text'
     | 'header-text'
     | 'header-template';
   readonly const?: string;

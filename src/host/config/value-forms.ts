@@ -4,7 +4,7 @@
  * values, so the schemas need not handle them. The same pass warns about values that are valid but probably not what
  * their author meant.
  */
-import { doubtAbout } from './doubtful-values.ts';
+import { doubtAbout, variableDoubt } from './doubtful-values.ts';
 import { durationPattern, parseDurationMs } from './duration.ts';
 import { configLimits } from './limits.ts';
 import type { JsonSchema } from './json-schema.ts';
@@ -116,7 +116,10 @@ export class ExpandedValues {
       return ms;
     }
     const isTemplate = schemas.some(({ holds }) => holds === 'header-template');
-    if (!isTemplate && placeholders.some((placeholder) => placeholder.test(text))) {
+    const hasPlaceholder =
+      !isTemplate && placeholders.some((placeholder) => placeholder.test(text));
+    // A variable in a header value gets one warning, from `#checkText`.
+    if (hasPlaceholder && variableDoubt(text, schemas) === undefined) {
       // The warning never quotes the text, which may be a secret.
       const risk = isSecret(schemas) ? ', so the secret is easy to guess' : '';
       this.#warn(path, `contains a placeholder that is used literally${risk}`, placeholderRemedy);

@@ -47,12 +47,15 @@ const networkOrName = text(
   'is neither an IP address, a network nor a DNS name; write for example 192.0.2.0/24, "2001:db8::/32" or sip.example.com, without a port or a wildcard',
 ).meta({ holds: 'trusted-network' });
 
+const [secretText, ...secretSources] = secret.options;
+const headerValue = z.union([secretText.meta({ holds: 'sip-header-text' }), ...secretSources]);
+
 const headerChanges = z.strictObject({
   set: z
-    .record(z.string(), secret)
+    .record(z.string(), headerValue)
     .default({})
     .describe(
-      'Headers to set, replacing all headers of the same name. Each value is treated as a secret, and may be `{ file: PATH }` or `{ env: NAME }`.',
+      'Headers to set, replacing all headers of the same name. Each value is literal text, is treated as a secret, and may be `{ file: PATH }` or `{ env: NAME }`.',
     ),
   remove: z
     .array(z.string().meta({ holds: 'wildcard' }))
