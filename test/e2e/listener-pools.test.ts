@@ -34,7 +34,9 @@ async function udpSocket(t: TestContext): Promise<Socket> {
 async function startInstance(t: TestContext, pool: string): Promise<object> {
   const web = createServer((_, response) => response.end(pool)).listen(0, '127.0.0.1');
   new WebSocketServer({ server: web }).on('connection', (socket) => socket.close(1000, pool));
-  t.after(() => web.close().closeAllConnections());
+  t.after(() => {
+    web.close().closeAllConnections();
+  });
   const sip = await udpSocket(t);
   sip.on('message', (bytes, { port, address }) => {
     const request = messageOf(bytes);
@@ -51,7 +53,7 @@ async function webPoolsAt(port: number): Promise<string[]> {
   const session = connect(url);
   const overHttp2 = await text(session.request(forged));
   session.close();
-  const [, reason] = await once(new WebSocket(url, { headers: forged }), 'close');
+  const [, reason]: unknown[] = await once(new WebSocket(url, { headers: forged }), 'close');
   return [await (await fetch(url, { headers: forged })).text(), overHttp2, String(reason)];
 }
 

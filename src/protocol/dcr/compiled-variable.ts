@@ -2,7 +2,7 @@ import { type Resolution, type ResolvedPart, splitList } from './resolution.ts';
 import type { Sources } from './sources.ts';
 import type { NameAddr } from './subject.ts';
 import { valueOf, type Read, type Value } from './value.ts';
-import type { Reading, UriPart, Variable } from './variable.ts';
+import type { Reading, Source, UriPart, Variable } from './variable.ts';
 
 /** The enclosing `match` element, which a variable can read in addition to the request. */
 export interface MatchScope {
@@ -22,36 +22,43 @@ export function compileVariable<Subject>(
   const { source, reading } = variable;
   switch (source.kind) {
     case 'method':
-      return sources.method;
+    case 'client':
+    case 'listener':
+      return sources[source.kind];
     case 'request-uri':
       return readRequestUri(sources.requestUri, reading, resolution);
     case 'target':
       return sources.target(source.part);
     case 'match':
       return readMatch(reading, resolution, scope);
-    case 'client':
-      return sources.client;
-    case 'listener':
-      return sources.listener;
     case 'constant': {
       const { text } = source;
       return () => text;
     }
-    default: {
-      const item = sources[source.kind](source.name);
-      if (reading.kind === 'text') return (subject) => valueOf(item(subject));
-      const others = source.kind === 'header' ? sources.otherHeaders(source.name) : undefined;
-      const isList = source.kind === 'parameter' || others !== undefined;
-      const read = isList && !reading.kind.startsWith('match') ? readList : readAs;
-      return (subject) => {
-        const text = item(subject);
-        if (text === undefined) return null;
-        const value = read(text, reading, resolution, scope);
-        if (value !== null || others === undefined) return value;
-        return firstOf(others(subject), (other) => read(other, reading, resolution, scope));
-      };
-    }
+    default:
+      return readItem(source, reading, sources, resolution, scope);
   }
+}
+
+function readItem<Subject>(
+  source: Extract<Source, { readonly name: string }>,
+  reading: Reading,
+  sources: Sources<Subject>,
+  resolution: Resolution,
+  scope: MatchScope | undefined,
+): Read<Subject> {
+  const item = sources[source.kind](source.name);
+  if (reading.kind === 'text') return (subject) => valueOf(item(subject));
+  const others = source.kind === 'header' ? sources.otherHeaders(source.name) : undefined;
+  const isList = source.kind === 'parameter' || others !== undefined;
+  const read = isList && !reading.kind.startsWith('match') ? readList : readAs;
+  return (subject) => {
+    const text = item(subject);
+    if (text === undefined) return null;
+    const value = read(text, reading, resolution, scope);
+    if (value !== null || others === undefined) return value;
+    return firstOf(others(subject), (other) => read(other, reading, resolution, scope));
+  };
 }
 
 function readRequestUri<Subject>(

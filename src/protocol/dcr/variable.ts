@@ -82,6 +82,11 @@ const httpRequestLine: ReadonlyMap<string, Source> = new Map<string, Source>([
   ['uri.path', { kind: 'target', part: 'path' }],
 ]);
 
+const arrivalSources: ReadonlyMap<string, Source> = new Map<string, Source>([
+  ['client.host', { kind: 'client' }],
+  ['listener.name', { kind: 'listener' }],
+]);
+
 const suffixWords: ReadonlySet<string> = new Set([
   'uri',
   'resolve',
@@ -113,16 +118,14 @@ export function parseVariable(text: string, protocol: Protocol): ParsedVariable 
         : parseHttpParameter(text, rest);
     case 'cookie':
       return parseNamed(text, 'cookie', rest, protocol);
-    case 'client':
-      return rest === 'host' ? known(text, { kind: 'client' }, plain) : unknown(text, protocol);
-    case 'listener':
-      return rest === 'name' ? known(text, { kind: 'listener' }, plain) : unknown(text, protocol);
     case 'constant':
       return rest === ''
         ? unknown(text, protocol)
         : known(text, { kind: 'constant', text: rest }, plain);
-    default:
-      return unknown(text, protocol);
+    default: {
+      const source = arrivalSources.get(text);
+      return source === undefined ? unknown(text, protocol) : known(text, source, plain);
+    }
   }
 }
 
