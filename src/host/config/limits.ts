@@ -60,9 +60,10 @@ export const trunkConfigLimits = {
   callDurationMsMax: 3 * 86_400_000,
   /** Calls are checked once a second. */
   callDurationMsMin: 1_000,
-  trunksMax: 256,
+  /** Every scrape, report and round of probes covers all trunks, and more would hardly fit into `yamlTokensMax`. */
+  trunksMax: 2_048,
   /** The maximum number of source networks of one trunk. */
-  sourcesMax: 64,
+  sourcesMax: 1_024,
   /** The maximum number of gateways of one trunk. */
   gatewaysMax: 16,
   gatewayWeightMax: 1_000,

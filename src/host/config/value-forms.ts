@@ -203,10 +203,15 @@ export function configJsonSchema(): Record<string, unknown> {
   return { ...withForms(plainJsonSchema()), $defs };
 }
 
-function withForms(annotated: JsonSchema, key?: string): JsonSchema {
+function withoutMarks(annotated: JsonSchema): JsonSchema {
   const schema = { ...annotated };
   delete schema.reloadable;
   delete schema.holds;
+  return schema;
+}
+
+function withForms(annotated: JsonSchema, key?: string): JsonSchema {
+  const schema = withoutMarks(annotated);
   if (isScalar(alternatives(schema))) {
     const { description, default: preset, ...plain } = schema;
     return {
@@ -234,6 +239,6 @@ function withForms(annotated: JsonSchema, key?: string): JsonSchema {
 }
 
 function branchesWithForms(branches: readonly JsonSchema[]): JsonSchema[] {
-  const all = branches.map((one) => (isScalar([one]) ? one : withForms(one)));
+  const all = branches.map((one) => (isScalar([one]) ? withoutMarks(one) : withForms(one)));
   return isTextOrGroup(branches) ? [...all, { $ref: '#/$defs/env' }] : all;
 }

@@ -136,10 +136,11 @@ export class TrunkService implements Feature {
   }
 
   get states(): FeatureStates {
-    const known = this.monitor.status.flatMap(({ name, gateways }) =>
-      gateways
+    const known = this.table.all.flatMap((trunk) =>
+      this.table
+        .healthOf(trunk)
         .filter(({ state }) => state !== 'unknown')
-        .map((gateway) => [gatewayName(name, gateway), gateway.state] as const),
+        .map((gateway) => [gatewayName(trunk.name, gateway), gateway.state] as const),
     );
     return { subject: 'gateway', byName: new Map(known) };
   }
@@ -151,6 +152,7 @@ export class TrunkService implements Feature {
 
   report(nowMs: number, forMs: StateAge): Pick<PeerReport, 'trunks'> {
     const oldest = this.#samples[0]!;
+    const earlier = new Map(oldest.trunks.map((trunk) => [trunk.name, trunk]));
     const seconds = Math.max(overviewLimits.tickMs, nowMs - oldest.atMs) / 1_000;
     const trunks = this.monitor.status.map(
       ({ name, requestsIn, requestsOut, gateways, ...usage }) => {
@@ -158,7 +160,7 @@ export class TrunkService implements Feature {
         const unresolvedSources = sourceNames
           ?.filter(({ addresses, failure }) => addresses.length === 0 && failure !== undefined)
           .map((source) => source.name);
-        const before = oldest.trunks.find((trunk) => trunk.name === name);
+        const before = earlier.get(name);
         return {
           name,
           inPerSecond: (requestsIn - (before?.requestsIn ?? 0)) / seconds,

@@ -135,6 +135,8 @@ export const trunkLimits = {
   probeTimeoutMs: 4_000,
   /** A shorter `probeIntervalMs` is raised to this value, so that a mistaken unit cannot flood a carrier. */
   probeIntervalMinMs: 1_000,
+  /** The time between the probes of one trunk and those of the next, unless their interval is too short for that. */
+  probeSpacingMs: 5,
   /** The time after its start for which a worker process leaves the probes to the earlier processes of its peer. */
   takeOverDelayMs: 10_000,
 } as const;

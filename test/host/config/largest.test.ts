@@ -37,28 +37,42 @@ function messagesOf(settings: object): string[] {
   return result.ok ? [] : result.problems.map(({ message }) => message);
 }
 
-describe('the largest number of trunk networks', () => {
-  const trunksOf = (source: (trunk: number, at: number) => string): object[] =>
-    times(trunksMax, (trunk) => ({
-      name: `t${trunk}`,
-      sources: times(sourcesMax, (at) => source(trunk, at)),
-    }));
+// The size of the file does not allow both limits at once.
+for (const [trunkCount, sourceCount] of [
+  [trunksMax, 4],
+  [8, sourcesMax],
+] as const)
+  describe(`${trunkCount} trunks with ${sourceCount} networks each`, () => {
+    const trunksOf = (source: (serial: number) => string): object[] =>
+      times(trunkCount, (trunk) => ({
+        name: `t${trunk}`,
+        sources: times(sourceCount, (at) => source(trunk * sourceCount + at)),
+      }));
+    const addressOf = (serial: number, last: number): string =>
+      `10.${serial >> 8}.${serial & 255}.${last}`;
 
-  it('loads, and each network belongs to its trunk', () => {
-    const { trunks } = configOf({ trunks: trunksOf((trunk, at) => `10.1.${trunk}.${at * 4}/30`) });
-    const table = new Trunks(trunks);
-    for (const [number, trunk] of trunks.entries()) {
-      for (let at = 0; at < sourcesMax; at++)
-        assert.deepEqual(table.at(`10.1.${number}.${at * 4 + 3}`), [trunk]);
-    }
-    assert.deepEqual(table.at('10.2.0.0'), []);
+    it('load, and each network belongs to its trunk', () => {
+      const { trunks } = configOf({ trunks: trunksOf((serial) => `${addressOf(serial, 0)}/30`) });
+      const table = new Trunks(trunks);
+      for (const [number, trunk] of trunks.entries()) {
+        for (let at = 0; at < sourceCount; at++)
+          assert.deepEqual(table.at(addressOf(number * sourceCount + at, 3)), [trunk]);
+      }
+      assert.deepEqual(table.at('10.0.0.4'), []);
+    });
+
+    it('report the first overlaps if all networks are equal', () => {
+      const messages = messagesOf({ trunks: trunksOf(() => '10.1.0.0/24') });
+      assert.equal(messages.length, configLimits.problemsMax);
+      assert.match(messages.at(-1)!, /overlaps 10.1.0.0\/24 of the trunk t\d+,/u);
+    });
   });
 
-  it('reports the first overlaps if all networks are equal', () => {
-    const messages = messagesOf({ trunks: trunksOf(() => '10.1.0.0/24') });
-    assert.equal(messages.length, configLimits.problemsMax);
-    assert.match(messages.at(-1)!, /overlaps 10.1.0.0\/24 of the trunk t1,/u);
-  });
+it('rejects one trunk or source more than the limits allow', () => {
+  const sources = times(sourcesMax + 1, (at) => `10.0.${at >> 8}.${at & 255}`);
+  const many = times(trunksMax + 1, (at) => ({ name: `t${at}` }));
+  for (const trunks of [many, [{ name: 'a', sources }]])
+    assert.match(messagesOf({ trunks }).join(), /has too many entries/u);
 });
 
 it('reports the same overlaps as a comparison of all pairs of networks', async () => {

@@ -13,7 +13,7 @@ import { callQueryLimits, dialogLimits, probeLimits } from '../../../src/cluster
 import { sharedSourceLimits } from '../../../src/cluster/availability/shared-source/limits.ts';
 import { linkLimits } from '../../../src/cluster/limits.ts';
 import { clusterLimits, serverLimits } from '../../../src/cluster/state/limits.ts';
-import { configLimits, processLimits } from '../../../src/host/config/limits.ts';
+import { configLimits, processLimits, trunkConfigLimits } from '../../../src/host/config/limits.ts';
 import { upstreamHttp } from '../../../src/host/config/sections/application.ts';
 import { dcrLimits } from '../../../src/protocol/dcr/limits.ts';
 import { recordLimits } from '../../../src/observability/diagnostics/logs/limits.ts';
@@ -327,7 +327,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
   ],
   files: [
     ['Client connections', `${descriptorLimits.clientShare * 100} % of the file descriptors`, `New connections are closed. The share applies after a reserve of up to ${count(descriptorLimits.reserveMax)}; raise \`ulimit -n\` or \`LimitNOFILE\`.`, 'descriptor_limit{client}'],
-    ['Configuration file', bytes(configLimits.fileBytesMax), 'The file is rejected.'],
+    ['Configuration file', `${bytes(configLimits.fileBytesMax)}, and ${count(configLimits.yamlTokensMax)} keys, values and punctuation marks`, 'The file is rejected.'],
+    ['Trunks', `${count(trunkConfigLimits.trunksMax)}, with ${count(trunkConfigLimits.sourcesMax)} sources each, as far as they fit into the file`, 'The file is rejected.', 'reloads{refused}'],
     ['Env file of a module', bytes(configLimits.envFileBytesMax), 'The file is rejected.'],
     ['Rule file', bytes(dcrLimits.fileBytesMax), 'The file is rejected.'],
     ['Prefix table', `${bytes(dcrLimits.prefixFileBytesMax)}, and ${count(dcrLimits.prefixesMax)} prefixes`, 'The file is rejected.', 'reloads{refused}'],

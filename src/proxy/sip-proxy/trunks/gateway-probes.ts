@@ -53,13 +53,19 @@ export class GatewayProbes {
   start(): void {
     this.stop();
     const { trunks, clock } = this.#options;
-    for (const trunk of trunks.all) {
-      if (trunk.probeIntervalMs === 0 || trunk.gateways.length === 0) continue;
+    const probed = trunks.all.filter((it) => it.probeIntervalMs > 0 && it.gateways.length > 0);
+    for (const [at, trunk] of probed.entries()) {
+      const intervalMs = Math.max(trunk.probeIntervalMs, trunkLimits.probeIntervalMinMs);
+      // The trunks take turns, because the responses to hundreds of probes at once would overflow the socket's buffer.
+      const spacingMs = Math.min(trunkLimits.probeSpacingMs, intervalMs / probed.length);
+      let dueMs = clock.now() + Math.floor(at * spacingMs);
       const timer: Timer = new Timer(clock, () => {
-        timer.set(clock.now() + Math.max(trunk.probeIntervalMs, trunkLimits.probeIntervalMinMs));
+        // A late round keeps its turn, or a stall would gather the trunks for good.
+        dueMs += intervalMs * Math.max(1, Math.ceil((clock.now() - dueMs) / intervalMs));
+        timer.set(dueMs);
         this.#round(trunk);
       });
-      timer.set(clock.now());
+      timer.set(dueMs);
       this.#rounds.set(trunk, timer);
     }
   }

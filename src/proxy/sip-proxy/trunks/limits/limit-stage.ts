@@ -14,7 +14,6 @@ import { exemptIncomingNumbers } from '../emergency-routes.ts';
 import { isLocalEmergency, onNextTrunk } from '../outbound-routes.ts';
 import type { Trunk, Trunks } from '../trunks.ts';
 import {
-  hasCallDuration,
   limitsOf,
   type ChannelLimits,
   type LimitName,
@@ -129,8 +128,7 @@ function urgencyOf(
 
 /** A caller must not escape `callDurationMs` with a dialog that the peers cannot save or end. */
 function durationRejection(request: SipRequest, options: PipelineOptions): Rejection | undefined {
-  const found =
-    options.trunks?.all.some(hasCallDuration) && trunkOfNewCall(request, options.trunks);
+  const found = trunkOfNewCall(request, options.trunks);
   if (!found || limitsOf(found.trunk, found.direction).callDurationMs === undefined)
     return undefined;
   if (dialsEmergency(request) || isExempt(request, found.direction, options)) return undefined;
