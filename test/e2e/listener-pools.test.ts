@@ -53,7 +53,7 @@ async function webPoolsAt(port: number): Promise<string[]> {
   const session = connect(url);
   const overHttp2 = await text(session.request(forged));
   session.close();
-  const [, reason]: unknown[] = await once(new WebSocket(url, { headers: forged }), 'close');
+  const [, reason] = (await once(new WebSocket(url, { headers: forged }), 'close')) as unknown[];
   return [await (await fetch(url, { headers: forged })).text(), overHttp2, String(reason)];
 }
 
