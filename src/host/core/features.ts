@@ -1,4 +1,4 @@
-import type { HttpStage } from '../../proxy/http-proxy/stage.ts';
+import type { HttpStages } from '../../proxy/http-proxy/stage.ts';
 import { MovedFlows } from '../../proxy/sip-proxy/flows/moved-flows.ts';
 import { SharedFlows } from '../../proxy/sip-proxy/flows/shared-flows.ts';
 import type { StageServices } from '../../proxy/sip-proxy/ports.ts';
@@ -69,8 +69,13 @@ export class Features {
     );
   }
 
-  get httpStages(): HttpStage[] {
-    return this.all.flatMap(({ httpStage }) => httpStage ?? []);
+  get httpStages(): HttpStages {
+    const deciding = this.all.flatMap(({ httpDecidingStage }) => httpDecidingStage ?? []);
+    if (deciding.length > 1) throw new TypeError('only one feature may have httpDecidingStage');
+    return {
+      stages: this.all.flatMap(({ httpStage }) => httpStage ?? []),
+      decidingStage: deciding[0],
+    };
   }
 
   /** The services for `explain`. It gets the dry run of each feature's stage, and never the live one. */

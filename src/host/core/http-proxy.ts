@@ -25,7 +25,7 @@ import { HttpPipeline, type HttpPipelineParts } from '../../proxy/http-proxy/pip
 import { PolledRooms } from '../../proxy/http-proxy/polled-rooms.ts';
 import { RetryBudget } from '../../proxy/http-proxy/retry.ts';
 import { httpRoutingOf } from '../../proxy/http-proxy/routing.ts';
-import type { HttpStage } from '../../proxy/http-proxy/stage.ts';
+import type { HttpStages } from '../../proxy/http-proxy/stage.ts';
 import { HttpWindows } from '../../proxy/overload/http-windows.ts';
 import type { ListenerContext } from '../io/http/listener-context.ts';
 import { StoredValuePages } from '../../sessions/replication/stored-value-pages.ts';
@@ -49,7 +49,7 @@ export class HttpProxy {
   readonly #stored: StoredValuePages | undefined;
   readonly #workers = new HttpWorkerChooser();
 
-  constructor(node: ClusterNode, stages: readonly HttpStage[]) {
+  constructor(node: ClusterNode, stages: HttpStages) {
     const { config, world, view, messenger, dispatcher, stamper, sessions } = node;
     const { counters, clock, newTraceIds } = world;
     const { http, trace, stamps } = config;
@@ -79,7 +79,7 @@ export class HttpProxy {
       algorithm: () => node.state.policy.httpAlgorithm,
       poolAlgorithm: (pool) => poolSettings(node.config, pool)?.http?.algorithm,
       poolHttp: (pool) => poolSettings(node.config, pool)?.http,
-      stages,
+      ...stages,
       isOverloaded: () => world.sip.load.isOverloaded,
       windows: new HttpWindows(clock.now, view, {
         isSteering: http.overload.enabled,

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import type { Recorder } from '../../observability/status/check.ts';
 import type { Notice } from '../../observability/status/notice.ts';
 import type { Note } from '../../observability/status/shape.ts';
-import type { HttpStage } from '../../proxy/http-proxy/stage.ts';
+import type { DecidingStage, HttpStage } from '../../proxy/http-proxy/stage.ts';
 import type { Pipeline } from '../../proxy/sip-proxy/pipeline.ts';
 import type { PlacedStage, StageServices } from '../../proxy/sip-proxy/ports.ts';
 import type { Trunks } from '../../proxy/sip-proxy/trunks/trunks.ts';
@@ -37,6 +37,8 @@ export interface FeatureDefinition<Part extends Feature = Feature> {
 export interface Feature extends Recorder {
   readonly sipStage?: FeatureStage;
   readonly httpStage?: HttpStage | undefined;
+  /** Only one feature may have this stage, because a request has one decision. */
+  readonly httpDecidingStage?: DecidingStage;
   /** What a feature of the core, such as trunks, gives to its stages in `stages.ts`. */
   readonly services?: StageServices;
   /** The number of unfinished commands that a shutdown waits for. */

@@ -4,7 +4,7 @@ import type { HeaderBlock } from './header-block.ts';
 import { NameFilter } from './name-filter.ts';
 
 /** The hop-by-hop headers (RFC 9110 section 7.6.1), and the framing headers, which each hop regenerates. */
-const hopByHop: ReadonlySet<string> = new Set([
+export const hopByHopNames: ReadonlySet<string> = new Set([
   'connection',
   'keep-alive',
   'proxy-connection',
@@ -141,7 +141,7 @@ function isStampHeader(lowerCase: string): boolean {
 
 /** The header names that may have to be removed. */
 const removableNames = new NameFilter(
-  [...hopByHop, 'client-cert', 'client-cert-chain', 'forwarded', 'x-real-ip'],
+  [...hopByHopNames, 'client-cert', 'client-cert-chain', 'forwarded', 'x-real-ip'],
   ['proxy', 'x-forwarded'],
 );
 
@@ -168,12 +168,14 @@ export function endToEndTrailers(trailers: HeaderList): HeaderList {
   if (trailers.length === 0) return trailers;
   return trailers.filter(([name]) => {
     const lower = name.toLowerCase();
-    return !hopByHop.has(lower) && !neverTrailers.has(lower) && !isInternalRequestHeader(lower);
+    return (
+      !hopByHopNames.has(lower) && !neverTrailers.has(lower) && !isInternalRequestHeader(lower)
+    );
   });
 }
 
 function isHopByHop(lower: string, connectionOptions: readonly string[]): boolean {
-  if (hopByHop.has(lower)) return true;
+  if (hopByHopNames.has(lower)) return true;
   if (connectionOptions.length === 0 || protectedNames.has(lower)) return false;
   return connectionOptions.includes(lower);
 }

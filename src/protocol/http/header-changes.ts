@@ -79,6 +79,6 @@ export function linesOf(texts: HeaderTexts): string {
 }
 
 /** CGI and similar gateways treat a hyphen and an underscore as equal, so removing a header removes both spellings. */
-function plainName(name: string): string {
+export function plainName(name: string): string {
   return name.toLowerCase().replaceAll('_', '-');
 }

@@ -43,6 +43,15 @@ export interface HttpDenial {
 type Chain = readonly AccessRule[];
 type NestedRoots = readonly ContextRoot[];
 
+/** The rules that apply to one request. */
+interface RequestRules {
+  readonly ofListener: Chain;
+  readonly ofRoots: readonly Chain[];
+  readonly ofHosts: readonly Chain[];
+  /** All of these. */
+  readonly chains: readonly Chain[];
+}
+
 export class AccessControl {
   readonly #roots: ContextRoots;
   readonly #rules: ReadonlyMap<AccessSettings | undefined, AccessRule>;
@@ -60,28 +69,35 @@ export class AccessControl {
     this.#now = now;
   }
 
-  /** Counts a request towards the rate limits. Returns a rejection, or else the size limit of its body if it has one. */
-  admit(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number | undefined {
+  /**
+   * Counts a request towards the rate limits. Returns a rejection, or else the size limit of its body if it has one.
+   * @param admitted the same request with its former target, whose rate limits have counted it already
+   */
+  admit(
+    request: ReceivedRequest,
+    remote: HttpRemote,
+    admitted?: ReceivedRequest,
+  ): HttpDenial | number | undefined {
     return this.#rules.size === 0 && remote.access === undefined
       ? undefined
-      : this.#check(request, remote);
+      : this.#check(request, remote, admitted);
   }
 
-  #check(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number {
-    const roots = this.#rootsOf(request);
-    if (roots === undefined) return { kind: 'denied', reason: 'path' };
-    const ofRoots = roots.map(this.#rulesOf);
-    const ofHosts = roots.flatMap(byHost).map(this.#rulesOf);
-    const ofListener = remote.access === undefined ? [] : [remote.access];
-    const chains = [ofListener, ...ofRoots, ...ofHosts];
+  #check(
+    request: ReceivedRequest,
+    remote: HttpRemote,
+    admitted: ReceivedRequest | undefined,
+  ): HttpDenial | number {
+    const rules = this.#chainsOf(request, remote);
+    if (rules === undefined) return { kind: 'denied', reason: 'path' };
+    const { ofListener, ofRoots, ofHosts, chains } = rules;
     const client = trustedClientAddress(request, remote, this.#proxies);
     if (chains.some((chain) => innermost(chain, (rule) => rule.allows(client)) === false))
       return { kind: 'denied', reason: 'address' };
-    const limiters = chains.flatMap(
-      (chain) => chain.find((it) => it.requestsPerSecond !== undefined) ?? [],
-    );
-    const exceeded = [...new Set(limiters)].find(
-      (rule) => !rule.take(client, this.#now(), isPreflight(request)),
+    const counted = admitted && limitersOf(this.#chainsOf(admitted, remote)?.chains ?? []);
+    const exceeded = [...limitersOf(chains)].find(
+      (rule) =>
+        counted?.has(rule) !== true && !rule.take(client, this.#now(), isPreflight(request)),
     );
     if (exceeded !== undefined) {
       const retryAfterSeconds = Math.ceil(1 / exceeded.requestsPerSecond!);
@@ -95,6 +111,16 @@ export class AccessControl {
     const { framing } = request;
     const isTooLarge = framing.kind === 'length' && framing.bytes > bytesMax;
     return isTooLarge ? { kind: 'denied', reason: 'body-size' } : bytesMax;
+  }
+
+  /** Returns undefined if the path is ambiguous. */
+  #chainsOf(request: ReceivedRequest, { access }: HttpRemote): RequestRules | undefined {
+    const roots = this.#rootsOf(request);
+    if (roots === undefined) return undefined;
+    const ofRoots = roots.map(this.#rulesOf);
+    const ofHosts = roots.flatMap(byHost).map(this.#rulesOf);
+    const ofListener = access === undefined ? [] : [access];
+    return { ofListener, ofRoots, ofHosts, chains: [ofListener, ...ofRoots, ...ofHosts] };
   }
 
   readonly #rulesOf = (roots: NestedRoots): Chain =>
@@ -111,6 +137,12 @@ export class AccessControl {
     );
     return [written, ...others].map(({ chain }) => chain);
   }
+}
+
+function limitersOf(chains: readonly Chain[]): Set<AccessRule> {
+  return new Set(
+    chains.flatMap((chain) => chain.find((it) => it.requestsPerSecond !== undefined) ?? []),
+  );
 }
 
 /** Lists the nested roots again for each `host` among them, without the more general ones, which must not open what it closes. */

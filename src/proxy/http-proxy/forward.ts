@@ -7,6 +7,7 @@ import {
   type ForwardedHop,
   forwardedLines,
   HeaderBlock,
+  plainName,
   realIpLine,
   type ReceivedRequest,
   type RequestHead,
@@ -51,6 +52,15 @@ export interface ResponseRules {
   readonly isForHttps: boolean;
 }
 
+/** The choices of a deciding stage for one request. They take precedence over the configuration and the rules. */
+export interface Decided {
+  readonly pool: string | undefined;
+  /** The routing key. */
+  readonly key: string | undefined;
+  /** The headers that the stage has set or removed, each as its `plainName`. */
+  readonly headerNames: ReadonlySet<string>;
+}
+
 /** A client connection, as its ingress peer sees it, with the rules of its listener for the current request. */
 export interface HttpRemote {
   /** Set if the client is this peer's module, which names the session itself. */
@@ -64,6 +74,7 @@ export interface HttpRemote {
   readonly access?: AccessRule | undefined;
   /** The value of `$request_id`, if a header of the listener uses it. */
   readonly requestId?: string | undefined;
+  readonly decided?: Decided;
   readonly address: string;
   readonly port: number;
   readonly isTls: boolean;
@@ -119,7 +130,20 @@ export function forwardHead(
       : requestChanges
           .applyTo(traced.joinedWith(appended(request, remote, undefined, tools)))
           .followedBy(hopLines(request, viaName));
-  return { method, target, headers, framing };
+  return { method, target, headers: withDecided(headers, request, remote), framing };
+}
+
+/** Restores the headers of a deciding stage, which neither the configuration nor the client's Connection header may change. */
+function withDecided(
+  headers: HeaderBlock,
+  request: ReceivedRequest,
+  { decided }: HttpRemote,
+): HeaderBlock {
+  if (decided === undefined || decided.headerNames.size === 0) return headers;
+  const isDecided = (lower: string): boolean => decided.headerNames.has(plainName(lower));
+  return headers
+    .filtered((lower) => !isDecided(lower))
+    .joinedWith(request.headers.filtered(isDecided));
 }
 
 /** Returns the Via and TE headers, which a listener's rules cannot change. */

@@ -55,13 +55,13 @@ import { forwardedTarget, type ReplacedPrefix } from './path-prefix.ts';
 import type { HttpRouting } from './routing.ts';
 import type { HttpRoute } from './route.ts';
 import type { HttpWindows } from '../overload/http-windows.ts';
-import type { HttpStage, StageResponse } from './stage.ts';
+import type { DecidingStage, HttpStages, StageResponse } from './stage.ts';
 
 /*
  * Routes HTTP requests at their ingress peer. This code decides, and `exchange/` carries out each decision.
  *
  * 1. A feature's stage may respond (stage.ts). Otherwise `admit` applies the address lists, the rate limits and the body
- *    size limit (access-control.ts).
+ *    size limit (access-control.ts). A deciding stage may then respond, or change the request, its pool and its routing key.
  * 2. `decide` selects the context root and the pool, and narrows the cluster view to it, so that no later step can leave the pool. It
  *    verifies the stamp cookies, lists the candidate instances (chooser.ts) and builds the forwarded headers.
  *    A new session avoids a slow or overloaded instance (overload/http-windows.ts).
@@ -80,7 +80,7 @@ export { defaultHttpRouting, type HttpRouting } from './routing.ts';
  * The dependencies of the HTTP routing pipeline. `view` and `keys` are functions, so that each request gets their
  * current values.
  */
-export interface HttpPipelineParts extends PoolRouterParts, ObserverParts {
+export interface HttpPipelineParts extends PoolRouterParts, ObserverParts, HttpStages {
   /** Whether this peer is overloaded, so that it rejects requests without a session. */
   readonly isOverloaded?: () => boolean;
   /** The table of long-lived connections. If it is undefined, connections hold no routing key and are never closed. */
@@ -89,8 +89,6 @@ export interface HttpPipelineParts extends PoolRouterParts, ObserverParts {
   readonly polledRooms?: PolledRooms;
   /** The requests that wait for a link. If it is undefined, every request fails over at once. */
   readonly linkWaits?: LinkWaits;
-  /** The stages of the features, in their order. */
-  readonly stages?: readonly HttpStage[];
   /** Returns whole seconds since 1970. */
   readonly epochSeconds: () => number;
   /** The generator of new trace IDs. If it is undefined, `traceparent` is passed on unchanged. */
@@ -177,15 +175,33 @@ export class HttpPipeline {
     return undefined;
   }
 
-  /** Call this once for each request, before {@link decide}; see {@link AccessControl.admit}. */
-  admit(request: ReceivedRequest, remote: HttpRemote): HttpDenial | number | undefined {
-    return remote.internal === undefined ? this.#access.admit(request, remote) : undefined;
+  /** Call this once for each target of a request, before {@link decide}; see {@link AccessControl.admit}. */
+  admit(
+    request: ReceivedRequest,
+    remote: HttpRemote,
+    admitted?: ReceivedRequest,
+  ): HttpDenial | number | undefined {
+    return remote.internal === undefined
+      ? this.#access.admit(request, remote, admitted)
+      : undefined;
+  }
+
+  /** Returns the stage that must decide about a request before {@link decide}, if there is one. */
+  decidingStageFor(request: ReceivedRequest, remote: HttpRemote): DecidingStage | undefined {
+    const stage = this.#parts.decidingStage;
+    if (stage?.isActive !== true || remote.internal !== undefined) return undefined;
+    return needsHttps(request, remote) ? undefined : stage;
+  }
+
+  /** Returns the client's IP address, which trusted proxies may have reported. */
+  clientOf(request: Pick<ReceivedRequest, 'headers' | 'host'>, remote: HttpRemote): string {
+    return trustedClientAddress(request, remote, proxiesOf(this.#parts.routing));
   }
 
   /** Returns the client's address from the headers that an ingress peer has built, for an envelope that lacks it. */
   clientAddressIn(headers: HeaderBlock): string {
     const ingress = { address: '', port: 0, isTls: false, isTrusted: true };
-    return trustedClientAddress({ headers, host: '' }, ingress, proxiesOf(this.#parts.routing));
+    return this.clientOf({ headers, host: '' }, ingress);
   }
 
   /** The number of instances that may receive one request, including the first. */
@@ -239,9 +255,8 @@ export class HttpPipeline {
    * @param hasAsked other peers have already been queried for the issuer of the session ID
    */
   decide(request: KeyedRequest, remote: HttpRemote, hasAsked = false): HttpDecision {
-    if (remote.redirectToHttpsPort !== undefined && !isHttps(request, remote)) {
-      return this.#toHttps(request, remote, remote.redirectToHttpsPort);
-    }
+    if (needsHttps(request, remote))
+      return this.#toHttps(request, remote, remote.redirectToHttpsPort!);
     if (remote.internal !== undefined) return this.#decideInternal(request, remote);
     if (endsHere(request)) return { kind: 'options' };
     const root = this.#routers.roots.of(request);
@@ -250,7 +265,7 @@ export class HttpPipeline {
       this.#parts.counters.count('http_redirects', 'context-root');
       return redirect;
     }
-    const pool = root.pool ?? this.#poolOf(request, remote);
+    const pool = remote.decided?.pool ?? root.pool ?? this.#poolOf(request, remote);
     if (typeof pool !== 'string') return pool;
     const view = viewOfPool(this.#parts.view(), pool);
     if (view === undefined) return { kind: 'unknown-pool', pool };
@@ -349,9 +364,8 @@ export class HttpPipeline {
     if (this.#routers.roots.hidesHost(request)) return true;
     const { paths } = this.#routers.of(pool);
     if (!paths.isPlain && paths.evadesRoot(request, root)) return true;
-    return (
-      pool !== defaultPool && root.pool === undefined && this.#misleadsRules(request, remote, pool)
-    );
+    const isOfRules = pool !== defaultPool && (remote.decided?.pool ?? root.pool) === undefined;
+    return isOfRules && this.#misleadsRules(request, remote, pool);
   }
 
   /** Whether the rules have selected a pool by a path that its servers or its prefixes may read otherwise. */
@@ -401,9 +415,7 @@ export class HttpPipeline {
       keyName,
       visitor,
       clientAddress:
-        sessionKeeperIn(view) === 'module'
-          ? trustedClientAddress(request, remote, proxiesOf(routing))
-          : undefined,
+        sessionKeeperIn(view) === 'module' ? this.clientOf(request, remote) : undefined,
       isRestamped,
       home,
       head: forwardHead(request, remote, routing.viaName, this.#parts),
@@ -590,6 +602,10 @@ export class HttpPipeline {
     const head = forwardHead(request, remote, pseudonym, this.#parts);
     return { kind: 'elsewhere', host, head };
   }
+}
+
+function needsHttps(request: ReceivedRequest, remote: HttpRemote): boolean {
+  return remote.redirectToHttpsPort !== undefined && !isHttps(request, remote);
 }
 
 function withPrefix(route: HttpRoute, prefix: ReplacedPrefix | undefined): HttpRoute {

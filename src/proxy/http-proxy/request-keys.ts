@@ -50,7 +50,7 @@ export class RequestKeys {
     this.#hashBalanceFactor = routing.hashBalanceFactor;
   }
 
-  /** Returns the routing key from a URL parameter, the body or the rules, or undefined if none applies. */
+  /** Returns the routing key from a deciding stage, a URL parameter, the body or the rules, or undefined if none applies. */
   keyOf(
     request: KeyedRequest,
     remote: HttpRemote,
@@ -59,7 +59,9 @@ export class RequestKeys {
     if (this.#latest?.request === request) return this.#latest.key;
     const keys = this.#keys();
     const affinityKey =
-      affinityKeyOf(request.target, this.#affinityKeys) ?? this.#bodyKeyOf(request, root);
+      remote.decided?.key ??
+      affinityKeyOf(request.target, this.#affinityKeys) ??
+      this.#bodyKeyOf(request, root);
     if (affinityKey !== undefined) return this.named(affinityKey);
     if (root.kind !== 'converged' || !keys.hasRules) return undefined;
     const key = keys.http(this.subjectOf(request, remote), remote.address, remote.port);
@@ -167,13 +169,14 @@ export class RequestKeys {
       readonly reason: RoutingReason;
       readonly head: { readonly target: string };
       readonly root: ContextRoot;
+      readonly remote: HttpRemote;
     },
     instance: string,
   ): ConnectionPlace {
-    const { reason, keyDigest, candidates, head, root } = route;
+    const { reason, keyDigest, candidates, head, root, remote } = route;
     const failedOverFrom = candidates[0] === instance ? undefined : candidates[0];
     const isBySession = reason === 'stamp' || reason === 'stamp-key' || reason === 'addressed';
-    const source = isBySession ? this.#keySourceOf(head.target, root) : 'request';
+    const source = isBySession ? this.#keySourceOf(head.target, root, remote) : 'request';
     // A session that has failed over returns to its instance, so its connection must not hold it elsewhere.
     const isHeld = source === 'request' || (source === 'stamp' && failedOverFrom === undefined);
     const digest = isHeld && reason !== 'fallback' ? keyDigest : noDigest;
@@ -186,9 +189,13 @@ export class RequestKeys {
   }
 
   /** Returns where the routing key comes from for a request that was routed by its session. */
-  #keySourceOf(target: string, root: ContextRoot): 'request' | 'stamp' | 'none' {
+  #keySourceOf(
+    target: string,
+    root: ContextRoot,
+    { decided }: HttpRemote,
+  ): 'request' | 'stamp' | 'none' {
     if (!this.holdsKeys(root)) return 'none';
-    if (affinityKeyOf(target, this.#affinityKeys) !== undefined) return 'request';
+    if ((decided?.key ?? affinityKeyOf(target, this.#affinityKeys)) !== undefined) return 'request';
     if (root.kind === 'converged' && this.#keys().hasRules) return 'request';
     const isByAddress = this.overridden(undefined) === 'client-address';
     return this.#hasAddressKeys || isByAddress ? 'none' : 'stamp';

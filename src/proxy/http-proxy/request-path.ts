@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import { unnamedPath } from '../../protocol/dcr/index.ts';
 
 /*
@@ -14,6 +15,8 @@ const authorities = [/^[/\\]{2,}[^/\\]*/, /^\/\/[^/]*/];
 export class RequestPath {
   /** Whether any reading has a `..` segment, and so may lead anywhere. */
   readonly climbs: boolean;
+  /** Whether the readings differ by more than their spelling, so that no single path can stand for them. */
+  readonly isAmbiguous: boolean;
   /** The path decoded, in lower case, and without path parameters, padding, empty segments, `.` segments and a final slash. */
   readonly #lenient: string;
   /** Whether only the beginning of the path is certain. */
@@ -32,6 +35,7 @@ export class RequestPath {
     this.#withoutAuthority = patterns
       .filter((it) => it.test(path))
       .map((it) => new RequestPath(path.replace(it, ''), []));
+    this.isAmbiguous = this.climbs || this.#isOpenEnded || this.#withoutAuthority.length > 0;
   }
 
   /** Whether some server reads this path as the prefix, or as a path below it. */
@@ -43,12 +47,41 @@ export class RequestPath {
 }
 
 function segmentsOf(path: string): string[] {
-  return path
-    .replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+  return lenientSegments(bytesOf(path)).filter((segment) => segment !== '');
+}
+
+/** Decodes the escapes of a path to one character for each byte. */
+function bytesOf(path: string): string {
+  return path.replace(/%([\da-f]{2})/gi, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+}
+
+/** A segment that some server ignores is empty in the result. */
+function lenientSegments(decoded: string): string[] {
+  return decoded
     .toLowerCase()
     .split(/[/\\]/)
     .map((segment) => segment.replace(/[;\0].*/s, '').trim())
-    .filter((segment) => segment !== '' && segment !== '.');
+    .map((segment) => (segment === '.' ? '' : segment));
+}
+
+/** Matches whatever may give a path a second spelling, apart from its case. */
+const respellable = /[%;\\]|\/[/.]/;
+
+/**
+ * Returns one path for all spellings that some server takes as equal, or undefined if the target is ambiguous. `%`, `?`,
+ * `#` and control characters stay escaped, so that the result is not decoded twice if it becomes part of another target.
+ */
+export function normalPath(target: string): string | undefined {
+  const path = target.split('?', 1)[0]!;
+  if (!respellable.test(path)) return path.toLowerCase();
+  const segments = lenientSegments(Buffer.from(bytesOf(path), 'latin1').toString());
+  if (segments.includes('..') || new RequestPath(path).isAmbiguous) return undefined;
+  return segments
+    .join('/')
+    .replace(/\/{2,}/g, '/')
+    .replace(/[%?#\p{Cc}]/gu, (character) => encodeURIComponent(character).toLowerCase());
 }
 
 /** Whether a path has a `..` segment that servers resolve to different paths. The rules resolve it in only one way. */

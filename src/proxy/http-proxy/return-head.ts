@@ -41,11 +41,11 @@ function withListenerRules(
 const contentHeader =
   /^(?:content-(?!security-policy).*|.*cache-control|surrogate-control|expires|etag|last-modified|location|retry-after|set-cookie)$/;
 
-/** Adds the listener's response headers, such as Strict-Transport-Security, to a response that the peer generates. */
+/** Adds the listener's response headers, such as Strict-Transport-Security, to a response that the peer generates, unless it has them. */
 export function ownHead(head: ResponseHead, { responseRules }: HttpRemote): ResponseHead {
   const added = responseRules?.changes
     ?.applyTo(HeaderBlock.empty)
-    .filtered((lower) => !contentHeader.test(lower));
+    .filtered((lower) => !contentHeader.test(lower) && !head.headers.has(lower));
   return added === undefined ? head : { ...head, headers: head.headers.followedBy(added.text) };
 }
 

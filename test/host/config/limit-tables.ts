@@ -36,6 +36,7 @@ import {
 import { concurrencyLimits, queueGrowthLimits } from '../../../src/proxy/overload/http-limits.ts';
 import { acceptLimits, handshakeLogLimits } from '../../../src/host/io/accept/limits.ts';
 import { hepLimits } from '../../../src/host/features/hep/limits.ts';
+import { scriptLimits } from '../../../src/host/features/script/limits.ts';
 import { http2Limits } from '../../../src/host/io/http/limits.ts';
 import { descriptorLimits } from '../../../src/host/io/limits.ts';
 import { sharedQueueLimits, softLimits } from '../../../src/host/io/upstream-http/limits.ts';
@@ -218,6 +219,9 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Request body', bytes(httpLimits.requestBodyBytesMax), 'The request gets 413.', 'http_faults{HTTP_BODY_TOO_LARGE}'],
     ['Request body searched for `jsonKey`', bytes(bodyKeyLimits.bytesMax), 'The request is routed without that key.', 'http_body_keys{size}'],
     [`Memory for searched bodies above ${bytes(httpLimits.replayBytesMax)}`, `${bytes(bodyKeyLimits.bufferedBytesMax)}, shared`, 'Further large requests are routed without that key.', 'http_body_keys{memory}'],
+    ['Requests that wait for the routing script', `${count(scriptLimits.httpWaitingMax)}, shared`, 'The request gets 503.', 'script_runs{full}'],
+    ["Headers in the script's decision", bytes(scriptLimits.httpHeaderBytesMax), 'The request gets 500.', 'script_runs{invalid}'],
+    ["Body of the script's response", bytes(scriptLimits.httpBodyBytesMax), 'The request gets 500.', 'script_runs{invalid}'],
     ['Session ID of `http.sessionIds`', bytes(httpLimits.issuedIdCharactersMax), 'The ID is ignored.', 'http_overlooked{session-id}'],
     ['JSON response searched for a session ID', `${bytes(httpLimits.issuedIdJsonBytesMax)}, or ${bytes(httpLimits.issuedIdBufferBytesMax)} compressed`, 'The rest is forwarded without a search.', 'http_overlooked{response-body}'],
     ['Session IDs remembered by a peer', `at least ${count(httpLimits.issuedIdsRemembered)} used and as many unused`, 'The least recently used IDs are forgotten.'],

@@ -7,6 +7,8 @@ export const script: FeatureDefinition<ScriptRouting> = {
   counters: {
     script_runs: `Runs of the routing script, its failures by cause, and the runs whose claim had no response in time.
       started exception timeout invalid full unclaimed`,
+    script_http_responses: `HTTP responses of the routing script, by class. The metrics of requests and errors omit them.
+      2xx 3xx 4xx 5xx`,
   },
   reasons: {
     sip_drops: ['waiting-for-script', 'script-mismatch'],

@@ -1,4 +1,4 @@
-import type { SipSubject } from '../../../protocol/dcr/subject.ts';
+import type { HttpSubject, SipSubject } from '../../../protocol/dcr/subject.ts';
 
 /* The types of a routing script. `docs/reference/script.md` states the rules behind them. */
 
@@ -6,6 +6,10 @@ import type { SipSubject } from '../../../protocol/dcr/subject.ts';
 export interface RoutingScript {
   /** Decides about a new SIP request. Without a decision, the request goes on unchanged. */
   sip?(request: SipScriptRequest): SipDecision | undefined | PromiseLike<SipDecision | undefined>;
+  /** Decides about an HTTP request. Without a decision, the request goes on unchanged. */
+  http?(
+    request: HttpScriptRequest,
+  ): HttpDecision | undefined | PromiseLike<HttpDecision | undefined>;
   /** Releases connections and timers when a reload has replaced the script, or when the peer stops. */
   close?(): unknown;
 }
@@ -69,4 +73,40 @@ export interface SipForwardDecision {
   readonly key?: string;
   /** The trunks that a server's call tries, in this order. */
   readonly trunks?: readonly string[];
+}
+
+export interface HttpScriptRequest extends HttpSubject {
+  /** The client's IP address, which trusted proxies may have reported. */
+  readonly clientHost: string;
+  /**
+   * The path for comparisons: decoded, in lower case, and without the query, path parameters and repeated slashes. All
+   * spellings that a server may take as equal have the same value. `target` has the client's own spelling.
+   */
+  readonly path: string;
+  /** The Host header in lower case, without a port and a final dot. */
+  readonly host: string;
+  /** The `name` of the listener. */
+  readonly listener: string | undefined;
+  /** Aborts when the client has disconnected or the time is up. */
+  readonly signal: AbortSignal;
+}
+
+export type HttpDecision = HttpResponseDecision | HttpForwardDecision;
+
+/** The peer responds itself. */
+export interface HttpResponseDecision {
+  readonly status: number;
+  readonly headers?: ScriptHeaders;
+  /** It is sent as UTF-8, and as plain text unless `headers` has a Content-Type. */
+  readonly body?: string;
+}
+
+/** The request goes on with these changes, and the rules decide all that they leave open. */
+export interface HttpForwardDecision {
+  /** The new path with its query. It selects the context root again. */
+  readonly target?: string;
+  readonly headers?: ScriptHeaders;
+  readonly pool?: string;
+  /** The routing key. */
+  readonly key?: string;
 }

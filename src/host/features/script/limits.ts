@@ -8,6 +8,12 @@ export const scriptLimits = {
   emergencyMs: 500,
   /** The SIP requests that may wait for the script in one process. Other sources find further room if one has used it up. */
   waitingMax: 1_024,
+  /** The same number for HTTP requests. */
+  httpWaitingMax: 4_096,
+  /** The size of the header lines in an HTTP decision. */
+  httpHeaderBytesMax: 16_384,
+  /** The size of the body of the script's own HTTP response, which is written without back-pressure. */
+  httpBodyBytesMax: 262_144,
   /** The size of a SIP decision as JSON, in which form the peers pass it on. */
   decisionBytesMax: 4_096,
   /** The number of the latest SIP decisions that a process keeps for retransmissions. It keeps up to twice as many. */

@@ -2,6 +2,7 @@ import type { SipEvents } from '../../../proxy/sip-proxy/events.ts';
 import type { Pipeline } from '../../../proxy/sip-proxy/pipeline.ts';
 import type { ClusterNode } from '../../core/cluster-node.ts';
 import type { Feature, FeatureStage } from '../feature.ts';
+import { HttpScriptStage } from './http/stage.ts';
 import type { RoutingScript } from './interface.ts';
 import { ScriptRunner } from './runner.ts';
 import { onWire } from './sip/entry.ts';
@@ -19,6 +20,7 @@ export class ScriptRouting implements Feature {
     create: () => this.#stage,
     createDry: () => undefined,
   };
+  readonly httpDecidingStage: HttpScriptStage;
   readonly observers: readonly Partial<SipEvents>[] = [
     { rejected: (request, rejection) => this.#stage?.rejected(request, rejection) },
   ];
@@ -33,6 +35,12 @@ export class ScriptRouting implements Feature {
     const { dispatcher, world } = node;
     this.#node = node;
     this.runner = new ScriptRunner(world);
+    this.httpDecidingStage = new HttpScriptStage({
+      runner: this.runner,
+      counters: world.counters,
+      script: () => this.#script,
+      timeoutMs: () => node.config.rules.scriptTimeoutMs,
+    });
     dispatcher.answer('claim-script', ({ name, peer }) => {
       const entry = this.#rulings?.grant(name, peer);
       return entry && onWire(entry);

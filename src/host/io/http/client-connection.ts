@@ -20,7 +20,7 @@ import { DirectWriter } from '../node-internals/direct-write.ts';
 import { resetConnection } from '../reset-connection.ts';
 import { atTurnEnd } from '../turn.ts';
 import { ClientExchange } from '../../../proxy/http-proxy/exchange/client-exchange.ts';
-import type { ExchangeHost } from '../../../proxy/http-proxy/exchange/ports.ts';
+import type { ExchangeHost, HttpTimeouts } from '../../../proxy/http-proxy/exchange/ports.ts';
 import { ClientLogin } from './client-login.ts';
 import { type HttpClient, closeOnDefect, type OpenClient } from './client.ts';
 import { type Activity, ConnectionClock } from './connection-clock.ts';
@@ -203,6 +203,10 @@ class ClientConnection implements ExchangeHost, BodySink, HttpClient {
   routed(): void {
     this.#isRouted = true;
     this.#continue();
+  }
+
+  retargeted(request: ReceivedRequest): HttpTimeouts {
+    return this.#clock.restartFor(request);
   }
 
   holdBody(isHeld: boolean): void {

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import type { ReceivedRequest } from '../../../protocol/http/index.ts';
 import { httpLimits } from '../../../protocol/http/limits.ts';
 import type { HttpTimeouts } from '../../../proxy/http-proxy/exchange/ports.ts';
 import { acknowledgedBytes } from './acknowledged-bytes.ts';
@@ -50,6 +51,13 @@ export class ConnectionClock {
       const latestMs = this.#begunMs + this.#context.timeouts.lingerMaxMs;
       this.#deadlineMs = Math.min(latestMs, this.#deadlineMs);
     }
+  }
+
+  /** Restarts the current wait with the timeouts of a request's context root, and returns them. */
+  restartFor(request: ReceivedRequest): HttpTimeouts {
+    this.rootTimeouts = this.#context.timeoutsOf?.(request);
+    if (this.#activity !== undefined) this.#start(this.#activity);
+    return this.rootTimeouts ?? this.#context.timeouts;
   }
 
   /**

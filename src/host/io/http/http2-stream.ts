@@ -9,11 +9,12 @@ import {
   type HttpFault,
   httpFault,
   isFault,
+  type ReceivedRequest,
   type ResponseHead,
 } from '../../../protocol/http/index.ts';
 import type { HttpRemote } from '../../../proxy/http-proxy/forward.ts';
 import { ClientExchange } from '../../../proxy/http-proxy/exchange/client-exchange.ts';
-import type { ExchangeHost } from '../../../proxy/http-proxy/exchange/ports.ts';
+import type { ExchangeHost, HttpTimeouts } from '../../../proxy/http-proxy/exchange/ports.ts';
 import { type Activity, ConnectionClock } from './connection-clock.ts';
 import { rejectUnreadable } from '../../../proxy/http-proxy/exchange/error-response.ts';
 import { receivedHttp2Request, receivedHttp2Trailers } from './http2-request.ts';
@@ -166,6 +167,10 @@ export class Http2Stream implements ExchangeHost, Http2WriterHost {
     this.#flow();
     if (this.#writer?.isFull === true) this.#exchange?.clientFull(true);
     this.progressed();
+  }
+
+  retargeted(request: ReceivedRequest): HttpTimeouts {
+    return this.#clock.restartFor(request);
   }
 
   holdBody(isHeld: boolean): void {

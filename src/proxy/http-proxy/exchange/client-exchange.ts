@@ -19,6 +19,7 @@ import { kindOpenedBy } from '../long-connection.ts';
 import { ownHead, returnHead } from '../return-head.ts';
 import { denials, type HttpDenial } from '../access-control.ts';
 import type { HttpRemote } from '../forward.ts';
+import type { StageChanges, StageVerdict } from '../stage.ts';
 import type { BodyKeySearch, KeyedRequest } from './body-key-search.ts';
 import type { HttpEnd } from '../../../observability/diagnostics/logs/http-access-log.ts';
 import { DeferredRouting, type RoutingOwner } from './deferred-routing.ts';
@@ -37,8 +38,8 @@ import type { ClientWriter, ExchangeHost, HttpTimeouts } from './ports.ts';
 /*
  * Proxies one HTTP request at the ingress peer, for both HTTP/1.1 and HTTP/2 clients.
  *
- * 1. `start` asks the pipeline where the request goes, if necessary after an ENUM lookup, a query to the other peers or
- *    a search of the body (deferred-routing.ts).
+ * 1. `start` asks the pipeline where the request goes, if necessary after a deciding stage, an ENUM lookup, a query to
+ *    the other peers or a search of the body (deferred-routing.ts).
  * 2. The delivery tries the candidate instances in order, and retries the request if it may (delivery.ts).
  * 3. `requestData` and `requestEnd` stream the request body to the server, and `head`, `data` and `end` stream the
  *    response to the client, both with back-pressure. After a 101 response, the same methods carry the tunnel.
@@ -64,6 +65,10 @@ const tunnelEnds = {
 };
 
 const twoKeys: HttpDenial = { kind: 'denied', reason: 'routing-key' };
+
+function deadlineOf({ requestMs }: HttpTimeouts, nowMs: number): number {
+  return requestMs === 0 ? Infinity : nowMs + requestMs;
+}
 
 /** One request and its response, from the routing decision to the last byte. */
 export class ClientExchange implements DeliveryOwner, RoutingOwner {
@@ -99,7 +104,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     this.#remote = rules === undefined ? host.remote : rules(host.remote, request);
     this.#observer = pipeline.observer(request, this.#remote);
     this.#delivery = new Delivery(this, host, this.#observer);
-    this.#deadlineMs = timeouts.requestMs === 0 ? Infinity : nowMs + timeouts.requestMs;
+    this.#deadlineMs = deadlineOf(timeouts, nowMs);
     retries.countRequest(nowMs);
   }
 
@@ -118,6 +123,43 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
     const admitted = pipeline.admit(this.request, this.#remote);
     if (typeof admitted === 'object') return this.#deny(admitted);
     this.#bodyBytesLeft = admitted;
+    const stage = pipeline.decidingStageFor(this.request, this.#remote);
+    if (stage === undefined) this.decide();
+    else this.#defer().consult(stage, this.request, this.#remote);
+  }
+
+  stageDecided(verdict: StageVerdict): void {
+    switch (verdict.kind) {
+      case 'unchanged':
+        return this.decide();
+      case 'changes':
+        return this.#change(verdict);
+      case 'response':
+        this.#observer.isCounted = false;
+        return this.#respond(verdict.response, 'cancelled', verdict.cause);
+      case 'failure':
+        return this.#rejectQuietly(verdict.status, verdict.cause);
+      case 'denied':
+        return this.#deny(verdict);
+    }
+  }
+
+  /** A new target selects the context root again, with its header rules, timeouts and access rules. */
+  #change({ request, decided }: StageChanges): void {
+    const { pipeline, rules, nowMs } = this.#host.context;
+    const former = this.request;
+    const isRetargeted = request.target !== former.target;
+    const remote = isRetargeted ? rules?.(this.#host.remote, request) : undefined;
+    this.request = request;
+    this.#remote = { ...(remote ?? this.#remote), decided };
+    this.#observer.changed(this.#remote);
+    if (isRetargeted) {
+      const admitted = pipeline.admit({ ...former, target: request.target }, this.#remote, former);
+      if (typeof admitted === 'object') return this.#deny(admitted);
+      if (admitted !== undefined)
+        this.#bodyBytesLeft = Math.min(admitted, this.#bodyBytesLeft ?? Infinity);
+      this.#deadlineMs = deadlineOf(this.#host.retargeted(request), nowMs);
+    }
     this.decide();
   }
 

@@ -1,20 +1,25 @@
+import type { ReceivedRequest } from '../../../protocol/http/index.ts';
 import { httpLimits } from '../../../protocol/http/limits.ts';
 import type { PendingKey } from '../../../cluster/routing/routing-key.ts';
 import type { PendingIssuer } from '../choice.ts';
+import type { HttpRemote } from '../forward.ts';
+import type { DecidingStage, StageVerdict } from '../stage.ts';
 import type { BodyKeySearch, KeyedRequest } from './body-key-search.ts';
 import type { ExchangeHost } from './ports.ts';
 
 /** The exchange whose routing decision is deferred. */
 export interface RoutingOwner {
   decide(): void;
+  stageDecided(verdict: StageVerdict): void;
   bodySearched(request: KeyedRequest, body: Buffer): void;
   fail(status: number): void;
   guard(step: () => void): void;
 }
 
 /**
- * Obtains what the pipeline lacks to route a request, and then lets the exchange decide again: the result of an ENUM
- * lookup, the instance that issued a session ID, or the routing key in the body. Only such requests have this object.
+ * Obtains what the pipeline lacks to route a request, and then lets the exchange decide again: the verdict of a deciding
+ * stage, the result of an ENUM lookup, the instance that issued a session ID, or the routing key in the body.
+ * Only such requests have this object.
  */
 export class DeferredRouting {
   /** Whether the other peers were already queried for the instance that issued the request's session ID. */
@@ -26,11 +31,21 @@ export class DeferredRouting {
   readonly #clientAddress: string;
   #lookups = 0;
   #search: BodyKeySearch | undefined;
+  #abandonStage: (() => void) | undefined;
 
   constructor(owner: RoutingOwner, host: ExchangeHost, clientAddress: string) {
     this.#owner = owner;
     this.#host = host;
     this.#clientAddress = clientAddress;
+  }
+
+  /** The connection reads no body before the request is routed, so the client gets back-pressure during the wait. */
+  consult(stage: DecidingStage, request: ReceivedRequest, remote: HttpRemote): void {
+    const client = this.#host.context.pipeline.clientOf(request, remote);
+    this.#abandonStage = stage.start(request, remote, client, (verdict) => {
+      this.#abandonStage = undefined;
+      this.#owner.guard(() => this.#owner.stageDecided(verdict));
+    });
   }
 
   /**
@@ -69,8 +84,10 @@ export class DeferredRouting {
     this.#owner.bodySearched(request, body);
   }
 
-  /** Returns the memory of the searched body to its quota, once no retry needs the body. */
+  /** Ends the wait for a stage, and returns the memory of the searched body to its quota. No retry may follow. */
   release(): void {
+    this.#abandonStage?.();
+    this.#abandonStage = undefined;
     this.#search?.release();
   }
 }

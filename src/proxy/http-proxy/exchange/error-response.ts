@@ -1,4 +1,5 @@
 import {
+  type BodyFraming,
   fieldLines,
   HeaderBlock,
   type ResetCode,
@@ -11,13 +12,23 @@ import type { ClientWriter, ExchangeHost } from './ports.ts';
 /** The reason phrases of responses that the ingress peer generates. These responses reveal no internal details. */
 const texts: Readonly<Record<number, string>> = {
   200: 'OK',
+  201: 'Created',
+  202: 'Accepted',
+  204: 'No Content',
   301: 'Moved Permanently',
+  302: 'Found',
+  303: 'See Other',
+  304: 'Not Modified',
   307: 'Temporary Redirect',
   308: 'Permanent Redirect',
   400: 'Bad Request',
+  401: 'Unauthorized',
   403: 'Forbidden',
   404: 'Not Found',
+  405: 'Method Not Allowed',
   408: 'Request Timeout',
+  409: 'Conflict',
+  410: 'Gone',
   413: 'Content Too Large',
   414: 'URI Too Long',
   417: 'Expectation Failed',
@@ -81,14 +92,16 @@ function ownResponse(status: number, lines: string, cause = ''): OwnResponse {
   return textResponse(status, `${status} ${texts[status] ?? 'Error'}${detail}\n`, lines);
 }
 
+/** @param lines additional header lines, each with CRLF. They may name another Content-Type than plain text. */
 export function textResponse(status: number, text: string, lines = ''): OwnResponse {
-  const reason = texts[status] ?? 'Error';
+  const reason = texts[status] ?? (status < 400 ? '' : 'Error');
   const body = Buffer.from(text);
-  const headers = plainText.followedBy(lines);
-  return {
-    head: { status, reason, headers, framing: { kind: 'length', bytes: body.length } },
-    body,
-  };
+  const given = HeaderBlock.checked(lines);
+  const headers = text === '' || given.has('content-type') ? given : plainText.joinedWith(given);
+  // The Content-Length of a 304 would describe the stored response (RFC 9110 section 8.6).
+  const framing: BodyFraming =
+    status === 304 ? { kind: 'none' } : { kind: 'length', bytes: body.length };
+  return { head: { status, reason, headers, framing }, body };
 }
 
 /**

@@ -10,7 +10,7 @@ import {
 import { httpTimeouts } from '../../../protocol/http/limits.ts';
 import type { HttpRemote } from '../forward.ts';
 import { ClientExchange } from './client-exchange.ts';
-import type { ClientWriter, ExchangeContext, ExchangeHost } from './ports.ts';
+import type { ClientWriter, ExchangeContext, ExchangeHost, HttpTimeouts } from './ports.ts';
 
 /** The largest piece of a request body that is sent at once, so that a pause takes effect soon. */
 const pieceBytes = 16_384;
@@ -152,6 +152,10 @@ export class MemoryConnection implements ExchangeHost, ClientWriter {
   routed(): void {
     this.#isRouted = true;
     this.#sendBody();
+  }
+
+  retargeted(): HttpTimeouts {
+    return this.context.timeouts;
   }
 
   holdBody(isHeld: boolean): void {

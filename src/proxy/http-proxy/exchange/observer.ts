@@ -68,6 +68,11 @@ export class ExchangeObserver {
     this.#beganMs = parts.windows.now();
   }
 
+  /** Records the listener's rules for a request that a stage has changed. The records keep the path that the client has sent. */
+  changed(remote: HttpRemote): void {
+    this.#remote = remote;
+  }
+
   requestData(bytes: number): void {
     this.#requestBytes += bytes;
   }

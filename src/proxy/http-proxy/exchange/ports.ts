@@ -5,6 +5,7 @@ import type { httpTimeouts } from '../../../protocol/http/limits.ts';
 import type {
   HeaderBlock,
   HeaderList,
+  ReceivedRequest,
   RequestHead,
   RequestReceiver,
   ResponseHead,
@@ -95,6 +96,8 @@ export interface ExchangeHost {
   readonly remote: HttpRemote;
   /** Starts reading the request body, because an instance has accepted the request or the routing key is in the body. */
   routed(): void;
+  /** Applies the timeouts of the context root of a request's new target, and returns them. */
+  retargeted(request: ReceivedRequest): HttpTimeouts;
   /** Pauses or resumes reading the request body. */
   holdBody(isHeld: boolean): void;
   /** Updates the timeout of the client's connection or stream after the exchange has made progress. */

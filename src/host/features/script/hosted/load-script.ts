@@ -24,7 +24,9 @@ export async function loadScript(file: string, running?: LoadedScript): Promise<
   const script = (await import(url.href).catch((error: unknown) => {
     throw new Error(`${file}: the routing script cannot be loaded: ${String(error)}`);
   })) as RoutingScript;
-  if (typeof script.sip !== 'function')
-    throw new Error(`${file}: the module is no routing script; it must export the function sip`);
+  if (typeof script.sip !== 'function' && typeof script.http !== 'function')
+    throw new Error(
+      `${file}: the module is no routing script; it must export the function sip or http`,
+    );
   return { script, digest };
 }
