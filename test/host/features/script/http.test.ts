@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHook } from 'node:async_hooks';
 import { once } from 'node:events';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
 import { connect } from 'node:http2';
 import { createConnection } from 'node:net';
@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
+import { acme } from '../../../../src/host/features/acme/index.ts';
 import { script } from '../../../../src/host/features/script/index.ts';
 import { scriptLimits } from '../../../../src/host/features/script/limits.ts';
 import type { HttpScriptRequest } from '../../../../src/index.ts';
@@ -112,6 +113,29 @@ describe('an HTTP script in a simulated cluster', () => {
     assert.equal(runs.length, 0);
   });
 
+  it('does not see an ACME challenge', () => {
+    const { site, runs } = simulated(() => ({ status: 403 }));
+    const { features } = site.cluster.peer('p1').core;
+    features.of(acme).certificates = { challengeResponse: () => 'proof' };
+    assert.equal(site.fetch('p1', '/.well-known/acme-challenge/a').status, 200);
+    assert.equal(runs.length, 0);
+  });
+
+  it("leaves the client's path in the access log, also with its own response", () => {
+    const { site } = simulated(
+      ({ path }) => (path === '/old' ? { target: '/page' } : { status: 410 }),
+      {
+        config: () => ({ log: { access: 'stdout' } }),
+      },
+    );
+    for (const target of ['/old', '/gone']) site.fetch('p1', target);
+    const lines = site.cluster.peer('p1').records.map(({ path, status }) => [path, status]);
+    assert.deepEqual(lines, [
+      ['/old', 200],
+      ['/gone', 410],
+    ]);
+  });
+
   it('creates no promise if it awaits nothing', () => {
     const { site } = simulated(() => ({ status: 204 }));
     let promises = 0;
@@ -165,6 +189,7 @@ describe('an HTTP script in a simulated cluster', () => {
       'Upgrade',
       'Expect',
       'X-Forwarded-For',
+      'X-Forwarded-Ssl',
       'Client-Cert',
       'Proxy-Beroute',
     ];
@@ -212,9 +237,7 @@ const rules = `<user-centric-rules><http-pools>
 /** Starts a real peer with one server in the default pool and one in the pool `gold`. Its script calls `site.http`. */
 async function realSite(t: TestContext) {
   const folder = await mkdtemp(join(tmpdir(), 'sailring-script-'));
-  const [file, scriptFile, access] = ['rules.xml', 'route.mjs', 'access.log'].map((it) =>
-    join(folder, it),
-  ) as [string, string, string];
+  const [file, scriptFile] = [join(folder, 'rules.xml'), join(folder, 'route.mjs')];
   await writeFile(file, rules);
   await writeFile(
     scriptFile,
@@ -259,7 +282,6 @@ async function realSite(t: TestContext) {
   const peer = await startPeerHere(t, 'p1', {
     application: undefined,
     admin: { token },
-    log: { access },
     rules: { file, script: scriptFile, scriptTimeoutMs: 8_000 },
     instances: { list: [await server('plain'), await server('golden', 'gold')] },
     http: {
@@ -268,6 +290,7 @@ async function realSite(t: TestContext) {
         {
           address: '127.0.0.1',
           port,
+          http2: true,
           requestHeaders: { set: { 'X-Site': 'configured', 'X-Gone': 'configured' } },
           responseHeaders: { set: { 'X-Frame-Options': 'DENY', 'X-Own': 'configured' } },
         },
@@ -294,7 +317,6 @@ async function realSite(t: TestContext) {
     port,
     redirectingPort,
     runs,
-    access,
     use(next: Http): void {
       http = next;
       runs.length = 0;
@@ -323,39 +345,33 @@ it('an HTTP script at a real peer', async (t) => {
     return client;
   };
 
-  await t.test(
-    'responds, which the trace and the access log show, but no metric of errors',
-    async () => {
-      const errors = async () =>
-        (await site.admin('/metrics'))
-          .split('\n')
-          .filter((it) => /http_errors|5xx/.test(it) && !it.includes('script_'));
-      const before = await errors();
-      const headers = {
-        'Content-Type': 'text/html',
-        'Set-Cookie': ['a=1', 'b=2'],
-        'X-Own': 'script',
-      };
-      site.use(() => ({ status: 503, headers, body: 'geschlossen ✓' }));
-      const response = await fetch(`${url}/maintenance`);
-      assert.deepEqual([response.status, await response.text()], [503, 'geschlossen ✓']);
-      assert.deepEqual(
-        ['content-type', 'set-cookie', 'x-own', 'x-frame-options'].map((it) =>
-          response.headers.get(it),
-        ),
-        ['text/html', 'a=1, b=2', 'script', 'DENY'],
-      );
-      assert.deepEqual(await errors(), before);
-      assert.match(await site.admin('/metrics'), /script_http_responses_total\{.*"5xx"\} 1/);
-      assert.match(
-        await site.admin('/trace?last=60000'),
-        /maintenance[^}]*"script"|"script"[^}]*maintenance/,
-      );
-      await asked(async () =>
-        /maintenance.*"status":503/.test(await readFile(site.access, 'utf8')),
-      );
-    },
-  );
+  await t.test('responds, which the trace shows, but no metric of errors', async () => {
+    const errors = async () =>
+      (await site.admin('/metrics'))
+        .split('\n')
+        .filter((it) => /http_errors|5xx/.test(it) && !it.includes('script_'));
+    const before = await errors();
+    const headers = {
+      'Content-Type': 'text/html',
+      'Set-Cookie': ['a=1', 'b=2'],
+      'X-Own': 'script',
+    };
+    site.use(() => ({ status: 503, headers, body: 'geschlossen ✓' }));
+    const response = await fetch(`${url}/maintenance`);
+    assert.deepEqual([response.status, await response.text()], [503, 'geschlossen ✓']);
+    assert.deepEqual(
+      ['content-type', 'set-cookie', 'x-own', 'x-frame-options'].map((it) =>
+        response.headers.get(it),
+      ),
+      ['text/html', 'a=1, b=2', 'script', 'DENY'],
+    );
+    assert.deepEqual(await errors(), before);
+    assert.match(await site.admin('/metrics'), /script_http_responses_total\{.*"5xx"\} 1/);
+    assert.match(
+      await site.admin('/trace?last=60000'),
+      /maintenance[^}]*"script"|"script"[^}]*maintenance/,
+    );
+  });
 
   await t.test(
     'comes after the access rules and the redirect to HTTPS, and not in explain',
@@ -392,7 +408,7 @@ it('an HTTP script at a real peer', async (t) => {
       ]),
       [
         ['a.example', '127.0.0.1', '127.0.0.1', undefined, undefined],
-        ['a.example', '192.0.2.1', '192.0.2.1, 127.0.0.2', 'root', undefined],
+        ['a.example', '192.0.2.1', '192.0.2.1, 127.0.0.2', 'root', ':AA==:'],
       ],
     );
   });

@@ -26,7 +26,7 @@ export const ambiguous: StageVerdict = { kind: 'denied', reason: 'path' };
 
 /** The peer reads or writes these request headers itself. */
 const ofPeer =
-  /^(?:host|expect|max-forwards|via|forwarded|x-forwarded-(?:for|proto|host|port)|x-real-ip|client-cert(?:-chain)?|proxy)$/u;
+  /^(?:host|expect|max-forwards|via|forwarded|x-forwarded-(?:for|proto|scheme|ssl|host|port)|x-real-ip|client-cert(?:-chain)?|proxy)$/u;
 
 /** A response with one of these statuses has no content (RFC 9110 sections 15.3.5, 15.3.6 and 15.4.5). */
 const bareStatuses: ReadonlySet<number> = new Set([204, 205, 304]);
