@@ -1,3 +1,4 @@
+import { pathRedactor } from '../../../proxy/http-proxy/issuers/id-rules.ts';
 import type { SipEvents } from '../../../proxy/sip-proxy/events.ts';
 import type { Pipeline } from '../../../proxy/sip-proxy/pipeline.ts';
 import type { ClusterNode } from '../../core/cluster-node.ts';
@@ -38,6 +39,7 @@ export class ScriptRouting implements Feature {
     this.httpDecidingStage = new HttpScriptStage({
       runner: this.runner,
       counters: world.counters,
+      redact: pathRedactor(node.config.http.sessionIds),
       script: () => this.#script,
       timeoutMs: () => node.config.rules.scriptTimeoutMs,
     });

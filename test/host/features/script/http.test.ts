@@ -136,6 +136,16 @@ describe('an HTTP script in a simulated cluster', () => {
     ]);
   });
 
+  it('logs a failure with the path, but without its parameters and query', (t) => {
+    const { site } = simulated(() => assert.fail());
+    const warn = t.mock.method(site.cluster.peer('p1').core.world.log, 'warn');
+    site.fetch('p1', '/cart;jsessionid=secret?token=secret');
+    assert.partialDeepStrictEqual(warn.mock.calls[0]!.arguments[0], {
+      path: '/cart',
+      failure: 'exception',
+    });
+  });
+
   it('creates no promise if it awaits nothing', () => {
     const { site } = simulated(() => ({ status: 204 }));
     let promises = 0;

@@ -1,5 +1,7 @@
 import { queryParameter } from '../../../../cluster/routing/query-string.ts';
 import { httpSubject } from '../../../../cluster/routing/rule-subjects.ts';
+import { clipped } from '../../../../observability/diagnostics/logs/line.ts';
+import { shownPath } from '../../../../observability/diagnostics/trace/http-trace-buffer.ts';
 import { hostOf, type HttpSubject } from '../../../../protocol/dcr/index.ts';
 import {
   endToEndRequestHeaders,
@@ -10,6 +12,9 @@ import {
 import { hopOf, type HttpRemote } from '../../../../proxy/http-proxy/forward.ts';
 import type { HttpScriptRequest } from '../interface.ts';
 import type { RunSubject } from '../runner.ts';
+
+/** Removes session IDs from a path for the log. It is undefined if no path has one. */
+export type RedactPath = ((path: string) => string) | undefined;
 
 /** A request as the script reads it. Its functions are bound, so that a script may destructure them. */
 export class ShownRequest implements HttpScriptRequest, RunSubject {
@@ -25,10 +30,17 @@ export class ShownRequest implements HttpScriptRequest, RunSubject {
   readonly parameter = (name: string): string | undefined => queryParameter(this.target, name);
   readonly #request: ReceivedRequest;
   readonly #remote: HttpRemote;
+  readonly #redact: RedactPath;
   #knownSubject: HttpSubject | undefined;
   #controller: AbortController | undefined;
 
-  constructor(request: ReceivedRequest, remote: HttpRemote, client: string, path: string) {
+  constructor(
+    request: ReceivedRequest,
+    remote: HttpRemote,
+    client: string,
+    path: string,
+    redact: RedactPath,
+  ) {
     this.method = request.method;
     this.target = request.target;
     this.path = path;
@@ -36,6 +48,7 @@ export class ShownRequest implements HttpScriptRequest, RunSubject {
     this.listener = remote.listener;
     this.#request = request;
     this.#remote = remote;
+    this.#redact = redact;
   }
 
   get host(): string {
@@ -46,10 +59,17 @@ export class ShownRequest implements HttpScriptRequest, RunSubject {
     return (this.#controller ??= new AbortController()).signal;
   }
 
-  /** The path is left out, because it may contain a session ID that only the trace and the access log can remove. */
   describe(): object {
     const { method, host, clientHost: client, listener } = this;
-    return { method, host, client, listener, requestId: this.#remote.requestId };
+    const path = clipped(shownPath(this.target, this.#redact));
+    return {
+      method,
+      host: clipped(host),
+      path,
+      client,
+      listener,
+      requestId: this.#remote.requestId,
+    };
   }
 
   abort(): void {

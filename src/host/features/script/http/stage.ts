@@ -7,12 +7,13 @@ import type { DecidingStage, StageVerdict } from '../../../../proxy/http-proxy/s
 import type { RoutingScript } from '../interface.ts';
 import { scriptLimits } from '../limits.ts';
 import type { ScriptRunner } from '../runner.ts';
-import { ShownRequest } from './shown-request.ts';
+import { ShownRequest, type RedactPath } from './shown-request.ts';
 import { ambiguous, verdictOf } from './verdict.ts';
 
 export interface HttpStageParts {
   readonly runner: ScriptRunner;
   readonly counters: Counters;
+  readonly redact: RedactPath;
   readonly script: () => RoutingScript | undefined;
   readonly timeoutMs: () => number;
 }
@@ -39,11 +40,11 @@ export class HttpScriptStage implements DecidingStage {
     client: string,
     done: (verdict: StageVerdict) => void,
   ): (() => void) | undefined {
-    const { runner, counters, script, timeoutMs } = this.#parts;
+    const { runner, counters, redact, script, timeoutMs } = this.#parts;
     const path = normalPath(request.target);
     // A URL parser decodes the escapes in a host, so such a host would evade a comparison as a path could.
     if (path === undefined || request.host.includes('%')) return void done(ambiguous);
-    const shown = new ShownRequest(request, remote, client, path);
+    const shown = new ShownRequest(request, remote, client, path, redact);
     const place = this.#waiting.reserve(client);
     if (place === undefined) {
       runner.failed(shown, 'full', `${this.#waiting.count} requests are waiting for it already`);
