@@ -265,7 +265,7 @@ export class HttpPipeline {
       this.#parts.counters.count('http_redirects', 'context-root');
       return redirect;
     }
-    const pool = remote.decided?.pool ?? root.pool ?? this.#poolOf(request, remote);
+    const pool = fixedPoolOf(remote, root) ?? this.#poolOf(request, remote);
     if (typeof pool !== 'string') return pool;
     const view = viewOfPool(this.#parts.view(), pool);
     if (view === undefined) return { kind: 'unknown-pool', pool };
@@ -364,7 +364,7 @@ export class HttpPipeline {
     if (this.#routers.roots.hidesHost(request)) return true;
     const { paths } = this.#routers.of(pool);
     if (!paths.isPlain && paths.evadesRoot(request, root)) return true;
-    const isOfRules = pool !== defaultPool && (remote.decided?.pool ?? root.pool) === undefined;
+    const isOfRules = pool !== defaultPool && fixedPoolOf(remote, root) === undefined;
     return isOfRules && this.#misleadsRules(request, remote, pool);
   }
 
@@ -602,6 +602,11 @@ export class HttpPipeline {
     const head = forwardHead(request, remote, pseudonym, this.#parts);
     return { kind: 'elsewhere', host, head };
   }
+}
+
+/** Returns the pool of a deciding stage or of the context root, or undefined if the rules select it. */
+function fixedPoolOf({ decided }: HttpRemote, root: ResolvedRoot): string | undefined {
+  return decided?.pool ?? root.pool;
 }
 
 function needsHttps(request: ReceivedRequest, remote: HttpRemote): boolean {

@@ -87,6 +87,11 @@ export interface HttpScriptRequest extends HttpSubject {
   readonly host: string;
   /** The `name` of the listener. */
   readonly listener: string | undefined;
+  /** These functions are bound, so a script may destructure them. */
+  readonly header: (name: string) => string | undefined;
+  readonly headers: (name: string) => readonly string[];
+  readonly parameter: (name: string) => string | undefined;
+  readonly cookie: (name: string) => string | undefined;
   /** Aborts when the client has disconnected or the time is up. */
   readonly signal: AbortSignal;
 }

@@ -282,7 +282,7 @@ async function realSite(t: TestContext) {
       (origin) =>
         origin.on('upgrade', ({ headers }, socket) =>
           socket.end(
-            `HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nuser ${headers['x-user']}.`,
+            `HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nuser ${String(headers['x-user'])}.`,
           ),
         ),
     );
@@ -536,10 +536,13 @@ it('an HTTP script at a real peer', async (t) => {
       path === '/wait' ? never() : turn(path === '/old' ? { target: '/new' } : { status: 304 }),
     );
     const session = connect(url);
-    t.after(() => session.destroy());
+    t.after(() => {
+      session.destroy();
+    });
     const waiting = session.request({ ':path': '/wait' });
-    const [{ ':status': status }] = await once(session.request({ ':path': '/cached' }), 'response');
-    assert.equal(status, 304);
+    assert.partialDeepStrictEqual(await once(session.request({ ':path': '/cached' }), 'response'), [
+      { ':status': 304 },
+    ]);
     const text = (
       await session.request({ ':path': '/old', ':method': 'POST' }).end('abc').toArray()
     ).join('');

@@ -43,12 +43,16 @@ export class HttpScriptStage implements DecidingStage {
     const { runner, counters, redact, script, timeoutMs } = this.#parts;
     const path = normalPath(request.target);
     // A URL parser decodes the escapes in a host, so such a host would evade a comparison as a path could.
-    if (path === undefined || request.host.includes('%')) return void done(ambiguous);
+    if (path === undefined || request.host.includes('%')) {
+      done(ambiguous);
+      return undefined;
+    }
     const shown = new ShownRequest(request, remote, client, path, redact);
     const place = this.#waiting.reserve(client);
     if (place === undefined) {
       runner.failed(shown, 'full', `${this.#waiting.count} requests are waiting for it already`);
-      return void done(full);
+      done(full);
+      return undefined;
     }
     const abandon = runner.start({
       subject: shown,
