@@ -37,6 +37,12 @@ function withListenerRules(
   return { ...head, headers };
 }
 
+/** A complete response that the peer generates itself. */
+export interface OwnResponse {
+  readonly head: ResponseHead;
+  readonly body: Buffer;
+}
+
 /** Matches the headers that are meant for the application's content. With them, an error could be cached or misread. */
 const contentHeader =
   /^(?:content-(?!security-policy).*|.*cache-control|surrogate-control|expires|etag|last-modified|location|retry-after|set-cookie)$/;

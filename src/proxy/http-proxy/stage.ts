@@ -1,7 +1,7 @@
 import type { ReceivedRequest } from '../../protocol/http/index.ts';
 import type { HttpDenial } from './access-control.ts';
-import type { OwnResponse } from './exchange/error-response.ts';
 import type { Decided, HttpRemote } from './forward.ts';
+import type { OwnResponse } from './return-head.ts';
 
 /** A plain-text response that the peer sends itself. */
 export interface StageResponse {

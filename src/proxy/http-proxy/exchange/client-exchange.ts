@@ -16,7 +16,7 @@ import type { BodyReader } from '../issuers/body-reader.ts';
 import type { HttpDecision } from '../pipeline.ts';
 import type { HttpAttempts } from '../attempts.ts';
 import { kindOpenedBy } from '../long-connection.ts';
-import { ownHead, returnHead } from '../return-head.ts';
+import { ownHead, type OwnResponse, returnHead } from '../return-head.ts';
 import { denials, type HttpDenial } from '../access-control.ts';
 import type { HttpRemote } from '../forward.ts';
 import type { StageChanges, StageVerdict } from '../stage.ts';
@@ -27,7 +27,6 @@ import { Delivery, type DeliveryOwner } from './delivery.ts';
 import {
   continueHead,
   errorResponse,
-  type OwnResponse,
   redirectResponse,
   statusOfReset,
   textResponse,

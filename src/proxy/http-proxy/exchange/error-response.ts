@@ -6,7 +6,7 @@ import {
   type ResponseHead,
 } from '../../../protocol/http/index.ts';
 import type { HttpRedirect } from '../redirect.ts';
-import { ownHead } from '../return-head.ts';
+import { ownHead, type OwnResponse } from '../return-head.ts';
 import type { ClientWriter, ExchangeHost } from './ports.ts';
 
 /** The reason phrases of responses that the ingress peer generates. These responses reveal no internal details. */
@@ -61,12 +61,6 @@ export const continueHead: ResponseHead = {
 };
 
 const plainText = HeaderBlock.of([['Content-Type', 'text/plain; charset=utf-8']]);
-
-/** A complete response that the peer generates itself. */
-export interface OwnResponse {
-  readonly head: ResponseHead;
-  readonly body: Buffer;
-}
 
 /**
  * Builds a plain-text error response.
