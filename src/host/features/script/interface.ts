@@ -35,7 +35,10 @@ export interface SipScriptRequest extends Omit<SipSubject, 'prefixDigitsMin'> {
   /** Aborts when the call is cancelled or the time is up. */
   readonly signal: AbortSignal;
   /** Returns the request's answer to a `challenge` for this realm, unless it has none or its nonce has expired. */
-  login(realm: string): SipLogin | undefined;
+  readonly login: (realm: string) => SipLogin | undefined;
+  /** These functions are bound, so a script may destructure them. */
+  readonly header: (name: string) => string | undefined;
+  readonly headers: (name: string) => readonly string[];
 }
 
 export interface SipLogin {

@@ -24,7 +24,7 @@ export interface LoginParts extends Pick<PipelineOptions, 'events' | 'stamper'> 
   readonly clocks: NonceClocks;
 }
 
-/** A request as the script reads it. Like the rules, the script does not see the headers that the peer removes. */
+/** A request as the script reads it. Like the rules, the script does not see the headers that the peer removes. Its functions are bound, so that a script may destructure them. */
 export class ShownRequest implements SipScriptRequest, RunSubject {
   readonly method: string;
   readonly requestUri: string;
@@ -33,6 +33,9 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
   readonly transport: string;
   readonly trunk: string | undefined;
   readonly server: string | undefined;
+  readonly header = (name: string): string | undefined => this.#subject.header(name);
+  readonly headers = (name: string): readonly string[] => this.#subject.headers(name);
+  readonly login = (realm: string): SipLogin | undefined => this.#login(realm);
   readonly #subject: RuleSubject;
   readonly #parts: LoginParts;
   #controller: AbortController | undefined;
@@ -79,16 +82,8 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
     return (this.#controller ??= new AbortController()).signal;
   }
 
-  header(name: string): string | undefined {
-    return this.#subject.header(name);
-  }
-
-  headers(name: string): readonly string[] {
-    return this.#subject.headers(name);
-  }
-
   /** Without a valid nonce the source is unproven and cannot be banned, so no password is checked. */
-  login(realm: string): SipLogin | undefined {
+  #login(realm: string): SipLogin | undefined {
     const { request } = this.#subject;
     const { stamper, events, clocks } = this.#parts;
     const presented = this.#credentials(realm);
