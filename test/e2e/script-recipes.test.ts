@@ -95,10 +95,12 @@ it('The recipes of the guide do what it says', async (t) => {
     if (url !== '/user') return response.end(`page for ${String(headers['x-user'])}`);
     return response.writeHead(headers.cookie === 'id=7' ? 200 : 401).end('bob');
   }).listen(0, address);
-  t.after(() => web.close().closeAllConnections());
+  t.after(() => {
+    web.close().closeAllConnections();
+  });
   await once(web, 'listening');
   const webAddress = `${address}:${(web.address() as AddressInfo).port}`;
-  const files = recipes.map((name) => [
+  const files = recipes.map((name): [string, string] => [
     `${name}.ts`,
     guide.file(`${name}.ts`).replace('127.0.0.1:9000', webAddress),
   ]);
@@ -185,10 +187,13 @@ it('The gateway example routes by source and port, and closes while its database
   const server = await database(t, /CREATE TABLE.*/u.exec(text)![0]);
   const [main, nat, ...ports] = (await freeSipPorts(6)) as [number, number, ...number[]];
   await runKamailio(t, ports[3]!, mirror(ports));
-  const { sip, instances } = parse(text);
+  const { sip, instances } = parse(text) as {
+    sip: { listeners: object[] };
+    instances: { list: { sip: string }[] };
+  };
   for (const [at, port] of [main, nat].entries())
-    Object.assign(sip.listeners[at], { address, port });
-  for (const [at, port] of ports.entries()) instances.list[at].sip = `${address}:${port}`;
+    Object.assign(sip.listeners[at]!, { address, port });
+  for (const [at, port] of ports.entries()) instances.list[at]!.sip = `${address}:${port}`;
   const config = {
     rules: { script: join(example, 'route.ts'), file: join(example, 'rules.xml') },
     sip: { ...sip, internal: { address, port: 0 } },

@@ -406,12 +406,11 @@ export class Decider {
    * Whether the chosen instance can be used without querying the transaction directory. That is the case if every peer
    * would choose this instance, or if the directory has already been queried.
    */
-  #isCertain({ message, lookedUp, queuedSinceMs, decided }: SipRequest, located: Located): boolean {
+  #isCertain(request: SipRequest, located: Located): boolean {
+    const { message, lookedUp } = request;
     const { reason, disputedUntilMs, instance = '' } = located;
     if (followsAnother(message)) return true;
-    // While the request was waiting, another peer may have rejected or delivered a retransmission of it.
-    const hasWaited = queuedSinceMs !== undefined || decided?.mayHaveRival === true;
-    if (hasWaited && !isAlone(this.#options.view())) return false;
+    if (hasWaited(request) && !isAlone(this.#options.view())) return false;
     // Even if no instance has the call, the call may have just ended. The transaction directory then still knows where
     // its last requests went.
     if (isFreeChoice(reason) || lookedUp?.isCallUnknown === true) return false;
@@ -627,4 +626,9 @@ function challengedCall({ message }: SipRequest, { reason }: Located): string | 
 function isNew({ message, recognised, lookedUp }: SipRequest): boolean {
   const goesOn = message.toTag !== undefined || recognised.stamp !== undefined;
   return lookedUp === undefined && !goesOn && !followsAnother(message);
+}
+
+/** While a request was waiting, another peer may have rejected or delivered a retransmission of it. */
+function hasWaited({ queuedSinceMs, decided }: SipRequest): boolean {
+  return queuedSinceMs !== undefined || decided?.mayHaveRival === true;
 }

@@ -108,7 +108,15 @@ export function poolRejection(
   if (!keys.hasSipPools) return undefined;
   const isInitial = message.toTag === undefined && !followsAnother(message);
   if (!isPoolKnown(view, keyDigest)) return isInitial ? unknownPool : unknownCall;
-  if (isInitial) return undefined;
+  return isInitial ? undefined : followerRejection(request, keys, view);
+}
+
+/** A request that follows an INVITE is rejected if the rules have selected its pool by a part in which that INVITE may differ. */
+function followerRejection(
+  request: SipRequest,
+  keys: KeyDeriver,
+  view: ClusterView,
+): Rejection | undefined {
   const subject = new FollowingRequest(new RuleSubject(request));
   const pool = keys.sipPool(subject);
   if (subject.isLikeInvite || typeof pool !== 'string') return undefined;
