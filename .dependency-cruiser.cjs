@@ -42,6 +42,9 @@ const folders = (...names) => `^src/(${names.flat().join('|')})/`;
 /** The files of a feature that may do I/O. */
 const hostedParts = '^src/host/features/[^/]+/hosted/';
 
+/** The file that a feature offers to the commands and the simulator. */
+const toolEntries = '^src/host/features/[^/]+/tools\\.ts$';
+
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to });
 
 /** A rule that lets the files of `path` import only `allowed` from this project. */
@@ -90,7 +93,12 @@ module.exports = {
     forbid(
       'only-the-list-knows-a-feature',
       { path: '^src/', pathNot: '^src/host/features/([^/]+/|index\\.ts$)' },
-      { path: '^src/host/features/[^/]+/', pathNot: '/(limits|interface)\\.ts$' },
+      { path: '^src/host/features/[^/]+/', pathNot: ['/(limits|interface)\\.ts$', toolEntries] },
+    ),
+    forbid(
+      'only-tools-use-the-entry-for-tools',
+      { path: '^src/', pathNot: folders('cli', 'testing') },
+      { path: toolEntries },
     ),
     forbid(
       'features-stand-alone',

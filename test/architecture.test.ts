@@ -147,6 +147,7 @@ const planted: readonly (readonly [rule: string, from: string, to: string])[] = 
     'src/host/features/one/hosted/target.ts',
   ],
   ['only-the-list-knows-a-feature', 'src/host/core/knows.ts', 'src/host/features/one/target.ts'],
+  ['only-tools-use-the-entry-for-tools', 'src/host/core/tool.ts', 'src/host/features/one/tools.ts'],
   ['features-stand-alone', 'src/host/features/other/knows.ts', 'src/host/features/one/target.ts'],
   ['config-stands-alone', 'src/host/config/planted.ts', 'src/protocol/sip/target.ts'],
   ['admin-uses-interfaces-from-peer', 'src/host/admin/planted.ts', 'src/host/io/link/target.ts'],

@@ -66,7 +66,7 @@ function addCheck(program: Command, out: CliOutput, done: Done): void {
     .command('check')
     .summary('check a configuration file')
     .description(
-      'Validates a configuration file with its rules, TLS files and application module. The exit code is 0 if it is valid.',
+      'Validates a configuration file with its rules, routing script, TLS files and application module. The exit code is 0 if it is valid.',
     )
     .requiredOption('-c, --config <file>', 'configuration file (YAML)')
     .option('--application <file>', 'check this module in place of the configured one')

@@ -12,7 +12,12 @@ after(() => {
 });
 
 /** Returns the warnings of `sailring check`, and asserts that it succeeds. */
-async function warningsOf(sections: string, trunks: object[], sip: object = {}): Promise<string[]> {
+async function warningsOf(
+  sections: string,
+  trunks: object[],
+  sip: object = {},
+  script?: string,
+): Promise<string[]> {
   const file = join(folder, 'peer.yaml');
   const rules = `<user-centric-rules>\n${sections}\n</user-centric-rules>`;
   writeFileSync(join(folder, 'rules.xml'), rules);
@@ -20,7 +25,7 @@ async function warningsOf(sections: string, trunks: object[], sip: object = {}):
     stamps: { keys: [{ id: 'a', secret: '0123456789abcdef' }] },
     sip: { listeners: [{ transport: 'udp' }], ...sip },
     application: { kind: 'upstream', sip: { host: '127.0.0.1', port: 5080 } },
-    rules: { file: 'rules.xml' },
+    rules: { file: 'rules.xml', script },
     trunks,
   };
   writeFileSync(file, stringify(config));
@@ -37,6 +42,11 @@ const sipRules = (rules: string): string => `<sip-rules>${rules}</sip-rules>`;
 const tenant = sipRules(exists('X-Tenant'));
 
 describe('sailring check warns about a header that a trunk removes', () => {
+  it('unless a routing script may set that header', async () => {
+    writeFileSync(join(folder, 'route.mjs'), 'export function sip() {}');
+    assert.deepEqual(await warningsOf(tenant, [removing('X-Tenant')], {}, 'route.mjs'), []);
+  });
+
   it('and names the rule, the header, the trunk and the remedy', async () => {
     const pools = `<sip-pools>${exists('X-Tenant')}</sip-pools>`;
     assert.deepEqual(await warningsOf(pools, [removing('X-Tenant')]), [

@@ -11,7 +11,8 @@ import { loadPrefixes } from '../../host/io/rules/index.ts';
 import { emergencySummary } from '../emergency-summary.ts';
 import { probeWarnings, lacksSharedAddress, lossWithoutSharedAddress } from '../failure-advice.ts';
 import { outdatedFiles } from '../init/outdated-files.ts';
-import { checkModule } from '../module-check/module-check.ts';
+import { checkModule, checkScript } from '../module-check/module-check.ts';
+import { applicationModule } from '../module-check/module-kinds.ts';
 import type { CliOutput } from '../output.ts';
 import { readConfigWithTls } from '../read-config.ts';
 import { supportsProcesses, processCount } from '../start/processes.ts';
@@ -31,7 +32,7 @@ function namesProcesses(file: string, config: Config, out: CliOutput): boolean {
 export interface CheckOptions {
   /** A module to check in place of the configured one. */
   readonly application?: string;
-  /** Whether the module's top-level code is run. The default is true. */
+  /** Whether the top-level code of the module and the routing script is run. The default is true. */
   readonly runsTopLevel?: boolean;
 }
 
@@ -59,7 +60,7 @@ async function printPrefixes(config: Config, out: CliOutput): Promise<void> {
   );
 }
 
-/** Runs `sailring check`. Returns 0 if the configuration, its rules, its TLS files and its module are valid, or else 1. */
+/** Runs `sailring check`. Returns 0 if the configuration, its rules, its TLS files and its code are valid, or else 1. */
 export async function check(
   file: string,
   out: CliOutput,
@@ -71,7 +72,12 @@ export async function check(
   const { application = configuredModule(config), runsTopLevel = true } = options;
   loadEnvFile(config.application);
   const hasModule = application !== undefined && application !== 'demo';
-  if (hasModule && !(await checkModule(file, resolve(application), runsTopLevel, out))) return 1;
+  if (
+    hasModule &&
+    !(await checkModule(file, applicationModule, resolve(application), runsTopLevel, out))
+  )
+    return 1;
+  if (!(await checkScript(file, config, runsTopLevel, out))) return 1;
   await printPrefixes(config, out);
   for (const text of outdatedFiles(file, config)) out.err(`${file}: warning: ${text}\n`);
   printFailureAdvice(file, config, out);

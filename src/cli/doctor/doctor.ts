@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { networkInterfaces } from 'node:os';
 import { Counters } from '../../base/counters.ts';
-import { announcedDigest, digestWithPrefixes } from '../../cluster/state/index.ts';
+import { announcedDigest, combinedDigest } from '../../cluster/state/index.ts';
 import { canonicalHost } from '../../host/config/address.ts';
 import { readBoundedFile } from '../../host/config/bounded-file.ts';
 import { pemFile } from '../../host/config/certificate-pair.ts';
@@ -77,15 +77,16 @@ async function fileFindings(file: string): Promise<Finding[]> {
 
 /** Returns the digest that the peer would announce after a reload, or undefined if a file cannot be read. */
 async function digestOnDisk(settings: Settings | undefined): Promise<string | undefined> {
-  const { file, prefixes } = settings?.rules ?? {};
-  const rules = await readIfPossible(file, dcrLimits.fileBytesMax);
-  const table = await readIfPossible(prefixes, dcrLimits.prefixFileBytesMax);
-  if ((file !== undefined && !rules) || (prefixes !== undefined && !table) || !(rules ?? table))
-    return undefined;
-  return digestWithPrefixes(
-    rules ? announcedDigest(rulesDigest(rules)) : 'none',
-    table && rulesDigest(table),
-  );
+  const { file, prefixes, script } = settings?.rules ?? {};
+  const digests: (string | undefined)[] = [];
+  for (const path of [file, prefixes, script]) {
+    const bytes = await readIfPossible(path, dcrLimits.prefixFileBytesMax);
+    if (path !== undefined && bytes === undefined) return undefined;
+    digests.push(bytes && rulesDigest(bytes));
+  }
+  if (digests.every((digest) => digest === undefined)) return undefined;
+  const [rules = 'none', ...further] = digests;
+  return combinedDigest(announcedDigest(rules), further);
 }
 
 async function siteFindings(settings: Settings, peer: OwnPeer): Promise<Finding[]> {

@@ -97,7 +97,12 @@ export function unappliedFindings(
       ? [warning(`settings ${name}`, `with other values than its file: ${keys.join(', ')}`)]
       : []),
     ...(hasOtherRules
-      ? [warning('rules', 'other rules than those in its rule file or prefix table')]
+      ? [
+          warning(
+            'rules',
+            'other rules than those in its rule file, prefix table or routing script',
+          ),
+        ]
       : []),
   ];
 }

@@ -3,6 +3,9 @@ export interface TopLevelOutcome {
   readonly cause?: string;
   /** Whether the cause is a mistake in the code, which no host would cure. */
   readonly isDefect?: boolean;
+  /** Maps the name of each export to its `typeof`, if the import has finished. */
+  readonly types?: Readonly<Record<string, string>>;
+  readonly hasReadVariable?: boolean;
 }
 
 /**
@@ -15,9 +18,7 @@ export interface TopLevelOutcome {
  *
  * @param load imports the module; the compiler would rewrite an `import()` here into a call of its own helper
  */
-export async function confinedImport(
-  load: () => Promise<{ createApplication: unknown }>,
-): Promise<void> {
+export async function confinedImport(load: () => Promise<object>): Promise<void> {
   const { writeSync } = process.getBuiltinModule('node:fs');
   const net = process.getBuiltinModule('node:net');
   const dns = process.getBuiltinModule('node:dns');
@@ -63,11 +64,8 @@ export async function confinedImport(
   process.argv[1] ??= process.execPath;
   process.getBuiltinModule('node:module').syncBuiltinESMExports();
   try {
-    const { createApplication } = await load();
-    const cause = 'exports a createApplication that is not a function';
-    // A module that has caught a denial of the check may have left its export undefined.
-    const isDefect = createApplication !== undefined && !seen.hasReadVariable;
-    end(typeof createApplication === 'function' ? {} : { cause, isDefect });
+    const types = Object.entries(await load()).map(([name, it]) => [name, typeof it] as const);
+    end({ types: Object.fromEntries(types), ...seen });
   } catch (error) {
     const { code } = Object(error) as { code?: unknown };
     const cause =

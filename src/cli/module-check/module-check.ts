@@ -1,13 +1,15 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import type { Config } from '../../host/config/index.ts';
 import { defaultConfigFile } from '../admin-target.ts';
 import type { CliOutput } from '../output.ts';
+import { routingScript, type ModuleKind } from './module-kinds.ts';
 import { linkFailure, loaderOption, topLevelFailure } from './trial-load.ts';
 
 /*
- * Checks whether a peer could load an application module. An error in the module's files fails the check. Most failures of
- * its top-level code are only warnings, because that code may need the environment, the user or the network of the
- * service. The check never calls `createApplication`.
+ * Checks whether a peer could load an application module or a routing script. An error in the module's files fails the
+ * check. Most failures of its top-level code are only warnings, because that code may need the environment, the user or
+ * the network of the service. The check never calls an exported function.
  */
 
 /**
@@ -18,17 +20,19 @@ import { linkFailure, loaderOption, topLevelFailure } from './trial-load.ts';
  */
 export async function checkModule(
   file: string,
+  moduleKind: ModuleKind,
   module: string,
   runsTopLevel: boolean,
   out: Pick<CliOutput, 'err'>,
 ): Promise<boolean> {
-  const subject = `the application module ${module}`;
+  const subject = `the ${moduleKind.name} ${module}`;
   const warn = (text: string): true => {
     out.err(`${file}: warning: ${subject} was not fully checked: ${text}\n`);
     return true;
   };
   const failure =
-    (await linkFailure(module)) ?? (runsTopLevel ? await topLevelFailure(module) : undefined);
+    (await linkFailure(module, moduleKind.requiredExport)) ??
+    (runsTopLevel ? await topLevelFailure(module, moduleKind) : undefined);
   if (failure === undefined) return true;
   const { kind, text } = failure;
   const folder = dirname(resolve(file));
@@ -38,8 +42,21 @@ export async function checkModule(
   if (kind === 'missing' && existsSync(module) && mayBeOnHost(text, folder, module))
     return warn(`${text}; install it on the host, and check the installed configuration there`);
   const remedy = kind === 'missing' ? remedyForMissing(text) : 'correct it';
-  out.err(`${file}: error: ${subject} cannot be loaded: ${text}; ${remedy}\n`);
+  const hasRemedy = kind === 'invalid' && text.includes('; ');
+  out.err(
+    `${file}: error: ${subject} cannot be loaded: ${hasRemedy ? text : `${text}; ${remedy}`}\n`,
+  );
   return false;
+}
+
+/** Checks the routing script of a configuration like {@link checkModule}, if it has one. */
+export async function checkScript(
+  file: string,
+  { rules: { script } }: Config,
+  runsTopLevel: boolean,
+  out: Pick<CliOutput, 'err'>,
+): Promise<boolean> {
+  return script === undefined || checkModule(file, routingScript, script, runsTopLevel, out);
 }
 
 /** Node's message says "package" for a name, and "module" for a path. */

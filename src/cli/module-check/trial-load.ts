@@ -3,8 +3,9 @@ import type { Readable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 import { cliLimits } from '../limits.ts';
 import { confinedImport, type TopLevelOutcome } from './confined-import.ts';
+import type { ModuleKind } from './module-kinds.ts';
 
-/* Loads an application module in child processes, so that it can neither block nor end the command. */
+/* Loads an application module or a routing script in child processes, so that it can neither block nor end the command. */
 
 export interface LoadFailure {
   /** The kind is `unknown` if the attempt has failed for a reason that may not exist on the module's host. */
@@ -18,8 +19,11 @@ export interface LoadFailure {
  * Parses and links a module with its static imports, and runs none of their code. Node links the whole graph before it
  * evaluates the first import, and that import ends the process.
  */
-export async function linkFailure(module: string): Promise<LoadFailure | undefined> {
-  const script = `import 'data:text/javascript,process.exit(0)'; import { createApplication } from ${urlLiteral(module)};`;
+export async function linkFailure(
+  module: string,
+  requiredExport = '',
+): Promise<LoadFailure | undefined> {
+  const script = `import 'data:text/javascript,process.exit(0)'; import { ${requiredExport} } from ${urlLiteral(module)};`;
   const { code, output } = await runNode([], script, 2);
   if (code === 0) return undefined;
   // Node prints the position of a syntax error, but does not put it into the error object.
@@ -29,7 +33,7 @@ export async function linkFailure(module: string): Promise<LoadFailure | undefin
   if (name.includes('ERR_MODULE_NOT_FOUND')) return { kind: 'missing', text: reason };
   const line = /^(?:file:\/\/)?(\/.*:\d+)$/mu.exec(output)?.[1];
   const place = line === undefined ? '' : ` (${line})`;
-  if (place.includes('[eval')) return { kind: 'invalid', text: 'it exports no createApplication' };
+  if (place.includes('[eval')) return { kind: 'invalid', text: `it exports no ${requiredExport}` };
   const excerpt = /^(?:file:\/\/)?\/.*:\d+\n(?:.*\n)*?(?=\n*SyntaxError)/mu.exec(output)?.[0];
   return { kind: 'invalid', text: reason + place, excerpt };
 }
@@ -45,13 +49,31 @@ async function runTopLevel(module: string): Promise<TopLevelOutcome> {
 }
 
 /** Runs a module's top-level code, as far as that is possible without side effects. */
-export async function topLevelFailure(module: string): Promise<LoadFailure | undefined> {
-  const { cause, isDefect } = await runTopLevel(module);
+export async function topLevelFailure(
+  module: string,
+  kind: ModuleKind,
+): Promise<LoadFailure | undefined> {
+  const outcome = await runTopLevel(module);
+  const { cause, isDefect } = outcome.types === undefined ? outcome : judgeExports(outcome, kind);
   if (cause === undefined) return undefined;
   const text = `its top-level code ${cause}`;
   return isDefect === true
     ? { kind: 'invalid', text }
     : { kind: 'unknown', text: `${text}; the peer starts only if that code succeeds on its host` };
+}
+
+/** The value of an export may depend on a variable, or be undefined after a caught denial of the check. Its name cannot. */
+function judgeExports(
+  { types = {}, hasReadVariable }: TopLevelOutcome,
+  { exportFault }: ModuleKind,
+): TopLevelOutcome {
+  const onHost = Object.entries(types).map(([name, type]): [string, string] => [
+    name,
+    hasReadVariable === true || type === 'undefined' ? 'function' : type,
+  ]);
+  const defect = exportFault(Object.fromEntries(onHost));
+  const cause = defect ?? exportFault(types);
+  return cause === undefined ? {} : { cause, isDefect: defect !== undefined };
 }
 
 function urlLiteral(path: string): string {

@@ -6,7 +6,7 @@ export { differenceKinds, Differences } from './differences.ts';
 export type { Entry } from './entry.ts';
 export { readInstanceFlags, type InstanceFlags } from './instance-flags.ts';
 export {
-  digestWithPrefixes,
+  combinedDigest,
   runsRules,
   judgeRules,
   RulesAgreement,

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import type { InstanceStatus } from '../view/index.ts';
 import { compareText } from './entry.ts';
 import { mostCommon } from './majority.ts';
@@ -21,17 +22,21 @@ export interface RulesVerdict {
   readonly odd: readonly string[];
 }
 
-/** The number of characters of an announced digest that stand for the rules if a peer also has a prefix table. */
+/** The number of characters of an announced digest that stand for the rules if a peer also has a prefix table or a script. */
 const rulesPartLength = 4;
 
-/** Combines the digests of the rules and the prefix table, so that peers of all releases notice a difference in either. */
-export function digestWithPrefixes(rules: string, prefixes: string | undefined): string {
-  return prefixes === undefined
-    ? rules
-    : rules.slice(0, rulesPartLength) + prefixes.slice(0, rulesPartLength);
+/**
+ * Combines the digest of the rules with those of the prefix table and the routing script, so that peers of all releases
+ * notice a difference in any of them. A single further digest is used as it is, which peers of 1.0.0 do too.
+ */
+export function combinedDigest(rules: string, further: readonly (string | undefined)[]): string {
+  const [first, ...others] = further.filter((digest) => digest !== undefined);
+  if (first === undefined) return rules;
+  const rest = others.length === 0 ? first : hash('sha256', first + others.join(''), 'base64url');
+  return rules.slice(0, rulesPartLength) + rest.slice(0, rulesPartLength);
 }
 
-/** Whether a member's announced digest stands for the rules with this digest, whatever the member's prefix table is. */
+/** Whether a member's announced digest stands for the rules with this digest, whatever the member's other files are. */
 export function runsRules(announced: string | undefined, digest: string): boolean {
   return announced?.startsWith(digest.slice(0, rulesPartLength)) === true;
 }
@@ -39,7 +44,7 @@ export function runsRules(announced: string | undefined, digest: string): boolea
 /**
  * Determines which routing rules count as the cluster's rules. These are the {@link mostCommon} rules among the ready
  * members. If some of them run the rules that were set at run time, only those members count, and they can differ only in
- * their prefix tables. At least one member therefore always runs the cluster's rules.
+ * their prefix tables and scripts. At least one member therefore always runs the cluster's rules.
  *
  * @param ready the live members that are ready
  * @param clusterDigest the announced digest of the rules in the cluster state

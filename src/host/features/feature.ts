@@ -93,9 +93,12 @@ export interface HostedPart {
   readonly service?: Service;
   /**
    * Reads the feature's own files for a reload, and rejects if that must fail. It changes nothing.
+   * @param undo takes what must be released if the reload is rejected afterwards
    * @returns a function that puts the result in force, and returns the keys whose files have changed
    */
-  prepareReload?(config: Config): Promise<() => readonly string[]>;
+  prepareReload?(config: Config, undo: DisposableStack): Promise<() => readonly string[]>;
+  /** The digest of a file that must be the same on all peers. It joins the announced digest of the rules. */
+  readonly rulesDigest?: string | undefined;
   /** Runs when a reload has changed these configuration keys, before the core learns of them, and possibly before the service has started. */
   reload?(keys: readonly string[]): void;
 }

@@ -23,6 +23,10 @@ export class HostedFeatures implements SipMirror {
     return this.#parts.flatMap(({ routes = [] }) => routes);
   }
 
+  get rulesDigests(): string[] {
+    return this.#parts.flatMap(({ rulesDigest }) => rulesDigest ?? []);
+  }
+
   async load(core: Core, log: Logger, reloadCertificates: () => void): Promise<void> {
     const peer: FeatureHost = {
       node: core,
@@ -36,11 +40,10 @@ export class HostedFeatures implements SipMirror {
   }
 
   /** See {@link HostedPart.prepareReload}. */
-  async prepareReload(config: Config): Promise<() => readonly string[]> {
-    const prepared = await Promise.all(
-      this.#parts.flatMap((it) => it.prepareReload?.(config) ?? []),
-    );
-    return () => prepared.flatMap((use) => use());
+  async prepareReload(config: Config, undo: DisposableStack): Promise<() => readonly string[]> {
+    const prepared: ((() => readonly string[]) | undefined)[] = [];
+    for (const part of this.#parts) prepared.push(await part.prepareReload?.(config, undo));
+    return () => prepared.flatMap((use) => use?.() ?? []);
   }
 
   reload(keys: readonly string[]): void {

@@ -194,6 +194,7 @@ class Peer implements RunningPeer, World {
       log,
       counters,
       dnsLookupsMax: descriptors.dnsLookupsMax,
+      furtherDigests: () => this.hosted.rulesDigests,
       onReplaced: () => membership.startConverging(),
     });
     this.#sipIo = new SipIo(core, descriptors, log, this.hosted);

@@ -58,6 +58,8 @@ export interface ReloadParts {
     load(file: string | undefined): Promise<() => boolean>;
     /** Does the same for the prefix table. */
     loadPrefixes(config: Config): Promise<() => boolean>;
+    /** Announces the digest of the rules again, after the file of a feature has changed. */
+    replaced(): void;
     readonly document?: RuleDocument | undefined;
   };
   readonly hosted: Pick<HostedFeatures, 'prepareReload' | 'reload'>;
@@ -155,6 +157,7 @@ export class Reload implements ConfigSource {
 
   async #reload(): Promise<ReloadOutcome> {
     const { read, rules, core, hosted } = this.#parts;
+    const undo = new DisposableStack();
     try {
       const found = await read();
       this.fileError = found.ok ? undefined : firstError(found.faults);
@@ -163,16 +166,23 @@ export class Reload implements ConfigSource {
       // Loading these files is the last step that can fail, so it runs before any setting is changed.
       const useRules = await rules.load(found.config.rules.file);
       const usePrefixes = await rules.loadPrefixes(found.config);
-      const useOfFeatures = await hosted.prepareReload(found.config);
+      const useOfFeatures = await hosted.prepareReload(found.config, undo);
       if (core.life.isEnding) return this.#reject(['the peer is shutting down']);
+      undo.move();
+      const ofFeatures = useOfFeatures();
+      if (ofFeatures.length > 0) rules.replaced();
       const edited = [
         ...(useRules() ? ['rules.file'] : []),
         ...(usePrefixes() ? ['rules.prefixes'] : []),
-        ...useOfFeatures(),
+        ...ofFeatures,
       ];
       return this.#apply(found.config, edited, found.warnings);
     } catch (error) {
-      return this.#reject(String(error instanceof Error ? error.message : error).split('\n'));
+      const faults = String(error instanceof Error ? error.message : error).split('\n');
+      this.fileError = firstError(faults);
+      return this.#reject(faults);
+    } finally {
+      undo.dispose();
     }
   }
 

@@ -4,7 +4,7 @@ import type { RulesStatus } from '../admin/index.ts';
 import type { Counters } from '../../base/counters.ts';
 import {
   announcedDigest,
-  digestWithPrefixes,
+  combinedDigest,
   RulesAgreement,
   runsRules,
   type RulesRunner,
@@ -43,6 +43,8 @@ export interface PeerRulesOptions {
   readonly counters: Counters;
   /** The most ENUM lookups that the file descriptor limit allows at a time. */
   readonly dnsLookupsMax?: number;
+  /** Returns the digests of the features' files that count as rules, such as the routing script. */
+  readonly furtherDigests?: () => readonly string[];
   /** Called when different rules become active. */
   readonly onReplaced: () => void;
 }
@@ -103,9 +105,10 @@ export class PeerRules {
     return this.#keys;
   }
 
-  /** The hash of the active rules and the prefix table, which the peer announces to other peers. */
+  /** The hash of the active rules, the prefix table and the routing script, which the peer announces to other peers. */
   get digest(): string {
-    return digestWithPrefixes(this.#running.digest, this.#prefixes?.digest);
+    const further = this.#options.furtherDigests?.() ?? [];
+    return combinedDigest(this.#running.digest, [this.#prefixes?.digest, ...further]);
   }
 
   /** The source text of the active rules; undefined if there are none. */
@@ -180,7 +183,7 @@ export class PeerRules {
     const isOther = prefixes?.digest !== this.#prefixes?.digest;
     return () => {
       this.#prefixes = prefixes;
-      if (isOther) this.#replaced();
+      if (isOther) this.replaced();
       return isOther;
     };
   }
@@ -316,7 +319,7 @@ export class PeerRules {
     if (rules.digest === this.#running.digest && rules.source === this.#running.source) return;
     const isOther = rules.digest !== this.#running.digest;
     this.#running = rules;
-    if (isOther) this.#replaced();
+    if (isOther) this.replaced();
   }
 
   #buildKeys(): void {
@@ -324,7 +327,8 @@ export class PeerRules {
     this.#keys = new KeyDeriver(table ? withPrefixTable(rules, table, uriReader) : rules);
   }
 
-  #replaced(): void {
+  /** Logs and announces the rules that are now active. */
+  replaced(): void {
     this.#buildKeys();
     this.#options.counters.count('rules', 'replaced');
     this.#options.log.info(

@@ -11,6 +11,7 @@ interface TrunkSettings {
 /** The part of the configuration that determines which headers reach the rules. */
 interface HeaderSettings {
   readonly trunks: readonly TrunkSettings[];
+  readonly rules?: { readonly script?: string | undefined };
   readonly sip: { readonly sourceHeader?: string | undefined };
 }
 
@@ -22,9 +23,10 @@ interface HeaderSettings {
  */
 export function removedHeaderWarnings(
   document: RuleDocument | undefined,
-  { trunks, sip }: HeaderSettings,
+  { trunks, sip, rules }: HeaderSettings,
 ): RuleError[] {
-  if (document === undefined) return [];
+  // A routing script may set any header before the rules read it.
+  if (document === undefined || rules?.script !== undefined) return [];
   const byHeader = Map.groupBy(sipHeaderReads(document), ({ header }) => canonicalName(header));
   // The peer writes this header itself, whatever a trunk removes.
   if (sip.sourceHeader !== undefined) byHeader.delete(canonicalName(sip.sourceHeader));

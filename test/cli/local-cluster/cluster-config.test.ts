@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { localConfig } from '../../../src/cli/local-cluster/cluster-config.ts';
 import { clusterPorts } from '../../../src/cli/local-cluster/cluster-ports.ts';
+import { startFiles } from '../../../src/cli/local-cluster/watched-files.ts';
+import { temporaryTree } from '../../support/file-tree.ts';
 import { formatProblem, storeOf } from '../../../src/host/config/index.ts';
 
 const ports = clusterPorts(3, 20_000);
@@ -37,6 +39,17 @@ describe('the configuration of a peer of "sailring cluster"', () => {
     assert.equal(config.rules.file, '/rules.xml');
     assert.equal(storeOf(config), 'memory');
     assert.equal(Buffer.from(config.stamps.keys[0]!.secret).toString(), secret);
+  });
+
+  it('has a routing script that --watch follows, with its imports', async (t) => {
+    const folder = temporaryTree(t, {
+      'site.yaml': 'rules: { script: route.ts }',
+      'route.ts': "export { sip } from './checks.ts';",
+      'checks.ts': 'export function sip() {}',
+    });
+    const settings = `${folder}/site.yaml`;
+    const files = await startFiles({ ports, secret, memberSecret: secret, folder, settings });
+    for (const name of ['route.ts', 'checks.ts']) assert.ok(files.includes(`${folder}/${name}`));
   });
 
   it("takes a site's trunks, but neither its addresses nor its database", () => {

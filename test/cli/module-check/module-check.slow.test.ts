@@ -5,6 +5,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { check, type CheckOptions } from '../../../src/cli/commands/check.ts';
 import { errorsInto } from '../../../src/cli/doctor/cluster.ts';
 import { cliLimits } from '../../../src/cli/limits.ts';
+import { applicationModule } from '../../../src/cli/module-check/module-kinds.ts';
 import { topLevelFailure } from '../../../src/cli/module-check/trial-load.ts';
 import { temporaryTree, type FileTree } from '../../support/file-tree.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
@@ -77,6 +78,9 @@ describe('sailring check with a module', () => {
   it('ends top-level code that never finishes', async (t) => {
     lowerLimits(t, cliLimits, { moduleCheckMs: 200 });
     const module = join(temporaryTree(t, { 'app.mjs': 'for (;;);' }), 'app.mjs');
-    assert.match((await topLevelFailure(module))!.text, /has not finished within 0\.2 s/u);
+    assert.match(
+      (await topLevelFailure(module, applicationModule))!.text,
+      /has not finished within 0\.2 s/u,
+    );
   });
 });

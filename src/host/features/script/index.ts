@@ -5,6 +5,8 @@ import { ScriptRouting } from './routing.ts';
 export const script: FeatureDefinition<ScriptRouting> = {
   create: (node) => new ScriptRouting(node),
   counters: {
+    script_faults: `Imports of the routing script, and calls of its function close, that have failed or timed out.
+      load close`,
     script_runs: `Runs of the routing script, its failures by cause, and the runs whose claim had no response in time.
       started exception timeout invalid full unclaimed`,
     script_http_responses: `HTTP responses of the routing script, by class. The metrics of requests and errors omit them.

@@ -28,6 +28,10 @@ export const scriptLimits = {
   deliveryMs: 1_000,
   /** The wait from which the sender of a request may have retransmitted it to another peer. It is half of T1. */
   promptMs: 250,
+  /** The time for the import of a script, including its top-level code. */
+  loadMs: 10_000,
+  /** The time for which a peer waits for the function `close`. */
+  closeMs: 2_000,
   /** The time for which `sailring status` shows a failure. */
   noticeMs: 300_000,
 } as const;

@@ -6,34 +6,42 @@ import type { CreateApplication } from '../../../sessions/module/interface.ts';
 export class ModuleFailure extends Error {
   readonly module: string;
 
-  constructor(module: string, predicate: string, cause: unknown) {
-    super(`The application module ${module} ${predicate}`, { cause });
+  constructor(module: string, message: string, cause: unknown) {
+    super(message, { cause });
     this.module = module;
+  }
+}
+
+/**
+ * Imports an application module or a routing script. Rejects with the cause and, if it is known, the remedy.
+ * @param subject names the file at the beginning of a sentence
+ */
+export async function importUserCode(subject: string, path: string, url: URL): Promise<object> {
+  try {
+    return (await import(url.href)) as object;
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    const message = `${subject} cannot be loaded: ${reason}${adviceOn(path, reason)}`;
+    throw new ModuleFailure(path, message, cause);
   }
 }
 
 /** Imports an application module, and returns its `createApplication`. */
 export async function loadModule(path: string): Promise<CreateApplication> {
-  const url = pathToFileURL(resolve(path)).href;
-  let loaded: unknown;
-  try {
-    loaded = await import(url);
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new ModuleFailure(path, `cannot be loaded: ${reason}${adviceOn(path, reason)}`, cause);
-  }
-  const create: unknown =
-    typeof loaded === 'object' && loaded !== null && 'createApplication' in loaded
-      ? loaded.createApplication
-      : undefined;
-  if (typeof create !== 'function') {
-    throw new Error(`The application module ${path} exports no function createApplication`);
-  }
+  const subject = `The application module ${path}`;
+  const loaded = await importUserCode(subject, path, pathToFileURL(resolve(path)));
+  const create: unknown = Reflect.get(loaded, 'createApplication');
+  if (typeof create !== 'function')
+    throw new Error(`${subject} exports no function createApplication`);
   return async (context) => {
     try {
       return await (create as CreateApplication)(context);
     } catch (cause) {
-      throw new ModuleFailure(path, `failed in createApplication: ${String(cause)}`, cause);
+      throw new ModuleFailure(
+        path,
+        `${subject} failed in createApplication: ${String(cause)}`,
+        cause,
+      );
     }
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Keeps a peer running when an embedded module or a rule plug-in causes an uncaught exception or an unhandled rejection.
+ * Keeps a peer running when a module, a rule plug-in or a routing script causes an uncaught exception or an unhandled rejection.
  * By default Node would end the process. The client would then retransmit its request to the next peer, which runs the
  * same code, so one request could end the whole cluster.
  *

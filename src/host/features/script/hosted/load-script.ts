@@ -1,11 +1,16 @@
-import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { pathToFileURL } from 'node:url';
+import { importUserCode } from '../../../io/application/load-module.ts';
+import { rulesDigest } from '../../../io/rules/index.ts';
+import { exportFault, exportTypesOf } from '../exports.ts';
 import type { RoutingScript } from '../interface.ts';
+import { scriptLimits } from '../limits.ts';
+import { withinTime } from './within-time.ts';
 
 export interface LoadedScript {
   readonly script: RoutingScript;
-  /** The hash of the file's content. */
+  readonly file: string;
+  /** The {@link rulesDigest} of the file. */
   readonly digest: string;
 }
 
@@ -13,20 +18,31 @@ let loadCount = 0;
 
 /**
  * Imports a routing script. Rejects with a message for the operator if the file is no such script.
- * @param running returned as it is if the file has the same content
+ *
+ * @param discard gets a script whose top-level code has run in vain, even if that code ends after the time limit
+ * @param running returned as it is if the file has the same path and content
  */
-export async function loadScript(file: string, running?: LoadedScript): Promise<LoadedScript> {
-  const digest = hash('sha256', await readFile(file));
-  if (digest === running?.digest) return running;
+export async function loadScript(
+  file: string,
+  discard: (script: RoutingScript) => void,
+  running?: LoadedScript,
+): Promise<LoadedScript> {
+  const subject = `The routing script ${file}`;
+  const digest = rulesDigest(await readFile(file));
+  if (digest === running?.digest && file === running.file) return running;
   const url = pathToFileURL(file);
   // A script that returns after a rollback must not be the instance that has been closed.
   url.searchParams.set('load', String(++loadCount));
-  const script = (await import(url.href).catch((error: unknown) => {
-    throw new Error(`${file}: the routing script cannot be loaded: ${String(error)}`);
-  })) as RoutingScript;
-  if (typeof script.sip !== 'function' && typeof script.http !== 'function')
-    throw new Error(
-      `${file}: the module is no routing script; it must export the function sip or http`,
-    );
-  return { script, digest };
+  const imported: Promise<RoutingScript> = importUserCode(subject, file, url);
+  try {
+    const { loadMs } = scriptLimits;
+    const late = `${subject} has not loaded within ${loadMs / 1_000} s; check what its top-level code awaits, or connect at the first request`;
+    const script = await withinTime(imported, loadMs, late);
+    const fault = exportFault(exportTypesOf(script));
+    if (fault !== undefined) throw new Error(`${subject} ${fault}`);
+    return { script, file, digest };
+  } catch (error) {
+    imported.then(discard, () => undefined);
+    throw error;
+  }
 }
