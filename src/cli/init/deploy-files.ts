@@ -5,6 +5,7 @@ import { engineConf, engineInstallation } from './engine-files.ts';
 import { frontEndFiles } from './front-end-files.ts';
 import { logInstallation } from './linked-logs.ts';
 import { hostFiles } from './peer-yaml.ts';
+import { scriptName } from './script-file.ts';
 import { floatingAddresses, isDemo, isRemote, type SetUp } from './set-up.ts';
 import { type Files, shipped } from './shipped.ts';
 import { adminAddress, isStandIn, type ResolvedHost, type Site } from './site.ts';
@@ -35,6 +36,8 @@ export function hostDeployFiles(host: ResolvedHost, { setUp, inputs, demoRules }
     );
   for (const name of ['rules', 'tlsCertificate', 'tlsKey'] as const)
     if (inputs[name] !== undefined) files.set(hostFiles[name], inputs[name]);
+  const script = scriptName(inputs.settings);
+  if (script !== undefined && inputs.script !== undefined) files.set(script, inputs.script);
   if (setUp.hasEngines) files.set(hostFiles.engine, engineConf(host));
   if (!isRemote(host)) return files;
   const installer = shipped(

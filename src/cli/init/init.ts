@@ -27,6 +27,7 @@ import { PrintedRecord } from './printed-record.ts';
 import { quoted } from './quoted.ts';
 import { firstExpiry, renew } from './renew.ts';
 import { type InitOptions, requestedSetUp } from './request.ts';
+import { scriptNotes } from './script-file.ts';
 import { restartKeys } from './restart-keys.ts';
 import {
   type Host,
@@ -201,9 +202,11 @@ function apply(change: SiteChange, options: InitOptions, out: CliOutput): string
   const ofListeners = after.hosts
     .filter(({ generatedText }) => files.some(({ content }) => content === generatedText))
     .flatMap((host) => restrictionNotes(host.generatedText, after.inputs.settings, after.setUp));
-  const advice = [...new Set(ofListeners), ...layoutAdvice(after)].filter((text) =>
-    printed.add(text),
-  );
+  const advice = [
+    ...new Set(ofListeners),
+    ...layoutAdvice(after),
+    ...scriptNotes(after.inputs.settings),
+  ].filter((text) => printed.add(text));
   writeFiles([
     ...copies,
     ...saved.files(after.setUp),

@@ -1,10 +1,11 @@
 import { X509Certificate, createPrivateKey } from 'node:crypto';
-import { extname, join } from 'node:path';
+import { dirname, extname, join } from 'node:path';
 import { decodeFile } from '../../base/file-text.ts';
 import { readBoundedFileSync } from '../../host/config/bounded-file.ts';
 import { configLimits } from '../../host/config/limits.ts';
 import { type NewFile, readText } from './files.ts';
 import type { InitOptions } from './request.ts';
+import { scriptName } from './script-file.ts';
 import { authorityFolder } from './set-up.ts';
 
 /** The contents of the files that the operator passes. The `authority` folder keeps a copy of each for later runs. */
@@ -15,6 +16,7 @@ const sources = {
   tlsCertificate: { option: '--tls-certificate', copy: 'cert.pem' },
   tlsKey: { option: '--tls-key', copy: 'key.pem' },
   settings: { option: '--settings', copy: 'settings.yaml' },
+  script: { option: 'rules.script', copy: 'script.txt' },
 } as const;
 
 type InputName = keyof typeof sources;
@@ -35,11 +37,19 @@ export function readInputs(saved: Inputs, options: InitOptions): Inputs {
     throw new Error(
       `--rules ${options.rules} is not an .xml file; for a plug-in, set rules.file with --settings`,
     );
+  const ofOptions = names.filter((name) => name !== 'script');
   const inputs: Inputs = Object.fromEntries(
-    names.map((name) => [name, readOption(name, options[name]) ?? saved[name]]),
+    ofOptions.map((name) => [name, readOption(name, options[name]) ?? saved[name]]),
   );
   checkCertificate(inputs);
-  return inputs;
+  return { ...inputs, script: readScript(inputs.settings, options.settings) ?? saved.script };
+}
+
+/** The routing script has no option. The settings name it, relative to their own folder. */
+function readScript(settings: string | undefined, file: string | undefined): string | undefined {
+  const name = scriptName(settings);
+  if (name === undefined || file === undefined) return undefined;
+  return readOption('script', join(dirname(file), name));
 }
 
 /** Rejects inputs that would change the configuration files, which are regenerated only with `--overwrite`. */

@@ -36,7 +36,9 @@ export function gaps(host: ResolvedHost, site: Site, folder: string): string[] {
   const missing = host.readPaths
     .filter((path) => isInside(path, unitFolders.configuration))
     .map((path) => relative(unitFolders.configuration, path))
-    .filter((name) => !own.includes(name) && !existsSync(join(folder, name)));
+    .filter(
+      (name) => !own.includes(name) && !supplied.has(name) && !existsSync(join(folder, name)),
+    );
   const hasPlainSprayer = site.setUp.frontEnd !== 'haproxy' || processes === 'auto';
   const hasSprayer = site.setUp.frontEnd !== undefined || site.setUp.floating !== undefined;
   return [
