@@ -1,6 +1,7 @@
 import { noDigest, type KeyDigest } from '../base/key-digest.ts';
 import { formatRuleError, type Rules } from '../protocol/dcr/index.ts';
 import type { CreateApplication } from '../sessions/module/interface.ts';
+import { useScript } from '../host/features/script/tools.ts';
 import { readRulesText } from '../host/io/rules/index.ts';
 import { sessionParameter } from '../proxy/sip-proxy/module-flow.ts';
 import { uriReader } from '../cluster/routing/rule-subjects.ts';
@@ -58,11 +59,15 @@ export class ModuleCluster implements Cluster {
 
   constructor(module: CreateApplication, options: ClusterOptions) {
     checkOptions(module, options);
-    const { peers = 3, seed = 1, rules, settings = {} } = options;
-    const { keys, config, hasRulesFile } = readSettings(settings);
-    if (hasRulesFile && rules === undefined)
+    const { peers = 3, seed = 1, rules, script, settings = {} } = options;
+    const { keys, config, ignoredKeys } = readSettings(settings);
+    if (ignoredKeys.includes('rules.file') && rules === undefined)
       throw new Error(
         'The settings have rules.file; pass the text of that file as the option rules',
+      );
+    if (ignoredKeys.includes('rules.script') && script === undefined)
+      throw new Error(
+        'The settings have rules.script; import that file, and pass it as the option script',
       );
     const clock = new Clock();
     this.#isErratic = options.timing === 'erratic';
@@ -86,6 +91,11 @@ export class ModuleCluster implements Cluster {
         ...(rules === undefined ? {} : readRules(rules)),
       },
       (peer) => {
+        if (script !== undefined)
+          useScript(peer.core, script, (problem) => {
+            const message = `the routing script has failed: ${problem}`;
+            this.#log({ instance: peer.name, level: 'error', message });
+          });
         const hosted = host(peer);
         const start = (): void => {
           carriers.start(peer);

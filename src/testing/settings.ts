@@ -18,6 +18,7 @@ const unsimulatedKeys = [
   'application.envFile',
   'rules.file',
   'rules.prefixes',
+  'rules.script',
   'sip.dns',
   'sip.connections',
   ...mediaKeys,
@@ -29,8 +30,8 @@ export interface SimulatedSettings {
   readonly keys: ConfigKeys;
   /** The result of these keys for one peer. */
   readonly config: Pick<Config, 'trunks' | 'log'>;
-  /** Whether the settings have `rules.file`, which the simulation does not read. */
-  readonly hasRulesFile: boolean;
+  /** The keys of the settings that the simulation does not use, such as `rules.file`. */
+  readonly ignoredKeys: readonly string[];
 }
 
 /**
@@ -41,18 +42,18 @@ export function readSettings(settings: string | object): SimulatedSettings {
   const isText = typeof settings === 'string';
   const text = isText ? settings : JSON.stringify(settings);
   let keys: ConfigKeys = {};
-  let hasRulesFile = false;
+  let ignoredKeys: readonly string[] = [];
   const result = parseConfig(text, 'settings', machine, (content) => {
-    const { usable, ignoredKeys } = siteSettings(content, unsimulatedKeys);
+    const { usable, ignoredKeys: ignored } = siteSettings(content, unsimulatedKeys);
     if (!isRecord(usable) || settings instanceof Uint8Array)
       throw new TypeError(
         "settings must be YAML text or an object; read a file with readFileSync(path, 'utf8')",
       );
-    hasRulesFile = ignoredKeys.includes('rules.file');
+    ignoredKeys = ignored;
     keys = forSimulation(withSecrets(usable, [plainJsonSchema()]) as Group, content as Group);
     return isRecord(keys.sip) ? simulatedKeys('p1', '127.0.0.1', keys) : keys;
   });
-  if (result.ok) return { keys, config: result.config, hasRulesFile };
+  if (result.ok) return { keys, config: result.config, ignoredKeys };
   const problems = result.problems.map((it) => (isText ? it : { ...it, line: 0 }));
   throw new Error(problems.map(formatProblem).join('\n'));
 }

@@ -36,6 +36,7 @@ export function explainedText(explained: Explanation, file?: string): string {
     ...accountRows(explained),
     ...(protocol === 'sip' ? [['flow', flowText(flow)] as const] : []),
     ['stamp', stampText(stamp)],
+    ...scriptRows(explained),
     ...poolRows(explained.pool),
   ];
   return [
@@ -61,6 +62,10 @@ export function locatedText(located: LocatedKey, file?: string): string {
   const where = pool === undefined ? '' : ` The routing key belongs to ${poolText(pool)}.`;
   const hint = pool?.name === defaultPool ? ' For another pool, add --pool NAME.' : '';
   return [...lines(rows), '', `${what}${butOwner(located)}.${where}${hint}`].join('\n');
+}
+
+function scriptRows({ script }: Explanation): readonly Row[] {
+  return script === undefined ? [] : [['script', visible(script.decision ?? 'skipped')]];
 }
 
 function poolRows(pool: SeenPool | undefined): readonly Row[] {

@@ -210,12 +210,13 @@ function whyOf(hop: ShownHop, step: LadderLine['step']): string {
 }
 
 function requestText(hop: ShownHop): string {
-  const { protocol, name, repeats, repair, border } = hop;
+  const { protocol, name, repeats, repair, border, script } = hop;
+  const decision = script === undefined ? '' : `; script: ${script}`;
   const trunk = border === undefined ? '' : `; ${border}`;
   const purpose = repair === undefined ? '' : `${repair}: `;
   const path = protocol === 'http' ? `${name}: ` : '';
   const again = repeats === 0 ? '' : `; received ${repeats + 1} times`;
-  return `${path}${purpose}${fateText(hop)}${trunk}${again}`;
+  return `${path}${purpose}${fateText(hop)}${decision}${trunk}${again}`;
 }
 
 function fateText(hop: ShownHop): string {
@@ -224,6 +225,8 @@ function fateText(hop: ShownHop): string {
     case 'given':
       return `${reasonText(hop)}${engineText(hop)}${instead === '' ? '' : `; failed over from ${instead}`}`;
     case 'answered':
+      if (hop.withheld !== undefined)
+        return `this peer did not send its ${answer?.status ?? ''} (${instead}), because it would amplify the UDP request`;
       return `this peer responded ${answer?.status ?? ''}${instead === '' ? '' : `: ${instead}`}`;
     case 'dropped':
       return `dropped: ${instead}`;

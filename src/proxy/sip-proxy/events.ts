@@ -31,6 +31,8 @@ export interface SipEvents {
   responded(response: SipMessage, sender: Via, flow: FlowId, isForServer: boolean): void;
   /** The peer responds to a request itself. */
   rejected(request: SipRequest, rejection: Rejection): void;
+  /** The response of the last `rejected` event was not sent. */
+  withheld(request: SipRequest, reason: 'amplification'): void;
   /** The peer rejects a request that another peer has relayed. The ingress peer then reports the response. */
   failed(request: SipMessage, rejection: Rejection): void;
   dropped(request: SipRequest, reason: string): void;
@@ -72,6 +74,7 @@ export const noEvents: SipEvents = {
   sent: ignore,
   responded: ignore,
   rejected: ignore,
+  withheld: ignore,
   failed: ignore,
   dropped: ignore,
   trunkUsed: ignore,

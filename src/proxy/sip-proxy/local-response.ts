@@ -57,8 +57,10 @@ export function sendOwnResponse(
   if (answer === undefined) return 'unanswerable';
   // A UDP source address may be forged, so the response may not be much larger than the request.
   const isUnverified = arrival.transport === 'UDP' && !isApplicationFlow(arrival.flow);
-  if (isUnverified && isAmplifying(message.bytes.length, answer.response.bytes.length))
+  if (isUnverified && isAmplifying(message.bytes.length, answer.response.bytes.length)) {
+    events.withheld(request, 'amplification');
     return 'amplification';
+  }
   ports.answer(arrival.flow, answer.target, answer.response);
   return undefined;
 }

@@ -46,6 +46,8 @@ export interface RunnerParts {
 
 /** Calls the script within its time limit, and reports its failures. No mistake of a script escapes from here. */
 export class ScriptRunner {
+  /** Gets the cause of each failure in a simulation, whose peers write no log. */
+  onFailure: ((problem: string) => void) | undefined;
   readonly #parts: RunnerParts;
   readonly #log: LimitedLog;
   #latest: { readonly failure: Failure; readonly atMs: number } | undefined;
@@ -74,6 +76,7 @@ export class ScriptRunner {
     const { clock, counters } = this.#parts;
     counters.count('script_runs', failure);
     this.#latest = { failure, atMs: clock.now() };
+    this.onFailure?.(problem);
     this.#log.warn({ ...subject.describe(), failure, problem }, 'the routing script has failed');
   }
 

@@ -1,3 +1,21 @@
+import type { ReplaceableConfig } from '../../config/index.ts';
+import type { Core } from '../../core/core.ts';
+import { script as definition } from './index.ts';
+import type { RoutingScript } from './interface.ts';
+
 /* The only entry for the commands and the simulator, which work with a routing script outside a real peer. */
 
-export { exportFault, type ExportTypes } from './exports.ts';
+export { exportFault, exportTypesOf, type ExportTypes } from './exports.ts';
+
+/** Puts a script that has no file in force. The core reads from `rules.script` that a request may get any pool or routing key. */
+export function useScript(
+  core: Core,
+  script: RoutingScript,
+  onFailure?: (problem: string) => void,
+): void {
+  const config: ReplaceableConfig = core.config;
+  config.rules = { ...config.rules, script: 'script' };
+  const routing = core.features.of(definition);
+  routing.runner.onFailure = onFailure;
+  routing.use(script);
+}

@@ -87,6 +87,7 @@ export async function explainHttp(
     ...(digest === ''
       ? {}
       : { key: locationOfKey(digest, keys.textOf(digest), view, parts.keyOverrides) }),
+    ...(scene.surroundings.script && { script: scene.surroundings.script }),
     ring: ringOf(view.ring),
     asks: queried,
     outcome,

@@ -122,6 +122,7 @@ export async function explainSip(
       : { key: locationOfKey(digest, keys.textOf(digest), view, keyOverrides) }),
     ...(anew === undefined ? {} : { anew: anew.outcome }),
     ring: ringOf(view.ring),
+    ...(scene.surroundings.script && { script: scene.surroundings.script }),
     asks: first.queried,
     ...(first.overloaded === undefined ? {} : { overloaded: first.overloaded }),
     outcome: withDialledTrunk(first.outcome, dialling, options),

@@ -145,5 +145,13 @@ export const explanation = z.object({
   /** The outcomes if the chosen instance were draining or gone. They are omitted if no instance is chosen. */
   ifDraining: outcome.exactOptional(),
   ifGone: outcome.exactOptional(),
+  script: z
+    .object({
+      isRun: z.boolean().describe('false if the script was skipped, so that the result may differ'),
+      decision: text.exactOptional().describe('what the script has decided, or why it has failed'),
+      hasKey: z.literal(true).exactOptional().describe('the script has chosen the routing key'),
+    })
+    .exactOptional()
+    .describe('present if the peer has a routing script'),
   summary: text.describe('the result as text'),
 });

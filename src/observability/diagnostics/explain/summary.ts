@@ -6,10 +6,15 @@ type Delivery = Extract<Outcome, { readonly kind: 'instance' }>;
 
 /** Summarises an explanation in a few sentences. */
 export function summaryOf(explained: Explained): string {
-  const { pool, media } = explained;
-  const route = routeText(explained);
-  const text = pool === undefined ? route : `${route} It belongs to ${poolText(pool)}.`;
-  return media === undefined ? text : `${text} Its media is ${mediaText(media)}.`;
+  const { pool, media, script } = explained;
+  return [
+    routeText(explained),
+    pool && `It belongs to ${poolText(pool)}.`,
+    media && `Its media is ${mediaText(media)}.`,
+    script?.isRun === false && 'The routing script was skipped, so the real result may differ.',
+  ]
+    .filter(Boolean)
+    .join(' ');
 }
 
 function mediaText(media: SeenMedia): string {
@@ -106,13 +111,17 @@ type Clause = (explained: Explained) => string;
  * is the one that produced the key.
  */
 const keySources: Readonly<Record<string, Clause>> = {
-  rule: ({ steps }) => `line ${steps.at(-1)?.line ?? 0} of the rules gives that key`,
-  plugin: () => 'the rule plug-in gives that key',
+  rule: (explained) => giverOf(explained, `line ${explained.steps.at(-1)?.line ?? 0} of the rules`),
+  plugin: (explained) => giverOf(explained, 'the rule plug-in'),
   fallback: ({ protocol }) =>
     `no rule gives a key, so ${protocol === 'sip' ? 'the Call-ID' : 'the client address'} is used`,
   'affinity-key': () => 'that key comes from a URL parameter or the JSON body',
   'session-id': () => 'that key is the session id, which names no instance',
 };
+
+function giverOf({ script }: Explained, rule: string): string {
+  return `${script?.hasKey ? 'the routing script' : rule} gives that key`;
+}
 
 /** The phrases that say why the instance was chosen, for each routing reason that does not use the ring. */
 const reasons: Readonly<Record<string, Clause>> = {

@@ -1,5 +1,6 @@
 import { isoText } from '../../../base/time-text.ts';
 import { own } from '../../../base/own-text.ts';
+import { parseUri } from '../../../protocol/sip/index.ts';
 import { recordLimits } from './limits.ts';
 
 /** Writes one record as a line. It never blocks and never throws. Members that are undefined are left out. */
@@ -28,4 +29,15 @@ export function elapsedMs(
 ): number | undefined {
   if (fromMs === undefined || toMs === undefined) return undefined;
   return Math.max(0, Math.round(toMs - fromMs));
+}
+
+/** Returns the scheme, user and host of a URI. Its password, parameters and headers may be secrets. */
+export function shownUri(text: string): string {
+  if (/^urn:service:[\w.-]+$/iu.test(text)) return clipped(text);
+  const uri = parseUri(text);
+  if (uri === undefined) return '';
+  const { scheme, user, host = '' } = uri;
+  if (scheme === 'tel') return clipped(`tel:${user ?? ''}`);
+  if (scheme !== 'sip' && scheme !== 'sips') return clipped(`${scheme}:`);
+  return clipped(user === undefined ? `${scheme}:${host}` : `${scheme}:${user}@${host}`);
 }

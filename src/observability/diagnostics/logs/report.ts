@@ -79,6 +79,8 @@ export interface Facts {
   responses?: readonly SeenResponse[] | undefined;
   /** The instance that sent a 2xx to the INVITE. */
   answeredBy?: string | undefined;
+  /** The `scriptDecision` of the request. */
+  script?: string | undefined;
   /** Why a peer dropped the request. */
   dropCause?: string | undefined;
   sessions?: readonly SeenSession[] | undefined;
@@ -113,6 +115,7 @@ function mergeMarks(known: Facts, added: Facts): void {
   known.isProceeding ??= added.isProceeding;
   known.login ??= added.login;
   known.answeredBy ??= added.answeredBy;
+  known.script ??= added.script;
   known.dropCause ??= added.dropCause;
   if (added.sessions !== undefined)
     known.sessions = union(known.sessions, added.sessions, (one, other) => one.id === other.id);

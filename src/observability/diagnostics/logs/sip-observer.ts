@@ -6,15 +6,15 @@ import type { Located } from '../../../cluster/routing/locate.ts';
 import {
   hash64,
   parseNameAddress,
-  parseUri,
   type Rejection,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
 import type { SipEvents } from '../../../proxy/sip-proxy/events.ts';
 import type { SipRequest } from '../../../proxy/sip-proxy/request.ts';
+import { scriptDecision } from '../script-decision.ts';
 import { concernsCall } from './call-record.ts';
-import { clipped } from './line.ts';
-import type { Facts, Report, SeenRepair } from './report.ts';
+import { clipped, shownUri } from './line.ts';
+import type { Facts, Report, SeenRepair, SeenResponse } from './report.ts';
 
 export interface SipObserverParts {
   /** The name of this peer. */
@@ -65,12 +65,15 @@ export class SipObserver implements Partial<SipEvents> {
     if (request.isFurtherCopy) return;
     const { message, media, attempt } = request;
     const route = { atMs: this.#parts.unixMs(), instance, reason, engine: media?.engine };
-    this.#report(message, { routes: [attempt === '' ? route : { ...route, isFailover: true }] });
+    const routes = [attempt === '' ? route : { ...route, isFailover: true as const }];
+    this.#report(message, { routes, script: this.#decisionOf(request) });
   }
 
-  sent({ message, media }: SipRequest, destination: string, trunk: string | undefined): void {
+  sent(request: SipRequest, destination: string, trunk: string | undefined): void {
+    const { message, media } = request;
     this.#report(message, {
       routes: [{ atMs: this.#parts.unixMs(), destination, trunk, engine: media?.engine }],
+      script: this.#decisionOf(request),
     });
   }
 
@@ -90,13 +93,13 @@ export class SipObserver implements Partial<SipEvents> {
     this.#report(message, { dropCause });
   }
 
-  rejected({ message }: SipRequest, rejection: Rejection): void {
-    this.failed(message, rejection);
+  rejected(request: SipRequest, rejection: Rejection): void {
+    const script = this.#decisionOf(request, rejection);
+    this.#report(request.message, { responses: [this.#ownResponse(rejection)], script });
   }
 
-  failed(request: SipMessage, { status, cause }: Rejection): void {
-    const response = { atMs: this.#parts.unixMs(), status, dialog: '', cause };
-    this.#report(request, { responses: [response] });
+  failed(request: SipMessage, rejection: Rejection): void {
+    this.#report(request, { responses: [this.#ownResponse(rejection)] });
   }
 
   /** Observes a message of an instance, to learn which of the instances that were tried has answered a call. */
@@ -115,6 +118,14 @@ export class SipObserver implements Partial<SipEvents> {
       this.#report(response, { responses: [{ atMs, status, dialog: dialogOf(response) }] });
     else if (response.cseqMethod === 'INVITE')
       this.#report(response, { isProceeding: true, ringingMs: status > 100 ? atMs : undefined });
+  }
+
+  #ownResponse({ status, cause }: Rejection): SeenResponse {
+    return { atMs: this.#parts.unixMs(), status, dialog: '', cause };
+  }
+
+  #decisionOf(request: SipRequest, rejection?: Rejection): string | undefined {
+    return this.#parts.access && scriptDecision(request, rejection);
   }
 
   /** An ACK is left out, because it gets no response and has no outcome. */
@@ -141,15 +152,4 @@ function methodOf(message: SipMessage): string {
 
 function addressIn(message: SipMessage, header: 'from' | 'to'): string {
   return shownUri(parseNameAddress(message.header(header) ?? '')?.uri ?? '');
-}
-
-/** Returns the scheme, user and host of a URI. Its password, parameters and headers may be secrets. */
-function shownUri(text: string): string {
-  if (/^urn:service:[\w.-]+$/iu.test(text)) return clipped(text);
-  const uri = parseUri(text);
-  if (uri === undefined) return '';
-  const { scheme, user, host = '' } = uri;
-  if (scheme === 'tel') return clipped(`tel:${user ?? ''}`);
-  if (scheme !== 'sip' && scheme !== 'sips') return clipped(`${scheme}:`);
-  return clipped(user === undefined ? `${scheme}:${host}` : `${scheme}:${user}@${host}`);
 }

@@ -29,6 +29,7 @@ export const transactionLine: RecordKind = {
       callId,
       cseq: report.cseq,
       ...routingOf(report),
+      script: report.script,
       status: final?.status,
       cause: causeOf(report),
       durationMs: elapsedMs(atMs, final?.atMs),

@@ -111,8 +111,6 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
   const kind = kinds[table.kind[slot]!]!;
   const [ringing, status] = [table.ringing[slot]!, table.status[slot]!];
   const failure = failures[table.failure[slot]! - 1];
-  const [engine, repair] = [table.mark(slot, 'engine'), table.mark(slot, 'repair')];
-  const border = table.mark(slot, 'border');
   const [sender, instead] = kind === 'sent' ? [text('instead'), ''] : ['', text('instead')];
   return {
     id: `${protocol}-${slot}-${table.at[slot]!}`,
@@ -129,9 +127,7 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
     taker: text('taker'),
     ...(kind === 'given' ? { reason: reasons[table.reason[slot]!]! } : {}),
     keyDigest: text('keyDigest') as KeyDigest,
-    ...(engine === undefined ? {} : { engine }),
-    ...(repair === undefined ? {} : { repair }),
-    ...(border === undefined ? {} : { border }),
+    ...table.marks(slot),
     ...(sender === '' ? {} : { sender }),
     instead,
     repeats: table.repeats[slot]!,

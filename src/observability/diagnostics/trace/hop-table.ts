@@ -11,7 +11,7 @@ const lengthBits = 0x7f;
 const caseBit = 0x20;
 
 type Mark = readonly [text: string, atMs: number, identity: number];
-type MarkName = 'engine' | 'repair' | 'border';
+type MarkName = 'engine' | 'repair' | 'border' | 'script' | 'withheld';
 
 /**
  * A table of traced requests, with one typed array for each numeric column. The texts of a slot are stored in sequence,
@@ -52,6 +52,8 @@ export class HopTable {
     engine: new Map<number, Mark>(),
     repair: new Map<number, Mark>(),
     border: new Map<number, Mark>(),
+    script: new Map<number, Mark>(),
+    withheld: new Map<number, Mark>(),
   };
   /**
    * The offset at which the next text field is written (`#next`), and the offset at which the text space of the current
@@ -113,9 +115,13 @@ export class HopTable {
     this.#marks[name].set(slot, [own(text), this.at[slot]!, this.identity[slot]!]);
   }
 
-  mark(slot: number, name: MarkName): string | undefined {
-    const [text, atMs, identity] = this.#marks[name].get(slot) ?? [];
-    return atMs === this.at[slot] && identity === this.identity[slot] ? text : undefined;
+  marks(slot: number): Partial<Record<MarkName, string>> {
+    const present = Object.entries(this.#marks).flatMap(([name, bySlot]) => {
+      const [text = '', atMs, identity] = bySlot.get(slot) ?? [];
+      const isOwn = atMs === this.at[slot] && identity === this.identity[slot];
+      return isOwn ? [[name, text] as const] : [];
+    });
+    return Object.fromEntries(present);
   }
 
   /** Appends a text of Latin-1 characters to the current slot. */

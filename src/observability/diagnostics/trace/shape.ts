@@ -39,6 +39,10 @@ export const hop = z.object({
   border: text
     .exactOptional()
     .describe('the trunk of an initial request, if it has hideTopology, accept or callDurationMs'),
+  script: text.exactOptional().describe('what the routing script has decided about a SIP request'),
+  withheld: text
+    .exactOptional()
+    .describe("why the peer's own response was not sent: `amplification`"),
   /** A peer sends requests itself to repair or hang up a call. */
   repair: text
     .exactOptional()

@@ -7,6 +7,7 @@ import type { Located } from '../../../cluster/routing/locate.ts';
 import type { SipEvents } from '../../../proxy/sip-proxy/events.ts';
 import type { SipRequest } from '../../../proxy/sip-proxy/request.ts';
 import { fnv1aBytes, fnv1aText } from '../../../base/fnv1a.ts';
+import { scriptDecision } from '../script-decision.ts';
 import { HopTable } from './hop-table.ts';
 import { failures, kinds, fields, reasons, transports, type HopKind } from './hop-codes.ts';
 
@@ -73,11 +74,17 @@ export class SipTraceBuffer implements Partial<SipEvents> {
       this.table.failure[this.#delivering] = failures.indexOf('unreached') + 1;
   }
 
-  rejected(request: SipRequest, { status, cause }: Rejection): void {
+  rejected(request: SipRequest, rejection: Rejection): void {
+    const { status, cause } = rejection;
     const slot = this.#begin(request.message, request.arrival, 'answered', '', true);
     if (slot < 0) return;
     this.table.answer(slot, status, this.table.at[slot]!);
-    this.#describe(slot, request, noDigest, cause);
+    this.#describe(slot, request, noDigest, cause, rejection);
+  }
+
+  withheld({ message, arrival }: SipRequest, reason: string): void {
+    const slot = this.#slotOf(identityOf(message, arrival.flow));
+    if (slot >= 0) this.table.setMark(slot, 'withheld', reason);
   }
 
   dropped(request: SipRequest, cause: string): void {
@@ -98,10 +105,15 @@ export class SipTraceBuffer implements Partial<SipEvents> {
   responded(response: SipMessage, _sender: unknown, flow: string): void {
     const { table } = this;
     if (response.status <= 100) return;
-    const identity = identityOf(response, flow);
-    const slot = this.#slots[identity & indexBits]!;
-    if (slot < 0 || table.identity[slot] !== identity || table.status[slot] !== 0) return;
+    const slot = this.#slotOf(identityOf(response, flow));
+    if (slot < 0 || table.status[slot] !== 0) return;
     table.answer(slot, response.status, this.#now());
+  }
+
+  /** Returns the slot of a request's latest record, or -1. */
+  #slotOf(identity: number): number {
+    const slot = this.#slots[identity & indexBits]!;
+    return slot >= 0 && this.table.identity[slot] === identity ? slot : -1;
   }
 
   /** Starts a record and returns its slot, or counts a retransmission and returns -1. */
@@ -130,8 +142,8 @@ export class SipTraceBuffer implements Partial<SipEvents> {
 
   #isRepeated(identity: number, kind: HopKind, receiver: string, now: number): boolean {
     const { table } = this;
-    const slot = this.#slots[identity & indexBits]!;
-    if (slot < 0 || table.identity[slot] !== identity) return false;
+    const slot = this.#slotOf(identity);
+    if (slot < 0) return false;
     if (kinds[table.kind[slot]!] !== kind || now - table.at[slot]! >= repeatMs) return false;
     if (table.text(slot, fields.taker) !== receiver) return false;
     table.repeats[slot] = Math.min(table.repeats[slot]! + 1, 255);
@@ -145,7 +157,13 @@ export class SipTraceBuffer implements Partial<SipEvents> {
   }
 
   /** Writes the remaining text fields, in the order of {@link fields}. */
-  #describe(slot: number, request: SipRequest, keyDigest: KeyDigest, instead: string): void {
+  #describe(
+    slot: number,
+    request: SipRequest,
+    keyDigest: KeyDigest,
+    instead: string,
+    rejection?: Rejection,
+  ): void {
     const { table } = this;
     const { message, arrival, isStandIn } = request;
     const { bytes } = message;
@@ -159,6 +177,8 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     table.write(isStandIn ? '' : arrival.address);
     table.write(instead);
     if (isStandIn) table.setMark(slot, 'repair', this.purposeOf(request));
+    const decision = scriptDecision(request, rejection);
+    if (decision !== undefined) table.setMark(slot, 'script', decision);
     if (request.trunk !== undefined) this.#markBorder(slot, message, request.trunk.name);
   }
 

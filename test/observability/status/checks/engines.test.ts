@@ -110,9 +110,9 @@ it('does not trace the engine of an earlier request in the same slot', () => {
   const table = new HopTable(1);
   table.begin(0, 1, 1);
   table.setMark(0, 'engine', 'e0');
-  assert.equal(table.mark(0, 'engine'), 'e0');
+  assert.equal(table.marks(0).engine, 'e0');
   table.begin(0, 1, 2);
-  assert.equal(table.mark(0, 'engine'), undefined);
+  assert.equal(table.marks(0).engine, undefined);
 });
 
 it('drains an engine at all peers through one of them', { timeout: 60_000 }, async (t) => {

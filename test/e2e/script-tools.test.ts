@@ -71,6 +71,28 @@ describe('the routing script of real peers', () => {
     );
   });
 
+  it('has its decisions in the access log, without the values of headers', async (t) => {
+    const folder = temporaryTree(t, {
+      'route.mjs': `export const sip = ({ callee }) => callee === '0'
+        ? { status: 405, headers: { Allow: 'secret' } }
+        : { uri: 'sip:42@acme.test', headers: { 'X-Account': 'secret' } };`,
+    });
+    const peer = await startPeerProcess(t, 'peer-1', {
+      application: { kind: 'embedded', module: 'demo' },
+      rules: { script: join(folder, 'route.mjs') },
+      log: { level: 'warn', access: join(folder, 'access.log') },
+    });
+    const caller = await openUdpCaller(t);
+    await assert.rejects(caller.call('0', peer.sip.udp));
+    await caller.within(await caller.call('1', peer.sip.udp), 'BYE', peer.sip.udp);
+    await endPeerProcess(peer);
+    const lines = readFileSync(join(folder, 'access.log'), 'utf8').trim().split('\n');
+    assert.deepEqual(
+      lines.map((line) => JSON.parse(line).script),
+      ['status 405, headers Allow', 'URI sip:42@acme.test, headers X-Account', undefined],
+    );
+  });
+
   it('shows a peer with another script as one with other rules', async (t) => {
     const folder = temporaryTree(t, { 'a.mjs': rejecting(403), 'b.mjs': rejecting(404) });
     const settings = (name: string): Record<string, unknown> => ({
