@@ -143,7 +143,7 @@ Examples:
     .description(
       'Checks that each test request gets the expected routing key, and lists the branches of the rules that no request reaches. The cases for room.xml are in room.cases.yaml in the same folder. The exit code is 0 if all cases pass.',
     )
-    .argument('<file...>', 'rule files or their test cases files')
+    .argument('<file...>', 'rule files, routing scripts or their test cases files')
     .option('--cases <file>', 'test cases file with another name or location')
     .option('--merge-similar-keys', 'derive routing keys as with rules.mergeSimilarKeys')
     .option('--json', 'print one JSON object for each rule file')
@@ -161,6 +161,12 @@ Cases:
       same:              # all must get the same key
         - sip: sip:42@example.com
         - http: https://example.com/conference?room=42
+
+Cases of a routing script:
+  cases:
+    - sip: sip:42@example.com
+      client: 198.51.100.7
+      decision: { status: 403 }   # or null to expect none
 
 Example:
   sailring dcr test rules/*.xml`,

@@ -14,6 +14,8 @@ export interface CliOutput {
   readonly streamStdin?: (() => AsyncIterable<Buffer>) | undefined;
   /** Replaces the progress line, which an empty text erases. It is undefined unless standard error is a terminal. */
   readonly progress?: ((text: string) => void) | undefined;
+  /** Ends the process shortly after a command that has run a user's code, even if that has left a connection open. */
+  readonly exitSoon?: (() => void) | undefined;
 }
 
 /** Reports a command's exit code. */
@@ -39,6 +41,7 @@ export function printable(output: CliOutput): CliOutput {
     clear: () => output.out('\u001b[H\u001b[2J'),
     readStdin: () => output.readStdin(),
     streamStdin: output.streamStdin,
+    exitSoon: output.exitSoon,
     progress: output.progress && ((text) => output.progress?.(escaped(text))),
   };
 }

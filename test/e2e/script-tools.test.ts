@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
+import type { RulesStatus } from '../../src/host/admin/index.ts';
 import { CallServer } from '../support/call-server.ts';
 import { temporaryTree } from '../support/file-tree.ts';
 import { freeSipPorts } from '../support/free-port.ts';
@@ -19,6 +20,10 @@ const rejecting = (status: number): string => `
 
 async function read(admin: string, path: string): Promise<string> {
   return (await fetchAdmin(`http://${admin}${path}`)).text();
+}
+
+async function rulesOf(admin: string): Promise<RulesStatus> {
+  return (JSON.parse(await read(admin, '/status')) as { rules: RulesStatus }).rules;
 }
 
 describe('the routing script of real peers', () => {
@@ -49,8 +54,7 @@ describe('the routing script of real peers', () => {
           message: new RegExp(`INVITE ${status}`, 'u'),
         });
     };
-    const digest = async (): Promise<string> =>
-      JSON.parse(await read(peer.admin, '/status')).rules.digest;
+    const digest = async (): Promise<string> => (await rulesOf(peer.admin)).digest;
     await expectStatus(403);
     const before = await digest();
 
@@ -88,7 +92,7 @@ describe('the routing script of real peers', () => {
     await endPeerProcess(peer);
     const lines = readFileSync(join(folder, 'access.log'), 'utf8').trim().split('\n');
     assert.deepEqual(
-      lines.map((line) => JSON.parse(line).script),
+      lines.map((line) => (JSON.parse(line) as { script?: string }).script),
       ['status 405, headers Allow', 'URI sip:42@acme.test, headers X-Account', undefined],
     );
   });
@@ -104,8 +108,7 @@ describe('the routing script of real peers', () => {
       ...settings('a.mjs'),
       gossip: { seeds: [first.gossip] },
     });
-    const oddCount = async (): Promise<number> =>
-      JSON.parse(await read(first.admin, '/status')).rules.odd.length;
+    const oddCount = async (): Promise<number> => (await rulesOf(first.admin)).odd.length;
     await reloadPeerProcess(second, settings('b.mjs'));
     await asked(async () => (await oddCount()) === 1);
     await reloadPeerProcess(first, settings('b.mjs'));

@@ -5,6 +5,7 @@ import type { RoutingScript } from '../../src/index.ts';
 import { callNamed } from '../../src/observability/diagnostics/trace/index.ts';
 import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
+import { ModuleCluster } from '../../src/testing/module-cluster.ts';
 
 const toBob: CreateApplication = () => ({
   async sip(request) {
@@ -17,13 +18,14 @@ const toBob: CreateApplication = () => ({
 async function dial(script: RoutingScript, number = '42') {
   const settings = { trace: true, rules: { script: '/missing/route.ts' } };
   const cluster = await simulate(toBob, { script, settings });
+  assert.ok(cluster instanceof ModuleCluster);
   const { running } = cluster.simulation;
   const bob = cluster.phone('sip:bob@phones.test');
   const call = cluster.phone('sip:ann@phones.test').call(`sip:${number}@example.com`);
   await cluster.run(1_000);
   const traced = running.map(({ name, core }) => ({
     peer: name,
-    ...core.trace.hops({ calls: [callNamed(call.callId)] }),
+    ...core.trace!.hops({ calls: [callNamed(call.callId)] }),
   }));
   return { cluster, bob, call, trace: JSON.stringify(callFlows(traced)) };
 }
@@ -57,7 +59,10 @@ describe('simulate with a routing script', () => {
     const settings = 'rules: { script: route.ts }';
     await assert.rejects(simulate(toBob, { settings }), /pass it as the option script/u);
     await assert.rejects(simulate(toBob, { script: 'route.ts' }), /must be an object/u);
-    await assert.rejects(simulate(toBob, { script: { sipp() {} } }), /did you mean sip\?/u);
+    await assert.rejects(
+      simulate(toBob, { script: { sipp: () => undefined } }),
+      /did you mean sip\?/u,
+    );
   });
 });
 

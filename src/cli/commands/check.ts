@@ -40,6 +40,24 @@ function configuredModule({ application }: Config): string | undefined {
   return application.kind === 'embedded' ? application.module : undefined;
 }
 
+/** Returns whether the module and the routing script can be loaded, and prints their faults. */
+async function checkCode(
+  file: string,
+  config: Config,
+  options: CheckOptions,
+  out: CliOutput,
+): Promise<boolean> {
+  const { application = configuredModule(config), runsTopLevel = true } = options;
+  loadEnvFile(config.application);
+  const hasModule = application !== undefined && application !== 'demo';
+  if (
+    hasModule &&
+    !(await checkModule(file, applicationModule, resolve(application), runsTopLevel, out))
+  )
+    return false;
+  return checkScript(file, config, runsTopLevel, out);
+}
+
 function printFailureAdvice(file: string, config: Config, out: CliOutput): void {
   for (const text of probeWarnings(config)) out.err(`${file}: warning: ${text}\n`);
   // Some networks allow no shared address, and `doctor` would repeat a warning there for ever.
@@ -69,15 +87,7 @@ export async function check(
   const config = await readConfigWithTls(file, out);
   if (config === undefined || !supportsProcesses(processCount(config), config, file, out)) return 1;
   if (!namesProcesses(file, config, out)) return 1;
-  const { application = configuredModule(config), runsTopLevel = true } = options;
-  loadEnvFile(config.application);
-  const hasModule = application !== undefined && application !== 'demo';
-  if (
-    hasModule &&
-    !(await checkModule(file, applicationModule, resolve(application), runsTopLevel, out))
-  )
-    return 1;
-  if (!(await checkScript(file, config, runsTopLevel, out))) return 1;
+  if (!(await checkCode(file, config, options, out))) return 1;
   await printPrefixes(config, out);
   for (const text of outdatedFiles(file, config)) out.err(`${file}: warning: ${text}\n`);
   printFailureAdvice(file, config, out);

@@ -1,7 +1,9 @@
 import { defaultPool } from '../../base/pool.ts';
+import { isRecord } from '../../base/is-record.ts';
 import { suggest } from '../../base/suggest.ts';
 import { decodeYaml, formatPath, valueError, YamlSource } from '../../host/config/index.ts';
 import type { ConfigError, KeyPath, Problem } from '../../host/config/index.ts';
+import type { SipMessage } from '../../protocol/sip/index.ts';
 import { readRequest, titleOf, type ExplainedRequest } from '../explain/request-file.ts';
 
 /** One request in a test cases file. */
@@ -28,11 +30,24 @@ export interface Case {
   readonly pool: string | undefined;
 }
 
+/** The keys of a script's case that say how its request has arrived. */
+const arrivalKeys = ['listener', 'client', 'trunk', 'server'] as const;
+
+/** A request for a routing script. */
+export interface ScriptCase extends Omit<CaseMessage, 'request'> {
+  readonly message: SipMessage;
+  readonly stated: Readonly<Partial<Record<(typeof arrivalKeys)[number], string>>>;
+  /** What the script must return, with numbers as text, or null for no decision. */
+  readonly decision: unknown;
+}
+
 /** The content of `NAME.cases.yaml`, which tests the rules in `NAME.xml`. */
 export interface Cases {
   /** Simulated ENUM results by telephone number. Other numbers do not resolve. */
   readonly numbers: Readonly<Record<string, string>>;
   readonly cases: readonly Case[];
+  /** A file in which a case has `decision` tests a routing script. Only one of the two lists has entries. */
+  readonly scriptCases: readonly ScriptCase[];
 }
 
 export type ReadCases =
@@ -71,11 +86,14 @@ class CasesReader {
     const keys = this.#keys([], content, ['cases', 'numbers']);
     const numbers = Object.entries(this.#keys(['numbers'], keys['numbers'] ?? {}));
     const cases = this.#list(['cases'], keys['cases'], 1);
+    const isForScript = cases.some((entry) => isRecord(entry) && 'decision' in entry);
+    const [ofRules, ofScript] = isForScript ? [[], cases] : [cases, []];
     return {
       numbers: Object.fromEntries(
         numbers.map(([number, uri]) => [number, this.#text(['numbers', number], uri)]),
       ),
-      cases: cases.map((entry, at) => this.#case(['cases', at], entry)),
+      cases: ofRules.map((entry, at) => this.#case(['cases', at], entry)),
+      scriptCases: ofScript.flatMap((entry, at) => this.#scriptCase(['cases', at], entry)),
     };
   }
 
@@ -111,6 +129,31 @@ class CasesReader {
       checksKey,
       pool,
     };
+  }
+
+  #scriptCase(path: KeyPath, entry: unknown): readonly ScriptCase[] {
+    const keys = this.#keys(path, entry, ['name', 'sip', 'http', ...arrivalKeys, 'decision']);
+    const { decision } = keys;
+    if (decision !== null && !isRecord(decision))
+      this.#fault(
+        path,
+        'has no decision',
+        'add one such as "decision: { status: 403 }", or null for none',
+      );
+    const stated = Object.fromEntries(
+      arrivalKeys
+        .filter((key) => key in keys)
+        .map((key) => [key, this.#text([...path, key], keys[key])]),
+    );
+    return this.#message(path, keys).flatMap(({ request, ...place }) => {
+      if (request.kind === 'sip') return { ...place, message: request.message!, stated, decision };
+      this.#fault(
+        path,
+        'is an HTTP request',
+        "test a script's function http with sailring/testing",
+      );
+      return [];
+    });
   }
 
   #poolOf(path: KeyPath, pool: unknown): string | undefined {

@@ -9,6 +9,7 @@ import { loadRules } from '../../host/io/rules/index.ts';
 import { uriReader } from '../../cluster/routing/rule-subjects.ts';
 import { readCases, type Case, type CaseMessage, type Cases } from './cases-file.ts';
 import type { CliOutput } from '../output.ts';
+import { wrongDecisions } from './script-test.ts';
 import { formatReport, type TestReport, type WrongKey } from './test-report.ts';
 import { readdirSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
@@ -46,6 +47,7 @@ export async function dcrTest(
       if (!(await testPair(pair, options, out))) exitCode = 1;
     }
   }
+  out.exitSoon?.();
   return exitCode;
 }
 
@@ -53,6 +55,7 @@ export async function dcrTest(
 async function testPair(pair: RulePair, options: TestOptions, out: CliOutput): Promise<boolean> {
   const cases = await loadCases(pair.cases, out);
   if (cases === undefined) return false;
+  if (cases.scriptCases.length > 0) return testScript(pair, cases, options, out);
   const numbers = { resolve: (number: string) => cases.numbers[number] ?? number };
   const faults: string[] = [];
   const loaded = await loadRules(pair.rules, { uris: uriReader, numbers }, ({ text }) =>
@@ -70,6 +73,22 @@ async function testPair(pair: RulePair, options: TestOptions, out: CliOutput): P
   for (const fault of new Set(faults)) out.err(`${pair.rules}: error: plug-in error: ${fault}\n`);
   report({ ...pair, ...countsOf(cases, branches), wrong }, options, out);
   return wrong.length === 0 && faults.length === 0;
+}
+
+async function testScript(
+  pair: RulePair,
+  { scriptCases }: Cases,
+  options: TestOptions,
+  out: CliOutput,
+): Promise<boolean> {
+  const wrong = await wrongDecisions(pair.rules, scriptCases, out);
+  if (wrong === undefined) return false;
+  report(
+    { ...pair, messages: scriptCases.length, branches: 0, unreached: [], wrong },
+    options,
+    out,
+  );
+  return wrong.length === 0;
 }
 
 function countsOf(

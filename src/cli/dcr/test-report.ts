@@ -19,13 +19,21 @@ export interface WrongKey {
   readonly isPool?: true;
 }
 
+/** A request that did not get the expected decision from a routing script. Null stands for no decision. */
+export interface WrongDecision extends Pick<WrongKey, 'name' | 'line' | 'column'> {
+  readonly expected: unknown;
+  readonly decision?: unknown;
+  /** Why the script has failed, in which case there is no `decision`. */
+  readonly fault?: string;
+}
+
 /** The result of `dcr test` for one rule file. `--json` prints this object. */
 export interface TestReport {
   readonly rules: string;
   readonly cases: string;
   /** The number of requests that were evaluated. */
   readonly messages: number;
-  readonly wrong: readonly WrongKey[];
+  readonly wrong: readonly (WrongKey | WrongDecision)[];
   /** The number of rule elements that can produce a routing key, or 0 for a plug-in. */
   readonly branches: number;
   /** The rule elements that could produce a routing key but did so for none of the test requests. */
@@ -42,7 +50,8 @@ export function formatReport(report: TestReport): {
   if (branches > 0) facts.push(`${branches - unreached.length} of ${branches} branches reached`);
   return {
     errors: wrong.map(
-      (one) => `${cases}:${one.line}:${one.column}: error: ${wrongText(one, rules)}`,
+      (one) =>
+        `${cases}:${one.line}:${one.column}: error: ${'key' in one ? wrongText(one, rules) : decisionText(one)}`,
     ),
     lines: [
       ...unreached.map((branch) => `${rules}:${branch.line}:${branch.column}: ${missed(branch)}`),
@@ -66,6 +75,13 @@ function wrongText(
         ? 'one key for all of them'
         : `${shown(expected)}, as "${visible(sharedWith)}" has`;
   return `"${visible(name)}" has ${shown(key)}${branch}; expected ${wanted}`;
+}
+
+function decisionText({ name, expected, decision, fault }: WrongDecision): string {
+  const shown = (value: unknown): string =>
+    value === null ? 'no decision' : `the decision ${JSON.stringify(value)}`;
+  const result = fault === undefined ? `has ${shown(decision)}` : `makes the script fail: ${fault}`;
+  return visible(`"${name}" ${result}; expected ${shown(expected)}`);
 }
 
 function positionOf({ line, element }: NonNullable<WrongKey['by']>, rules: string): string {

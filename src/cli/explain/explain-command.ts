@@ -26,6 +26,10 @@ export function addExplain(program: Command, out: CliOutput, done: Done): void {
     )
     .option('--listener <name>', 'name of the listener at which the request arrives');
   withPeerOptions(explain)
+    .option(
+      '--run-script',
+      'with --config, run the routing script for a SIP request, with its side effects',
+    )
     .addHelpText(
       'after',
       `
@@ -39,6 +43,10 @@ Examples:
   sailring explain invite.sip -c peer.yaml --members peer-1,peer-2,peer-3=0.5`,
     )
     .action(async (file: string, options: ExplainOptions) => {
+      if (options.runScript === true && options.config === undefined)
+        explain.error(
+          'error: --run-script runs the script in this process, and needs --config FILE',
+        );
       const { explainFile } = await import('./explain.ts');
       done(await explainFile(file, options, out));
     });

@@ -3,7 +3,8 @@ import { defaultPool } from '../../base/pool.ts';
 import { parseHostPort } from '../../host/config/address.ts';
 import { readRequestArgument } from './request-argument.ts';
 import { adminLimits } from '../../host/admin/limits.ts';
-import { findsOthers, type Config } from '../../host/config/index.ts';
+import { openTrial, type ExplainAt } from '../../host/features/script/tools.ts';
+import { findsOthers, loadEnvFile, type Config } from '../../host/config/index.ts';
 import {
   explain,
   locateText,
@@ -31,6 +32,7 @@ export interface LocateOptions extends SourceOptions {
 }
 
 export interface ExplainOptions extends SourceOptions {
+  readonly runScript?: boolean;
   /** The client's `host:port`. */
   readonly from?: string;
   /** The name of the listener at which the request arrives. */
@@ -74,13 +76,39 @@ export async function explainFile(
   if (known === undefined) return 1;
   const source = from === undefined ? undefined : parseHostPort(from);
   const sender = source && { address: source.host, port: source.port };
-  const explained = await explain(text, sender, known, listener);
+  const explainAt: ExplainAt = (peer) => explain(text, sender, peer, listener);
+  const explained = await explainOffline(known, explainAt, options, out);
   if (typeof explained === 'string') {
     printError(out, `${file === '-' ? 'standard input' : file}: ${explained}`);
     return 1;
   }
   print(explained, (it) => explainedText(it, config), options, out);
   return 0;
+}
+
+/** Explains a request, with the decision of the routing script if that is wanted, or returns why it cannot. */
+async function explainOffline(
+  known: OfflinePeer,
+  explainAt: ExplainAt,
+  { runScript }: ExplainOptions,
+  out: CliOutput,
+): Promise<Explanation | string> {
+  if (runScript !== true) return explainAt(known);
+  const {
+    rules: { script, scriptTimeoutMs },
+    application,
+  } = known.config;
+  if (script === undefined) return 'the configuration has no rules.script; remove --run-script';
+  loadEnvFile(application);
+  const trial = await openTrial(script).catch((error: unknown) => (error as Error).message);
+  try {
+    return typeof trial === 'string'
+      ? trial
+      : await trial.explain(known, scriptTimeoutMs, explainAt);
+  } finally {
+    if (typeof trial !== 'string') await trial.close();
+    out.exitSoon?.();
+  }
 }
 
 /** Runs `sailring locate KEY` and returns the exit code. */
@@ -115,12 +143,14 @@ function print<Found>(
   out.out(`${json === true ? JSON.stringify(found) : text(found)}\n`);
 }
 
+type OfflinePeer = KnownPeer & { readonly config: Config };
+
 /** Builds an offline peer from a configuration file. On failure it prints the errors and returns undefined. */
 async function offlinePeerOf(
   file: string,
   { members }: SourceOptions,
   out: CliOutput,
-): Promise<KnownPeer | undefined> {
+): Promise<OfflinePeer | undefined> {
   const config = await readConfig(file, out);
   if (config === undefined) return undefined;
   if (members === undefined && joinsOthers(config)) {
@@ -132,7 +162,7 @@ async function offlinePeerOf(
     );
     return undefined;
   }
-  return createOfflinePeer(config, members ?? []);
+  return { ...(await createOfflinePeer(config, members ?? [])), config };
 }
 
 function joinsOthers({ gossip }: Config): boolean {

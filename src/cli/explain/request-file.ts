@@ -3,7 +3,7 @@ import type { HttpSubject, SipSubject } from '../../protocol/dcr/index.ts';
 import { parseRequestHead } from '../../protocol/http/index.ts';
 import { savedRequest } from '../../observability/diagnostics/explain/index.ts';
 import { httpSubject, sipSubject } from '../../cluster/routing/rule-subjects.ts';
-import { parseSipMessage, tagOf } from '../../protocol/sip/index.ts';
+import { parseSipMessage, tagOf, type SipMessage } from '../../protocol/sip/index.ts';
 
 /** A request that was read from a file, in the form that rules evaluate. */
 export type ExplainedRequest =
@@ -16,6 +16,8 @@ export type ExplainedRequest =
        * none.
        */
       readonly isInDialog: boolean;
+      /** Absent for a request that has been rebuilt from recorded traffic. */
+      readonly message?: SipMessage;
     }
   | { readonly kind: 'http'; readonly subject: HttpSubject };
 
@@ -57,6 +59,7 @@ function readSip(bytes: Buffer, { clientHost, listener }: Stated): ReadRequest {
       subject: sipSubject(message, clientHost, listener),
       callId: message.header('Call-ID') ?? '',
       isInDialog: tagOf(message.header('To') ?? '') !== undefined,
+      message,
     },
   };
 }

@@ -25,7 +25,10 @@ export async function linkFailure(
 ): Promise<LoadFailure | undefined> {
   const script = `import 'data:text/javascript,process.exit(0)'; import { ${requiredExport} } from ${urlLiteral(module)};`;
   const { code, output } = await runNode([], script, 2);
-  if (code === 0) return undefined;
+  return code === 0 ? undefined : failureOf(output, code, requiredExport);
+}
+
+function failureOf(output: string, code: number | null, requiredExport: string): LoadFailure {
   // Node prints the position of a syntax error, but does not put it into the error object.
   const [, name, reason] = /^(SyntaxError|\w*Error \[ERR_\w+\]): (.*)/mu.exec(output) ?? [];
   if (name === undefined || reason === undefined)

@@ -20,6 +20,7 @@ export function processOutput(): CliOutput {
     readStdin: () =>
       readBoundedStream(process.stdin, 'standard input', cliLimits.savedRequestBytesMax),
     streamStdin: () => process.stdin,
+    exitSoon: () => void setTimeout(exitAfterOutput, outputLimits.flushTimeoutMs).unref(),
     progress: process.stderr.isTTY ? showProgress : undefined,
   };
   for (const stream of [process.stdout, process.stderr])
@@ -76,6 +77,11 @@ function redirect(
     done();
   };
   return flushedAtExit(output);
+}
+
+/** The exit waits for a slow reader of standard output. */
+function exitAfterOutput(): void {
+  process.stdout.write('', () => process.exit());
 }
 
 /** Makes {@link exitProcess} wait for the lines in a buffer, and returns that buffer. */

@@ -111,8 +111,8 @@ export class Core extends ClusterNode {
         isSilent: (instance) => !isDirect(instance) && world.links.isSilent(instance),
         numberKnown: (number) => world.rules.numberKnown(number),
         ...(engines.isConfigured && { engines }),
-        ...(config.rules.script !== undefined && { script: { isRun: false } }),
       },
+      ...(config.rules.script !== undefined && { script: { isRun: false } }),
       stampKeys: config.stamps.keys,
       sip: {
         ...options,

@@ -18,9 +18,10 @@ export function scriptDecision(
     return listed([`status ${rejection.status}`, headersText([...names])]);
   }
   if (decided === undefined || followsAnother(message)) return undefined;
-  const { pool, key, received, headerNames } = decided;
+  const { pool, key, trunks, received, headerNames } = decided;
   return listed([
     pool !== undefined && `pool ${pool}`,
+    trunks !== undefined && `trunks ${trunks.join(' ')}`,
     key !== undefined && 'routing key',
     received !== undefined && `URI ${shownUri(message.requestUri)}`,
     headersText(headerNames),

@@ -53,6 +53,8 @@ export interface Decided {
   readonly pool: string | undefined;
   /** The text of the routing key. */
   readonly key: string | undefined;
+  /** The names of the chosen trunks, for the trace. The request's `route` applies them. */
+  readonly trunks?: readonly string[] | undefined;
   /** The headers that the stage sets or removes, so that a trunk does not set them too. */
   readonly headerNames: readonly string[];
   /** The request before the stage changed its Request-URI. A request that an instance returns passes the stage again. */

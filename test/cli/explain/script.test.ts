@@ -5,8 +5,13 @@ import { temporaryTree } from '../../support/file-tree.ts';
 import { run } from '../recorded-output.ts';
 
 const yaml = `name: peer-1
-application: { kind: embedded, module: demo }
-sip: { listeners: [{ transport: udp }] }
+instances:
+  list:
+    - { name: a, sip: '127.0.0.1:5081' }
+    - { name: b, pool: partners, sip: '127.0.0.1:5082' }
+trunks: [{ name: cheap, gateways: [192.0.2.7] }, { name: good, gateways: [192.0.2.8] }]
+outbound: [{ trunks: [cheap] }]
+sip: { country: GB, listeners: [{ transport: udp }] }
 http: { listeners: [{}] }
 rules: { script: route.mjs, scriptTimeoutMs: 50 }`;
 
@@ -22,4 +27,32 @@ describe('sailring explain with a routing script', () => {
       assert.match(out, /^script +skipped$/mu);
       assert.match(out, /The routing script was skipped, so the real result may differ\.\n$/u);
     });
+
+  const call = 'sip:+442079460123@example.com';
+  for (const [body, expected, ...args] of [
+    ['return { status: 403 }', /script +status 403\n[^]*by the peer itself: 403 Forbidden\.\n$/u],
+    ["return { challenge: 'phones' }", /script +status 407\n/u],
+    [
+      "return { pool: 'partners', key: request.callee }",
+      /goes to b, .*the routing script gives that key\. It belongs to the pool partners\.\n$/u,
+    ],
+    ['await new Promise(() => {})', /failed: .*not decided within 50 ms[^]*itself: 500/u],
+    [
+      "return { trunks: ['good'] }",
+      /script +trunks good\n[^]*through the trunk good, .* the routing script \(good\)/u,
+      '--from',
+      '127.0.0.1:5081',
+    ],
+  ] as const)
+    it(`follows "${body}" with --run-script`, async (t) => {
+      const script = `export async function sip(request) { await null; ${body} }`;
+      const { out, err } = await explain(t, script, call, '--run-script', ...args);
+      assert.match(out + err, expected);
+    });
+
+  it('does not run the script at a running peer', async () => {
+    const { exitCode, err } = await run(['explain', call, '--run-script']);
+    assert.equal(exitCode, 1);
+    assert.match(err, /needs --config/u);
+  });
 });

@@ -87,7 +87,6 @@ export async function explainHttp(
     ...(digest === ''
       ? {}
       : { key: locationOfKey(digest, keys.textOf(digest), view, parts.keyOverrides) }),
-    ...(scene.surroundings.script && { script: scene.surroundings.script }),
     ring: ringOf(view.ring),
     asks: queried,
     outcome,

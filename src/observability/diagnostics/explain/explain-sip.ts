@@ -14,9 +14,8 @@ import { noEvents } from '../../../proxy/sip-proxy/events.ts';
 import { Pipeline } from '../../../proxy/sip-proxy/pipeline.ts';
 import type { PipelineOptions, StageServices } from '../../../proxy/sip-proxy/ports.ts';
 import { recognise } from '../../../proxy/sip-proxy/recognise.ts';
-import type { TrunkRoute } from '../../../proxy/sip-proxy/request.ts';
+import type { SipRequest, TrunkRoute } from '../../../proxy/sip-proxy/request.ts';
 import { applicationOf } from '../../../proxy/sip-proxy/sender.ts';
-import { routeOf } from '../../../proxy/sip-proxy/trunks/outbound-routes.ts';
 import type { Stamper } from '../../../cluster/routing/stamp.ts';
 import { readReturnPath } from '../../../proxy/sip-proxy/rewrite/return-path.ts';
 import {
@@ -32,6 +31,7 @@ import {
   sourceTrunk,
   withDialledTrunk,
 } from './explained-trunks.ts';
+import { DecisionWatch } from './decision-watch.ts';
 import { DryAnchoring } from './explained-media.ts';
 import type { Explanation, Source } from './explanation.ts';
 import { locationOfKey, ringOf } from './key-location.ts';
@@ -96,7 +96,7 @@ export async function explainSip(
   const sender = applicationOf(message, arrival, view);
   const opened = restored(message, { ...options, counters: new Counters() });
   const recognised = recognise(opened, names, stamper);
-  const dialling = { message, recognised, sender, route: first.route };
+  const dialling = { message, recognised, sender, ...first.decided, route: first.route };
   const { transport, address, port } = arrival;
   const { identified } = first;
   const explained = {
@@ -122,7 +122,6 @@ export async function explainSip(
       : { key: locationOfKey(digest, keys.textOf(digest), view, keyOverrides) }),
     ...(anew === undefined ? {} : { anew: anew.outcome }),
     ring: ringOf(view.ring),
-    ...(scene.surroundings.script && { script: scene.surroundings.script }),
     asks: first.queried,
     ...(first.overloaded === undefined ? {} : { overloaded: first.overloaded }),
     outcome: withDialledTrunk(first.outcome, dialling, options),
@@ -144,6 +143,7 @@ async function run(
     readonly identified: Arrival;
     readonly overloaded: string | undefined;
     readonly route: TrunkRoute | undefined;
+    readonly decided: SipRequest | undefined;
     readonly anchoring: Pick<Explanation, 'media'> | undefined;
   }
 > {
@@ -185,8 +185,9 @@ async function run(
     callsAtServers: new ReadOnlyCalls(callsAtServers),
     callCounts: new ReadOnlyCounts(callCounts),
   };
+  const watch = new DecisionWatch();
   const services = {
-    placed,
+    placed: watch.after(placed),
     flowRegistry,
     trunkLogins: readOnlyLogins(options),
     trunkAdmission: trunkAdmission && dryAdmission(trunkAdmission, (name) => fullTrunks.add(name)),
@@ -194,7 +195,7 @@ async function run(
   const pipeline = new Pipeline(dryOptions, services);
   pipeline.receive(message.bytes, arrival);
   await ports.settle();
-  const route = routeOf(
+  const route = watch.routeOf(
     {
       message,
       arrival,
@@ -215,6 +216,7 @@ async function run(
     ...traced,
     outcome: widenRoundRobin(traced, options.view()),
     identified,
+    decided: watch.request,
     overloaded,
     route: route && reached(route, usedTrunk, fullTrunks),
     anchoring: media?.seen && { media: media.seen },

@@ -4,10 +4,13 @@ import { explainSip, type SilentOptions } from './explain-sip.ts';
 import type { Explanation, Source } from './explanation.ts';
 import type { Surroundings } from './recording-ports.ts';
 import { savedRequest } from './saved-request.ts';
+import { summaryOf } from './summary.ts';
 
 /** The state of one peer that `explain` reads. */
 export interface KnownPeer {
   readonly surroundings: Surroundings;
+  /** What an explanation says about the routing script, if the peer has one. */
+  readonly script?: Explanation['script'];
   readonly stampKeys: readonly StampKey[];
   readonly sip: SilentOptions;
   readonly http: Pick<HttpScene, 'parts' | 'entrances' | 'issuerOf'>;
@@ -35,7 +38,7 @@ const noRequestFound =
 export async function explain(
   text: string,
   statedSource: Source | undefined,
-  { surroundings, stampKeys, sip, http }: KnownPeer,
+  { surroundings, script, stampKeys, sip, http }: KnownPeer,
   listener?: string,
 ): Promise<Explanation | string> {
   const saved = savedRequest(text);
@@ -44,12 +47,18 @@ export async function explain(
   const listeners = saved.protocol === 'sip' ? sip.names.listeners : http.entrances.listeners;
   if (listener !== undefined && !listeners.some(({ name }) => name === listener))
     return `no entry of ${saved.protocol}.listeners for clients has the name "${listener}"; correct or omit the listener`;
+  const withScript = (found: Explanation | string): Explanation | string =>
+    script === undefined || typeof found === 'string'
+      ? found
+      : { ...found, script, summary: summaryOf({ ...found, script }) };
   // Use a new Stamper, because the peer's own would cache the verified signatures.
   const stamper = new Stamper(stampKeys);
   const shared = { surroundings, listener, stampKeys: stampKeys.map(({ id }) => id) };
   if (saved.protocol === 'sip') {
-    return explainSip(saved, statedSource, { ...shared, options: { ...sip, stamper } });
+    return explainSip(saved, statedSource, { ...shared, options: { ...sip, stamper } }).then(
+      withScript,
+    );
   }
   const parts = { ...http.parts, stamper };
-  return explainHttp(saved, statedSource, { ...shared, ...http, parts });
+  return explainHttp(saved, statedSource, { ...shared, ...http, parts }).then(withScript);
 }

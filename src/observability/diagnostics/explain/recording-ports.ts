@@ -5,13 +5,11 @@ import type { Assignment } from '../../../protocol/sip/index.ts';
 import type { Envelope } from '../../../cluster/routing/envelope.ts';
 import type { PipelineOptions, PipelinePorts } from '../../../proxy/sip-proxy/ports.ts';
 import type { SipDestination, SipTarget } from '../../../proxy/sip-proxy/sip-target.ts';
-import type { Explanation, Outcome } from './explanation.ts';
+import type { Outcome } from './explanation.ts';
 import type { Query } from '../../../cluster/messages/index.ts';
 
 /** The read-only queries that a dry run makes about links and number lookups. */
 export interface Surroundings {
-  /** What an explanation says about the routing script, if the peer has one. */
-  readonly script?: Explanation['script'];
   /** The name of this peer. */
   readonly self: string;
   /** Returns whether this peer could deliver a request to the instance now. */

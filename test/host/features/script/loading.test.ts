@@ -39,7 +39,7 @@ describe('loading a routing script', () => {
     const first = await loadScript(file, assert.fail);
     assert.equal(await loadScript(file, assert.fail, first), first);
     writeFileSync(file, sip);
-    assert.ok((await loadScript(file, assert.fail, first)).script.sip);
+    assert.ok('sip' in (await loadScript(file, assert.fail, first)).script);
   });
 
   it('gives up on top-level code that hangs, and discards the script if it ends later', async (t) => {
@@ -47,11 +47,11 @@ describe('loading a routing script', () => {
     const gate = Promise.withResolvers();
     Reflect.set(globalThis, 'scriptGate', gate.promise);
     t.after(() => Reflect.deleteProperty(globalThis, 'scriptGate'));
-    const discarded = Promise.withResolvers();
+    const discarded = Promise.withResolvers<object>();
     const file = scriptFile(t, `await globalThis.scriptGate;${sip}`);
     await assert.rejects(loadScript(file, discarded.resolve), /has not loaded within 0\.02 s/u);
     gate.resolve();
-    assert.ok((await discarded.promise).sip);
+    assert.ok('sip' in (await discarded.promise));
   });
 
   it('gives each combination of a prefix table and a script its own digest', () => {
@@ -74,8 +74,8 @@ describe('closing a routing script', () => {
     const counters = new Counters();
     const log = { warn: () => undefined, error: console.error };
     const part = await hostScript(
-      { use: () => undefined },
-      { node: { config, world: { counters } }, log },
+      { use: () => undefined } as never,
+      { node: { config, world: { counters } }, log } as never,
     );
     const prepare = (name: string, undo = new DisposableStack(), more = '') => {
       writeFileSync(file, textOf(name) + more);

@@ -40,9 +40,9 @@ export function applyRuling(
 ): SipRequest | Verdict {
   if ('answer' in ruling) return { kind: 'answer', answer: ruling.answer };
   const { message } = request;
-  const { uri, pool, key, removed: headerNames, lines } = ruling;
+  const { uri, pool, key, trunks, removed: headerNames, lines } = ruling;
   const received = uri === undefined ? undefined : asReceived(request).bytes;
-  const decided = { pool, key, headerNames, lines, received, mayHaveRival, isCancelled };
+  const decided = { pool, key, trunks, headerNames, lines, received, mayHaveRival, isCancelled };
   let next: SipRequest = { ...request, decided };
   if (uri !== undefined && uri !== message.requestUri) {
     const edits = new Edits(message);

@@ -40,7 +40,7 @@ export interface SipStageParts {
 }
 
 /** The status is not 503, which could make a carrier avoid the whole cluster. */
-const failed: Ruling = {
+export const failed: Ruling = {
   answer: { status: 500, reason: 'Routing Script Failed', cause: 'script-failed' },
 };
 const cancelled: Ruling = { answer: terminated };
@@ -253,6 +253,12 @@ export class SipScriptStage implements SipStage {
       (request.sender ?? request.trunk ?? request.recognised.stamp) !== undefined;
     return isVouchedFor ? request : { ...request, rejectionIfUnknown: unknownCall };
   }
+}
+
+/** Returns whether the stage would run the script for a request that it sees for the first time. */
+export function isShownToScript(request: SipRequest, options: PipelineOptions): boolean {
+  if (isInKnownDialog(request) || followsAnother(request.message)) return false;
+  return answerOptions(request, options) === undefined && !isByeWithoutRoute(request);
 }
 
 /** Any client can write a To tag, so only the stamp of its dialog proves one. A REGISTER belongs to no dialog. */
