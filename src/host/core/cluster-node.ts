@@ -30,7 +30,7 @@ import type { SessionRouter } from '../../sessions/replication/session-router.ts
 import type { SessionDatabase } from '../../sessions/store/session-database.ts';
 import { poolHealth, poolSettings, type Config } from '../config/index.ts';
 import { buildCalls } from './assembly/calls.ts';
-import { commonOf, type LaterParts } from './assembly/common.ts';
+import { commonOf, type LaterParts } from './assembly/inputs.ts';
 import {
   buildAvailability,
   buildFloating,

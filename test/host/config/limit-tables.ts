@@ -46,7 +46,6 @@ import { catalogLimits } from '../../../src/sessions/catalog/limits.ts';
 import { recoveryLimits } from '../../../src/sessions/recovery/limits.ts';
 import { applicationLimits } from '../../../src/sessions/module/limits.ts';
 import { sessionLimits } from '../../../src/sessions/replication/limits.ts';
-import { scriptLimits } from '../../../src/host/features/script/limits.ts';
 import { banLimits } from '../../../src/host/features/bans/limits.ts';
 import {
   admissionLimits,
@@ -129,6 +128,11 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Size of a SIP decision as JSON', bytes(scriptLimits.decisionBytesMax), 'The request gets 500.', 'script_runs{invalid}'],
     ['SIP decisions that a process keeps for retransmissions', `at least ${count(scriptLimits.recentMin)}`, 'The script runs again for a later retransmission.', 'script_runs{started}'],
     ['Decisions about calls with a chosen Request-URI, pool or trunk', `at least ${count(scriptLimits.ringingMin)} in each process`, 'The CANCEL of an older call that still rings has the Request-URI that its caller has written.'],
+    ['HTTP requests that wait for the script', `${count(scriptLimits.httpWaitingMax)}, shared`, 'The request gets 503.', 'script_runs{full}'],
+    ["Headers in an HTTP decision", bytes(scriptLimits.httpHeaderBytesMax), 'The request gets 500.', 'script_runs{invalid}'],
+    ["Body of the script's HTTP response", bytes(scriptLimits.httpBodyBytesMax), 'The request gets 500.', 'script_runs{invalid}'],
+    ['Import of the script', time(scriptLimits.loadMs), 'The start or the reload fails.', 'script_faults{load}'],
+    ['The function `close`', time(scriptLimits.closeMs), 'The peer waits no longer, and logs a warning.', 'script_faults{close}'],
   ],
   bans: [
     ['Automatic bans and reported guessers in the cluster', count(banLimits.automaticMax), 'The oldest ends early.', 'sip_bans{bans-full}'],
@@ -219,9 +223,6 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Request body', bytes(httpLimits.requestBodyBytesMax), 'The request gets 413.', 'http_faults{HTTP_BODY_TOO_LARGE}'],
     ['Request body searched for `jsonKey`', bytes(bodyKeyLimits.bytesMax), 'The request is routed without that key.', 'http_body_keys{size}'],
     [`Memory for searched bodies above ${bytes(httpLimits.replayBytesMax)}`, `${bytes(bodyKeyLimits.bufferedBytesMax)}, shared`, 'Further large requests are routed without that key.', 'http_body_keys{memory}'],
-    ['Requests that wait for the routing script', `${count(scriptLimits.httpWaitingMax)}, shared`, 'The request gets 503.', 'script_runs{full}'],
-    ["Headers in the script's decision", bytes(scriptLimits.httpHeaderBytesMax), 'The request gets 500.', 'script_runs{invalid}'],
-    ["Body of the script's response", bytes(scriptLimits.httpBodyBytesMax), 'The request gets 500.', 'script_runs{invalid}'],
     ['Session ID of `http.sessionIds`', bytes(httpLimits.issuedIdCharactersMax), 'The ID is ignored.', 'http_overlooked{session-id}'],
     ['JSON response searched for a session ID', `${bytes(httpLimits.issuedIdJsonBytesMax)}, or ${bytes(httpLimits.issuedIdBufferBytesMax)} compressed`, 'The rest is forwarded without a search.', 'http_overlooked{response-body}'],
     ['Session IDs remembered by a peer', `at least ${count(httpLimits.issuedIdsRemembered)} used and as many unused`, 'The least recently used IDs are forgotten.'],

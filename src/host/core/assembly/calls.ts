@@ -5,7 +5,7 @@ import { TrunkCalls } from '../../../cluster/calls/trunk-calls.ts';
 import { countsCalls } from '../../../proxy/sip-proxy/trunks/limits/settings.ts';
 import { CallAudit } from '../call-audit.ts';
 import { CallTracking } from '../call-tracking.ts';
-import type { Common } from './common.ts';
+import type { Common } from './inputs.ts';
 import type { Parts } from './parts.ts';
 
 interface EarlierParts extends Pick<

@@ -10,7 +10,7 @@ import { Membership } from '../membership.ts';
 import { RemoteServers } from '../remote-servers.ts';
 import { ServerRampUp } from '../server-ramp-up.ts';
 import { UnlistedServers } from '../unlisted-servers.ts';
-import type { Common } from './common.ts';
+import type { Common } from './inputs.ts';
 import type { Parts } from './parts.ts';
 
 /* Builds the parts that know the members and the servers of the cluster, and which of them accept new sessions. */

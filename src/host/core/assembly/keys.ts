@@ -1,6 +1,6 @@
 import { Affinity } from '../../../cluster/affinity/affinity.ts';
 import { KeySelector } from '../../../cluster/affinity/key-selector.ts';
-import type { Common } from './common.ts';
+import type { Common } from './inputs.ts';
 import type { Parts } from './parts.ts';
 
 /* Builds the parts that derive routing keys, and that keep each active one at its instance. */

@@ -1,6 +1,6 @@
 import { handoverObstacle } from '../handover.ts';
 import { LifeCycle } from '../life-cycle.ts';
-import type { Common } from './common.ts';
+import type { Common } from './inputs.ts';
 import type { Parts } from './parts.ts';
 
 /** Builds the life cycle of the local instance, and tells it which work a drain must wait for. */

@@ -6,7 +6,7 @@ import { SessionRouter } from '../../../sessions/replication/session-router.ts';
 import { SessionDatabase } from '../../../sessions/store/session-database.ts';
 import { sessionKeeperOf, type Config } from '../../config/index.ts';
 import type { Membership } from '../membership.ts';
-import type { Common } from './common.ts';
+import type { Common } from './inputs.ts';
 import type { Parts } from './parts.ts';
 
 /* Builds the parts that keep the sessions of a module, or the values that a server stores in its peer. */

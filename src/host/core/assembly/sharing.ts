@@ -2,7 +2,7 @@ import type { Presence } from '../../../cluster/presence/index.ts';
 import { SharedTables } from '../../../cluster/tables/index.ts';
 import { SipLogs } from '../../../observability/diagnostics/logs/sip-logs.ts';
 import { SharedState } from '../shared-state.ts';
-import type { Common } from './common.ts';
+import type { Common } from './inputs.ts';
 
 /* Builds the parts through which the peers share their state, their tables and their logs. */
 
