@@ -27,7 +27,13 @@ export function* scriptViolations({ rig }: Evidence): Iterable<Violation> {
   if (!rig.plan.hasScript) return;
   for (const [text, callId] of servedRejections(rig))
     yield { kind: 'rejected-request-served', text, callId };
-  for (const [text, callId] of splitDecisions(rig)) yield { kind: 'split-decision', text, callId };
+  for (const [text, callId] of splitDecisions(rig)) {
+    const times = rig.journal.exchanges.flatMap((it) =>
+      it.callId === callId ? it.copies.map(({ atMs }) => atMs) : [],
+    );
+    const period = { fromMs: Math.min(...times), toMs: Math.max(...times) };
+    yield { kind: 'split-decision', text, callId, suspects: [{ instance: '', ...period }] };
+  }
 }
 
 export function callsOf(evidence: Evidence): Pick<Outcome, 'callIds' | 'lostWithServer'> {

@@ -16,6 +16,7 @@ export const noPath: readonly Consequence[] = [
     // It was divided while a call was being set up or repaired.
     kinds: [
       'split-conference',
+      'split-decision',
       'answered-twice',
       'left-ringing',
       'lost-call-rings',

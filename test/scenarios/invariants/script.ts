@@ -4,20 +4,23 @@ import { userIn } from '../rig/numbers.ts';
 import { barredPrefix, barredStatus } from '../rig/site-script.ts';
 import type { Finding, Invariant } from './invariant.ts';
 
-/** Yields the requests that have reached a server although the script rejects them, or although their sender got its rejection. */
+/** Yields the requests that have reached a server although every run of the script rejects them. */
 export function* servedRejections({ journal }: { journal: Journal }): Iterable<Finding> {
   for (const exchange of journal.exchanges) {
-    const { message, final, receivers, callId } = exchange;
-    const isRejected =
-      userIn(message, 'to').startsWith(barredPrefix) || final?.message.status === barredStatus;
-    if (isRejected && receivers.length > 0)
+    const { message, receivers, callId } = exchange;
+    if (userIn(message, 'to').startsWith(barredPrefix) && receivers.length > 0)
       yield [`${receivers[0]!.name} got the rejected ${exchange.toString()}`, callId];
   }
 }
 
-/** Yields the transactions whose INVITE, CANCEL and ACK have different Request-URIs at one party (RFC 3261 sections 9.1 and 17.1.1.3). */
+/**
+ * Yields the requests that were both rejected and served, and the transactions whose INVITE, CANCEL and ACK have different
+ * Request-URIs at one party (RFC 3261 sections 9.1 and 17.1.1.3).
+ */
 export function* splitDecisions({ journal }: { journal: Journal }): Iterable<Finding> {
   for (const exchange of journal.exchanges) {
+    if (exchange.final?.message.status === barredStatus && exchange.receivers.length > 0)
+      yield [`${exchange.toString()} was both rejected and served`, exchange.callId];
     const invite = journal.sibling(exchange, 'INVITE');
     if (invite === undefined || invite.message.tag('to') !== undefined) continue;
     for (const { party, message } of exchange.copies) {
