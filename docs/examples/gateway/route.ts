@@ -16,7 +16,7 @@ export async function sip(request: SipScriptRequest): Promise<SipDecision | unde
   if (request.server !== undefined) return undefined;
   if (request.method === 'OPTIONS') return { status: 200, headers: allowed };
   if (request.method !== 'INVITE') return { status: 405, headers: allowed };
-  if (request.callee === '') return { status: 484 };
+  if (request.callee === '' && !request.isEmergency) return { status: 484 };
 
   const { rows } = await database.query<{ servers: string }>(
     'SELECT servers FROM sources WHERE network >>= $1 ORDER BY masklen(network) DESC LIMIT 1',

@@ -236,7 +236,9 @@ function hasKnownInvite(decision: SipRoute | Verdict): boolean {
   return decision.kind === 'route' && decision.known !== undefined;
 }
 
-function rejectionOf(request: SipRequest, { known }: SipRoute): Rejection | undefined {
+/** The ACK of a 2xx is a transaction of its own, so only its call can be known. */
+function rejectionOf(request: SipRequest, { known, located }: SipRoute): Rejection | undefined {
+  if (request.message.method === 'ACK' && located.reason === 'memory') return undefined;
   return known === undefined ? request.rejectionIfUnknown : undefined;
 }
 

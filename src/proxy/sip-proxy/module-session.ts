@@ -29,7 +29,9 @@ export function sessionAtModule(
 ): OpenedSession {
   const { keyDigest } = located;
   if (isDigestOfCall(keyDigest) || !mayOpenSession(request)) return { keyDigest };
-  const key = keys().rules?.sipKey(new RuleSubject(request));
+  const decided = request.decided?.key;
+  const key =
+    decided === undefined ? keys().rules?.sipKey(new RuleSubject(request)) : keys().spellingOf(decided);
   if (
     typeof key === 'string' &&
     digestWithTag(keys().digest(key), tagOfDigest(keyDigest)) === keyDigest

@@ -59,6 +59,8 @@ export interface Decided {
   readonly headerNames: readonly string[];
   /** The request before the stage changed its Request-URI. A request that an instance returns passes the stage again. */
   readonly received: Buffer | undefined;
+  /** Corrects what the Routes and the Request-URI of the changed request say, wherever that would undo the decision. */
+  readonly reroute?: ((read: Recognised, message: SipMessage) => Recognised) | undefined;
   /** Whether another peer may have delivered or rejected a copy of the request, so that the directory must be queried. */
   readonly mayHaveRival?: boolean | undefined;
   /** Returns whether a CANCEL has entered at any peer since the decision. */
@@ -170,7 +172,8 @@ export function withMessage(
   { names, stamper }: { readonly names: SipNames; readonly stamper: Stamper },
 ): SipRequest {
   const keptBranch = context.keptBranch ?? branchToKeep(context.message);
-  const recognised = recognise(message, names, stamper);
+  const read = recognise(message, names, stamper);
+  const recognised = context.decided?.reroute?.(read, message) ?? read;
   return { ...context, keptBranch, message: keepBranch(message, keptBranch), recognised };
 }
 

@@ -87,10 +87,10 @@ export function listStages(
         return request ? { ...response, message: withViasOf(request, message) } : response;
       },
     },
+    translationStage(options),
     ...placedAt('decide'),
     catchUpStage(options),
     serviceRouteStage(options),
-    translationStage(options),
     trunkLimitStage(options, services.trunkAdmission),
     recovery?.wait,
     // Responses are anchored on their return path, once it is certain that they are forwarded.

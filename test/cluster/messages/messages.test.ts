@@ -153,7 +153,7 @@ describe('The messenger', () => {
 
   it('sends each released kind to the previous release', () => {
     const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
-    const unreleased = new Set(['request-ended', 'begin-request']);
+    const unreleased = new Set(['request-ended', 'begin-request', 'script-ruling', 'claim-script', 'find-ruling']);
     assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds).difference(unreleased)]);
     assert.deepEqual(sentAt(ownLevel), [...new Set(kinds)]);
   });

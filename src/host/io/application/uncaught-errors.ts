@@ -42,7 +42,7 @@ export function surviveUncaughtErrors(
 function report(reason: 'uncaught-exception' | 'unhandled-rejection', error: unknown): void {
   target?.counters.count('module_errors', reason);
   target?.errors.report(
-    `${reason.replace('-', ' ')}, probably in the application module or rule plug-in; the peer keeps serving`,
+    `${reason.replace('-', ' ')}, probably in the application module, the routing script or a rule plug-in; the peer keeps serving`,
     error,
   );
 }

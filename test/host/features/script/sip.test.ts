@@ -4,6 +4,7 @@ import { describe, it } from 'node:test';
 import { bans } from '../../../../src/host/features/bans/index.ts';
 import { scriptLimits } from '../../../../src/host/features/script/limits.ts';
 import type { SipDecision, SipScriptRequest } from '../../../../src/index.ts';
+import { uriOf } from '../../../sim/site/text-message.ts';
 import { ScriptedSite, type RawClient } from './scripted-site.ts';
 
 const never = (): Promise<undefined> => new Promise(() => undefined);
@@ -115,6 +116,80 @@ describe('The script', () => {
     await site.run();
     assert.equal(site.served.length, copyCount);
     assert.equal(new Set(site.served.map(({ instance }) => instance)).size, 1);
+  });
+
+  const list = [1, 2, 3, 4].map((number) => ({
+    name: `s${number}`,
+    sip: `10.0.2.${number}:5080`,
+    pool: number > 2 ? 'blue' : 'default',
+  }));
+  const withPools = { remoteServers: 4, config: { instances: { list } } };
+
+  it('passes the ACK of a caller that ignores Record-Route', async () => {
+    const site = new ScriptedSite(() => undefined, withPools);
+    for (const server of site.site.servers.values()) server.behaviour = () => ({ ringMs: 10 });
+    const client = site.client();
+    for (let at = 0; at < copyCount; at++) {
+      const callId = `call${at}`;
+      client.send({ callId });
+      await site.run();
+      const toTag = client.responses.at(-1)!.tag('to')!;
+      client.send({ callId, method: 'ACK', toTag, branch: `ack${at}` });
+      await site.run(1_000);
+    }
+    assert.equal(site.served.filter(({ message }) => message.method === 'ACK').length, copyCount);
+  });
+
+  it("sees a trunk's numbers as the servers do, and its own are not converted", async () => {
+    const numbers = { country: 'DE', format: 'national' };
+    const trunks = [{ name: 'acme', sources: ['203.0.113.50'], numbers }];
+    const site = new ScriptedSite(() => ({ uri: 'sip:0815@pbx' }), { config: { trunks } });
+    site.client().send({ uri: 'sip:0301234567@example.com' });
+    await site.run();
+    assert.deepEqual(
+      [site.runs[0]!.callee, site.served[0]!.message.uri],
+      ['+49301234567', 'sip:0815@pbx'],
+    );
+  });
+
+  it('sees the number of a tel URI', async () => {
+    const site = new ScriptedSite(() => undefined);
+    site.client().send({ uri: 'tel:112;phone-context=+49' });
+    await site.run();
+    assert.deepEqual([site.runs[0]!.callee, site.runs[0]!.isEmergency], ['112', true]);
+  });
+
+  it('sees the Request-URI that a strict Route gives, and wins over it in each attempt', async () => {
+    const site = new ScriptedSite(() => ({ uri: 'sip:chosen@pbx' }));
+    for (const server of site.site.servers.values()) server.behaviour = () => ({ rejection: 503 });
+    site.client().send({ uri: 'sip:112@example.com', extra: ['Route: <sip:900@example.com>'] });
+    await site.run();
+    assert.deepEqual([site.runs[0]!.callee, site.runs[0]!.isEmergency], ['900', false]);
+    const seen = site.served.map(({ message }) => [message.uri, ...message.all('route')].join());
+    assert.equal(new Set(site.served.map(({ instance }) => instance)).size, 2);
+    assert.deepEqual([...new Set(seen)], ['sip:chosen@pbx']);
+  });
+
+  it("keeps the instance of a server's registered Contact, unless that is outside its pool", async () => {
+    const site = new ScriptedSite(
+      ({ server, header }) =>
+        server === undefined ? { uri: 'sip:in@pbx', pool: header('X-Pool')! } : undefined,
+      withPools,
+    );
+    const [provider] = site.site.carrier('provider.example', 'UDP', ['provider']);
+    let contact = '';
+    provider!.reply = (request) => ((contact = uriOf(request.first('contact'))), {});
+    site.site.servers.get('s1')!.send('REGISTER', 'sip:provider.example', {}, () => undefined);
+    await site.run();
+    const reached = async (pool: string): Promise<Set<string>> => {
+      site.served.length = 0;
+      for (let at = 0; at < copyCount; at++)
+        site.client().send({ callId: pool + String(at), uri: contact, extra: [`X-Pool: ${pool}`] });
+      await site.run();
+      return new Set(site.served.map(({ instance }) => instance));
+    };
+    assert.deepEqual(await reached('default'), new Set(['s1']));
+    assert.deepEqual(await reached('blue'), new Set(['s3', 's4']));
   });
 
   it('gives 404 for a pool that does not exist', async () => {

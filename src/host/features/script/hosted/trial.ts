@@ -7,6 +7,7 @@ import { scriptDecision } from '../../../../observability/diagnostics/script-dec
 import type { SipMessage } from '../../../../protocol/sip/index.ts';
 import { noEvents } from '../../../../proxy/sip-proxy/events.ts';
 import type { PipelineOptions, PlacedStage } from '../../../../proxy/sip-proxy/ports.ts';
+import { noRoutes } from '../../../../proxy/sip-proxy/recognise.ts';
 import type { SipRequest } from '../../../../proxy/sip-proxy/request.ts';
 import type { Verdict } from '../../../../proxy/sip-proxy/stage.ts';
 import { InvalidDecision } from '../decision.ts';
@@ -61,7 +62,8 @@ class Trial implements ScriptTrial {
     const { listener, client: address = defaultClient, trunk, server: sender } = stated;
     const transport = message.topVia?.transport ?? 'UDP';
     const arrival = { address, transport, listener: { name: listener } };
-    const request = { message, arrival, sender, trunk: trunk && { name: trunk }, editors: [] };
+    const parties = { sender, trunk: trunk && { name: trunk } };
+    const request = { message, arrival, ...parties, recognised: noRoutes, editors: [] };
     // The script reads only these members.
     return this.#decide(request as unknown as SipRequest, anySite);
   }

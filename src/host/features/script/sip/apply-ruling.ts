@@ -1,5 +1,5 @@
 import { tagOfDigest, tagOfPool } from '../../../../protocol/ring/index.ts';
-import { Edits, type Rejection } from '../../../../protocol/sip/index.ts';
+import { Edits, type Rejection, type SipMessage } from '../../../../protocol/sip/index.ts';
 import { followsAnother } from '../../../../proxy/sip-proxy/classify.ts';
 import type { PipelineOptions } from '../../../../proxy/sip-proxy/ports.ts';
 import {
@@ -42,24 +42,44 @@ export function applyRuling(
   const { message } = request;
   const { uri, pool, key, trunks, removed: headerNames, lines } = ruling;
   const received = uri === undefined ? undefined : asReceived(request).bytes;
-  const decided = { pool, key, trunks, headerNames, lines, received, mayHaveRival, isCancelled };
-  let next: SipRequest = { ...request, decided };
-  if (uri !== undefined && uri !== message.requestUri) {
-    const edits = new Edits(message);
-    edits.replace(message.uriStart, message.uriEnd, uri);
-    const changed = edited(message, edits);
-    if (changed === message) return { kind: 'answer', answer: uriTooLong };
-    next = withMessage(next, changed, options);
-  }
-  return withRoute(inPool(next, pool), ruling, options);
+  const reroute = reroutingOf(request, ruling);
+  const choices = { pool, key, trunks, headerNames, lines };
+  const decided = { ...choices, received, reroute, mayHaveRival, isCancelled };
+  const changed = uri === undefined ? message : withUri(message, uri);
+  if (changed === undefined) return { kind: 'answer', answer: uriTooLong };
+  const next = { ...request, decided };
+  const isSame = changed === message && reroute === undefined;
+  return withRoute(isSame ? next : withMessage(next, changed, options), ruling, options);
 }
 
-/** The stamp in a Path or a registered Contact names an instance, and must not lead out of the script's pool. */
-function inPool(request: SipRequest, pool: string | undefined): SipRequest {
-  const { stamp } = request.recognised;
-  if (pool === undefined || stamp === undefined || tagOfDigest(stamp.bekey) === tagOfPool(pool))
-    return request;
-  return { ...request, recognised: { ...request.recognised, stamp: undefined } };
+/** Returns undefined if the request would become too large. */
+function withUri(message: SipMessage, uri: string): SipMessage | undefined {
+  if (uri === message.requestUri) return message;
+  const edits = new Edits(message);
+  edits.replace(message.uriStart, message.uriEnd, uri);
+  const changed = edited(message, edits);
+  return changed === message ? undefined : changed;
+}
+
+/**
+ * The stamp in a Path or a registered Contact names an instance. It survives a new Request-URI, but must not lead out of
+ * the script's pool. A client's strict Route must not replace the script's Request-URI (RFC 3261 section 16.6).
+ */
+function reroutingOf(
+  { message, recognised, sender }: SipRequest,
+  { uri, pool }: Forwarding,
+): Decided['reroute'] {
+  const { stamp: found, requestUri: ofRoutes } = recognised;
+  if ((uri ?? pool) === undefined || (found ?? ofRoutes) === undefined) return undefined;
+  const isInPool = pool === undefined || (found && tagOfDigest(found.bekey) === tagOfPool(pool));
+  const isUriFinal = uri !== undefined && sender === undefined;
+  const corrections = {
+    stamp: isInPool ? found : undefined,
+    ...(isUriFinal && { requestUri: undefined, appendedRoute: undefined }),
+  };
+  const decidedUri = uri ?? message.requestUri;
+  // The peer's own requests in a dialog share the context of their INVITE, but have another Request-URI.
+  return (read, { requestUri }) => (requestUri === decidedUri ? { ...read, ...corrections } : read);
 }
 
 /** Chooses the trunks of a server's request again, because the earlier choice rests on the request as it arrived. */

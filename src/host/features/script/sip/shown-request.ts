@@ -7,7 +7,7 @@ import {
   readUri,
   type Rejection,
 } from '../../../../protocol/sip/index.ts';
-import { dialsEmergency } from '../../../../proxy/sip-proxy/emergency-call.ts';
+import { isEmergencyUri } from '../../../../proxy/sip-proxy/emergency-call.ts';
 import type { PipelineOptions } from '../../../../proxy/sip-proxy/ports.ts';
 import type { SipRequest } from '../../../../proxy/sip-proxy/request.ts';
 import { RuleSubject } from '../../../../proxy/sip-proxy/rule-subject.ts';
@@ -41,9 +41,11 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
   #controller: AbortController | undefined;
 
   constructor(request: SipRequest, parts: LoginParts) {
-    const { message, arrival, trunk, sender } = request;
+    const { message, recognised, arrival, trunk, sender } = request;
     this.method = message.method;
-    this.requestUri = message.requestUri;
+    // A strict Route becomes the Request-URI (RFC 3261 section 16.6). In a server's request, it only names the next hop.
+    const target = sender === undefined ? undefined : recognised.appendedRoute;
+    this.requestUri = target ?? recognised.requestUri ?? message.requestUri;
     this.clientHost = arrival.address;
     this.listener = arrival.listener.name;
     this.transport = arrival.transport;
@@ -54,15 +56,15 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
   }
 
   get callee(): string {
-    return readUri(this.requestUri)?.user ?? '';
+    return userOf(readUri(this.requestUri));
   }
 
   get caller(): string {
-    return readRouteUri(this.#subject.request.message.first(HeaderId.from))?.user ?? '';
+    return userOf(readRouteUri(this.#subject.request.message.first(HeaderId.from)));
   }
 
   get toUser(): string {
-    return readRouteUri(this.#subject.request.message.first(HeaderId.to))?.user ?? '';
+    return userOf(readRouteUri(this.#subject.request.message.first(HeaderId.to)));
   }
 
   get body(): string | undefined {
@@ -75,7 +77,8 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
 
   /** A Priority header does not count, because it would let any caller reach any number while the script fails. */
   get isEmergency(): boolean {
-    return this.method === 'INVITE' && dialsEmergency(this.#subject.request);
+    const { emergencyNumbers } = this.#subject.request;
+    return this.method === 'INVITE' && isEmergencyUri(this.requestUri, emergencyNumbers);
   }
 
   get signal(): AbortSignal {
@@ -128,6 +131,11 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
     const header = this.method === 'REGISTER' ? 'authorization' : 'proxy-authorization';
     return readCredentials(this.#subject.request.message, realm, header);
   }
+}
+
+/** The number of a `tel:` URI stands where a SIP URI has its host (RFC 3966 section 3). */
+function userOf(uri: ReturnType<typeof readUri>): string {
+  return (uri?.scheme === 'tel' ? uri.hostPort : uri?.user) ?? '';
 }
 
 function isSet(value: unknown): value is string {
