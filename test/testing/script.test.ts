@@ -48,6 +48,17 @@ describe('simulate with a routing script', () => {
     assert.deepEqual([rejected.call.status, rejected.bob.calls.length], [403, 0]);
   });
 
+  it("names a module's session by the script's routing key", async () => {
+    const names: unknown[] = [];
+    const module: CreateApplication = () => ({
+      sip: ({ session }) => void names.push(session.name),
+    });
+    const cluster = await simulate(module, { script });
+    cluster.phone('sip:ann@phones.test').call('sip:42@example.com');
+    await cluster.run(300);
+    assert.deepEqual(names, ['acme']);
+  });
+
   it('logs why the script has failed', async (t) => {
     t.mock.method(console, 'error', () => undefined);
     const { call, cluster } = await dial({ sip: () => ({ staus: 403 }) });

@@ -31,7 +31,9 @@ export function sessionAtModule(
   if (isDigestOfCall(keyDigest) || !mayOpenSession(request)) return { keyDigest };
   const decided = request.decided?.key;
   const key =
-    decided === undefined ? keys().rules?.sipKey(new RuleSubject(request)) : keys().spellingOf(decided);
+    decided === undefined
+      ? keys().rules?.sipKey(new RuleSubject(request))
+      : keys().spellingOf(decided);
   if (
     typeof key === 'string' &&
     digestWithTag(keys().digest(key), tagOfDigest(keyDigest)) === keyDigest

@@ -153,7 +153,13 @@ describe('The messenger', () => {
 
   it('sends each released kind to the previous release', () => {
     const kinds = [...notifications, ...queries].map(([{ kind }]) => kind);
-    const unreleased = new Set(['request-ended', 'begin-request', 'script-ruling', 'claim-script', 'find-ruling']);
+    const unreleased = new Set([
+      'request-ended',
+      'begin-request',
+      'script-ruling',
+      'claim-script',
+      'find-ruling',
+    ]);
     assert.deepEqual(sentAt(oldestLevel), [...new Set(kinds).difference(unreleased)]);
     assert.deepEqual(sentAt(ownLevel), [...new Set(kinds)]);
   });

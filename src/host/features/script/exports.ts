@@ -32,6 +32,6 @@ function remedyFor(name: string): string {
   if (name === 'default') return 'export each function by its name, as in "export function sip"';
   const near = suggest(name, known);
   return near === undefined
-    ? 'remove the word "export", or move it to a file that the script imports'
+    ? 'rename it, remove the word "export", or move it to a file that the script imports'
     : `did you mean ${near}?`;
 }

@@ -53,7 +53,7 @@ export function exitOf(
   const { flow, isFlowOnward } = recognised;
   const isForOther = flow?.isPath === true || isFlowOnward || sender !== undefined;
   if (flow !== undefined && isForOther && !isFlowOf(flow, request, options)) return flow;
-  if (sender === undefined) return undefined;
+  if (sender === undefined || request.decided?.pool !== undefined) return undefined;
   const hop = nextHopOf(request);
   const stays =
     hop !== undefined && isInside(hop, request, options) && dialledTrunk(request) === undefined;

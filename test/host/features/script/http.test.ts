@@ -251,7 +251,7 @@ async function realSite(t: TestContext) {
   await writeFile(file, rules);
   await writeFile(
     scriptFile,
-    'export const site = {}; export const http = (request) => process.emit("script", request, site) && site.result;',
+    'const site = {}; export const http = (request) => process.emit("script", request, site) && site.result;',
   );
   const runs: HttpScriptRequest[] = [];
   let http: Http = () => undefined;

@@ -42,6 +42,21 @@ describe('loading a routing script', () => {
     assert.ok('sip' in (await loadScript(file, assert.fail, first)).script);
   });
 
+  it('imports it again after a change in a file that it imports', async (t) => {
+    const folder = temporaryTree(t, {
+      'route.mjs': "export { sip } from './lib.mjs';",
+      'lib.mjs':
+        "import table from './t.json' with { type: 'json' }; export const sip = () => table;",
+      't.json': '{ "status": 403 }',
+    });
+    const file = join(folder, 'route.mjs');
+    const first = await loadScript(file, assert.fail);
+    assert.equal(await loadScript(file, assert.fail, first), first);
+    writeFileSync(join(folder, 't.json'), '{ "status": 404 }');
+    const { script } = await loadScript(file, assert.fail, first);
+    assert.deepEqual([first.script.sip(), script.sip()], [{ status: 403 }, { status: 404 }]);
+  });
+
   it('gives up on top-level code that hangs, and discards the script if it ends later', async (t) => {
     lowerLimits(t, scriptLimits, { loadMs: 20 });
     const gate = Promise.withResolvers();

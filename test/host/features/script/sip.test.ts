@@ -140,6 +140,17 @@ describe('The script', () => {
     assert.equal(site.served.filter(({ message }) => message.method === 'ACK').length, copyCount);
   });
 
+  it("sends a server's call for any domain to its pool", async () => {
+    const site = new ScriptedSite(() => ({ pool: 'blue' }), withPools);
+    for (const server of site.site.servers.values()) server.behaviour = () => ({ ringMs: 10 });
+    const call = site.site.servers.get('s1')!.call('sip:alice@customer.example');
+    await site.run();
+    for (const dialog of call.dialogs.values()) dialog.hangUp();
+    await site.run();
+    const seen = site.served.map(({ instance, message }) => `${instance} ${message.method}`);
+    assert.match(seen.join(), /^(s[34]) INVITE,\1 ACK,\1 BYE$/);
+  });
+
   it("sees a trunk's numbers as the servers do, and its own are not converted", async () => {
     const numbers = { country: 'DE', format: 'national' };
     const trunks = [{ name: 'acme', sources: ['203.0.113.50'], numbers }];

@@ -5,6 +5,7 @@ import { rulesDigest } from '../../../io/rules/index.ts';
 import { exportFault, exportTypesOf } from '../exports.ts';
 import type { RoutingScript } from '../interface.ts';
 import { scriptLimits } from '../limits.ts';
+import { digestOfFiles, withOwnImports } from './own-imports.ts';
 import { withinTime } from './within-time.ts';
 
 export interface LoadedScript {
@@ -12,6 +13,9 @@ export interface LoadedScript {
   readonly file: string;
   /** The {@link rulesDigest} of the file. */
   readonly digest: string;
+  /** The files that it imports by relative paths, and one digest of them all. */
+  readonly imports: readonly string[];
+  readonly importsDigest: string;
 }
 
 let loadCount = 0;
@@ -20,7 +24,7 @@ let loadCount = 0;
  * Imports a routing script. Rejects with a message for the operator if the file is no such script.
  *
  * @param discard gets a script whose top-level code has run in vain, even if that code ends after the time limit
- * @param running returned as it is if the file has the same path and content
+ * @param running returned as it is if the file has the same path, and it and its own imports have the same content
  */
 export async function loadScript(
   file: string,
@@ -29,20 +33,24 @@ export async function loadScript(
 ): Promise<LoadedScript> {
   const subject = `The routing script ${file}`;
   const digest = rulesDigest(await readFile(file));
-  if (digest === running?.digest && file === running.file) return running;
+  const isSame = digest === running?.digest && file === running.file;
+  if (isSame && (await digestOfFiles(running.imports)) === running.importsDigest) return running;
   const url = pathToFileURL(file);
   // A script that returns after a rollback must not be the instance that has been closed.
   url.searchParams.set('load', String(++loadCount));
-  const imported: Promise<RoutingScript> = importUserCode(subject, file, url);
+  const imported = withOwnImports<RoutingScript>(url, () => importUserCode(subject, file, url));
   try {
     const { loadMs } = scriptLimits;
     const late = `${subject} has not loaded within ${loadMs / 1_000} s; check what its top-level code awaits, or connect at the first request`;
-    const script = await withinTime(imported, loadMs, late);
+    const { script, imports } = await withinTime(imported, loadMs, late);
     const fault = exportFault(exportTypesOf(script));
     if (fault !== undefined) throw new Error(`${subject} ${fault}`);
-    return { script, file, digest };
+    return { script, file, digest, imports, importsDigest: await digestOfFiles(imports) };
   } catch (error) {
-    imported.then(discard, () => undefined);
+    imported.then(
+      ({ script }) => discard(script),
+      () => undefined,
+    );
     throw error;
   }
 }

@@ -85,11 +85,12 @@ function reroutingOf(
 /** Chooses the trunks of a server's request again, because the earlier choice rests on the request as it arrived. */
 function withRoute(
   request: SipRequest,
-  { trunks: names }: Forwarding,
+  { trunks: names, pool }: Forwarding,
   options: PipelineOptions,
 ): SipRequest {
   const { trunks, config } = options;
   if (request.sender === undefined || trunks === undefined) return request;
+  if (pool !== undefined) return { ...request, route: undefined };
   const route = names
     ? routeThrough(names, 'the routing script', trunks, config.sip.country)
     : routeOf({ ...request, route: undefined }, options);

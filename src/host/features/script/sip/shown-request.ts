@@ -95,6 +95,8 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
     return {
       user: presented.user,
       matches: (secret) => {
+        if (typeof secret === 'string')
+          throw new TypeError('matches takes { password } or { ha1 }, and not a text');
         // A database may give null for either column, and that must match nothing.
         const { ha1, password }: { ha1?: unknown; password?: unknown } = secret ?? {};
         const known = isSet(password) ? presented.ha1Of(password) : ha1;

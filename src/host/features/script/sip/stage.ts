@@ -44,12 +44,7 @@ export const failed: Ruling = {
   answer: { status: 500, reason: 'Routing Script Failed', cause: 'script-failed' },
 };
 const cancelled: Ruling = { answer: terminated };
-const unknownDialog: Rejection = {
-  status: 481,
-  reason: 'Unknown Dialog',
-  cause: 'script',
-  isPolicy: true,
-};
+const unknownDialog: Rejection = { ...unknownCall, isPolicy: true };
 const undecided: Verdict = { kind: 'drop', reason: 'waiting-for-script' };
 const cancelOk: Verdict = { kind: 'answer', answer: cancelAccepted };
 
