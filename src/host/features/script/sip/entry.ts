@@ -11,9 +11,11 @@ export interface Entry {
   /** The peer that runs the script, or has run it. */
   readonly peer: string;
   readonly sinceMs: number;
-  /** The result of {@link printOf}. */
-  readonly print?: string;
-  readonly ruling?: Ruling;
+  /**
+   * The result of {@link printOf} and the ruling, as JSON. Few entries are ever read, and the texts of a ruling are often
+   * slices that would keep their whole request in memory.
+   */
+  readonly detail?: string | undefined;
 }
 
 /**
@@ -37,20 +39,26 @@ export function printOf({ message, arrival }: SipRequest): string {
   return sha256Of16(`${arrival.listener.name ?? ''}\n${text}`);
 }
 
-/** Whether the CANCEL of a transaction needs its ruling, in order to be written and routed like the INVITE. */
-export function isLasting(name: string, { ruling }: Entry): boolean {
-  if (!name.startsWith('i') || ruling === undefined || 'answer' in ruling) return false;
-  return (ruling.uri ?? ruling.pool ?? ruling.trunks) !== undefined;
-}
-
-export function onWire({ peer, print, ruling }: Entry): DetailedAssignment {
-  const claim = { instance: peer, keyDigest: noDigest };
-  return ruling === undefined ? claim : { ...claim, detail: JSON.stringify([print, ruling]) };
+export function detailOf(print: string, ruling: Ruling): string {
+  return JSON.stringify([print, ruling]);
 }
 
 /** Peers are authenticated, so their JSON is trusted. */
-export function entryOf({ instance: peer, detail }: DetailedAssignment, sinceMs: number): Entry {
-  if (detail === undefined) return { peer, sinceMs };
+export function readDetail(detail: string): { print: string; ruling: Ruling } {
   const [print, ruling] = JSON.parse(detail) as [string, Ruling];
-  return { peer, sinceMs, print, ruling };
+  return { print, ruling };
+}
+
+/** Whether the CANCEL of a transaction needs its ruling, in order to be written and routed like the INVITE. */
+export function isLasting(name: string, { detail = '' }: Entry): boolean {
+  return name.startsWith('i') && /"(?:uri|pool|trunks)":/u.test(detail);
+}
+
+export function onWire({ peer, detail }: Entry): DetailedAssignment {
+  const claim = { instance: peer, keyDigest: noDigest };
+  return detail === undefined ? claim : { ...claim, detail };
+}
+
+export function entryOf({ instance: peer, detail }: DetailedAssignment, sinceMs: number): Entry {
+  return { peer, sinceMs, detail };
 }

@@ -8,7 +8,6 @@ import type { Searcher } from '../../../../proxy/sip-proxy/directory/search.ts';
 import type { PipelineOptions } from '../../../../proxy/sip-proxy/ports.ts';
 import { scriptLimits } from '../limits.ts';
 import { entryOf, isLasting, onWire, type Entry } from './entry.ts';
-import type { Ruling } from './ruling.ts';
 
 /*
  * Makes the script run once for each transaction, although the copies of a request over UDP enter at several peers.
@@ -62,7 +61,7 @@ export class Rulings {
     const entry = this.get(name);
     if (entry === undefined) return undefined;
     const ageMs = this.#options.now() - entry.sinceMs;
-    if (entry.ruling !== undefined) return ageMs < transactionLimits.timeoutMs ? entry : undefined;
+    if (entry.detail !== undefined) return ageMs < transactionLimits.timeoutMs ? entry : undefined;
     const isInTime = ageMs < this.#runMsMax() + scriptLimits.claimGraceMs;
     return isInTime && this.#isReached(entry.peer) ? entry : undefined;
   }
@@ -108,20 +107,13 @@ export class Rulings {
    * Stores this peer's ruling, and sends it to one other peer, so that it survives the loss of either. After a claim
    * without a response, all peers get it.
    *
-   * @param print the hash of the request
+   * @param detail see {@link Entry.detail}
    */
-  publish(
-    name: string,
-    message: SipMessage,
-    print: string,
-    ruling: Ruling,
-    to: 'none' | 'holder' | 'all',
-  ): void {
+  publish(name: string, message: SipMessage, detail: string, to: 'none' | 'holder' | 'all'): void {
     const entry = this.#set(name, {
       peer: this.#self,
       sinceMs: this.#options.now(),
-      print,
-      ruling,
+      detail,
     });
     if (to === 'none') return;
     const others = (to === 'all' ? peersOf(this.#options.view()) : this.#holdersOf(message)).filter(
@@ -163,21 +155,21 @@ export class Rulings {
       this.running.get(name)?.cancel();
     }
     const entry = this.get(name);
-    if (entry?.ruling === undefined) return undefined;
+    if (entry?.detail === undefined) return undefined;
     return purpose === 'cancel' && this.mayStillWait(entry) ? undefined : onWire(entry);
   }
 
   /** Stores what another peer has reported. The first ruling stands, and a bare claim matters only to a run without one. */
   learn(name: string, reported: Assignment): Entry {
     const entry = entryOf(reported, this.#options.now());
-    const isNeeded = entry.ruling !== undefined || this.running.get(name)?.isClaimed === false;
-    if (isNeeded && this.current(name)?.ruling === undefined) this.#set(name, entry);
+    const isNeeded = entry.detail !== undefined || this.running.get(name)?.isClaimed === false;
+    if (isNeeded && this.current(name)?.detail === undefined) this.#set(name, entry);
     return entry;
   }
 
   #answerRival(name: string, peer: string): Assignment | undefined {
     const entry = this.current(name);
-    if (entry?.ruling !== undefined) return onWire(entry);
+    if (entry?.detail !== undefined) return onWire(entry);
     const run = this.running.get(name);
     const isAhead =
       run !== undefined && !this.hasRival(name) && (run.isClaimed || this.#self < peer);

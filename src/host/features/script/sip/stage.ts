@@ -16,7 +16,7 @@ import type { RoutingScript } from '../interface.ts';
 import { scriptLimits } from '../limits.ts';
 import type { ScriptRunner } from '../runner.ts';
 import { applyRuling, editHeaders } from './apply-ruling.ts';
-import { nameOf, printOf, type Entry } from './entry.ts';
+import { detailOf, nameOf, printOf, readDetail } from './entry.ts';
 import { rulingOf, unchanged, type Ruling } from './ruling.ts';
 import type { LocalRun, Rulings } from './rulings.ts';
 import { ShownRequest, type LoginParts } from './shown-request.ts';
@@ -84,7 +84,7 @@ export class SipScriptStage implements SipStage {
         : request;
     const name = nameOf(request);
     const known = rulings.current(name);
-    if (known?.ruling !== undefined) return this.#repeat(request, known);
+    if (known?.detail !== undefined) return this.#repeat(request, known.detail);
     return {
       kind: 'wait',
       start: (resume) => this.#claim(name, request, script, resume),
@@ -124,7 +124,7 @@ export class SipScriptStage implements SipStage {
     };
     if (request.arrival.transport !== 'UDP') return begin(true);
     rulings.claim(name, request.message, (entry) => {
-      if (entry?.ruling !== undefined) resume(this.#repeat(request, entry));
+      if (entry?.detail !== undefined) resume(this.#repeat(request, entry.detail));
       // The sender retransmits until the other peer has a ruling, or has sent 100 Trying.
       else if (entry !== undefined && entry.peer !== options.names.self) resume(undecided);
       else begin(entry !== undefined);
@@ -191,7 +191,7 @@ export class SipScriptStage implements SipStage {
     const ruling = rulings.isCancelled(name) ? cancelled : result;
     const isUdp = arrival.transport === 'UDP';
     const to = isUdp || message.method === 'INVITE' ? 'holder' : 'none';
-    rulings.publish(name, message, printOf(request), ruling, isClaimed ? to : 'all');
+    rulings.publish(name, message, detailOf(printOf(request), ruling), isClaimed ? to : 'all');
     // After a long wait, another peer may have had a retransmission, and may have rejected it for overload.
     const mayHaveRival = !isClaimed || (isUdp && options.now() - sinceMs >= scriptLimits.promptMs);
     return applyRuling(request, ruling, options, {
@@ -201,10 +201,11 @@ export class SipScriptStage implements SipStage {
   }
 
   /** Applies a ruling to a further copy. A request that an instance has returned may differ, because a trunk's numbers are converted. */
-  #repeat(request: SipRequest, { print, ruling }: Entry): SipRequest | Verdict {
+  #repeat(request: SipRequest, detail: string): SipRequest | Verdict {
+    const { print, ruling } = readDetail(detail);
     const isCopy = request.arrival.returnCount !== undefined || print === printOf(request);
     if (!isCopy) return { kind: 'drop', reason: 'script-mismatch' };
-    return applyRuling(request, ruling!, this.#parts.options, { mayHaveRival: true });
+    return applyRuling(request, ruling, this.#parts.options, { mayHaveRival: true });
   }
 
   /** Gives a CANCEL or an ACK the ruling of its INVITE. */
@@ -220,30 +221,32 @@ export class SipScriptStage implements SipStage {
       return isCancel && run.isClaimed ? cancelOk : undecided;
     }
     const known = rulings.get(name);
-    if (known?.ruling !== undefined && !(isCancel && rulings.mayStillWait(known)))
-      return this.#followRuling(request, known.ruling);
+    if (known?.detail !== undefined && !(isCancel && rulings.mayStillWait(known)))
+      return this.#followRuling(request, known.detail);
     return {
       kind: 'wait',
-      otherwise: () => this.#followRuling(request, known?.ruling),
+      otherwise: () => this.#followRuling(request, known?.detail),
       start: (resume) =>
         rulings.find(
           name,
           isCancel ? 'cancel' : 'ack',
           request.arrival.address,
           (entry, isCertain) => {
-            const ruling = entry?.ruling ?? known?.ruling;
+            const detail = entry?.detail ?? known?.detail;
             const mustWait =
-              ruling === undefined && !isCertain && isCancel && request.arrival.transport === 'UDP';
-            resume(mustWait ? undecided : this.#followRuling(request, ruling));
+              detail === undefined && !isCertain && isCancel && request.arrival.transport === 'UDP';
+            resume(mustWait ? undecided : this.#followRuling(request, detail));
           },
         ),
     };
   }
 
   /** Without a ruling, a request from outside reaches a server only if the cluster knows its INVITE. */
-  #followRuling(request: SipRequest, ruling: Ruling | undefined): SipRequest | Verdict {
-    if (ruling !== undefined)
+  #followRuling(request: SipRequest, detail: string | undefined): SipRequest | Verdict {
+    if (detail !== undefined) {
+      const { ruling } = readDetail(detail);
       return 'answer' in ruling ? cancelOk : applyRuling(request, ruling, this.#parts.options);
+    }
     const isVouchedFor =
       (request.sender ?? request.trunk ?? request.recognised.stamp) !== undefined;
     return isVouchedFor ? request : { ...request, rejectionIfUnknown: unknownCall };
