@@ -4,10 +4,14 @@ import { userIn } from '../rig/numbers.ts';
 import { barredPrefix, barredStatus } from '../rig/site-script.ts';
 import type { Finding, Invariant } from './invariant.ts';
 
-/** Yields the requests that have reached a server although every run of the script rejects them. */
+/**
+ * Yields the requests that have reached a server although every run of the script rejects them. The script does not judge
+ * a CANCEL, and that of a trunk passes if its INVITE has died with a peer.
+ */
 export function* servedRejections({ journal }: { journal: Journal }): Iterable<Finding> {
   for (const exchange of journal.exchanges) {
-    const { message, receivers, callId } = exchange;
+    const { message, method, sent, receivers, callId } = exchange;
+    if (method === 'CANCEL' && sent?.party.role === 'gateway') continue;
     if (userIn(message, 'to').startsWith(barredPrefix) && receivers.length > 0)
       yield [`${receivers[0]!.name} got the rejected ${exchange.toString()}`, callId];
   }

@@ -32,6 +32,8 @@ export const scriptLimits = {
   loadMs: 10_000,
   /** The time for which a peer waits for the function `close`. */
   closeMs: 2_000,
+  /** A run whose time limit is noticed this late gets as much time again, because its process has been paused. */
+  pauseMs: 250,
   /** The time for which `sailring status` shows a failure. */
   noticeMs: 300_000,
 } as const;

@@ -100,10 +100,16 @@ export class ScriptRunner {
       stopTimer();
       subject.abort();
     };
-    const stopTimer = clock.schedule(clock.now() + limitMs, () => {
+    const timedOut = (): void => {
       abandon();
       this.failed(subject, 'timeout', `it has not decided within ${limitMs} ms`);
       done(undefined);
+    };
+    const dueMs = clock.now() + limitMs;
+    let stopTimer = clock.schedule(dueMs, () => {
+      // After a pause of this process, timers run first, and the response that the script awaits may be unread.
+      if (clock.now() - dueMs < scriptLimits.pauseMs) timedOut();
+      else stopTimer = clock.schedule(clock.now() + scriptLimits.pauseMs, timedOut);
     });
     const end = (resultOf: () => Result): void => {
       if (isOver) return;

@@ -116,15 +116,16 @@ export class Rulings {
       detail,
     });
     if (to === 'none') return;
-    const others = (to === 'all' ? peersOf(this.#options.view()) : this.#holdersOf(message)).filter(
-      (it) => it !== this.#self,
-    );
-    for (const peer of to === 'all' ? others : others.slice(0, 1))
-      this.#options.ports.notify(
-        peer,
-        { kind: 'script-ruling', name, entry: onWire(entry) },
-        to === 'holder',
-      );
+    const note = { kind: 'script-ruling', name, entry: onWire(entry) } as const;
+    const isOther = (peer: string): boolean => peer !== this.#self && this.#isReached(peer);
+    const other = this.#holdersOf(message).find(isOther) ?? this.#others.find(isOther);
+    if (other === undefined) return;
+    const { ports } = this.#options;
+    if (to === 'holder') return ports.notify(other, note, true);
+    for (const peer of this.#others) ports.notify(peer, note);
+    // The claim may have failed on a broken link, behind which a rival still runs the script.
+    const query = { kind: 'find-ruling', name, purpose: 'relay', peer: this.#self } as const;
+    ports.query([other], query, () => undefined);
   }
 
   /**
@@ -138,16 +139,15 @@ export class Rulings {
     address: string,
     done: (entry: Entry | undefined, isCertain: boolean) => void,
   ): void {
-    const others = peersOf(this.#options.view()).filter((it) => it !== this.#self);
     this.#searcher.search(
-      others,
+      this.#others,
       { kind: 'find-ruling', name, purpose, peer: this.#self },
       (found, silent = []) => done(found && this.learn(name, found), silent.length === 0),
       address,
     );
   }
 
-  /** Returns a ruling to another peer. A `rival`, whose claim had no response, also learns of a run that precedes its own. */
+  /** Returns a ruling to another peer. A `rival`, whose claim had no response, also learns of a run that precedes its own. With `relay`, all other peers get the ruling. */
   answer(name: string, purpose: Purpose, peer: string): Assignment | undefined {
     if (purpose === 'rival') return this.#answerRival(name, peer);
     if (purpose === 'cancel') {
@@ -156,6 +156,10 @@ export class Rulings {
     }
     const entry = this.get(name);
     if (entry?.detail === undefined) return undefined;
+    if (purpose === 'relay') {
+      for (const other of this.#others.filter((it) => it !== peer))
+        this.#options.ports.notify(other, { kind: 'script-ruling', name, entry: onWire(entry) });
+    }
     return purpose === 'cancel' && this.mayStillWait(entry) ? undefined : onWire(entry);
   }
 
@@ -184,6 +188,10 @@ export class Rulings {
 
   get #self(): string {
     return this.#options.names.self;
+  }
+
+  get #others(): string[] {
+    return peersOf(this.#options.view()).filter((it) => it !== this.#self);
   }
 
   #isReached(peer: string): boolean {
