@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { rowNamed } from '../scenarios/options.ts';
+import { rowNamed, withScript } from '../scenarios/options.ts';
 import { seedsBySuite } from '../support/suite.ts';
 import type { History } from './history.ts';
 import { installedHistory, nameOfCase } from './installed/histories.ts';
@@ -37,6 +37,19 @@ describe('a message that one fault has stranded still arrives', () => {
   ] as const)
     it(`${message}, seed ${seed}`, async () => {
       const outcome = await outcomeOf(installedHistory(seed));
+      assert.equal(outcome.violations.length, 0, report(outcome));
+    });
+});
+
+describe('one decision of the routing script holds', () => {
+  for (const [seed, fault] of [
+    [270_123_206, 'a broken link between the two peers that run it'],
+    [270_123_279, 'a link that is broken in one direction'],
+    [270_123_153, 'a pause of the peer that exceeds the time limit'],
+  ] as const)
+    it(`despite ${fault}, seed ${seed}`, async () => {
+      const history = installedHistory(seed);
+      const outcome = await outcomeOf({ ...history, row: withScript(history.row) });
       assert.equal(outcome.violations.length, 0, report(outcome));
     });
 });

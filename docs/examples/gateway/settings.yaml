@@ -1,4 +1,4 @@
-# The settings of a public gateway, for "sailring init --settings". The table of route.ts is:
+# The settings of a public gateway, for "sailring init --settings settings.yaml --rules rules.xml". The table of route.ts is:
 #   CREATE TABLE sources (network cidr PRIMARY KEY, servers text NOT NULL);
 rules: { script: route.ts, file: rules.xml }
 sip:

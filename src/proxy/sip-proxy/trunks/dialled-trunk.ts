@@ -23,11 +23,12 @@ import type { Trunks } from './trunks.ts';
 const trunkHost = /^([^:]*)\.trunk\.invalid\.?(?::\d+)?$/iu;
 
 /** The parts of a request that can name a trunk. */
-export type Dialling = Pick<SipRequest, 'message' | 'recognised' | 'sender' | 'route'>;
+export type Dialling = Pick<SipRequest, 'message' | 'recognised' | 'sender' | 'route' | 'decided'>;
 
 /** Returns the name of the trunk through which a server sends a request, or undefined if it names none and takes no route. */
 export function dialledTrunk(request: Dialling): string | undefined {
-  const { route, sender } = request;
+  const { route, sender, decided } = request;
+  if (decided?.pool !== undefined) return undefined;
   if (route !== undefined) return route.trunks[route.at];
   return sender === undefined ? undefined : namedTrunk(request);
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { combinedDigest } from '../../../../src/cluster/state/index.ts';
@@ -55,6 +55,21 @@ describe('loading a routing script', () => {
     writeFileSync(join(folder, 't.json'), '{ "status": 404 }');
     const { script } = await loadScript(file, assert.fail, first);
     assert.deepEqual([first.script.sip(), script.sip()], [{ status: 403 }, { status: 404 }]);
+  });
+
+  it('follows a symbolic link that has been switched to another release', async (t) => {
+    const release = (name: string) => ({
+      [`${name}/route.mjs`]: "import status from './lib.cjs'; export const sip = () => status;",
+      [`${name}/lib.cjs`]: `module.exports = '${name}';`,
+    });
+    const folder = temporaryTree(t, { ...release('one'), ...release('two') });
+    const current = join(folder, 'current');
+    symlinkSync('one', current);
+    const first = await loadScript(join(current, 'route.mjs'), assert.fail);
+    rmSync(current);
+    symlinkSync('two', current);
+    const { script } = await loadScript(join(current, 'route.mjs'), assert.fail, first);
+    assert.deepEqual([first.script.sip(), script.sip()], ['one', 'two']);
   });
 
   it('gives up on top-level code that hangs, and discards the script if it ends later', async (t) => {

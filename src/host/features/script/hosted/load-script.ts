@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, realpath } from 'node:fs/promises';
 import { pathToFileURL } from 'node:url';
 import { importUserCode } from '../../../io/application/load-module.ts';
 import { rulesDigest } from '../../../io/rules/index.ts';
@@ -10,6 +10,7 @@ import { withinTime } from './within-time.ts';
 
 export interface LoadedScript {
   readonly script: RoutingScript;
+  /** The path without symbolic links. */
   readonly file: string;
   /** The {@link rulesDigest} of the file. */
   readonly digest: string;
@@ -27,11 +28,13 @@ let loadCount = 0;
  * @param running returned as it is if the file has the same path, and it and its own imports have the same content
  */
 export async function loadScript(
-  file: string,
+  path: string,
   discard: (script: RoutingScript) => void,
   running?: LoadedScript,
 ): Promise<LoadedScript> {
-  const subject = `The routing script ${file}`;
+  const subject = `The routing script ${path}`;
+  // Node remembers the target of a symbolic link for the life of the process.
+  const file = await realpath(path);
   const digest = rulesDigest(await readFile(file));
   const isSame = digest === running?.digest && file === running.file;
   if (isSame && (await digestOfFiles(running.imports)) === running.importsDigest) return running;

@@ -1,6 +1,7 @@
+import { existsSync, realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { registerHooks } from 'node:module';
-import { fileURLToPath } from 'node:url';
+import { createRequire, registerHooks } from 'node:module';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { rulesDigest } from '../../../io/rules/index.ts';
 
 /**
@@ -16,10 +17,16 @@ export async function withOwnImports<Script>(
   const imports = new Set<string>();
   const hooks = registerHooks({
     resolve(specifier, context, next) {
-      const resolved = next(specifier, context);
       if (!specifier.startsWith('.') || context.parentURL?.endsWith(url.search) !== true)
-        return resolved;
-      imports.add(fileURLToPath(resolved.url));
+        return next(specifier, context);
+      const path = fileURLToPath(new URL(specifier, context.parentURL));
+      if (!existsSync(path)) return next(specifier, context);
+      const file = realpathSync.native(path);
+      // CommonJS has a cache of its own, which ignores the query.
+      if (!imports.has(path)) delete createRequire(url).cache[file];
+      imports.add(path);
+      if (context.conditions.includes('require')) return next(file, context);
+      const resolved = next(pathToFileURL(file).href, context);
       return { ...resolved, url: new URL(url.search, resolved.url).href };
     },
   });

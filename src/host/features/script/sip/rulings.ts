@@ -167,8 +167,12 @@ export class Rulings {
   learn(name: string, reported: Assignment): Entry {
     const entry = entryOf(reported, this.#options.now());
     const isNeeded = entry.detail !== undefined || this.running.get(name)?.isClaimed === false;
-    if (isNeeded && this.current(name)?.detail === undefined) this.#set(name, entry);
-    return entry;
+    const known = this.current(name);
+    if (!isNeeded || known?.detail !== undefined) return entry;
+    // This peer has granted the transaction again, because it had lost its link to the first claimant.
+    if (known !== undefined && known.peer !== entry.peer && known.peer !== this.#self)
+      this.#options.ports.notify(known.peer, { kind: 'script-ruling', name, entry: reported });
+    return this.#set(name, entry);
   }
 
   #answerRival(name: string, peer: string): Assignment | undefined {
