@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { pathLimits } from '../../../src/observability/diagnostics/paths/limits.ts';
 import { bans as banFeature } from '../../../src/host/features/bans/index.ts';
-import { script as scriptFeature } from '../../../src/host/features/script/index.ts';
+import { useScript } from '../../../src/host/features/script/tools.ts';
 import type { ProbePort } from '../../../src/observability/diagnostics/paths/ports.ts';
 import { inspect } from 'node:util';
 import { requestMetrics, windowMetrics } from '../../../src/host/admin/metrics/request-metrics.ts';
@@ -415,7 +415,7 @@ export class SimulatedDeployment implements Deployment {
     const { core, environment } = peer;
     const after = (delayMs: number, then: () => void): void =>
       void environment.clock.after(delayMs, () => peer.run(then));
-    if (this.plan.hasScript) core.features.of(scriptFeature).use(this.#script.at(after));
+    if (this.plan.hasScript) useScript(core, this.#script.at(after));
     core.features.trunks.sources.start(
       (_, found) => found({ addresses: this.plan.gatewayHosts }),
       () => undefined,

@@ -22,15 +22,18 @@ export class SiteScript {
 
   /** @param after calls its argument after a time, as soon as the peer runs */
   at(after: (delayMs: number, then: () => void) => void): RoutingScript {
+    const later = <Decision>(timesMs: typeof usualMs, decision: Decision) => {
+      const delayMs = timesMs[this.#serial % timesMs.length];
+      if (delayMs === undefined) return decision;
+      return new Promise<Decision>((resolve) => after(delayMs, () => resolve(decision)));
+    };
     return {
-      sip: (request) => {
-        const serial = ++this.#serial;
-        const decision = this.#decide(request, serial);
-        const timesMs = isSuspect(request.callee) ? barredMs : usualMs;
-        const delayMs = timesMs[serial % timesMs.length];
-        if (delayMs === undefined) return decision;
-        return new Promise((resolve) => after(delayMs, () => resolve(decision)));
-      },
+      sip: (request) =>
+        later(
+          isSuspect(request.callee) ? barredMs : usualMs,
+          this.#decide(request, ++this.#serial),
+        ),
+      http: () => later(usualMs, { headers: { 'X-Run': String(++this.#serial) } }),
     };
   }
 
