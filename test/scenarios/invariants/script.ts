@@ -59,6 +59,7 @@ function runInUri({ uri }: TextMessage): string | undefined {
 export const scriptInvariants: Invariant = function* (evidence) {
   for (const [text] of [...servedRejections(evidence), ...splitDecisions(evidence)]) yield text;
   yield* oneRun(evidence);
-  for (const { target, header } of evidence.journal.webRequests)
-    if (!/^\d+$/u.test(header('X-Run') ?? '')) yield `${target} has not passed the script once`;
+  for (const request of evidence.journal.webRequests)
+    if (!/^\d+$/u.test(request.header('X-Run') ?? ''))
+      yield `${request.target} has not passed the script once`;
 };

@@ -53,11 +53,16 @@ export function exitOf(
   const { flow, isFlowOnward } = recognised;
   const isForOther = flow?.isPath === true || isFlowOnward || sender !== undefined;
   if (flow !== undefined && isForOther && !isFlowOf(flow, request, options)) return flow;
-  if (sender === undefined || request.decided?.pool !== undefined) return undefined;
+  return sender === undefined || isForInstance(request, options) ? undefined : 'target';
+}
+
+/** Whether a server's request is for another instance. */
+function isForInstance(request: SipRequest, options: PipelineOptions): boolean {
+  if (request.decided?.pool !== undefined) return true;
   const hop = nextHopOf(request);
-  const stays =
-    hop !== undefined && isInside(hop, request, options) && dialledTrunk(request) === undefined;
-  return stays ? undefined : 'target';
+  return (
+    hop !== undefined && isInside(hop, request, options) && dialledTrunk(request) === undefined
+  );
 }
 
 /**

@@ -23,7 +23,7 @@ export async function withOwnImports<Script>(
       if (!existsSync(path)) return next(specifier, context);
       const file = realpathSync.native(path);
       // CommonJS has a cache of its own, which ignores the query.
-      if (!imports.has(path)) delete createRequire(url).cache[file];
+      if (!imports.has(path)) Reflect.deleteProperty(createRequire(url).cache, file);
       imports.add(path);
       if (context.conditions.includes('require')) return next(file, context);
       const resolved = next(pathToFileURL(file).href, context);
