@@ -143,10 +143,13 @@ const hiddenHop = {
   ...traced!.reply.hops[0],
   sender: 'p2',
   border: 'trunk acme (topology hidden)',
+  script: 'status 302, headers Contact',
+  withheld: 'amplification',
 };
 const repairedReport = {
   ...logged,
   request: { ...logged!.request, isStandIn: true },
+  script: 'pool blue',
   repairs: outcomes.map((outcome) => ({ ...repair, outcome })),
 };
 
