@@ -840,6 +840,19 @@ const table: readonly Regression[] = [
       ['database-full', 11763, 10530, 1, 0],
     ],
   },
+  {
+    name: 'one decision of the script holds if a peer joins during its run',
+    seed: 270125029,
+    hostCount: 5,
+    shutdown: 'handover',
+    hasOffice: false,
+    busyMs: 20000,
+    isLoopback: false,
+    isUnprobed: false,
+    isPatient: false,
+    row: 'workers=2,sprayer=per-packet,pool=only-named,key=rule,attempt=lost,media=anchored,script=set',
+    faults: [['join', 9069, 131, 2, 0]],
+  },
 ];
 
 /** Rare histories that have revealed a defect. */

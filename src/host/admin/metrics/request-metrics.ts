@@ -38,7 +38,7 @@ export function requestMetrics(
       'requests_total',
       'Client requests received by this peer, by final response. status="none" means no response. served_by is the ' +
         'last instance tried, or "none" if the peer responded itself. The responses of the routing script count only in ' +
-        'sailring_sip_refusals_total.',
+        'sailring_sip_refusals_total and sailring_script_http_responses_total.',
       shown.flatMap(([name, answers]) => answerSamples(name, answers)),
     ),
     metricText(

@@ -1,7 +1,7 @@
 import { BoundedCache } from '../../../../base/bounded-cache.ts';
 import type { ScriptQuery } from '../../../../cluster/messages/index.ts';
 import { fallbackKey } from '../../../../cluster/routing/routing-key.ts';
-import { peersOf } from '../../../../cluster/view/index.ts';
+import { peersOf, type ClusterView } from '../../../../cluster/view/index.ts';
 import type { Assignment, SipMessage } from '../../../../protocol/sip/index.ts';
 import { transactionLimits } from '../../../../protocol/sip/limits.ts';
 import type { Searcher } from '../../../../proxy/sip-proxy/directory/search.ts';
@@ -49,6 +49,12 @@ export class Rulings {
     this.#options = options;
     this.#searcher = searcher;
     this.#runMsMax = runMsMax;
+  }
+
+  /** The ring that selects the holders. */
+  get ring(): ClusterView['ring'] {
+    const { peers, ring } = this.#options.view();
+    return peers ?? ring;
   }
 
   /** Returns an entry of any age, as a CANCEL or an ACK may use it. */
@@ -203,8 +209,8 @@ export class Rulings {
   }
 
   #holdersOf(message: SipMessage): readonly string[] {
-    const { config, keys, view } = this.#options;
+    const { config, keys } = this.#options;
     const digest = keys().fallbackDigest(fallbackKey(message, config.sip.fallbackKey));
-    return (view().peers ?? view().ring).successors(digest, transactionLimits.entryHolders);
+    return this.ring.successors(digest, transactionLimits.entryHolders);
   }
 }

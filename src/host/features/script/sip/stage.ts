@@ -111,18 +111,21 @@ export class SipScriptStage implements SipStage {
   #claim(name: string, request: SipRequest, script: RoutingScript, resume: Resume): void {
     const { options, rulings } = this.#parts;
     const sinceMs = options.now();
-    const begin = (isClaimed: boolean): void => {
-      const use = (ruling: Ruling, hasRival: boolean): void =>
-        resume(this.#conclude({ name, request, sinceMs, isClaimed, hasRival }, ruling));
-      this.#run(name, { isClaimed, cancel: () => undefined }, request, script, (ruling) => {
-        if (isClaimed) return use(ruling, false);
+    const isUdp = request.arrival.transport === 'UDP';
+    const ring = rulings.ring;
+    const begin = (isGranted: boolean): void => {
+      const run = { isClaimed: isGranted, cancel: () => undefined };
+      this.#run(name, run, request, script, (ruling) => {
+        // After a change of the ring, a new holder may have granted the transaction again.
+        const isClaimed = isGranted && (!isUdp || rulings.ring === ring);
+        const use = (hasRival: boolean): void =>
+          resume(this.#conclude({ name, request, sinceMs, isClaimed, hasRival }, ruling));
+        if (isClaimed) return use(false);
         options.counters.count('script_runs', 'unclaimed');
-        rulings.find(name, 'rival', request.arrival.address, (rival) =>
-          use(ruling, rival !== undefined),
-        );
+        rulings.find(name, 'rival', request.arrival.address, (rival) => use(rival !== undefined));
       });
     };
-    if (request.arrival.transport !== 'UDP') return begin(true);
+    if (!isUdp) return begin(true);
     rulings.claim(name, request.message, (entry) => {
       if (entry?.detail !== undefined) resume(this.#repeat(request, entry.detail));
       // The sender retransmits until the other peer has a ruling, or has sent 100 Trying.
