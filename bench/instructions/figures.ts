@@ -30,6 +30,7 @@ export interface Count {
 const figures: readonly Figure[] = [
   { name: 'sip-local', unit: 'packet', load: (cluster) => sipLoad(cluster, 'local') },
   { name: 'sip-remote', unit: 'packet', load: (cluster) => sipLoad(cluster, 'remote') },
+  { name: 'sip-script', unit: 'packet', load: (cluster) => sipLoad(cluster, 'script') },
   { name: 'sip-relayed', unit: 'packet', load: (cluster) => sipLoad(cluster, 'relayed') },
   { name: 'http-local', unit: 'request', load: (cluster) => httpLoad(cluster, 'local') },
   { name: 'http-relayed', unit: 'request', load: (cluster) => httpLoad(cluster, 'relayed') },

@@ -7,6 +7,7 @@ import type { Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { Socket } from 'node:net';
+import { join } from 'node:path';
 import { dialogIdentities, users } from '../keys.ts';
 import { httpPeer, portsOf, remoteSipPeer, sipPeer } from '../peers.ts';
 import type { PeerFile } from '../peers.ts';
@@ -93,7 +94,10 @@ export class Inbox<Arrival extends { readonly label: string }> {
 const sipBatchSizes = 33;
 
 /** Each dialog is INVITE, 200, ACK, BYE, 200 over UDP. */
-export async function sipLoad(cluster: LockstepCluster, layout: ProxyLayout): Promise<Load> {
+export async function sipLoad(
+  cluster: LockstepCluster,
+  layout: ProxyLayout | 'script',
+): Promise<Load> {
   const [warmupBatches, countedBatches] = [3 * sipBatchSizes, sipBatchSizes];
   const own = sipPorts(1);
   const calleePort = own.callees[1];
@@ -133,14 +137,17 @@ export async function sipLoad(cluster: LockstepCluster, layout: ProxyLayout): Pr
     return (await inbox.expect(labels)).map(({ text }) => text);
   }
 
+  const remote = ['first', 'second'].map((name, at) =>
+    remoteSipPeer(name, at, own, ['entry', 'owner']),
+  );
+  const rules = { script: join(import.meta.dirname, '..', 'peers', 'script.mjs') };
   let played = 0;
   return {
     peers: {
       local: [sipPeer('owner', 0, own, 1)],
       relayed: [sipPeer('entry', 0, own, 0), sipPeer('owner', 1, own, 1)],
-      remote: ['first', 'second'].map((name, at) =>
-        remoteSipPeer(name, at, own, ['entry', 'owner']),
-      ),
+      remote,
+      script: remote.map((file) => ({ ...file, settings: { ...file.settings, rules } })),
     }[layout],
     warmupBatches,
     countedBatches,

@@ -35,8 +35,8 @@ export function membersOf(value: unknown, what: string): Readonly<Record<string,
 
 export function demandOnly(members: object, allowed: readonly string[]): void {
   const other = Object.keys(members).find((name) => !allowed.includes(name));
-  demand(
-    other === undefined,
+  if (other === undefined) return;
+  throw new InvalidDecision(
     `this kind of decision has only ${allowed.join(', ')}, but not ${other}`,
   );
 }
@@ -69,8 +69,10 @@ export function headerEditsOf(
 ): HeaderEdits {
   if (headers === undefined) return noHeaderEdits;
   const members = membersOf(headers, 'headers');
+  const names = Object.keys(members);
   const lines: HeaderLine[] = [];
-  for (const [name, value] of Object.entries(members)) {
+  for (const name of names) {
+    const value = members[name];
     demand(
       headerName.test(name) || (value === null && headerFamily.test(name)),
       'a header name is invalid',
@@ -79,10 +81,11 @@ export function headerEditsOf(
       !isReserved(name.toLowerCase().replaceAll('_', '-')),
       `the header ${name} cannot be changed`,
     );
-    for (const each of value === null ? [] : [value].flat()) {
+    if (value === null) continue;
+    for (const each of Array.isArray(value) ? (value as unknown[]) : [value]) {
       demand(isLine(each), `the value of ${name} is not a text on one line`);
       lines.push([name, each]);
     }
   }
-  return { removed: Object.keys(members), lines };
+  return { removed: names, lines };
 }

@@ -43,8 +43,17 @@ export function applyRuling(
   const { uri, pool, key, trunks, removed: headerNames, lines } = ruling;
   const received = uri === undefined ? undefined : asReceived(request).bytes;
   const reroute = reroutingOf(request, ruling);
-  const choices = { pool, key, trunks, headerNames, lines };
-  const decided = { ...choices, received, reroute, mayHaveRival, isCancelled };
+  const decided = {
+    pool,
+    key,
+    trunks,
+    headerNames,
+    lines,
+    received,
+    reroute,
+    mayHaveRival,
+    isCancelled,
+  };
   const changed = uri === undefined ? message : withUri(message, uri);
   if (changed === undefined) return { kind: 'answer', answer: uriTooLong };
   const next = { ...request, decided };
@@ -101,6 +110,7 @@ function withRoute(
 export function editHeaders(edits: Edits, { message, decided, isOwn }: SipRequest): void {
   if (decided === undefined || isOwn || followsAnother(message)) return;
   removeHeaders(edits, message, decided.headerNames);
-  for (const [name, value] of decided.lines ?? [])
-    edits.insert(message.bodyStart - 2, Buffer.from(`${name}: ${value}\r\n`).toString('latin1'));
+  let text = '';
+  for (const [name, value] of decided.lines ?? []) text += `${name}: ${value}\r\n`;
+  if (text !== '') edits.insert(message.bodyStart - 2, Buffer.from(text).toString('latin1'));
 }

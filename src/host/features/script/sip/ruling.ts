@@ -98,7 +98,9 @@ function forwardingOf(members: Members, context: RulingContext): Forwarding {
   const isReserved = (name: string): boolean =>
     reserved.test(name) || name === 'contact' || name === sourceHeader;
   const trunks = 'trunks' in members ? trunksOf(members, context) : undefined;
-  return { uri, trunks, ...placementOf(members), ...headerEditsOf(headers, isReserved) };
+  const { pool, key } = placementOf(members);
+  const { removed, lines } = headerEditsOf(headers, isReserved);
+  return { uri, trunks, pool, key, removed, lines };
 }
 
 function trunksOf(members: Members, { method, isFromServer, hasTrunk }: RulingContext): string[] {
