@@ -35,8 +35,13 @@ export interface DecidingStage {
   ): (() => void) | undefined;
 }
 
+export type StageVerdict = StageAction & {
+  /** The decision in words and without secrets, for the trace and the access log. */
+  readonly summary: string;
+};
+
 /** A `cause` names the stage's reason in the trace. */
-export type StageVerdict =
+type StageAction =
   | { readonly kind: 'unchanged' }
   | StageChanges
   /** The response is intended, so the status and the alerts ignore it. */

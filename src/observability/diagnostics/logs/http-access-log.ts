@@ -25,6 +25,8 @@ export interface LoggedRequest {
 
 /** The outcome of one HTTP request. */
 export interface HttpOutcome {
+  /** What the routing script has decided. */
+  readonly script: string | undefined;
   /** The instance of the last attempt. */
   readonly instance: string | undefined;
   readonly attempts: number;

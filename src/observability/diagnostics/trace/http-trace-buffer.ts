@@ -41,11 +41,13 @@ export class HttpTraceBuffer {
   /**
    * Records an attempt to deliver a request to an instance. Returns the attempt's number, for {@link responded} and
    * {@link failed}.
+   *
+   * @param script what the routing script has decided
    */
-  offered(request: ReceivedRequest, route: HttpRoute, instance: string): number {
+  offered(request: ReceivedRequest, route: HttpRoute, instance: string, script?: string): number {
     const { remote, reason, keyDigest, candidates } = route;
     const first = route.spilledFrom ?? candidates[0] ?? '';
-    const attempt = this.#begin(givenCode, remote, instance);
+    const attempt = this.#begin(givenCode, remote, instance, script);
     this.table.reason[attempt % this.table.slots] = reasons.indexOf(
       reason === 'addressed' && namesIssuer(route) ? 'issuer' : reason,
     );
@@ -56,8 +58,14 @@ export class HttpTraceBuffer {
   }
 
   /** Records a request to which this peer responded itself, without trying any instance. */
-  answered(request: ReceivedRequest, remote: HttpRemote, status: number, cause = ''): void {
-    const attempt = this.#begin(answeredCode, remote, '');
+  answered(
+    request: ReceivedRequest,
+    remote: HttpRemote,
+    status: number,
+    cause = '',
+    script?: string,
+  ): void {
+    const attempt = this.#begin(answeredCode, remote, '', script);
     this.#describe(request, remote, noDigest, cause);
     this.responded(attempt, status);
   }
@@ -80,7 +88,12 @@ export class HttpTraceBuffer {
     return this.#count - attempt <= this.table.slots;
   }
 
-  #begin(kindCode: number, { isTls, isTrusted, port }: HttpRemote, receiver: string): number {
+  #begin(
+    kindCode: number,
+    { isTls, isTrusted, port }: HttpRemote,
+    receiver: string,
+    script: string | undefined,
+  ): number {
     const attempt = this.#count++;
     const slot = attempt % this.table.slots;
     const { table } = this;
@@ -90,6 +103,7 @@ export class HttpTraceBuffer {
     // The source port of a proxy does not identify its client.
     table.port[slot] = isTrusted ? 0 : port;
     table.write(receiver);
+    if (script !== undefined) table.setMark(slot, 'script', script);
     return attempt;
   }
 

@@ -39,7 +39,7 @@ export const hop = z.object({
   border: text
     .exactOptional()
     .describe('the trunk of an initial request, if it has hideTopology, accept or callDurationMs'),
-  script: text.exactOptional().describe('what the routing script has decided about a SIP request'),
+  script: text.exactOptional().describe('what the routing script has decided'),
   withheld: text
     .exactOptional()
     .describe("why the peer's own response was not sent: `amplification`"),

@@ -128,6 +128,7 @@ export class ClientExchange implements DeliveryOwner, RoutingOwner {
   }
 
   stageDecided(verdict: StageVerdict): void {
+    this.#observer.stageDecided(verdict.summary);
     switch (verdict.kind) {
       case 'unchanged':
         return this.decide();

@@ -58,6 +58,8 @@ export class ExchangeObserver {
   #failure: HopFailure | undefined;
   /** The status of the final response, once the client has got it. */
   #status: number | undefined;
+  /** What the deciding stage has decided, and how long it took. */
+  #decision: string | undefined;
   #requestBytes = 0;
   #responseBytes = 0;
 
@@ -66,6 +68,11 @@ export class ExchangeObserver {
     this.#request = request;
     this.#remote = remote;
     this.#beganMs = parts.windows.now();
+  }
+
+  /** Records the verdict of the deciding stage, whose run has begun with the request. */
+  stageDecided(summary: string): void {
+    this.#decision = `${summary} (${Math.round(this.#parts.windows.now() - this.#beganMs)} ms)`;
   }
 
   /** Records the listener's rules for a request that a stage has changed. The records keep the path that the client has sent. */
@@ -86,7 +93,12 @@ export class ExchangeObserver {
     this.#failure = undefined;
     this.#route = route;
     this.#instance = instance;
-    this.#traceId = this.#parts.traceBuffer?.offered(this.#request, route, instance);
+    this.#traceId = this.#parts.traceBuffer?.offered(
+      this.#request,
+      route,
+      instance,
+      this.#decision,
+    );
     this.#window = this.#parts.windows.of(instance);
     this.#window.connections++;
   }
@@ -185,7 +197,7 @@ export class ExchangeObserver {
     if (this.#request.method !== 'HEAD') this.#responseBytes = bodyBytes;
     const { traceBuffer } = this.#parts;
     if (this.#traceId !== undefined) traceBuffer?.responded(this.#traceId, status);
-    else traceBuffer?.answered(this.#request, this.#remote, status, cause);
+    else traceBuffer?.answered(this.#request, this.#remote, status, cause, this.#decision);
   }
 
   /**
@@ -210,6 +222,7 @@ export class ExchangeObserver {
     this.attemptEnded();
     const { accessLog } = this.#parts;
     accessLog?.ended(this.#logged ?? accessLog.describe(this.#request, this.#remote, this.#route), {
+      script: this.#decision,
       instance: this.#instance,
       attempts: this.#attempts,
       status: this.#status,

@@ -136,6 +136,41 @@ describe('an HTTP script in a simulated cluster', () => {
     ]);
   });
 
+  it('has its decision and duration in the access log, without secrets', async () => {
+    const slow = Promise.withResolvers<undefined>();
+    const headers = { 'X-User': 'secret' };
+    const decisions: Record<string, unknown> = {
+      '/own': { status: 401, headers, body: 'secret' },
+      '/moved': {
+        target: '/page;jsessionid=secret?a=secret',
+        pool: 'default',
+        key: 'secret',
+        headers,
+      },
+      '/invalid': null,
+      '/slow': slow.promise,
+    };
+    const { site } = simulated(({ path }) => decisions[path], {
+      config: () => ({ log: { access: 'stdout' } }),
+    });
+    for (const target of ['/own', '/moved', '/invalid', '//a']) site.fetch('p1', target);
+    site.send('p1', '/slow');
+    site.run(120);
+    slow.resolve(undefined);
+    await turn();
+    site.run(1_000);
+    assert.deepEqual(
+      site.cluster.peer('p1').records.map((it) => it.script),
+      [
+        'status 401, headers X-User (0 ms)',
+        'pool default, routing key, path /page, headers X-User (0 ms)',
+        'failed (0 ms)',
+        'not run (0 ms)',
+        'passed (120 ms)',
+      ],
+    );
+  });
+
   it('logs a failure with the path, but without its parameters and query', (t) => {
     const { site } = simulated(() => assert.fail());
     const warn = t.mock.method(site.cluster.peer('p1').core.world.log, 'warn');
@@ -379,7 +414,16 @@ it('an HTTP script at a real peer', async (t) => {
     assert.match(await site.admin('/metrics'), /script_http_responses_total\{.*"5xx"\} 1/);
     assert.match(
       await site.admin('/trace?last=60000'),
-      /maintenance[^}]*"script"|"script"[^}]*maintenance/,
+      /maintenance[^}]*"script":"status 503, headers Content-Type Set-Cookie X-Own \(\d+ ms\)"/,
+    );
+  });
+
+  await t.test('has its changes in the trace', async () => {
+    site.use(() => ({ pool: 'gold', target: '/new?secret' }));
+    await delivered('/traced');
+    assert.match(
+      await site.admin('/trace?last=60000'),
+      /traced[^}]*"script":"pool gold, path \/new \(\d+ ms\)"/,
     );
   });
 

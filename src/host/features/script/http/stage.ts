@@ -18,8 +18,24 @@ export interface HttpStageParts {
   readonly timeoutMs: () => number;
 }
 
-const failed: StageVerdict = { kind: 'failure', status: 500, cause: 'script-failed' };
-const full: StageVerdict = { kind: 'failure', status: 503, cause: 'script-full' };
+export const failed: StageVerdict = {
+  kind: 'failure',
+  status: 500,
+  cause: 'script-failed',
+  summary: 'failed',
+};
+const full: StageVerdict = {
+  kind: 'failure',
+  status: 503,
+  cause: 'script-full',
+  summary: 'not run',
+};
+
+/** Returns the `path` that the script sees, or undefined if the request is too ambiguous to be shown to the script. */
+export function comparedPath({ target, host }: ReceivedRequest): string | undefined {
+  // A URL parser decodes the escapes in a host, so such a host would evade a comparison as a path could.
+  return host.includes('%') ? undefined : normalPath(target);
+}
 
 /** Runs the routing script for each HTTP request. A request has no copies, so the peers need not agree as they do for SIP. */
 export class HttpScriptStage implements DecidingStage {
@@ -41,9 +57,8 @@ export class HttpScriptStage implements DecidingStage {
     done: (verdict: StageVerdict) => void,
   ): (() => void) | undefined {
     const { runner, counters, redact, script, timeoutMs } = this.#parts;
-    const path = normalPath(request.target);
-    // A URL parser decodes the escapes in a host, so such a host would evade a comparison as a path could.
-    if (path === undefined || request.host.includes('%')) {
+    const path = comparedPath(request);
+    if (path === undefined) {
       done(ambiguous);
       return undefined;
     }
@@ -57,7 +72,7 @@ export class HttpScriptStage implements DecidingStage {
     const abandon = runner.start({
       subject: shown,
       call: () => script()!.http!(shown),
-      read: (decision) => verdictOf(decision, request),
+      read: (decision) => verdictOf(decision, request, redact),
       limitMs: timeoutMs(),
       done: (verdict = failed) => {
         this.#waiting.release(place);

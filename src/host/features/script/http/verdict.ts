@@ -1,4 +1,9 @@
 import {
+  decisionText,
+  responseText,
+} from '../../../../observability/diagnostics/script-decision.ts';
+import { shownPath } from '../../../../observability/diagnostics/trace/http-trace-buffer.ts';
+import {
   hopByHopNames,
   linesOf,
   plainName,
@@ -18,11 +23,12 @@ import {
   type HeaderEdits,
 } from '../decision.ts';
 import { scriptLimits } from '../limits.ts';
+import type { RedactPath } from './shown-request.ts';
 
 type Members = Readonly<Record<string, unknown>>;
 
-const unchanged: StageVerdict = { kind: 'unchanged' };
-export const ambiguous: StageVerdict = { kind: 'denied', reason: 'path' };
+export const unchanged: StageVerdict = { kind: 'unchanged', summary: 'passed' };
+export const ambiguous: StageVerdict = { kind: 'denied', reason: 'path', summary: 'not run' };
 
 /** The peer reads or writes these request headers itself. */
 const ofPeer =
@@ -40,10 +46,14 @@ function isReservedInRequest(name: string): boolean {
 }
 
 /** Checks what the script has returned for a request. It throws `InvalidDecision`. */
-export function verdictOf(decision: unknown, request: ReceivedRequest): StageVerdict {
+export function verdictOf(
+  decision: unknown,
+  request: ReceivedRequest,
+  redact: RedactPath,
+): StageVerdict {
   if (decision === undefined) return unchanged;
   const members = membersOf(decision, 'the decision');
-  return 'status' in members ? responseOf(members) : changesOf(members, request);
+  return 'status' in members ? responseOf(members) : changesOf(members, request, redact);
 }
 
 function responseOf(members: Members): StageVerdict {
@@ -60,11 +70,17 @@ function responseOf(members: Members): StageVerdict {
     Buffer.byteLength(body) <= httpBodyBytesMax,
     `body has more than ${httpBodyBytesMax} bytes`,
   );
-  const lines = textOf(headerEditsOf(headers, isReserved));
-  return { kind: 'response', response: textResponse(status, body, lines), cause: 'script' };
+  const edits = headerEditsOf(headers, isReserved);
+  const response = textResponse(status, body, textOf(edits));
+  return {
+    kind: 'response',
+    response,
+    cause: 'script',
+    summary: responseText(status, edits.lines),
+  };
 }
 
-function changesOf(members: Members, request: ReceivedRequest): StageVerdict {
+function changesOf(members: Members, request: ReceivedRequest, redact: RedactPath): StageVerdict {
   demandOnly(members, ['target', 'headers', 'pool', 'key']);
   const edits = headerEditsOf(members['headers'], isReservedInRequest);
   const names = edits.removed.map(plainName);
@@ -81,9 +97,11 @@ function changesOf(members: Members, request: ReceivedRequest): StageVerdict {
   const decided = { ...placementOf(members), headerNames };
   const { target: given = request.target } = members;
   const target = given === request.target ? request.target : targetOf(given);
+  const path = target === request.target ? undefined : shownPath(target, redact);
+  const summary = decisionText({ ...decided, path, headerNames: edits.removed });
   // A client's text in the new target must not lead out of the path that the script has put before it.
-  if (target !== request.target && normalPath(target) === undefined) return ambiguous;
-  return { kind: 'changes', request: { ...request, target, headers }, decided };
+  if (path !== undefined && normalPath(target) === undefined) return { ...ambiguous, summary };
+  return { kind: 'changes', request: { ...request, target, headers }, decided, summary };
 }
 
 /** Escapes spaces and the characters outside ASCII, because `path` and `parameter` return them decoded. */
