@@ -3,7 +3,6 @@ import { isRecord } from '../../base/is-record.ts';
 import { suggest } from '../../base/suggest.ts';
 import { decodeYaml, formatPath, valueError, YamlSource } from '../../host/config/index.ts';
 import type { ConfigError, KeyPath, Problem } from '../../host/config/index.ts';
-import type { SipMessage } from '../../protocol/sip/index.ts';
 import { readRequest, titleOf, type ExplainedRequest } from '../explain/request-file.ts';
 
 /** One request in a test cases file. */
@@ -34,8 +33,7 @@ export interface Case {
 const arrivalKeys = ['listener', 'client', 'trunk', 'server'] as const;
 
 /** A request for a routing script. */
-export interface ScriptCase extends Omit<CaseMessage, 'request'> {
-  readonly message: SipMessage;
+export interface ScriptCase extends CaseMessage {
   readonly stated: Readonly<Partial<Record<(typeof arrivalKeys)[number], string>>>;
   /** What the script must return, with numbers as text, or null for no decision. */
   readonly decision: unknown;
@@ -145,15 +143,9 @@ class CasesReader {
         .filter((key) => key in keys)
         .map((key) => [key, this.#text([...path, key], keys[key])]),
     );
-    return this.#message(path, keys).flatMap(({ request, ...place }) => {
-      if (request.kind === 'sip') return { ...place, message: request.message!, stated, decision };
-      this.#fault(
-        path,
-        'is an HTTP request',
-        "test a script's function http with sailring/testing",
-      );
-      return [];
-    });
+    if ('http' in keys && ('trunk' in keys || 'server' in keys))
+      this.#fault(path, 'is an HTTP request', 'remove "trunk" and "server", which only SIP has');
+    return this.#message(path, keys).map((message) => ({ ...message, stated, decision }));
   }
 
   #poolOf(path: KeyPath, pool: unknown): string | undefined {

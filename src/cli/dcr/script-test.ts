@@ -15,8 +15,10 @@ export async function wrongDecisions(
   );
   if (trial === undefined) return undefined;
   const wrong: WrongDecision[] = [];
-  for (const { name, line, column, message, stated, decision: expected } of cases) {
-    const result = await trial.test(message, stated);
+  for (const { name, line, column, request, stated, decision: expected } of cases) {
+    const result = await (request.kind === 'sip'
+      ? trial.testSip(request.message!, stated)
+      : trial.testHttp(request.head!, stated));
     const place = { name, line, column, expected };
     if ('fault' in result) wrong.push({ ...place, fault: result.fault });
     else if (!isDeepStrictEqual(asInCasesFile(result.decision), expected))

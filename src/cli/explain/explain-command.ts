@@ -28,7 +28,7 @@ export function addExplain(program: Command, out: CliOutput, done: Done): void {
   withPeerOptions(explain)
     .option(
       '--run-script',
-      'with --config, run the routing script for a SIP request, with its side effects',
+      'with --config, run the routing script for the request, with its side effects',
     )
     .addHelpText(
       'after',

@@ -1,6 +1,6 @@
 import { lenientText } from '../../base/file-text.ts';
 import type { HttpSubject, SipSubject } from '../../protocol/dcr/index.ts';
-import { parseRequestHead } from '../../protocol/http/index.ts';
+import { parseRequestHead, type ReceivedRequest } from '../../protocol/http/index.ts';
 import { savedRequest } from '../../observability/diagnostics/explain/index.ts';
 import { httpSubject, sipSubject } from '../../cluster/routing/rule-subjects.ts';
 import { parseSipMessage, tagOf, type SipMessage } from '../../protocol/sip/index.ts';
@@ -19,7 +19,12 @@ export type ExplainedRequest =
       /** Absent for a request that has been rebuilt from recorded traffic. */
       readonly message?: SipMessage;
     }
-  | { readonly kind: 'http'; readonly subject: HttpSubject };
+  | {
+      readonly kind: 'http';
+      readonly subject: HttpSubject;
+      /** Absent for a request that has been rebuilt from recorded traffic. */
+      readonly head?: ReceivedRequest;
+    };
 
 export type ReadRequest =
   | { readonly ok: true; readonly request: ExplainedRequest }
@@ -78,7 +83,7 @@ function readHttp(bytes: Buffer, { clientHost, listener }: Stated): ReadRequest 
   switch (parsed.kind) {
     case 'head': {
       const subject = httpSubject(parsed.head, () => clientHost, listener);
-      return { ok: true, request: { kind: 'http', subject } };
+      return { ok: true, request: { kind: 'http', subject, head: parsed.head } };
     }
     case 'more':
       return { ok: false, fault: 'the HTTP headers are incomplete' };

@@ -17,7 +17,7 @@ export type HttpStage = (request: ReceivedRequest) => StageResponse | undefined;
 
 /**
  * Decides once about each client request, after the access rules and the redirect to HTTPS, and before the routing. It may
- * wait, and the request body stays unread meanwhile. `sailring explain` never runs it.
+ * wait, and the request body stays unread meanwhile. `sailring explain` never runs a peer's own stage.
  */
 export interface DecidingStage {
   /** While this is false, requests skip the stage. */

@@ -47,8 +47,32 @@ describe('sailring dcr test with a routing script', () => {
     assert.match(err, /yaml:3:\d+: error: .* makes the script fail: .*but not staus/u);
   });
 
-  it('rejects a case without a decision, and one for HTTP', async (t) => {
-    const file = files(t, ['sip: "sip:1@a.test"', 'http: "http://a.test/", decision: null']);
+  it('runs the function http for an HTTP case', async (t) => {
+    const http = `export async function http({ path, listener, clientHost, header }) {
+      if (path === '/admin') return { status: 403, body: listener + ' ' + clientHost };
+      if (path === '/host') return { headers: { Host: 'b.test' } };
+      return header('X-Tier') && { pool: header('X-Tier') };
+    }`;
+    const cases = [
+      'http: "http://a.test/%41dmin", listener: web, client: 192.0.2.9, decision: { status: 403, body: web 192.0.2.9 }',
+      'http: "http://a.test/\\nX-Tier: gold", decision: { pool: gold }',
+      'http: "http://a.test/", decision: null',
+      'sip: "sip:1@a.test", decision: { status: 403 }',
+      'http: "http://a.test/admin", decision: null',
+      'http: "http://a.test/host", decision: { headers: { Host: b.test } }',
+      'http: "http://a.test//admin", decision: null',
+    ];
+    const { exitCode, err } = await run(['dcr', 'test', files(t, cases, script + http)]);
+    assert.equal(exitCode, 1);
+    assert.deepEqual(err.match(/(?<=yaml:)\d+/gu), ['6', '7', '8']);
+    assert.match(err, /"status":"403"[^]*Host cannot be changed[^]*is ambiguous/u);
+  });
+
+  it('rejects a case without a decision, and a trunk for HTTP', async (t) => {
+    const file = files(t, [
+      'sip: "sip:1@a.test"',
+      'http: "http://a.test/", trunk: a, decision: null',
+    ]);
     assert.match((await run(['dcr', 'test', file])).err, /has no decision[^]*is an HTTP request/u);
   });
 

@@ -7,12 +7,17 @@ import { run } from '../recorded-output.ts';
 const yaml = `name: peer-1
 instances:
   list:
-    - { name: a, sip: '127.0.0.1:5081' }
-    - { name: b, pool: partners, sip: '127.0.0.1:5082' }
+    - { name: a, sip: '127.0.0.1:5081', http: '127.0.0.1:8081' }
+    - { name: b, pool: partners, sip: '127.0.0.1:5082', http: '127.0.0.1:8082' }
 trunks: [{ name: cheap, gateways: [192.0.2.7] }, { name: good, gateways: [192.0.2.8] }]
 outbound: [{ trunks: [cheap] }]
 sip: { country: GB, listeners: [{ transport: udp }] }
-http: { listeners: [{}] }
+http:
+  listeners: [{}]
+  contextRoots:
+    - { path: /, kind: web }
+    - { path: /shop, kind: web, pool: partners }
+    - { path: /closed, kind: web, access: { deny: [all] } }
 rules: { script: route.mjs, scriptTimeoutMs: 50 }`;
 
 function explain(t: TestContext, script: string, ...args: string[]) {
@@ -47,6 +52,27 @@ describe('sailring explain with a routing script', () => {
     it(`follows "${body}" with --run-script`, async (t) => {
       const script = `export async function sip(request) { await null; ${body} }`;
       const { out, err } = await explain(t, script, call, '--run-script', ...args);
+      assert.match(out + err, expected);
+    });
+
+  for (const [body, expected, path = '/page'] of [
+    ['', /script +passed\n[^]*\ba\b.*the pool default\.\n$/u],
+    ['return { status: 403 }', /script +status 403\n[^]*by the peer itself: 403 Forbidden\./u],
+    [
+      "return { pool: 'partners', key: request.path }",
+      /goes to b, .*the routing script gives that key\. It belongs to the pool partners\.\n$/u,
+    ],
+    ["return { pool: 'absent' }", /itself: 404 Not Found.*absent/u],
+    ["return { target: '/shop?a' }", /script +path \/shop\n[^]*the pool partners\.\n$/u],
+    ["return { target: '/closed' }", /script +path \/closed\n[^]*itself: 403 because/u],
+    ['await new Promise(() => {})', /failed: .*not decided within 50 ms[^]*itself: 500/u],
+    ['return { status: 200 }', /script +skipped\n[^]*itself: 403 because/u, '/closed'],
+    ['return { status: 200 }', /is ambiguous[^]*itself: 400 because/u, '//page'],
+  ] as const)
+    it(`follows "${body}" for ${path} with --run-script, which runs it at most once`, async (t) => {
+      const script = `let runs = 0;
+        export async function http(request) { if (++runs > 1) throw new Error(); ${body} }`;
+      const { out, err } = await explain(t, script, `http://example.com${path}`, '--run-script');
       assert.match(out + err, expected);
     });
 

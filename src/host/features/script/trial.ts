@@ -1,7 +1,6 @@
 import type { Explanation, KnownPeer } from '../../../observability/diagnostics/explain/index.ts';
+import type { ReceivedRequest } from '../../../protocol/http/index.ts';
 import type { SipMessage } from '../../../protocol/sip/index.ts';
-import type { SipDecision } from './interface.ts';
-import type { Ruling } from './sip/ruling.ts';
 
 /** How a test case says that its request has arrived. */
 export interface StatedArrival {
@@ -12,16 +11,15 @@ export interface StatedArrival {
 }
 
 /** What the script has returned, or why a peer would count the run as a failure. */
-export type TrialResult =
-  | { readonly decision: SipDecision | undefined; readonly ruling: Ruling }
-  | { readonly fault: string; readonly ruling: Ruling };
+export type TrialResult = { readonly decision: unknown } | { readonly fault: string };
 
 export type ExplainAt = (peer: KnownPeer) => Promise<Explanation | string>;
 
 /** A routing script that runs in the process of a command, for `dcr test` and `explain --run-script`. */
 export interface ScriptTrial {
   /** Shows a request to the script as it is, without the earlier stages of a peer. */
-  test(message: SipMessage, stated: StatedArrival): Promise<TrialResult>;
+  testSip(message: SipMessage, stated: StatedArrival): Promise<TrialResult>;
+  testHttp(request: ReceivedRequest, stated: StatedArrival): Promise<TrialResult>;
   /** Explains a request with the script's decision. */
   explain(known: KnownPeer, timeoutMs: number, explainAt: ExplainAt): Promise<Explanation | string>;
   /** The promise never rejects. */

@@ -7,7 +7,8 @@ import {
   listenerRulesOf,
   type ListenerRulesSettings,
 } from '../../../proxy/http-proxy/listener-rules.ts';
-import { denials } from '../../../proxy/http-proxy/access-control.ts';
+import { denials, type HttpDenial } from '../../../proxy/http-proxy/access-control.ts';
+import { errorResponse } from '../../../proxy/http-proxy/exchange/error-response.ts';
 import type { KeyedRequest } from '../../../proxy/http-proxy/exchange/body-key-search.ts';
 import { httpLimits } from '../../../protocol/http/limits.ts';
 import {
@@ -35,6 +36,7 @@ import { summaryOf } from './summary.ts';
 import { TracedKeys, type TracedRun } from './traced-keys.ts';
 import { anyOf, preferredRing, whatIfOutcomes, widenRoundRobin } from './what-if.ts';
 import type { HttpRoute } from '../../../proxy/http-proxy/route.ts';
+import type { DecidingStage, StageVerdict } from '../../../proxy/http-proxy/stage.ts';
 
 /** The state of a peer that is needed to explain an HTTP request. */
 export interface HttpScene {
@@ -46,7 +48,19 @@ export interface HttpScene {
   /** Returns the instance that issued a session id, if this peer has seen it. */
   readonly issuerOf: (question: KeyDigest) => string | undefined;
   readonly stampKeys: readonly string[];
+  /** Takes the place of the peer's deciding stage. It must decide at once, and have no side effects. */
+  readonly dryStage?: DecidingStage;
 }
+
+/** A request after the access rules and the deciding stage. It has an outcome if one of them has responded. */
+interface Admitted {
+  readonly request: ReceivedRequest;
+  readonly remote: HttpRemote;
+  readonly outcome?: Outcome;
+}
+
+/** Returns the client's connection with the listener's rules for a request. */
+type RemoteOf = (request: ReceivedRequest) => HttpRemote;
 
 const unknownSource: Source = { address: '', port: 0 };
 
@@ -65,11 +79,11 @@ export async function explainHttp(
   const body = saved.bytes.subarray(parsed.next);
   const { address, port } = statedSource ?? saved.source ?? unknownSource;
   // Each run gets its own rules, so that it finds the rate limits unused.
-  const newRemote = (): HttpRemote | undefined =>
-    syntheticRemote(entrances, { address, port }, head, scene.listener);
+  const newRemote = (request: ReceivedRequest): HttpRemote | undefined =>
+    syntheticRemote(entrances, { address, port }, request, scene.listener);
   const runIn = (view: ClusterView): Promise<TracedRun> =>
-    run(head, body, newRemote()!, view, scene);
-  const remote = newRemote();
+    run(head, body, (request) => newRemote(request)!, view, scene);
+  const remote = newRemote(head);
   if (remote === undefined) return 'this peer has no HTTP listener (http.listeners)';
 
   const view = parts.view();
@@ -96,18 +110,20 @@ export async function explainHttp(
 }
 
 async function run(
-  request: ReceivedRequest,
+  head: ReceivedRequest,
   body: Buffer,
-  remote: HttpRemote,
+  remoteOf: RemoteOf,
   view: ClusterView,
   scene: HttpScene,
 ): Promise<TracedRun> {
   const { parts, surroundings } = scene;
   const counters = new Counters();
+  const { request, remote, outcome: own } = admit(head, remoteOf, scene);
   const keys = new TracedKeys(
     parts.keys(),
-    new ContextRoots(parts.routing.contextRoots).of(request).pool,
+    remote.decided?.pool ?? new ContextRoots(parts.routing.contextRoots).of(request).pool,
   );
+  if (own !== undefined) return { outcome: own, digest: noDigest, keys, queried: [] };
   const pipeline = new HttpPipeline({
     ...parts,
     counters,
@@ -135,6 +151,49 @@ async function run(
   return { ...traced, outcome: widenRoundRobin(traced, view) };
 }
 
+/** Applies the access rules and the verdict of the deciding stage, in the order of a real exchange. */
+function admit(
+  head: ReceivedRequest,
+  remoteOf: RemoteOf,
+  { parts, dryStage }: HttpScene,
+): Admitted {
+  const pipeline = new HttpPipeline({
+    ...parts,
+    counters: new Counters(),
+    decidingStage: dryStage,
+  });
+  const received = { request: head, remote: remoteOf(head) };
+  const remote = withAddress(received.remote);
+  const admitted = pipeline.admit(head, remote);
+  if (typeof admitted === 'object') return { ...received, outcome: deniedOutcome(admitted) };
+  let verdict = undefined as StageVerdict | undefined;
+  const stage = pipeline.decidingStageFor(head, remote);
+  stage?.start(head, remote, pipeline.clientOf(head, remote), (given) => (verdict = given));
+  if (verdict === undefined || verdict.kind === 'unchanged') return received;
+  if (verdict.kind === 'denied') return { ...received, outcome: deniedOutcome(verdict) };
+  if (verdict.kind !== 'changes') {
+    const response =
+      verdict.kind === 'response' ? verdict.response : errorResponse(verdict.status, 0);
+    const { status, reason } = response.head;
+    return { ...received, outcome: { kind: 'answer', status, reason } };
+  }
+  const { request, decided } = verdict;
+  const retargeted = { ...head, target: request.target };
+  const changed = { request, remote: { ...remoteOf(retargeted), decided } };
+  const again = pipeline.admit(retargeted, withAddress(changed.remote), head);
+  return typeof again === 'object' ? { ...changed, outcome: deniedOutcome(again) } : changed;
+}
+
+/** A request without a source counts as one from a client that no list names. */
+function withAddress(remote: HttpRemote): HttpRemote {
+  return { ...remote, address: remote.address || '0.0.0.0' };
+}
+
+function deniedOutcome({ reason }: HttpDenial): Outcome {
+  const { status, cause } = denials[reason];
+  return { kind: 'answer', status, reason: `because ${cause}` };
+}
+
 /** Runs the pipeline until its decision is final. `isAsking` shows that a real request would query the other peers. */
 async function decide(
   pipeline: HttpPipeline,
@@ -149,9 +208,7 @@ async function decide(
       ? { ...head, framing: { kind: 'chunked' } }
       : head;
   let isAsking = false;
-  // A request without a source counts as one from a client that no list names.
-  const admitted = pipeline.admit(request, { ...remote, address: remote.address || '0.0.0.0' });
-  let decision = typeof admitted === 'object' ? admitted : pipeline.decide(request, remote);
+  let decision = pipeline.decide(request, remote);
   for (let rounds = 0; rounds < httpLimits.pendingRoundsMax; rounds++) {
     if (decision.kind === 'pending') await surroundings.numberKnown(decision.number);
     else if (decision.kind === 'reading') {
@@ -199,10 +256,8 @@ function outcomeOf(
     }
     case 'redirect':
       return { kind: 'answer', status: decision.status, reason: `to ${decision.location}` };
-    case 'denied': {
-      const { status, cause } = denials[decision.reason];
-      return { kind: 'answer', status, reason: `because ${cause}` };
-    }
+    case 'denied':
+      return deniedOutcome(decision);
     case 'elsewhere':
       return { kind: 'outside', host: decision.host };
     default:

@@ -13,7 +13,7 @@ export interface KnownPeer {
   readonly script?: Explanation['script'];
   readonly stampKeys: readonly StampKey[];
   readonly sip: SilentOptions;
-  readonly http: Pick<HttpScene, 'parts' | 'entrances' | 'issuerOf'>;
+  readonly http: Pick<HttpScene, 'parts' | 'entrances' | 'issuerOf' | 'dryStage'>;
 }
 
 const noRequestFound =

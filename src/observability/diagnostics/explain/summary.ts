@@ -104,6 +104,8 @@ const anyReasons: Readonly<Record<string, string>> = {
     'no rule gives a routing key, so the address and port of the client are used, which the saved request does not show',
 };
 
+const scriptGives = 'the routing script gives that key';
+
 type Clause = (explained: Explained) => string;
 
 /**
@@ -115,12 +117,13 @@ const keySources: Readonly<Record<string, Clause>> = {
   plugin: (explained) => giverOf(explained, 'the rule plug-in'),
   fallback: ({ protocol }) =>
     `no rule gives a key, so ${protocol === 'sip' ? 'the Call-ID' : 'the client address'} is used`,
-  'affinity-key': () => 'that key comes from a URL parameter or the JSON body',
+  'affinity-key': (explained) =>
+    explained.script?.hasKey ? scriptGives : 'that key comes from a URL parameter or the JSON body',
   'session-id': () => 'that key is the session id, which names no instance',
 };
 
 function giverOf({ script }: Explained, rule: string): string {
-  return `${script?.hasKey ? 'the routing script' : rule} gives that key`;
+  return script?.hasKey ? scriptGives : `${rule} gives that key`;
 }
 
 /** The phrases that say why the instance was chosen, for each routing reason that does not use the ring. */
