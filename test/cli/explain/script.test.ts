@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
+import { plainRequest } from '../../../src/observability/diagnostics/explain/index.ts';
 import { temporaryTree } from '../../support/file-tree.ts';
 import { run } from '../recorded-output.ts';
 
@@ -36,7 +37,10 @@ describe('sailring explain with a routing script', () => {
   const call = 'sip:+442079460123@example.com';
   for (const [body, expected, ...args] of [
     ['return { status: 403 }', /script +status 403\n[^]*by the peer itself: 403 Forbidden\.\n$/u],
-    ["return { challenge: 'phones' }", /script +status 407\n/u],
+    [
+      "return { challenge: 'phones' }",
+      /script +status 407\n[^]*by the peer itself: 407 Proxy Auth/u,
+    ],
     [
       "return { pool: 'partners', key: request.callee }",
       /goes to b, .*the routing script gives that key\. It belongs to the pool partners\.\n$/u,
@@ -75,6 +79,18 @@ describe('sailring explain with a routing script', () => {
       const { out, err } = await explain(t, script, `http://example.com${path}`, '--run-script');
       assert.match(out + err, expected);
     });
+
+  it('shows the challenge for a URI, and says why a saved request that is as short gets none', async (t) => {
+    const uri = 'sip:1@a.test';
+    const short = join(temporaryTree(t, { 'invite.txt': plainRequest(uri)! }), 'invite.txt');
+    const script = "export const sip = () => ({ challenge: 'phones.example.com' })";
+    assert.match((await explain(t, script, uri, '--run-script')).out, /peer itself: 407 /u);
+    const { out } = await explain(t, script, short, '--run-script');
+    assert.match(
+      out,
+      /is dropped: the peer's own response would be more than 1\.5 times as large/u,
+    );
+  });
 
   it('does not run the script at a running peer', async () => {
     const { exitCode, err } = await run(['explain', call, '--run-script']);

@@ -33,7 +33,7 @@ import {
 } from './explained-trunks.ts';
 import { DecisionWatch } from './decision-watch.ts';
 import { DryAnchoring } from './explained-media.ts';
-import type { Explanation, Source } from './explanation.ts';
+import type { Explanation, Outcome, Source } from './explanation.ts';
 import { locationOfKey, ringOf } from './key-location.ts';
 import { dryPresence, RecordingPorts, type Surroundings } from './recording-ports.ts';
 import type { SavedRequest } from './saved-request.ts';
@@ -60,6 +60,8 @@ export interface SipScene {
   readonly surroundings: Surroundings;
   /** The name of the listener at which the request arrives, if the user has stated it. */
   readonly listener?: string | undefined;
+  /** Whether the request has been expanded from a URI, and so is far shorter than a real one. */
+  readonly isSynthetic?: boolean;
   /** The ids of the keys that verify stamps. */
   readonly stampKeys: readonly string[];
 }
@@ -136,7 +138,7 @@ async function run(
   message: SipMessage,
   arrival: Arrival,
   options: SilentOptions,
-  { surroundings }: SipScene,
+  { surroundings, isSynthetic }: SipScene,
 ): Promise<
   TracedRun & {
     /** The arrival, with the trunk that the request has logged in to. */
@@ -156,6 +158,7 @@ async function run(
   const fullTrunks = new Set<string>();
   let usedTrunk = '';
   let identified = arrival;
+  let rejection: Outcome | undefined;
   const { engines } = surroundings;
   const media =
     engines &&
@@ -170,6 +173,10 @@ async function run(
     ...options,
     events: {
       ...noEvents,
+      // The limit on amplification would withhold a response that a request of the usual size gets.
+      rejected: (_request, { status, reason }) => {
+        if (isSynthetic === true) rejection = { kind: 'answer', status, reason };
+      },
       trunkUsed: (name) => void (usedTrunk = name),
       trunkIdentified: (request) => void (identified = request.arrival),
     },
@@ -210,7 +217,11 @@ async function run(
   );
   const [cause = 'unfinished'] = counters.entries().get('sip_drops')?.keys() ?? [];
   const isQueued = counters.get('sip_admission_queue', 'waited') > 0;
-  const outcome = ports.outcome ?? { kind: 'drop', cause: isQueued ? 'queued' : cause };
+  const outcome = ports.outcome ??
+    (cause === 'amplification' ? rejection : undefined) ?? {
+      kind: 'drop',
+      cause: isQueued ? 'queued' : cause,
+    };
   const traced = { outcome, digest: ports.digest, keys, queried: ports.queried };
   return {
     ...traced,

@@ -2,6 +2,7 @@ import { Stamper, type StampKey } from '../../../cluster/routing/stamp.ts';
 import { explainHttp, type HttpScene } from './explain-http.ts';
 import { explainSip, type SilentOptions } from './explain-sip.ts';
 import type { Explanation, Source } from './explanation.ts';
+import { plainRequest } from './plain-request.ts';
 import type { Surroundings } from './recording-ports.ts';
 import { savedRequest } from './saved-request.ts';
 import { summaryOf } from './summary.ts';
@@ -55,9 +56,9 @@ export async function explain(
   const stamper = new Stamper(stampKeys);
   const shared = { surroundings, listener, stampKeys: stampKeys.map(({ id }) => id) };
   if (saved.protocol === 'sip') {
-    return explainSip(saved, statedSource, { ...shared, options: { ...sip, stamper } }).then(
-      withScript,
-    );
+    const isSynthetic = plainRequest(text) !== undefined;
+    const scene = { ...shared, isSynthetic, options: { ...sip, stamper } };
+    return explainSip(saved, statedSource, scene).then(withScript);
   }
   const parts = { ...http.parts, stamper };
   return explainHttp(saved, statedSource, { ...shared, ...http, parts }).then(withScript);

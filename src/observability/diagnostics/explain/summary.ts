@@ -1,4 +1,5 @@
 import { hexEscape } from '../../../base/unicode.ts';
+import { admissionLimits } from '../../../proxy/sip-proxy/limits.ts';
 import type { Explanation, Outcome, SeenMedia, SeenPool } from './explanation.ts';
 
 type Explained = Omit<Explanation, 'summary'>;
@@ -75,6 +76,7 @@ export function fateOf(outcome: Outcome): string {
 
 /** Descriptions of the drop reasons that saved requests commonly hit. Other reasons are shown by their metric label. */
 const dropReasons: Readonly<Record<string, string>> = {
+  amplification: `the peer's own response would be more than ${admissionLimits.amplificationMax} times as large as this UDP request, which could amplify an attack`,
   unanswerable: 'it lacks the Via or CSeq header that a response needs',
   'user-agent': 'its User-Agent is one of sip.protection.droppedUserAgents',
   'banned-manually': 'an operator has banned its source; see "sailring ban list"',
