@@ -8,6 +8,7 @@ import { pemFile } from '../../host/config/certificate-pair.ts';
 import { loadConfig, shownConfig } from '../../host/config/index.ts';
 import { configLimits } from '../../host/config/limits.ts';
 import { dcrLimits } from '../../protocol/dcr/limits.ts';
+import { relativeFilesDigest } from '../../host/io/application/module-version.ts';
 import { readHosts } from '../../host/io/dns/hosts.ts';
 import { SipResolver } from '../../host/io/dns/index.ts';
 import { rulesDigest } from '../../host/io/rules/index.ts';
@@ -79,10 +80,15 @@ async function fileFindings(file: string): Promise<Finding[]> {
 async function digestOnDisk(settings: Settings | undefined): Promise<string | undefined> {
   const { file, prefixes, script } = settings?.rules ?? {};
   const digests: (string | undefined)[] = [];
-  for (const path of [file, prefixes, script]) {
+  for (const path of [file, prefixes]) {
     const bytes = await readIfPossible(path, dcrLimits.prefixFileBytesMax);
     if (path !== undefined && bytes === undefined) return undefined;
     digests.push(bytes && rulesDigest(bytes));
+  }
+  if (script !== undefined) {
+    const { digest, isComplete } = await relativeFilesDigest(script);
+    if (!isComplete) return undefined;
+    digests.push(digest);
   }
   if (digests.every((digest) => digest === undefined)) return undefined;
   const [rules = 'none', ...further] = digests;

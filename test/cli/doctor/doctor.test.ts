@@ -8,6 +8,7 @@ import { it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import type { Finding } from '../../../src/cli/doctor/finding.ts';
 import { probe } from '../../../src/cli/doctor/probe.ts';
+import { temporaryTree } from '../../support/file-tree.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
 import { useIdleClock } from '../../support/idle-clock.ts';
 import { startPeerHere } from '../../support/peer-here.ts';
@@ -112,6 +113,29 @@ it('sailring doctor judges real peers', async (t) => {
     );
     assert.equal((await doctor()).exitCode, 1);
   });
+});
+
+it('sailring doctor notices an edit of a file that the routing script imports', async (t) => {
+  const folder = temporaryTree(t, {
+    'route.mjs': "export { sip } from './checks.mjs';",
+    'checks.mjs': 'export function sip() {}',
+  });
+  const [port] = await freeSipPorts(1);
+  const sections = {
+    application: { kind: 'embedded', module: 'demo' },
+    rules: { script: join(folder, 'route.mjs') },
+  };
+  const adminPort = Number(new URL((await startPeerHere(t, 'peer-1', sections)).admin).port);
+  const file = join(folder, 'peer.yaml');
+  const own = {
+    admin: { listen: { address: '127.0.0.1', port: adminPort } },
+    sip: { listeners: [{ transport: 'udp', address: '127.0.0.1', port }] },
+  };
+  await writeFile(file, JSON.stringify({ name: 'peer-1', ...sections, ...own }));
+  const doctor = async (): Promise<string> => (await run(['doctor', '-c', file])).out;
+  assert.doesNotMatch(await doctor(), /runs other rules/u);
+  await writeFile(join(folder, 'checks.mjs'), 'export const sip = () => ({ status: 403 });');
+  assert.match(await doctor(), /runs other rules/u);
 });
 
 it('a probe without a response ends at its time limit', async (t) => {

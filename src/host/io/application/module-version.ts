@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join, resolve, sep } from 'node:path';
@@ -33,15 +33,30 @@ interface Scan {
   readonly manifests: Map<string, string>;
   /** The paths at which an edit, or a new file, changes what the module's own code loads. */
   readonly paths: Set<string>;
+  /** Whether all files of the module's own code were readable. */
+  isComplete: boolean;
 }
 
 /** Returns a short digest. The promise never rejects, and a file that cannot be read counts as empty. */
 export async function moduleVersion(module: string): Promise<string> {
   const digest = createHash('sha256');
-  const { manifests } = await scan(module, (text) => digest.update(`${text.length}:`).update(text));
+  const { manifests } = await scan(module, (text) => addText(digest, text));
   // Whether npm has installed a package once or several times makes no difference.
   const packages = [...new Set(manifests.values())].sort();
   return digest.update(packages.join()).digest('hex').slice(0, 8);
+}
+
+/** Returns a digest of a file and of all that it imports by relative paths. A file that cannot be read counts as empty. */
+export async function relativeFilesDigest(
+  module: string,
+): Promise<{ digest: string; isComplete: boolean }> {
+  const hash = createHash('sha256');
+  const { isComplete } = await scan(module, (text) => addText(hash, text), /^\./u);
+  return { digest: hash.digest('base64url'), isComplete };
+}
+
+function addText(hash: Hash, text: string): void {
+  hash.update(`${text.length}:`).update(text);
 }
 
 /** Returns the paths of a module's own files and of the packages that they import, whether they exist or not. */
@@ -49,19 +64,30 @@ export async function moduleFiles(module: string): Promise<string[]> {
   return [...(await scan(module, () => undefined)).paths];
 }
 
-/** @param take receives the text of each file of the module's own code */
-async function scan(module: string, take: (text: string) => unknown): Promise<Scan> {
-  const found: Scan = { manifests: new Map(), paths: new Set([module]) };
+/**
+ * @param take receives the text of each file of the module's own code
+ * @param followed matches the specifiers that count
+ */
+async function scan(
+  module: string,
+  take: (text: string) => unknown,
+  followed = /^/u,
+): Promise<Scan> {
+  const found: Scan = { manifests: new Map(), paths: new Set([module]), isComplete: true };
   // The loop also visits the files that it adds.
   const files = new Set([firstFile([module]) ?? module]);
   for (const file of files) {
-    const text = await textOf(file).catch(() => '');
+    const text = await textOf(file).catch(() => {
+      found.isComplete = false;
+      return '';
+    });
     take(text);
     found.paths.add(file);
     for (const [, asset] of text.matchAll(assetPattern))
       found.paths.add(resolve(dirname(file), asset!));
     const imports = text.replaceAll(typeImportPattern, '').matchAll(importPattern);
     for (const specifier of new Set(Array.from(imports, (match) => match[1]!))) {
+      if (!followed.test(specifier)) continue;
       const imported = await follow(specifier, file, found);
       if (imported !== undefined) files.add(imported);
     }

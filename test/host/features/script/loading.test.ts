@@ -57,6 +57,26 @@ describe('loading a routing script', () => {
     assert.deepEqual([first.script.sip(), script.sip()], [{ status: 403 }, { status: 404 }]);
   });
 
+  it('has a digest of its own files, but neither of their folder nor of packages', async (t) => {
+    const digestOf = async (changed: Record<string, string> = {}): Promise<string> => {
+      const folder = temporaryTree(t, {
+        'route.mjs': "import 'driver'; export { sip } from './lib/a.mjs';",
+        'lib/a.mjs': `import '../b.mjs'; ${sip}`,
+        'b.mjs': '',
+        'node_modules/driver/package.json': '{ "version": "1.0.0" }',
+        'node_modules/driver/index.js': '',
+        ...changed,
+      });
+      return (await loadScript(join(folder, 'route.mjs'), assert.fail)).digest;
+    };
+    const digest = await digestOf();
+    assert.notEqual(await digestOf({ 'b.mjs': '// edited' }), digest);
+    assert.equal(
+      await digestOf({ 'node_modules/driver/package.json': '{ "version": "2.0.0" }' }),
+      digest,
+    );
+  });
+
   it('follows a symbolic link that has been switched to another release', async (t) => {
     const release = (name: string) => ({
       [`${name}/route.mjs`]: "import status from './lib.cjs'; export const sip = () => status;",

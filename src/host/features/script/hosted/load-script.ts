@@ -1,7 +1,7 @@
-import { readFile, realpath } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { pathToFileURL } from 'node:url';
 import { importUserCode } from '../../../io/application/load-module.ts';
-import { rulesDigest } from '../../../io/rules/index.ts';
+import { relativeFilesDigest } from '../../../io/application/module-version.ts';
 import { exportFault, exportTypesOf } from '../exports.ts';
 import type { RoutingScript } from '../interface.ts';
 import { scriptLimits } from '../limits.ts';
@@ -12,9 +12,9 @@ export interface LoadedScript {
   readonly script: RoutingScript;
   /** The path without symbolic links. */
   readonly file: string;
-  /** The {@link rulesDigest} of the file. */
+  /** The {@link relativeFilesDigest}, which `doctor` can compute without running the script. */
   readonly digest: string;
-  /** The files that it imports by relative paths, and one digest of them all. */
+  /** The files that its import has loaded by relative paths, also by computed ones, and one digest of them all. */
   readonly imports: readonly string[];
   readonly importsDigest: string;
 }
@@ -35,7 +35,7 @@ export async function loadScript(
   const subject = `The routing script ${path}`;
   // Node remembers the target of a symbolic link for the life of the process.
   const file = await realpath(path);
-  const digest = rulesDigest(await readFile(file));
+  const { digest } = await relativeFilesDigest(file);
   const isSame = digest === running?.digest && file === running.file;
   if (isSame && (await digestOfFiles(running.imports)) === running.importsDigest) return running;
   const url = pathToFileURL(file);
