@@ -55,8 +55,8 @@ export async function relativeFilesDigest(
   return { digest: hash.digest('base64url'), isComplete };
 }
 
-function addText(hash: Hash, text: string): void {
-  hash.update(`${text.length}:`).update(text);
+function addText(hash: Hash, text: string): Hash {
+  return hash.update(`${text.length}:`).update(text);
 }
 
 /** Returns the paths of a module's own files and of the packages that they import, whether they exist or not. */

@@ -7,6 +7,7 @@ import {
   readRouteUri,
   routeValues,
   TransactionMemory,
+  type Rejection,
   type SipMessage,
 } from '../../../protocol/sip/index.ts';
 import type { Arrival } from '../../../proxy/sip-proxy/arrival.ts';
@@ -158,7 +159,7 @@ async function run(
   const fullTrunks = new Set<string>();
   let usedTrunk = '';
   let identified = arrival;
-  let rejection: Outcome | undefined;
+  let rejection: Rejection | undefined;
   const { engines } = surroundings;
   const media =
     engines &&
@@ -173,10 +174,7 @@ async function run(
     ...options,
     events: {
       ...noEvents,
-      // The limit on amplification would withhold a response that a request of the usual size gets.
-      rejected: (_request, { status, reason }) => {
-        if (isSynthetic === true) rejection = { kind: 'answer', status, reason };
-      },
+      rejected: (_request, own) => void (rejection = own),
       trunkUsed: (name) => void (usedTrunk = name),
       trunkIdentified: (request) => void (identified = request.arrival),
     },
@@ -215,13 +213,7 @@ async function run(
     },
     { ...dryOptions, keys: () => new TracedKeys(options.keys()) },
   );
-  const [cause = 'unfinished'] = counters.entries().get('sip_drops')?.keys() ?? [];
-  const isQueued = counters.get('sip_admission_queue', 'waited') > 0;
-  const outcome = ports.outcome ??
-    (cause === 'amplification' ? rejection : undefined) ?? {
-      kind: 'drop',
-      cause: isQueued ? 'queued' : cause,
-    };
+  const outcome = ports.outcome ?? unsentOutcome(counters, isSynthetic ? rejection : undefined);
   const traced = { outcome, digest: ports.digest, keys, queried: ports.queried };
   return {
     ...traced,
@@ -232,6 +224,19 @@ async function run(
     route: route && reached(route, usedTrunk, fullTrunks),
     anchoring: media?.seen && { media: media.seen },
   };
+}
+
+/**
+ * Returns the outcome of a run that has sent nothing.
+ *
+ * @param exempt the peer's own response, if it counts although the limit on amplification has withheld it
+ */
+function unsentOutcome(counters: Counters, exempt: Rejection | undefined): Outcome {
+  const [cause = 'unfinished'] = counters.entries().get('sip_drops')?.keys() ?? [];
+  if (cause === 'amplification' && exempt !== undefined)
+    return { kind: 'answer', status: exempt.status, reason: exempt.reason };
+  const isQueued = counters.get('sip_admission_queue', 'waited') > 0;
+  return { kind: 'drop', cause: isQueued ? 'queued' : cause };
 }
 
 function readOnlyLogins({ trunkLogins }: StageServices): StageServices['trunkLogins'] {

@@ -202,7 +202,10 @@ function explainedRun(result: TrialResult, text: string, hasKey: boolean): Expla
 function withHttpStage(known: KnownPeer, decide: (seen: SeenHttp) => StageVerdict): KnownPeer {
   const dryStage: DecidingStage = {
     isActive: true,
-    start: (request, remote, client, done) => void done(decide({ request, remote, client })),
+    start: (request, remote, client, done) => {
+      done(decide({ request, remote, client }));
+      return undefined;
+    },
   };
   return { ...known, http: { ...known.http, dryStage } };
 }
