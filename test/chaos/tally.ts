@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { dialogLimits } from '../../src/cluster/calls/limits.ts';
 import { withScript } from '../scenarios/options.ts';
 import { nameOfFault, overlappingHistory, singleFaultHistory } from './embedded/histories.ts';
 import type { ViolationKind } from './evidence.ts';
@@ -31,6 +32,7 @@ import type { Safeguard } from './database/safeguards.ts';
  *   --overlapping  plays that layout with several faults for each seed
  *   --database     plays that layout with a database, and several faults for each seed
  *   --script       adds a routing script to the sites of any series, and calls that it rejects
+ *   --busy         makes the peers share all calls in batches where they may, as they do at high rates
  *   --without NAME removes a safeguard of the database: fence, gate, callback-gate, ended-receipt or answer-receipt
  *   --fault NAME   plays only the seeds that have this fault
  *   --seed N       plays one seed, and prints its violations with the trace of the first one
@@ -46,12 +48,14 @@ const { values: options, positionals } = parseArgs({
     overlapping: { type: 'boolean', default: false },
     database: { type: 'boolean', default: false },
     script: { type: 'boolean', default: false },
+    busy: { type: 'boolean', default: false },
     without: { type: 'string' },
     fault: { type: 'string' },
     seed: { type: 'string' },
     trace: { type: 'string' },
   },
 });
+if (options.busy) Object.assign(dialogLimits, { promptWritesBurst: 0 });
 const shown = positionals as ViolationKind[];
 const isSingle = options.embedded && !options.overlapping;
 const histories = (options.seed === undefined ? seedsOf(200) : [Number(options.seed)])

@@ -173,9 +173,11 @@ describe('a call whose messages were missed', () => {
     assert.equal(site.counted, 1);
   });
 
-  it('gets its routing key from an ACK at any peer, if the entry of its INVITE was lost', () => {
+  it('gets its routing key from an ACK at any peer, if the entry of its INVITE was lost with a peer', () => {
     const rule = '<header name="To" return="request.to.uri.user"><exist/></header>';
-    const site = new CallSite({ peers: 5, rules: rulesOf(section('sip', rule)) });
+    const site = new CallSite({ peers: 6, rules: rulesOf(section('sip', rule)) });
+    site.site.killPeer('p6', 'process');
+    site.run(10_000);
     const cores = site.site.cluster.running.map(({ core }) => core);
     for (const dialogs of cores.map(({ tracker }) => tracker.of('s1'))) {
       const observe = dialogs.observe.bind(dialogs);
@@ -184,6 +186,7 @@ describe('a call whose messages were missed', () => {
       };
     }
     site.place(12);
+    site.run(1_000);
     const owner = cores.find(({ tables }) => tables.owns('s1'))!;
     const uses = Array.from(owner.affinity.keysOf('s1').all(owner.world.clock.now), ([, it]) => it);
     assert.deepEqual(

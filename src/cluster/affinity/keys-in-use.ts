@@ -181,7 +181,7 @@ function isFromRule(reason: Envelope['reason']): boolean {
 /** Returns the digest of the routing key that a rule or plug-in gave an INVITE, or an empty string if it has none. */
 export function ruleKeyOf(
   { keyDigest, reason }: Pick<Envelope, 'keyDigest' | 'reason'>,
-  request: SipMessage,
+  request: Pick<SipMessage, 'callId' | 'fromTag' | 'toTag'>,
 ): KeyDigest {
   if (reason === 'fallback' || isFreeChoice(reason) || isDigestOfCall(keyDigest)) return noDigest;
   if (reason === 'rule' || reason === 'plugin' || reason === 'claim') return keyDigest;

@@ -1,10 +1,13 @@
 import type { KeysInUse } from '../affinity/keys-in-use.ts';
 import type { Counters } from '../../base/counters.ts';
+import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { TokenBucket } from '../../base/token-bucket.ts';
 import type { SharedTable, SharedTables, TableChange } from '../tables/index.ts';
 import { at, hasTrunk, isAnswered, lifeMsOf, mergeCalls, type Call } from './call-state.ts';
 import { Dialogs, type Coverage, type DialogsParts } from './dialogs.ts';
+import { legLength } from './legs.ts';
 import { dialogLimits } from './limits.ts';
+import { LostAnswers } from './lost-answers.ts';
 import { ProbeSafety } from './probe-safety.ts';
 import { RecentNames } from './recent-names.ts';
 import { ServerHistory } from './server-history.ts';
@@ -31,8 +34,12 @@ export interface CallTrackerParts {
   readonly keysOf: (instance: string) => KeysInUse;
   readonly opaqueNames: DialogsParts['opaqueNames'];
   readonly hasRules: DialogsParts['hasRules'];
-  /** False if any trunk has a limit, and during a shutdown, which would lose the last batch. */
-  readonly mayBatch: () => boolean;
+  /** A shutdown would lose the last batch. */
+  readonly isStopping: () => boolean;
+  /** The names of the trunks with a limit that counts calls. */
+  readonly limitedTrunks: () => ReadonlySet<string>;
+  /** Returns the instance that every peer chooses for a routing key without a record of its calls. */
+  readonly ownerOf: (digest: KeyDigest) => string | undefined;
   readonly onRestart: (instance: string) => void;
   /** Called when {@link ServerHistory.returnedUnixMs} has changed for an instance. */
   readonly onReturn: (instance: string) => void;
@@ -48,6 +55,7 @@ export class CallTracker {
   readonly own: Dialogs;
   readonly history: ServerHistory;
   readonly probeSafety: ProbeSafety;
+  readonly lostAnswers: LostAnswers;
   readonly #parts: CallTrackerParts;
   readonly #calls: SharedTable<Call>;
   readonly #dialogsParts: DialogsParts;
@@ -85,6 +93,7 @@ export class CallTracker {
       },
     });
     this.probeSafety = new ProbeSafety(tables, counters);
+    this.lostAnswers = new LostAnswers({ ...parts, calls: this.#calls });
     const rung = new RecentNames(dialogLimits.ringingMax, dialogLimits.ringingRefreshMs);
     this.#dialogsParts = {
       calls: this.#calls,
@@ -117,15 +126,25 @@ export class CallTracker {
   }
 
   /**
-   * A frame costs more than a SIP packet. A call without a routing key or a limit is recorded only for counts and drains,
-   * so at a busy peer it waits for the next batch.
+   * A frame costs more than a SIP packet. At a busy peer, a change therefore waits for the next batch, unless the routing of
+   * other calls depends on it.
    */
   readonly #isUrgent = (instance: string, name: string): boolean => {
-    const { hasRules, mayBatch, clock } = this.#parts;
-    if (!mayBatch() || (hasRules() && this.#calls.get(instance, name)?.[at.digest] !== ''))
-      return true;
+    const { isStopping, ownerOf, clock } = this.#parts;
+    const call = this.#calls.peek(instance, name);
+    const digest = call?.[at.digest] ?? noDigest;
+    if (isStopping() || this.#mayBeLimited(instance, call)) return true;
+    if (digest !== '' && ownerOf(digest) !== instance) return true;
     return this.#promptWrites.take(clock.now());
   };
+
+  /** Only a keeper, or the peer that has seen the INVITE, knows that a call uses no trunk with a limit. */
+  #mayBeLimited(instance: string, call: Call | undefined): boolean {
+    const limited = this.#parts.limitedTrunks();
+    if (limited.size === 0) return false;
+    if (!this.#calls.keeps(instance) && !hasTrunk(call) && !call?.[at.digest]) return true;
+    return call?.[at.trunkLegs]?.some((leg) => limited.has(leg.slice(legLength))) === true;
+  }
 
   #changed(change: TableChange<Call>): void {
     const { shard: instance, key, value, before } = change;

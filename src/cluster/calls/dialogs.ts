@@ -211,7 +211,8 @@ export class Dialogs {
 
   /** Records the trunk of an INVITE (trunk-legs.ts). That begins no call, because the INVITE may never arrive. */
   addTrunkLeg(name: string, trunkLeg: string, isUrgent: boolean): void {
-    this.#merge(name, ['', noDigest, '', 0, 0, 0, 0, [trunkLeg]], isUrgent);
+    const call: Call = ['', noDigest, '', 0, 0, 0, 0, [trunkLeg]];
+    this.#parts.calls.merge(this.instance, name, call, isUrgent);
   }
 
   /** Adds an answered call that this instance has taken over from another, and that goes on counting on its trunk. */
@@ -337,16 +338,15 @@ export class Dialogs {
     return leaseOfResponse(response, sender, this.#parts.opaqueNames);
   }
 
-  /** The stamp of an ACK supplies the routing key of a call whose INVITE was lost with a peer. */
+  /** The stamp of an ACK supplies the routing key of a call whose INVITE was lost. `lost-answers.ts` handles an ACK that precedes its answer. */
   #acknowledged(message: SipMessage, envelope: Envelope | undefined): void {
     const name = callOf(message);
     const known = this.get(name);
-    const lacksKey = !known?.[at.digest] && envelope !== undefined && this.#parts.hasRules();
+    if (known === undefined || !isAnswered(known)) return;
+    const lacksKey = known[at.digest] === '' && envelope !== undefined && this.#parts.hasRules();
     const digest = lacksKey ? own(ruleKeyOf(envelope, message)) : noDigest;
-    if (known !== undefined && isAnswered(known))
-      this.#merge(name, [advanced(known, 'confirmed'), digest, '', 0, 0, 0, 0]);
-    // This peer may not keep the shard, or may not have received the answer yet. An entry without legs begins no call.
-    else if (digest !== '') this.#merge(name, ['', digest, '', 0, 0, 0, 0], false);
+    const legs = advanced(known, 'confirmed');
+    if (legs !== known[at.legs] || digest !== '') this.#merge(name, [legs, digest, '', 0, 0, 0, 0]);
   }
 
   /** A CANCEL only shortens the wait for the final response, so a peer that cannot read the call skips it. */

@@ -75,7 +75,11 @@ export function fallbackKey(
 }
 
 /** Returns the fallback keys that the call of a request may have. A request of the callee has the tags swapped. */
-export function possibleFallbackKeys({ callId, fromTag = '', toTag = '' }: SipMessage): string[] {
+export function possibleFallbackKeys({
+  callId,
+  fromTag = '',
+  toTag = '',
+}: Pick<SipMessage, 'callId' | 'fromTag' | 'toTag'>): string[] {
   return [callId, taggedKey(fromTag, callId), taggedKey(toTag, callId)];
 }
 

@@ -9,7 +9,9 @@ import { hostOf, type SharedTables } from '../../cluster/tables/index.ts';
 import type { ClusterView } from '../../cluster/view/index.ts';
 import { isOfStandIn } from '../../sessions/recovery/messages.ts';
 import type { Envelope } from '../../cluster/routing/envelope.ts';
+import type { Located } from '../../cluster/routing/locate.ts';
 import type { Stamper } from '../../cluster/routing/stamp.ts';
+import type { SipRequest } from '../../proxy/sip-proxy/request.ts';
 import { otherOwnerOf } from '../../proxy/sip-proxy/rewrite/route-owner.ts';
 import { splitHostPort, type SipMessage } from '../../protocol/sip/index.ts';
 import type { RemoteServers } from './remote-servers.ts';
@@ -82,6 +84,15 @@ export class CallTracking {
         : poolOf(other) !== poolOf(instance);
     for (const other of this.#neighbours.get(instance) ?? [])
       if (other !== instance && mayCount(other)) this.missedBye(other, bye);
+  }
+
+  /** Implements `SipEvents.delivering`. The calls of a module end with its process, or move with their sessions. */
+  delivering({ message, recognised }: SipRequest, located: Located, instance: string): void {
+    if (message.method !== 'ACK' || !recognised.isStampOfDialog) return;
+    const { tracker, view } = this.#parts;
+    const isAtServer = view().instances.get(instance)?.sessions !== 'module';
+    if (isAtServer && recognised.stamp?.beroute === instance)
+      tracker.lostAnswers.acknowledged(instance, message, located.keyDigest);
   }
 
   /** Observes that a request could not be delivered to an instance after all. */
@@ -208,6 +219,7 @@ export class CallTracking {
     const { world, tables, tracker, view } = this.#parts;
     const { instances } = view();
     this.#timer.set(world.clock.now() + callCountLimits.reportIntervalMs);
+    tracker.lostAnswers.review();
     tracker.retain((name) => instances.has(name));
     for (const names of [this.#down, this.#closed, this.#closedSinceMs])
       for (const name of names.keys()) if (!instances.has(name)) names.delete(name);

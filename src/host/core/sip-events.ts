@@ -30,6 +30,7 @@ export function sipEventsOf({
   const { counters, clock } = node.world;
   const log = new LimitedLog(node.world.log, clock.now);
   const peer: Partial<SipEvents> = {
+    delivering: (request, located, instance) => tracking.delivering(request, located, instance),
     sentBy: (instance, message) => delivery.observe(instance, message, 'from'),
     sent: ({ message: { method, toTag, callId }, sender = '' }) => {
       const isNewCall = method === 'INVITE' && toTag === undefined;

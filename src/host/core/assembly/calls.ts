@@ -3,6 +3,7 @@ import { CallLimits } from '../../../cluster/calls/call-limits.ts';
 import { CallTracker } from '../../../cluster/calls/call-tracker.ts';
 import { TrunkCalls } from '../../../cluster/calls/trunk-calls.ts';
 import { countsCalls } from '../../../proxy/sip-proxy/trunks/limits/settings.ts';
+import type { Config } from '../../config/index.ts';
 import { CallAudit } from '../call-audit.ts';
 import { CallTracking } from '../call-tracking.ts';
 import type { Common } from './inputs.ts';
@@ -17,6 +18,13 @@ interface EarlierParts extends Pick<
 
 type Calls = Pick<Parts, 'tracker' | 'trunkCalls' | 'calls' | 'tracking' | 'audit'>;
 
+/** A reload replaces the list of trunks, which may be long. */
+const limitedNames = new WeakMap<Config['trunks'], ReadonlySet<string>>();
+
+function limitedNamesOf(trunks: Config['trunks']): ReadonlySet<string> {
+  return new Set(trunks.filter(countsCalls).map(({ name }) => name));
+}
+
 /** Builds the parts that track, count and audit the calls of all instances. */
 export function buildCalls(common: Common, earlier: EarlierParts): Calls {
   const { config, later, reactions } = common;
@@ -26,7 +34,9 @@ export function buildCalls(common: Common, earlier: EarlierParts): Calls {
     ...{ ...common, tables },
     coverage: hasWorkers ? 'some' : 'all',
     keysOf: (name) => affinity.keysOf(name),
-    mayBatch: () => !later.life().isStopping && !config.trunks.some(countsCalls),
+    isStopping: () => later.life().isStopping,
+    limitedTrunks: () => limitedNames.getOrInsertComputed(config.trunks, limitedNamesOf),
+    ownerOf: (digest) => affinity.keyOverrides.ownerOf(digest, common.view()),
     opaqueNames: stamper.opaqueNames,
     onRestart: reactions.serverRestarted,
     onReturn: reactions.serverReturned,

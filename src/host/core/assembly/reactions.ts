@@ -42,7 +42,7 @@ export class Reactions {
   /** @param living includes this peer */
   readonly peersChanged = (living: readonly LivingPeer[]): void => {
     const { config, world, overload, sipLogs, membership, tables, presence } = this.#parts;
-    const { affinity, database, audit, servers, state } = this.#parts;
+    const { affinity, database, audit, servers, state, tracker } = this.#parts;
     overload.peersChanged(living);
     sipLogs?.peersChanged(living);
     const others = living.filter(({ name }) => name !== config.name);
@@ -53,6 +53,11 @@ export class Reactions {
     presence.peersChanged([...this.#peers.keys()]);
     const hasRestarted = ({ name, announced }: LivingPeer): boolean =>
       before.get(name)?.announced.epoch !== announced.epoch;
+    const isLost = ({ name }: LivingPeer): boolean => {
+      const present = this.#peers.get(name);
+      return present === undefined || hasRestarted(present);
+    };
+    if (before.values().some(isLost)) tracker.lostAnswers.peerLost();
     if (tables.setPeers(others.map(tablePeerOf)) || others.some(hasRestarted)) {
       affinity.shared.peersChanged();
       database?.membersChanged();
