@@ -7,7 +7,7 @@ import { at, hasTrunk, isAnswered, lifeMsOf, mergeCalls, type Call } from './cal
 import { Dialogs, type Coverage, type DialogsParts } from './dialogs.ts';
 import { legLength } from './legs.ts';
 import { dialogLimits } from './limits.ts';
-import { LostAnswers } from './lost-answers.ts';
+import { LostRecords } from './lost-records.ts';
 import { ProbeSafety } from './probe-safety.ts';
 import { RecentNames } from './recent-names.ts';
 import { ServerHistory } from './server-history.ts';
@@ -55,7 +55,7 @@ export class CallTracker {
   readonly own: Dialogs;
   readonly history: ServerHistory;
   readonly probeSafety: ProbeSafety;
-  readonly lostAnswers: LostAnswers;
+  readonly lostRecords: LostRecords;
   readonly #parts: CallTrackerParts;
   readonly #calls: SharedTable<Call>;
   readonly #dialogsParts: DialogsParts;
@@ -93,7 +93,7 @@ export class CallTracker {
       },
     });
     this.probeSafety = new ProbeSafety(tables, counters);
-    this.lostAnswers = new LostAnswers({ ...parts, calls: this.#calls });
+    this.lostRecords = new LostRecords({ ...parts, calls: this.#calls });
     const rung = new RecentNames(dialogLimits.ringingMax, dialogLimits.ringingRefreshMs);
     this.#dialogsParts = {
       calls: this.#calls,

@@ -338,7 +338,7 @@ export class Dialogs {
     return leaseOfResponse(response, sender, this.#parts.opaqueNames);
   }
 
-  /** The stamp of an ACK supplies the routing key of a call whose INVITE was lost. `lost-answers.ts` handles an ACK that precedes its answer. */
+  /** The stamp of an ACK supplies the routing key of a call whose INVITE was lost. `lost-records.ts` handles an ACK that precedes its answer. */
   #acknowledged(message: SipMessage, envelope: Envelope | undefined): void {
     const name = callOf(message);
     const known = this.get(name);

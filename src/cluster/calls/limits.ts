@@ -14,11 +14,11 @@ export const dialogLimits = {
   /** The rate and the burst at which a peer shares changes of calls at once although they could wait for a batch. */
   promptWritesPerSecond: 10,
   promptWritesBurst: 100,
-  /** The number of ACKs that a peer remembers until it learns of their answers, and for how long; see `lost-answers.ts`. */
-  earlyAcksMax: 65_536,
-  earlyAckMs: 32_000,
-  /** The maximum length of the Call-ID and the tags of such an ACK. */
-  ackCharactersMax: 512,
+  /** The number of ACKs and BYEs that a peer keeps until the table reflects them, and for how long; see `lost-records.ts`. */
+  keptRequestsMax: 65_536,
+  keptRequestMs: 32_000,
+  /** The maximum length of the Call-ID and the tags of such a request. */
+  keptCharactersMax: 512,
   /** The maximum number of entries about restarts and outages, of which each instance has four, and two for each host. */
   historyMax: 65_536,
   /** The longest time between two hosts' reports of a closed port that together prove a restart. */

@@ -86,13 +86,18 @@ export class CallTracking {
       if (other !== instance && mayCount(other)) this.missedBye(other, bye);
   }
 
-  /** Implements `SipEvents.delivering`. The calls of a module end with its process, or move with their sessions. */
+  /**
+   * Implements `SipEvents.delivering`. This peer records a BYE itself unless it relays it. The calls of a module need no
+   * repair, because they end with its process or move with their sessions.
+   */
   delivering({ message, recognised }: SipRequest, located: Located, instance: string): void {
-    if (message.method !== 'ACK' || !recognised.isStampOfDialog) return;
-    const { tracker, view } = this.#parts;
-    const isAtServer = view().instances.get(instance)?.sessions !== 'module';
-    if (isAtServer && recognised.stamp?.beroute === instance)
-      tracker.lostAnswers.acknowledged(instance, message, located.keyDigest);
+    if (!recognised.isStampOfDialog || recognised.stamp?.beroute !== instance) return;
+    const { instance: own, tracker, view } = this.#parts;
+    const { sessions, isServer } = view().instances.get(instance) ?? {};
+    const isRelayed = instance !== own && isServer !== true;
+    const isEvidence = message.method === 'ACK' || (message.method === 'BYE' && isRelayed);
+    if (isEvidence && sessions !== 'module')
+      tracker.lostRecords.keep(instance, message, located.keyDigest);
   }
 
   /** Observes that a request could not be delivered to an instance after all. */
@@ -219,7 +224,7 @@ export class CallTracking {
     const { world, tables, tracker, view } = this.#parts;
     const { instances } = view();
     this.#timer.set(world.clock.now() + callCountLimits.reportIntervalMs);
-    tracker.lostAnswers.review();
+    tracker.lostRecords.review();
     tracker.retain((name) => instances.has(name));
     for (const names of [this.#down, this.#closed, this.#closedSinceMs])
       for (const name of names.keys()) if (!instances.has(name)) names.delete(name);

@@ -120,8 +120,8 @@ export const sipCounters: CounterTexts = {
     ended bye-rejected calls-full invites-full too-large`,
   recovery_limits: `Limits of lostCalls, media.recover and the ringing legs of modules that were reached, so that a call cannot be repaired.
     calls-full recovered-full byes-full headers sdp dialog offers recoveries requests`,
-  dialogs_forgotten: `Calls that were not tracked because the call table was full, and ACKs that were not kept to restore a call's record.
-    calls-full ack`,
+  dialogs_forgotten: `Calls that were not tracked because the call table was full, and requests that were not kept to repair a call's record.
+    calls-full request`,
   enum_lookups: `ENUM lookups of telephone numbers, by result.
     answered none failed timeout limit`,
 };

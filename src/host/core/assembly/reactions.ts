@@ -57,7 +57,7 @@ export class Reactions {
       const present = this.#peers.get(name);
       return present === undefined || hasRestarted(present);
     };
-    if (before.values().some(isLost)) tracker.lostAnswers.peerLost();
+    if (before.values().some(isLost)) tracker.lostRecords.peerLost();
     if (tables.setPeers(others.map(tablePeerOf)) || others.some(hasRestarted)) {
       affinity.shared.peersChanged();
       database?.membersChanged();

@@ -28,20 +28,20 @@ const ackOf = (branch: string, callId?: string) =>
 /** Returns a tracker that has seen an ACK before any response. */
 function afterAck(ack = ackOf('a'), keyDigest = lobby) {
   const parts = loneTracker();
-  const { lostAnswers } = parts.tracker;
-  lostAnswers.acknowledged('a', ack, keyDigest);
+  const { lostRecords } = parts.tracker;
+  lostRecords.keep('a', ack, keyDigest);
   const callAfterLoss = () => {
-    lostAnswers.peerLost();
-    lostAnswers.review();
+    lostRecords.peerLost();
+    lostRecords.review();
     return parts.dialogs.get(callName(ack.callId));
   };
-  return { ...parts, lostAnswers, callAfterLoss };
+  return { ...parts, lostRecords, callAfterLoss };
 }
 
 describe('an ACK whose answer is unknown', () => {
   it('restores its call with the routing key once a peer is lost, and its BYE ends that call', () => {
-    const { dialogs, lostAnswers, callAfterLoss } = afterAck();
-    lostAnswers.review();
+    const { dialogs, lostRecords, callAfterLoss } = afterAck();
+    lostRecords.review();
     assert.equal(dialogs.size, 0);
     const call = callAfterLoss()!;
     assert.deepEqual([isAnswered(call), call[at.digest], call[at.callId]], [true, lobby, 'one']);
@@ -54,9 +54,9 @@ describe('an ACK whose answer is unknown', () => {
   });
 
   it('supplies the routing key if only the answer arrives', () => {
-    const { dialogs, lostAnswers } = afterAck();
+    const { dialogs, lostRecords } = afterAck();
     dialogs.observe(message('SIP/2.0 200 OK', 'INVITE', 'i'), 'from');
-    lostAnswers.review();
+    lostRecords.review();
     assert.equal(dialogs.get(callName('one'))![at.digest], lobby);
   });
 
@@ -73,24 +73,40 @@ describe('an ACK whose answer is unknown', () => {
     assert.equal(callAfterLoss(), undefined);
   });
 
-  it('is forgotten after earlyAckMs', () => {
-    const { clock, lostAnswers, callAfterLoss } = afterAck();
-    clock.run(dialogLimits.earlyAckMs);
-    lostAnswers.review();
+  it('is forgotten after keptRequestMs', () => {
+    const { clock, lostRecords, callAfterLoss } = afterAck();
+    clock.run(dialogLimits.keptRequestMs);
+    lostRecords.review();
     assert.equal(callAfterLoss(), undefined);
   });
 
-  it('is not kept above ackCharactersMax', () => {
+  it('is not kept above keptCharactersMax', () => {
     const { counters, callAfterLoss } = afterAck(
-      ackOf('a', 'x'.repeat(dialogLimits.ackCharactersMax)),
+      ackOf('a', 'x'.repeat(dialogLimits.keptCharactersMax)),
     );
-    assert.deepEqual([callAfterLoss(), counters.get('dialogs_forgotten', 'ack')], [undefined, 1]);
+    assert.deepEqual(
+      [callAfterLoss(), counters.get('dialogs_forgotten', 'request')],
+      [undefined, 1],
+    );
   });
 
-  it('makes room for later ones above earlyAcksMax', () => {
-    const { counters, lostAnswers, callAfterLoss } = afterAck();
-    for (let serial = 0; serial < dialogLimits.earlyAcksMax; serial++)
-      lostAnswers.acknowledged('a', ackOf('a', `c${serial}`), lobby);
-    assert.deepEqual([callAfterLoss(), counters.get('dialogs_forgotten', 'ack')], [undefined, 1]);
+  it('makes room for later ones above keptRequestsMax', () => {
+    const { counters, lostRecords, callAfterLoss } = afterAck();
+    for (let serial = 0; serial < dialogLimits.keptRequestsMax; serial++)
+      lostRecords.keep('a', ackOf('a', `c${serial}`), lobby);
+    assert.deepEqual(
+      [callAfterLoss(), counters.get('dialogs_forgotten', 'request')],
+      [undefined, 1],
+    );
   });
+});
+
+it('a relayed BYE ends its call once a peer is lost', () => {
+  const { dialogs, callAfterLoss, lostRecords } = afterAck(
+    message('BYE sip:s@h SIP/2.0', 'BYE', 'b'),
+  );
+  dialogs.observe(message('SIP/2.0 200 OK', 'INVITE', 'i'), 'from');
+  lostRecords.review();
+  assert.equal(dialogs.size, 1);
+  assert.equal(callAfterLoss(), undefined);
 });
