@@ -1,5 +1,4 @@
 import { Option, type Command } from 'commander';
-import { fetchAdmin } from '../host/admin/generated-token.ts';
 import type { ApiBody } from '../host/admin/index.ts';
 import { cliLimits } from './limits.ts';
 import { defaultPorts } from '../host/config/ports.ts';
@@ -147,6 +146,7 @@ export class AdminClient {
   }
 
   async #fetch(method: string, url: URL, body?: string, token?: string): Promise<AdminAnswer> {
+    const { fetchAdmin } = await import('../host/admin/generated-token.ts');
     const response = await fetchAdmin(url, {
       method,
       signal: AbortSignal.timeout(this.#timeoutMs),

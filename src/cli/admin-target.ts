@@ -1,5 +1,4 @@
 import { statSync } from 'node:fs';
-import { lenientText } from '../base/file-text.ts';
 import { readBoundedFileSync } from '../host/config/bounded-file.ts';
 import { configLimits } from '../host/config/limits.ts';
 import { defaultPorts } from '../host/config/ports.ts';
@@ -42,7 +41,7 @@ export async function findAdminTarget(
   defaultFile: string = defaultConfigFile,
 ): Promise<AdminTarget> {
   const { admin, config, tokenFile } = options;
-  const optionToken = tokenFile === undefined ? undefined : readToken(tokenFile);
+  const optionToken = tokenFile === undefined ? undefined : await readToken(tokenFile);
   const plain: AdminTarget = {
     url: admin ?? defaultUrl,
     token: optionToken ?? process.env[tokenVariable],
@@ -101,7 +100,8 @@ export function isAbsent(file: string): boolean {
   }
 }
 
-function readToken(file: string): string {
+async function readToken(file: string): Promise<string> {
+  const { lenientText } = await import('../base/file-text.ts');
   try {
     return lenientText(readBoundedFileSync(file, configLimits.secretFileBytesMax)).trim();
   } catch (error) {

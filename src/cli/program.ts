@@ -9,7 +9,8 @@ import { addStart } from './start/start-command.ts';
  *
  * Commands fall into three kinds: `start`, `cluster` and `spray` serve traffic; `check`, `init`, `import` and `dcr`
  * work on files; the rest call the admin server of a running peer through `AdminClient`. Commands import their
- * implementation only when they run, so that `--help` and admin commands start quickly.
+ * implementation only when they run, so that `--help` and admin commands start quickly. `test/cli/loaded-code.test.ts`
+ * bounds the number of modules that they load.
  *
  * All output passes through `CliOutput`, which escapes control characters and which tests replace. Results go to
  * standard output. A command that fails prints the cause and the remedy on standard error and exits with code 1.

@@ -1,5 +1,5 @@
 import { formatProblem, parseConfig, processConfig, type Config } from '../host/config/index.ts';
-import { machine } from '../host/config/parse.ts';
+import { machine } from '../host/config/config-text.ts';
 
 export const stampSecret = 'the stamp key of all simulated peers';
 

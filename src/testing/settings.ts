@@ -2,7 +2,7 @@
 import { isRecord } from '../base/is-record.ts';
 import { formatProblem, parseConfig, type Config } from '../host/config/index.ts';
 import { isSecret, schemasBelow, type JsonSchema } from '../host/config/json-schema.ts';
-import { machine } from '../host/config/parse.ts';
+import { machine } from '../host/config/config-text.ts';
 import { plainJsonSchema } from '../host/config/schema.ts';
 import { mergeLayers } from '../host/config/sections/server-settings.ts';
 import { mediaKeys, overUdp, siteSettings } from '../host/config/site-settings.ts';

@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { lenientText } from '../../base/file-text.ts';
 import type { ApiBody } from '../../host/admin/index.ts';
 import { FileTooLargeError, readBoundedFile } from '../../host/config/bounded-file.ts';
 import { configLimits } from '../../host/config/limits.ts';
@@ -49,6 +48,7 @@ Also put the new key in gossip.keys on every peer. A peer that loses its data fo
     )
     .argument('<file>', 'file with the key: 16, 24 or 32 bytes in base64; - reads standard input');
   withAdminOptions(installCommand).action(async (file: string, options: AdminOptions) => {
+    const { lenientText } = await import('../../base/file-text.ts');
     let key: string;
     try {
       key = lenientText(

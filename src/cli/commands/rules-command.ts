@@ -1,13 +1,7 @@
 import type { Command } from 'commander';
 import type { ApiBody } from '../../host/admin/index.ts';
-import { readBoundedFile } from '../../host/config/bounded-file.ts';
-import { formatProblem } from '../../host/config/index.ts';
-import { dcrLimits } from '../../protocol/dcr/limits.ts';
-import { formatRuleWarning, unresolvedNumbers } from '../../protocol/dcr/index.ts';
-import { readRulesText, rulesText } from '../../host/io/rules/index.ts';
-import { uriReader } from '../../cluster/routing/rule-subjects.ts';
 import { AdminClient, withAdminOptions, type AdminOptions } from '../admin-client.ts';
-import { printError, type CliOutput, type Done } from '../output.ts';
+import type { CliOutput, Done } from '../output.ts';
 
 /** The response to `GET /rules`. */
 type RulesAnswer = ApiBody<'Rules'>;
@@ -47,6 +41,7 @@ export function addRules(program: Command, out: CliOutput, done: Done): void {
     )
     .argument('<file>', 'an XML rule file');
   withAdminOptions(setCommand).action(async (file: string, options: AdminOptions) => {
+    const { printWarnings, readText } = await import('./rules-file.ts');
     const text = await readText(file, out);
     if (text === undefined) {
       done(1);
@@ -92,24 +87,6 @@ function changedText(what: string, out: CliOutput): (body: unknown) => string {
     for (const warning of warnings) out.err(`${warning}\n`);
     return `${what} ${rules}; cluster state ${digest}`;
   };
-}
-
-/** Prints the warnings of a rule file. Errors are left to the peer, which reports them in its response. */
-function printWarnings(text: string, file: string, out: CliOutput): void {
-  const read = readRulesText(text, file, { uris: uriReader, numbers: unresolvedNumbers });
-  if (!read.ok) return;
-  for (const warning of read.warnings) out.err(`${formatRuleWarning(warning)}\n`);
-}
-
-async function readText(file: string, out: CliOutput): Promise<string | undefined> {
-  try {
-    const read = rulesText(await readBoundedFile(file, dcrLimits.fileBytesMax));
-    if (read.ok) return read.text;
-    out.err(`${formatProblem({ file, ...read.problem })}\n`);
-  } catch (error) {
-    printError(out, `cannot read ${file}: ${(error as Error).message}`);
-  }
-  return undefined;
 }
 
 function shown({ source, digest, clusters, odd, isOverdue, text, running }: RulesAnswer): string {

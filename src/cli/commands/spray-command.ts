@@ -1,7 +1,6 @@
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { InvalidArgumentError, type Command } from 'commander';
-import { Counters } from '../../base/counters.ts';
 import { formatHostPort } from '../../base/network.ts';
 import { isLoopback, isWildcard } from '../../host/config/address.ts';
 import { printError, type CliOutput, type Done } from '../output.ts';
@@ -45,6 +44,7 @@ async function spray(
     return 1;
   }
   const { Sprayer } = await import('../../host/io/sprayer/sprayer.ts');
+  const { Counters } = await import('../../base/counters.ts');
   const sprayer = new Sprayer({
     // A retransmission must reach the peer that has the transaction, or that peer waits for it when it stops.
     mode: 'flow',

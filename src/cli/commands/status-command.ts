@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import { withAdminOptions } from '../admin-client.ts';
 import type { CliOutput, Done } from '../output.ts';
-import { showStatus, type StatusOptions } from '../status/status.ts';
+import type { StatusOptions } from '../status/status.ts';
 
 /** Adds `sailring status`, which shows the health and traffic of the whole cluster. */
 export function addStatus(program: Command, out: CliOutput, done: Done): void {
@@ -29,5 +29,8 @@ Examples:
   sailring status --admin http://127.0.0.1:7113
   sailring status --watch`,
     )
-    .action(async (options: StatusOptions) => done(await showStatus(options, out)));
+    .action(async (options: StatusOptions) => {
+      const { showStatus } = await import('../status/status.ts');
+      done(await showStatus(options, out));
+    });
 }

@@ -1,5 +1,5 @@
 import { setTimeout as passed } from 'node:timers/promises';
-import { Ladder } from '../../host/admin/index.ts';
+import { Ladder } from '../../host/admin/ladder.ts';
 import { traceLimits } from '../../observability/diagnostics/trace/limits.ts';
 import type { TracedPeer } from '../../observability/diagnostics/trace/index.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';

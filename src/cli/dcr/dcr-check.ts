@@ -1,4 +1,5 @@
-import { configuredPools, type Config } from '../../host/config/index.ts';
+import { configuredPools } from '../../host/config/configured-pools.ts';
+import type { Config } from '../../host/config/index.ts';
 import { missingPoolWarnings } from '../../observability/diagnostics/missing-pools.ts';
 import {
   constantPools,

@@ -5,7 +5,7 @@ import { parseHostPort } from '../../host/config/address.ts';
 import { adminUrl } from '../admin-address.ts';
 import { withAdminOptions } from '../admin-client.ts';
 import type { OfflineMember } from './offline-peer.ts';
-import type { ExplainOptions, LocateOptions } from './explain.ts';
+import type { ExplainOptions, LocateOptions } from './explain-options.ts';
 import type { CliOutput, Done } from '../output.ts';
 
 /**

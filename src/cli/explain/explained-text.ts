@@ -1,15 +1,13 @@
 import { defaultPool } from '../../base/pool.ts';
-import {
-  fateOf,
-  poolText,
-  quoted,
-  type Explanation,
-  type KeyLocation,
-  type LocatedKey,
-  type Outcome,
-  type SeenFlow,
-  type SeenPool,
-  type SeenStamp,
+import { fateOf, poolText, quoted } from '../../observability/diagnostics/explain/summary.ts';
+import type {
+  Explanation,
+  KeyLocation,
+  LocatedKey,
+  Outcome,
+  SeenFlow,
+  SeenPool,
+  SeenStamp,
 } from '../../observability/diagnostics/explain/index.ts';
 import { usageText } from '../../observability/status/trunk-usage-text.ts';
 import { registrationText } from '../../proxy/sip-proxy/trunks/account/account-status.ts';

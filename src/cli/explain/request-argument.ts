@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { readBoundedFile } from '../../host/config/bounded-file.ts';
-import { plainRequest } from '../../observability/diagnostics/explain/index.ts';
+import { plainRequest } from '../../observability/diagnostics/explain/plain-request.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';
 

@@ -1,6 +1,7 @@
 import { isRecord } from '../../base/is-record.ts';
 import { YamlSource } from '../../host/config/index.ts';
 import { defaultPorts } from '../../host/config/ports.ts';
+import { plainJsonSchema } from '../../host/config/schema.ts';
 import { ExpandedValues } from '../../host/config/value-forms.ts';
 
 export type Ports = Readonly<Record<'gossip' | 'link' | 'admin' | 'sipInternal', number>>;
@@ -9,7 +10,9 @@ export type Ports = Readonly<Record<'gossip' | 'link' | 'admin' | 'sipInternal',
 export function contentOf(settings: string): unknown {
   const source = new YamlSource(settings, '');
   const read = source.yamlProblems().length === 0 ? source.content() : undefined;
-  return read?.ok ? new ExpandedValues(read.value, source, process.env).content : undefined;
+  return read?.ok
+    ? new ExpandedValues(read.value, source, process.env, plainJsonSchema()).content
+    : undefined;
 }
 
 /**

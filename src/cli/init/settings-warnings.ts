@@ -8,6 +8,7 @@ import {
   type KeyPath,
   type Problem,
 } from '../../host/config/index.ts';
+import { plainJsonSchema } from '../../host/config/schema.ts';
 import { ExpandedValues } from '../../host/config/value-forms.ts';
 import { applicableKeys } from './applied-settings.ts';
 
@@ -38,7 +39,7 @@ export function settingsWarnings(
     message: `init generates these keys itself, so your values are ignored: ${names}`,
     remedy: remedyFor([...byName.keys()]),
   }));
-  const { warnings } = new ExpandedValues(content.value, source, {});
+  const { warnings } = new ExpandedValues(content.value, source, {}, plainJsonSchema());
   return [...source.pastedIn(ignored), ...summary, ...source.problems(warnings)];
 }
 

@@ -4,7 +4,7 @@ import { formatHostPort } from '../../base/network.ts';
 import { memoryStore } from '../../base/store-address.ts';
 import { isLoopback, parseHostPort } from '../../host/config/address.ts';
 import { parseConfig, type ConfigResult, type ConfigWorld } from '../../host/config/index.ts';
-import { machine, readConfigText } from '../../host/config/parse.ts';
+import { machine, readConfigText } from '../../host/config/config-text.ts';
 import { mergeLayers } from '../../host/config/sections/server-settings.ts';
 import { mediaKeys, overUdp, siteSettings } from '../../host/config/site-settings.ts';
 import { peerLimits } from '../../host/core/limits.ts';

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { extname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { machine } from '../../host/config/parse.ts';
+import { machine } from '../../host/config/config-text.ts';
 import { moduleExtensions } from '../../host/config/resolve.ts';
 import { moduleFiles } from '../../host/io/application/module-version.ts';
 import { cliLimits } from '../limits.ts';

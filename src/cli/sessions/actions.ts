@@ -4,7 +4,6 @@ import type { Outcome, SessionData } from '../../sessions/catalog/session-data.t
 import type { AdminOptions } from '../admin-client.ts';
 import { counted, figure } from '../dcr/try/report-layout.ts';
 import type { CliOutput } from '../output.ts';
-import { readExport, writeExport } from './export-file.ts';
 import { jsonText } from './json-text.ts';
 import { report, titleOf } from './report.ts';
 import { sessionRequests, withStore, type StoreOptions } from './store.ts';
@@ -58,6 +57,7 @@ export async function exportTo(
   options: StoreOptions & { readonly force?: boolean },
   out: CliOutput,
 ): Promise<void> {
+  const { writeExport } = await import('./export-file.ts');
   const progress = (count: number): void => out.progress?.(`exported ${counted(count, 'session')}`);
   const sessions = await withStore('existing', options, out, (store) =>
     writeExport(path, store.pages({ prefix: '', hasData: true, force: options.force }), progress),
@@ -71,6 +71,7 @@ export async function importFrom(
   options: StoreOptions & { readonly overwrite?: boolean },
   out: CliOutput,
 ): Promise<void> {
+  const { readExport } = await import('./export-reader.ts');
   let [total, count] = [0, 0];
   for await (const { lines } of readExport(path)) {
     total += lines.length;

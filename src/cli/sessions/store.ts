@@ -1,7 +1,6 @@
 import { describeStore, memoryStore } from '../../base/store-address.ts';
 import type { ApiBody } from '../../host/admin/index.ts';
-import { openStore } from '../../host/io/store/open-store.ts';
-import { DatabaseCatalog } from '../../sessions/catalog/database-catalog.ts';
+import type { DatabaseCatalog } from '../../sessions/catalog/database-catalog.ts';
 import { AdminClient, type AdminOptions } from '../admin-client.ts';
 import { defaultConfigFile } from '../admin-target.ts';
 import type { CliOutput } from '../output.ts';
@@ -77,6 +76,8 @@ async function openDatabase(file: string, mustExist: boolean, out: CliOutput): P
     throw new Error(
       `${file} names no database in application.store or dataDir, and no default folder has one for it; run this as the peer's user, or leave out --offline to use a running peer`,
     );
+  const { openStore } = await import('../../host/io/store/open-store.ts');
+  const { DatabaseCatalog } = await import('../../sessions/catalog/database-catalog.ts');
   const created = (): void => out.err(`created a new session store (${describeStore(address)})\n`);
   const driver = await openStore(address, { mustExist, created });
   await driver.check().catch(async (error: unknown) => {

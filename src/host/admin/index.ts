@@ -5,7 +5,6 @@ export { enginePages } from './engine-pages.ts';
 export * from './config-pages.ts';
 export { instancesPages, type ServersSource } from './instances-pages.ts';
 export { keyPages, type KeySource } from './key-pages.ts';
-export { Ladder } from './ladder.ts';
 export { AdminServer } from './server.ts';
 export type { ApiBody } from './openapi/shapes.ts';
 export { pinsPages } from './pins-pages.ts';

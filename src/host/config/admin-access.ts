@@ -1,8 +1,10 @@
+import { z } from 'zod';
 import { formatHostPort } from '../../base/network.ts';
 import { isWildcard } from './address.ts';
 import { resolverOf } from './env-file.ts';
-import { machine, readConfigText } from './parse.ts';
+import { machine, readConfigText } from './config-text.ts';
 import { valueError, type ConfigError, type Problem } from './problem.ts';
+import type { JsonSchema } from './json-schema.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigWorld } from './resolve.ts';
 import { admin } from './sections/admin.ts';
@@ -46,7 +48,8 @@ export function parseAdminAccess(
   const resolver = resolverOf(content.value, path, world);
   // An unreadable `envFile` matters only if the section needs one of its variables, which is then reported as unset.
   resolver.errors.length = 0;
-  const values = new ExpandedValues({ admin: { listen } }, source, resolver.world.env);
+  const schema = z.toJSONSchema(z.object({ admin }), { io: 'input' }) as JsonSchema;
+  const values = new ExpandedValues({ admin: { listen } }, source, resolver.world.env, schema);
   const parsed = admin.safeParse({
     ...(values.content as { admin: object }).admin,
     ...(token === undefined ? {} : { token }),

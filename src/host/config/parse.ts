@@ -1,21 +1,17 @@
-import { hostname } from 'node:os';
-import { resolve } from 'node:path';
-import { env } from 'node:process';
-import { FileTooLargeError, readBoundedFileSync } from './bounded-file.ts';
 import type { Config } from './config.ts';
 import { resolverOf } from './env-file.ts';
 import { envFileWarnings } from './env-warnings.ts';
 import { acmeWarnings } from './sections/acme.ts';
 import { sipWarnings } from './sections/sip.ts';
 import { missingNumberKeys } from './missing-number-keys.ts';
+import { fileFailure, machine, readConfigText } from './config-text.ts';
 import { configLimits } from './limits.ts';
 import type { ConfigError, Problem } from './problem.ts';
-import { type ConfigWorld, readLimited } from './resolve.ts';
-import { checkRelations, checkShape, resolveSettings } from './schema.ts';
+import type { ConfigWorld } from './resolve.ts';
+import { checkRelations, checkShape, plainJsonSchema, resolveSettings } from './schema.ts';
 import { shapeErrors } from './shape-errors.ts';
 import { ExpandedValues, placeholderRemedy } from './value-forms.ts';
 import { YamlSource } from './yaml-source.ts';
-import { decodeYaml } from './yaml-text.ts';
 
 /*
  * Loads the configuration file of a peer.
@@ -44,35 +40,10 @@ export type ConfigResult =
     }
   | { readonly ok: false; readonly problems: readonly Problem[] };
 
-export const machine: ConfigWorld = {
-  hostname: hostname(),
-  env,
-  readFile(path, bytesMax) {
-    try {
-      return readBoundedFileSync(path, bytesMax);
-    } catch (error) {
-      if (error instanceof FileTooLargeError) throw error;
-      // The error code is dropped. The caller reports the unreadable file's path and the configuration line that refers
-      // to the file, which helps the operator more.
-      return undefined;
-    }
-  },
-};
-
 /** Reads and validates a configuration file. Relative paths in the file start at its folder. */
 export function loadConfig(path: string, world: ConfigWorld = machine): ConfigResult {
   const read = readConfigText(path, world);
   return read.ok ? parseConfig(read.text, path, world) : { ok: false, problems: [read.problem] };
-}
-
-/** Reads and decodes a configuration file without parsing it. */
-export function readConfigText(path: string, world: ConfigWorld): ReturnType<typeof decodeYaml> {
-  const read = readLimited(world, resolve(path), configLimits.fileBytesMax);
-  if (read.kind === 'unreadable')
-    return failure(path, 'the file cannot be read', 'correct the path or its permissions');
-  if (read.kind === 'too-large')
-    return failure(path, `the file ${read.excess}`, 'check that this is the configuration file');
-  return decodeYaml(read.bytes, path);
 }
 
 /**
@@ -90,7 +61,7 @@ export function parseConfig(
     const remedy = 'name the configuration file; "sailring dcr check" checks a rule file';
     return {
       ok: false,
-      problems: [failure(fileName, 'the file is XML, not YAML', remedy).problem],
+      problems: [fileFailure(fileName, 'the file is XML, not YAML', remedy).problem],
     };
   }
   const source = new YamlSource(text, fileName, 'typed', configLimits.yamlTokensMax);
@@ -100,7 +71,7 @@ export function parseConfig(
   if (!content.ok) return { ok: false, problems: [content.problem] };
   const adapted = adapt(content.value);
   const resolver = resolverOf(adapted, fileName, world);
-  const values = new ExpandedValues(adapted, source, resolver.world.env);
+  const values = new ExpandedValues(adapted, source, resolver.world.env, plainJsonSchema());
   const rejected = (problems: readonly Problem[]): ConfigResult => ({
     ok: false,
     problems: [...source.pastedIn(problems), ...problems],
@@ -136,8 +107,4 @@ function blamePlaceholders(problems: readonly Problem[], text: string): Problem[
       ? { ...problem, remedy: placeholderRemedy }
       : problem,
   );
-}
-
-function failure(file: string, message: string, remedy: string): { ok: false; problem: Problem } {
-  return { ok: false, problem: { file, line: 1, column: 1, message, remedy } };
 }

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { alternatives, type JsonSchema } from './json-schema.ts';
 import type { ConfigError } from './problem.ts';
 import type { Resolver } from './resolve.ts';
+import { withValueForms } from './value-forms.ts';
 import { admin, adminErrors, resolveAdmin, type AdminConfig } from './sections/admin.ts';
 import {
   application,
@@ -219,6 +220,14 @@ let jsonSchema: JsonSchema | undefined;
 export function plainJsonSchema(): JsonSchema {
   jsonSchema ??= z.toJSONSchema(schema, { io: 'input' }) as JsonSchema;
   return jsonSchema;
+}
+
+/**
+ * Returns the JSON Schema (2020-12) of a configuration file, for editors. It allows `{ env: NAME }` and durations such
+ * as `30s`.
+ */
+export function configJsonSchema(): Record<string, unknown> {
+  return withValueForms(plainJsonSchema());
 }
 
 /**

@@ -12,7 +12,6 @@ import { alternatives, isDuration, isScalar, isSecret, schemasBelow } from './js
 import type { ConfigError, KeyPath } from './problem.ts';
 import { formatPath, unsetVariableError, valueError } from './problem.ts';
 import type { ConfigWorld } from './resolve.ts';
-import { plainJsonSchema } from './schema.ts';
 import type { YamlSource } from './yaml-source.ts';
 
 const groupedDigits = /^\+?[1-9]\d{0,2}(?:[.,_'’\s]\d{3}){1,4}$/u;
@@ -49,10 +48,11 @@ export class ExpandedValues {
    */
   readonly #remedies = new Map<string, string>();
 
-  constructor(content: unknown, source: YamlSource, env: ConfigWorld['env']) {
+  /** @param schema describes the plain values of `content` */
+  constructor(content: unknown, source: YamlSource, env: ConfigWorld['env'], schema: JsonSchema) {
     this.#source = source;
     this.#env = env;
-    this.content = this.#expand(content, [plainJsonSchema()], []);
+    this.content = this.#expand(content, [schema], []);
   }
 
   /** Adds the origin of a replaced value to a validation error, because validation sees only the plain value. */
@@ -183,11 +183,8 @@ function durationMs(
   return parseDurationMs(text);
 }
 
-/**
- * Returns the JSON Schema (2020-12) of a configuration file, for editors. It allows `{ env: NAME }` and durations such
- * as `30s`.
- */
-export function configJsonSchema(): Record<string, unknown> {
+/** Returns a JSON Schema that also accepts `{ env: NAME }` and durations such as `30s`. */
+export function withValueForms(schema: JsonSchema): Record<string, unknown> {
   const $defs: JsonSchema['$defs'] = {
     env: {
       type: 'object',
@@ -200,7 +197,7 @@ export function configJsonSchema(): Record<string, unknown> {
     },
     duration: { type: 'string', pattern: durationPattern.source },
   };
-  return { ...withForms(plainJsonSchema()), $defs };
+  return { ...withForms(schema), $defs };
 }
 
 function withoutMarks(annotated: JsonSchema): JsonSchema {

@@ -33,7 +33,7 @@ it('a plain peer loads no heavy optional module', async (t) => {
   const list = join(folder, 'loaded.txt');
   const child = new Child(t, ['start', '-c', file], {
     LOADED_CODE: list,
-    NODE_OPTIONS: `--import ${import.meta.resolve('./loaded-code-probe.ts')}`,
+    NODE_OPTIONS: `--import ${import.meta.resolve('../loaded-code-probe.ts')}`,
   });
   assert.notEqual(await child.firstLine, undefined, child.err);
   child.process.stdin.end();

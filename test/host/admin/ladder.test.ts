@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Ladder } from '../../../src/host/admin/index.ts';
+import { Ladder } from '../../../src/host/admin/ladder.ts';
 import type { Hop, TracedPeer } from '../../../src/observability/diagnostics/trace/index.ts';
 
 const startMs = Date.UTC(2027, 0, 2, 9, 30, 15, 120);

@@ -4,7 +4,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { formatProblem, parseConfig, shownConfig } from '../../../src/host/config/index.ts';
 import { loadEnvFile } from '../../../src/host/config/env-file.ts';
 import { configLimits } from '../../../src/host/config/limits.ts';
-import { machine } from '../../../src/host/config/parse.ts';
+import { machine } from '../../../src/host/config/config-text.ts';
 import { temporaryTree, type FileTree } from '../../support/file-tree.ts';
 
 const text = `name: { env: PEER }

@@ -2,7 +2,9 @@ import { subtle } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { decodeFile } from '../../../base/file-text.ts';
 import { readBoundedFile } from '../../config/bounded-file.ts';
-import { declaredPools, formatProblem, type Config } from '../../config/index.ts';
+import type { Config } from '../../config/index.ts';
+import { formatProblem } from '../../config/problem.ts';
+import { declaredPools } from '../../config/sections/pools.ts';
 import {
   formatRuleError,
   nationalWarnings,

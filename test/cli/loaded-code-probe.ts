@@ -1,4 +1,4 @@
-/* Preloaded into a peer. When its standard input ends, it lists the loaded modules in the file LOADED_CODE and exits. */
+/* Preloaded into a command. It lists the loaded modules in the file LOADED_CODE at the exit. A peer exits when its standard input ends. */
 import { writeFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 
@@ -11,9 +11,9 @@ registerHooks({
   },
 });
 
-process.stdin.resume().on('end', () => {
+process.on('exit', () => {
   // Node's internal modules bypass the hook.
   const { moduleLoadList } = process as unknown as { moduleLoadList: string[] };
   writeFileSync(process.env['LOADED_CODE']!, [...urls, ...moduleLoadList].join('\n'));
-  process.exit();
 });
+if (process.argv[2] === 'start') process.stdin.resume().on('end', () => process.exit());
