@@ -4,6 +4,7 @@ import { banner } from '../../src/host/admin/dashboard/banner.ts';
 import { overviewMetrics } from '../../src/host/admin/metrics/overview-metrics.ts';
 import { floatingLimits } from '../../src/observability/status/checks/floating.ts';
 import { seedLimits } from '../../src/observability/status/checks/seeds.ts';
+import { atOnce } from '../../src/base/steps.ts';
 import { overviewSource, ownWarnings } from '../../src/observability/status/cluster-overview.ts';
 import { overview as shape, type Overview } from '../../src/observability/status/shape.ts';
 import { overviewTables, problemLines } from '../../src/cli/status/overview-text.ts';
@@ -146,7 +147,7 @@ class WatchedSite {
   warningsAt(process: string): string {
     const { monitor } = this.site.cluster.peer(process).core;
     const report = monitor.report({ hasHistory: false, hasEvents: false });
-    return ownWarnings(monitor.knowledge(), report).join('\n');
+    return atOnce(ownWarnings(monitor.knowledge(), report)).join('\n');
   }
 }
 

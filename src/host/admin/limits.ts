@@ -7,6 +7,10 @@ export const adminLimits = {
   requestTimeoutMs: 5_000,
   /** An idle connection is closed after this long. */
   idleTimeoutMs: 5_000,
+  /** The time after which the work on `/metrics`, `/status` and `/overview` pauses, so that traffic is served. */
+  sliceMs: 2,
+  /** The size from which `/metrics` begins a new piece of its response. One piece is written in each turn of the event loop. */
+  pieceCharacters: 262_144,
 } as const;
 
 /** A draft of the rules is tried on the thread that routes calls, and again after each edit. */

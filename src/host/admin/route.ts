@@ -9,6 +9,8 @@ export type AuditLog = (message: string) => void;
 export interface Answer {
   readonly status: number;
   readonly type: string;
+  /** The start of a body that is too large to be written in one turn of the event loop. `body` follows it. */
+  readonly pieces?: readonly Buffer[];
   readonly body: string;
   readonly headers?: Readonly<Record<string, string>>;
 }

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { formatHostPort } from '../../base/network.ts';
@@ -137,7 +138,13 @@ export class AdminServer {
       'x-content-type-options': 'nosniff',
       ...answer.headers,
     });
-    response.end(request.method === 'HEAD' ? undefined : answer.body);
+    if (request.method === 'HEAD') return void response.end();
+    for (const piece of answer.pieces ?? []) {
+      if (response.destroyed) return;
+      response.write(piece);
+      await nextTurn();
+    }
+    response.end(answer.body);
   }
 
   #failed(request: IncomingMessage, error: unknown): Answer {
@@ -215,17 +222,22 @@ export class AdminServer {
    * Builds the response to the readiness probe. Only authorised clients also get the peer's warnings, because warnings
    * contain addresses and file names.
    */
-  #readiness({ maySeeAll, query }: AdminRequest): Answer {
+  async #readiness({ maySeeAll, query }: AdminRequest): Promise<Answer> {
     const status = this.#source.status();
     const isForFloating = query.get('for') === 'floating';
     if (isForFloating) this.#source.floatingChecked?.();
     const reasons = isForFloating ? floatingUnreadyReasons(status) : unreadyReasons(status);
     const isReady = reasons.length === 0;
-    const warnings = maySeeAll ? { warnings: status.warnings } : {};
+    const warnings = maySeeAll ? { warnings: await this.#warnings() } : {};
     return json(isReady ? 200 : 503, { ready: isReady, reasons, ...warnings });
   }
 
-  #status(): Answer {
+  async #warnings(): Promise<readonly string[]> {
+    return (await this.#source.warnings?.()) ?? [];
+  }
+
+  async #status(): Promise<Answer> {
+    const warnings = await this.#warnings();
     const status = this.#source.status();
     const instances = status.members
       .filter((member) => member.state === 'alive' || member.state === 'suspect')
@@ -237,7 +249,15 @@ export class AdminServer {
     const counters: Record<string, Record<string, number>> = {};
     for (const [name, reasons] of this.#source.counters.entries())
       counters[name] = Object.fromEntries(reasons);
-    return json(200, { ...status, reasons: unreadyReasons(status), instances, counters });
+    const { addresses, ...rest } = status;
+    return json(200, {
+      ...rest,
+      warnings,
+      addresses,
+      reasons: unreadyReasons(status),
+      instances,
+      counters,
+    });
   }
 
   async #metricsPage(): Promise<Answer> {
@@ -246,7 +266,7 @@ export class AdminServer {
       createMetrics(this.#source),
     );
     const metrics = await this.#metrics;
-    return { status: 200, type: metrics.contentType, body: await metrics.page() };
+    return { status: 200, type: metrics.contentType, pieces: await metrics.page(), body: '' };
   }
 
   async #description(): Promise<Answer> {

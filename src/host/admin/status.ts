@@ -2,12 +2,13 @@ import type { Counters } from '../../base/counters.ts';
 import type { OtherProcess } from '../config/config.ts';
 import type { Split } from '../../observability/status/checks/split-keys.ts';
 import type { HttpWindowStatus } from '../../proxy/overload/http-windows.ts';
-import type { PeerStatus } from './openapi/shapes.ts';
+import type { PeerStatus as WholeStatus } from './openapi/shapes.ts';
 import type { Feature, FeatureDefinition } from '../features/feature.ts';
 import type { Overview } from '../../observability/status/shape.ts';
 import type { Route } from './route.ts';
 
-export type { PeerStatus };
+/** The body of `GET /status` without its warnings; see {@link AdminSource.warnings}. */
+export type PeerStatus = Omit<WholeStatus, 'warnings'>;
 
 /** One member of the cluster as this peer sees it, itself included. */
 export type MemberStatus = PeerStatus['members'][number];
@@ -30,6 +31,8 @@ export type RulesStatus = PeerStatus['rules'];
 /** The peer as the admin server sees it. `peer/` implements this interface. */
 export interface AdminSource {
   status(): PeerStatus;
+  /** Finds the problems that do not affect readiness. This takes long, and a sprayer's health check does not need them. */
+  warnings?(): Promise<readonly string[]>;
   readonly counters: Counters;
   /** Returns the names of all instances that requests can go to, including remote servers. */
   instanceNames?(): Iterable<string>;

@@ -2,6 +2,7 @@ import type { Unavailability } from '../../base/health.ts';
 import { formatHostPort } from '../../base/network.ts';
 import { defaultPool } from '../../base/pool.ts';
 import type { ServerAddress } from '../../base/server.ts';
+import { atOnce, mapInSteps, type Steps } from '../../base/steps.ts';
 import { Timer } from '../../base/timer.ts';
 import type { Dialogs, ListedCall } from '../../cluster/calls/dialogs.ts';
 import type { InstanceFlags } from '../../cluster/state/index.ts';
@@ -132,27 +133,44 @@ export class Monitor {
     };
   }
 
-  readonly report = ({ hasHistory, hasEvents }: ReportQuery): PeerReport => {
-    const { world, sessions } = this.#node;
-    const nowMs = world.clock.now();
-    const fileError = this.#facts.fileError?.();
-    const module = this.#facts.module?.();
+  readonly report = (query: ReportQuery): PeerReport => atOnce(this.reporting(query));
+
+  /** Writes the report in steps. Time may pass between them, so each step reads the clock. */
+  *reporting({ hasHistory, hasEvents }: ReportQuery): Steps<PeerReport> {
+    const {
+      world: { clock, counters },
+      sessions,
+    } = this.#node;
+    for (const entry of counters.requests.all(clock.now())) {
+      this.#traffic.read([entry]);
+      yield;
+    }
+    const traffic = this.#traffic.report(clock.now());
+    yield;
     // The time in a state must not be that of the previous state.
     this.#watchStates();
-    const forMs: StateAge = (subject, name) => this.#states.forMs(subject, name, nowMs);
-    this.#traffic.read(world.counters.requests.all(nowMs));
-    this.#trunkTraffic.read(world.counters.requests.ofTrunks.all(nowMs));
     const recorded: Partial<PeerReport> = {};
-    for (const it of this.#recorders) Object.assign(recorded, it.report?.(nowMs, forMs));
+    const forMs: StateAge = (subject, name) => this.#states.forMs(subject, name, clock.now());
+    for (const it of this.#recorders) {
+      Object.assign(recorded, it.report?.(clock.now(), forMs));
+      yield;
+    }
+    const shards = yield* mapInSteps(this.#keptInstances(), (name) => this.#shard(name));
+    const calls = this.calls();
+    yield;
+    const nowMs = clock.now();
+    const fileError = this.#facts.fileError?.();
+    const module = this.#facts.module?.();
+    this.#trunkTraffic.read(counters.requests.ofTrunks.all(nowMs));
     return {
       version: this.#facts.version,
       uptimeMs: Math.round(nowMs - this.#startedMs),
       ...this.#application(),
-      ...this.#traffic.report(nowMs),
+      ...traffic,
       trunkTraffic: this.#trunkTraffic.report(nowMs).traffic,
-      calls: this.calls(),
+      calls,
       connections: this.#connections(),
-      shards: this.#keptInstances().map((name) => this.#shard(name)),
+      shards,
       unacknowledged: this.#node.tables.unacknowledgedInstances(),
       unavailable: this.#unavailable(),
       throttled: this.#throttled(),
@@ -173,7 +191,7 @@ export class Monitor {
         : {}),
       ...(hasEvents ? { events: this.#states.events } : {}),
     };
-  };
+  }
 
   /**
    * Returns the calls that this process adds to sums over all processes, as in the history and in Prometheus. The first

@@ -17,6 +17,7 @@ import {
   type PeerStatus,
 } from '../admin/index.ts';
 import type { CallsSource } from '../admin/call-pages.ts';
+import { inSlices } from '../admin/time-slices.ts';
 import { overviewPages } from '../admin/overview-pages.ts';
 import { sessionPages } from '../admin/session-pages.ts';
 import { trialPages } from '../admin/trial-pages.ts';
@@ -33,7 +34,7 @@ import { ClusterTrace } from '../../observability/diagnostics/trace/cluster-trac
 import { AdminTokenFile } from './admin-token-file.ts';
 import type { FeatureDefinition } from '../features/feature.ts';
 import type { HostedFeatures } from './hosted-features.ts';
-import { mismatchesOf, noticesOf, statusOf, type ReportedPeer } from './peer-status.ts';
+import { mismatchesOf, noticesOf, statusOf, warningsOf, type ReportedPeer } from './peer-status.ts';
 import type { Reload } from './reload.ts';
 import { tryDraft } from './rule-trial.ts';
 
@@ -69,7 +70,7 @@ export function createAdmin(
       locateText(core.keySelector.keys.spellingOf(key), pool, view(), core.affinity.keyOverrides),
   };
   const trace = { self: config.name, clock, counters, links, members, view, local: core.trace };
-  const overview = overviewSource({ clock, counters, links, monitor: core.monitor });
+  const overview = overviewSource({ clock, counters, links, monitor: core.monitor, run: inSlices });
   const calls = callsSource(() => overview({ hasHistory: false }));
   core.monitor.start({
     version: packageVersion(),
@@ -80,6 +81,7 @@ export function createAdmin(
   const source = {
     instanceNames: () => view().instances.keys(),
     status: () => statusOf(peer),
+    warnings: () => inSlices(warningsOf(peer)),
     counters,
     ...(config.others === undefined ? {} : { others: config.others }),
     httpWindows: () => core.http.pipeline.windows.status(),

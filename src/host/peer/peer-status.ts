@@ -1,3 +1,4 @@
+import type { Steps } from '../../base/steps.ts';
 import { poolsStatus, withLinks, type PeerStatus } from '../admin/index.ts';
 import { storeNotices, storeStatus } from '../admin/store-status.ts';
 import { clusterNotices, type ClusterNotice } from '../admin/notices.ts';
@@ -61,12 +62,13 @@ export function noticesOf(
   ];
 }
 
-function warningsOf(peer: ReportedPeer): string[] {
+export function* warningsOf(peer: ReportedPeer): Steps<string[]> {
   const { monitor } = peer.core;
-  const known = monitor.knowledge();
+  const report = yield* monitor.reporting({ hasHistory: false, hasEvents: false });
+  yield;
   const mismatches = mismatchesOf(peer).filter(({ isReason }) => isReason !== true);
-  return ownWarnings(known, {
-    ...monitor.report({ hasHistory: false, hasEvents: false }),
+  return yield* ownWarnings(monitor.knowledge(), {
+    ...report,
     findings: noticesOf(peer, mismatches),
   });
 }
@@ -82,7 +84,7 @@ function readinessFlags(core: Core): Partial<PeerStatus> {
   };
 }
 
-/** Returns the body of `GET /status`, on which the readiness probes rest too. */
+/** Returns the body of `GET /status` without its warnings. The readiness probes rest on it too. */
 export function statusOf(peer: ReportedPeer): PeerStatus {
   const { core, links, rules, certificates, gossipIo } = peer;
   const { config, world, life, membership } = core;
@@ -123,10 +125,6 @@ export function statusOf(peer: ReportedPeer): PeerStatus {
     trunks: monitor.status,
     ...(media && { media }),
     certificates: certificates.status(),
-    // Most readers, such as the health check of a sprayer, do not need the warnings.
-    get warnings(): string[] {
-      return warningsOf(peer);
-    },
     addresses: { ...peer.bound },
   };
 }

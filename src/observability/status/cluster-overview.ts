@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Counters } from '../../base/counters.ts';
+import { atOnce, type StepRunner, type Steps } from '../../base/steps.ts';
 import type { RequestLinks } from '../../cluster/messages/index.ts';
 import { livingPeers } from '../../cluster/view/index.ts';
 import { composeOverview } from './compose.ts';
@@ -23,8 +24,10 @@ export interface OverviewParts {
   readonly links: RequestLinks;
   readonly monitor: {
     knowledge(): LocalKnowledge;
-    report(query: ReportQuery): PeerReport;
+    reporting(query: ReportQuery): Steps<PeerReport>;
   };
+  /** Runs the work that grows with the number of instances. By default it runs without a pause. */
+  readonly run?: StepRunner;
 }
 
 interface Gathered {
@@ -57,16 +60,17 @@ export function overviewSource(parts: OverviewParts): OverviewSource {
  * Returns the warnings of `/status` and `/readyz`, which must respond without querying other peers. They are those
  * problems of the overview that the report of this process shows alone.
  */
-export function ownWarnings(known: LocalKnowledge, report: PeerReport): string[] {
+export function* ownWarnings(known: LocalKnowledge, report: PeerReport): Steps<string[]> {
   const reports = new Reports();
-  reports.add(known.self, report);
+  yield* reports.add(known.self, report);
   const checked = new Set(report.unavailable.map(([instance]) => instance));
   const isOwn = ({ kind, subject }: Problem): boolean => {
     if (kind === 'instance') return checked.has(subject);
     return kind === 'pool' ? subject !== '' : kind !== 'peer' && kind !== 'requests';
   };
-  return composeOverview(known, reports)
-    .problems.filter(isOwn)
+  const { problems } = yield* composeOverview(known, reports);
+  return problems
+    .filter(isOwn)
     .map(({ text, advice }) => (advice === undefined ? text : `${text}. ${advice}`));
 }
 
@@ -75,21 +79,24 @@ async function gather(
   reports: Reports,
   hasHistory: boolean,
 ): Promise<Overview> {
-  const { monitor } = parts;
+  const { monitor, run = (steps) => Promise.resolve(atOnce(steps)) } = parts;
   const { self, members } = monitor.knowledge();
   // The peer that has run longest has the oldest events.
   const others = livingPeers(members)
     .filter(({ name }) => name !== self)
     .sort((one, other) => one.announced.epoch - other.announced.epoch);
-  reports.add(self, monitor.report({ hasHistory, hasEvents: hasHistory }));
-  await Promise.all(
-    others.map(async ({ name }, at) => {
-      const report = await ask(parts, name, { hasHistory, hasEvents: hasHistory && at === 0 });
-      if (report !== undefined) reports.add(name, report);
-    }),
-  );
+  function* addOwn(): Steps<void> {
+    yield* reports.add(self, yield* monitor.reporting({ hasHistory, hasEvents: hasHistory }));
+  }
+  // The reports are added one after another, the own one first, because some checks depend on their order.
+  let added = run(addOwn());
+  const asked = others.map(async ({ name }, at) => {
+    const report = await ask(parts, name, { hasHistory, hasEvents: hasHistory && at === 0 });
+    if (report !== undefined) await (added = added.then(() => run(reports.add(name, report))));
+  });
+  await Promise.all([added, ...asked]);
   const known = monitor.knowledge();
-  const overview = composeOverview(known, reports);
+  const overview = await run(composeOverview(known, reports));
   if (!hasHistory) return overview;
   const all = [...reports.byProcess.values()];
   const events = eventsOf(reports.byProcess.get(self)!, all, overview);

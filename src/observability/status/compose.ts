@@ -1,3 +1,4 @@
+import type { Steps } from '../../base/steps.ts';
 import type { Check, Verdict, Evidence } from './check.ts';
 import { unconfirmedCallCheck } from './checks/call-counts.ts';
 import { engineCheck } from './checks/engines.ts';
@@ -58,13 +59,19 @@ export const checks: readonly Check[] = [
 ];
 
 /** Builds the overview, without its history, from this peer's own knowledge and the reports of all processes. */
-export function composeOverview(known: LocalKnowledge, reports: Reports): Overview {
+export function* composeOverview(known: LocalKnowledge, reports: Reports): Steps<Overview> {
   const peers = judgePeers(known, reports);
   for (const check of checks) check.explain?.(reports);
-  const judged = judgeInstances(known, reports, peers);
+  const judged = yield* judgeInstances(known, reports, peers);
   const instances = judged.map(({ row }) => row);
   const total = Load.sum(reports.loads.values());
-  const { found, notes, sections } = runChecks({ known, reports, peers, instances: judged, total });
+  const { found, notes, sections } = yield* runChecks({
+    known,
+    reports,
+    peers,
+    instances: judged,
+    total,
+  });
   const { pools, trunks, engines, settings, floating, paths } = sections;
   const problems = (['critical', 'warning'] as const).flatMap((severity) =>
     found.filter((problem) => problem.severity === severity),
@@ -93,12 +100,15 @@ export function composeOverview(known: LocalKnowledge, reports: Reports): Overvi
 type Sections = Verdict &
   Required<Pick<Verdict, 'pools' | 'trunks' | 'engines' | 'settings' | 'paths'>>;
 
-function runChecks(evidence: Evidence): { found: Problem[]; notes: Note[]; sections: Sections } {
+function* runChecks(
+  evidence: Evidence,
+): Steps<{ found: Problem[]; notes: Note[]; sections: Sections }> {
   const found: Problem[] = [];
   const notes: Note[] = [];
   const settings = { differingKeys: [], notCompared: [] };
   const sections: Sections = { pools: [], trunks: [], engines: [], settings, paths: [] };
   for (const check of checks) {
+    yield;
     const verdict = check.judge(evidence, found);
     found.push(...(verdict.problems ?? []));
     notes.push(...(verdict.notes ?? []));

@@ -1,4 +1,5 @@
 import type { Unavailability } from '../../base/health.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { PeerReport, ProbeReport, ShardReport, TrafficRow } from './report.ts';
 import type { Traffic } from './shape.ts';
 import { requestKinds, Tally } from './tally.ts';
@@ -78,11 +79,14 @@ export class Reports {
   /** The number of traffic rows that were added. */
   rows = 0;
 
-  add(process: string, report: PeerReport): void {
+  *add(process: string, report: PeerReport): Steps<void> {
     this.byProcess.set(process, { ...report, traffic: [] });
-    this.#addTraffic(report);
-    this.#addResponses(report);
-    for (const [instance, calls] of report.calls) this.of(instance).calls += calls;
+    yield* this.#addTraffic(report);
+    yield* this.#addResponses(report);
+    for (const [instance, calls] of report.calls) {
+      this.of(instance).calls += calls;
+      yield;
+    }
     for (const [instance, count] of report.connections) this.of(instance).connections += count;
     for (const [instance, why] of report.unavailable)
       this.of(instance).unavailable.set(process, why);
@@ -99,16 +103,17 @@ export class Reports {
     return this.loads.getOrInsertComputed(instance, () => new Load());
   }
 
-  #addResponses({ probes = [], registers = [] }: PeerReport): void {
+  *#addResponses({ probes = [], registers = [] }: PeerReport): Steps<void> {
     for (const each of registers) this.of(each.instance).registers.push(each);
     for (const probe of probes) {
       const latest = this.of(probe.instance).probes;
       if (probe.ageMs < (latest.get(probe.protocol)?.ageMs ?? Infinity))
         latest.set(probe.protocol, probe);
+      yield;
     }
   }
 
-  #addTraffic({ traffic, trunkTraffic, spanMs }: PeerReport): void {
+  *#addTraffic({ traffic, trunkTraffic, spanMs }: PeerReport): Steps<void> {
     for (const [trunk, kind, row, own] of trunkTraffic) {
       const load = this.trunkLoads.getOrInsertComputed(trunk, () => new Load());
       load.tallies[kind].add(Tally.ofRow(row, own));
@@ -118,6 +123,7 @@ export class Reports {
       const load = this.of(instance);
       load.tallies[kind].add(Tally.ofRow(row, own));
       if (kind !== 'earlier-calls') load.requestsPerSecond += (row[0]! * 1_000) / spanMs;
+      yield;
     }
   }
 }

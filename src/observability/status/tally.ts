@@ -112,9 +112,10 @@ export class Tally {
   }
 
   #count({ counts, rejections, own }: ResponseStats): void {
-    for (const count of counts) this.requests += count;
-    addAll(this.statuses, [[0, counts[0]!], ...(rejections ?? [])]);
-    addAll(this.own, own ?? []);
+    this.requests += counts.reduce((sum, count) => sum + count);
+    if (counts[0]! > 0) addAll(this.statuses, [[0, counts[0]!]]);
+    if (rejections !== undefined) addAll(this.statuses, rejections);
+    if (own !== undefined) addAll(this.own, own);
   }
 
   #time({ counts, seconds }: Histogram): void {

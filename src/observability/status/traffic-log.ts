@@ -13,6 +13,8 @@ interface Sample {
 
 type TrafficReport = Pick<PeerReport, 'spanMs' | 'traffic' | 'failingForMs' | 'slowForMs'>;
 
+const noRequests = new Tally();
+
 /** Turns the ever-growing request counters of one process into recent traffic and a history of totals. */
 export class TrafficLog {
   /** The counts at the last reading. An instance that leaves and returns gets new statistics, and so starts at zero. */
@@ -31,13 +33,13 @@ export class TrafficLog {
   }
 
   /** Adds the requests since the last reading to the current sample. */
-  read(instances: ReadonlyMap<string, InstanceStats>): void {
+  read(instances: Iterable<readonly [string, InstanceStats]>): void {
     const { tallies } = this.#samples.at(-1)!;
     for (const [instance, stats] of instances) {
       const before = this.#read.getOrInsert(stats, {});
       for (const kind of requestKinds) {
         const tally = Tally.of(stats, kind);
-        const last = before[kind] ?? new Tally();
+        const last = before[kind] ?? noRequests;
         if (tally.requests === last.requests && tally.timed === last.timed) continue;
         before[kind] = tally;
         addTo(tallies[kind], instance, new Tally().add(tally).add(last, -1));

@@ -118,7 +118,7 @@ export const fullSource = {
 
 /** Returns the content that docs/reference/metrics.md must have. */
 export async function metricsReference(): Promise<string> {
-  const page = await createMetrics({ ...fullSource, counters: new Counters() }).page();
+  const page = (await createMetrics({ ...fullSource, counters: new Counters() }).page()).join('');
   const metrics = page.matchAll(
     /^# HELP sailring_(\w+) (.*)\n# TYPE \w+ (\w+)\n((?:sailring_.*\n)*)/gmu,
   );

@@ -6,8 +6,10 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { parse, stringify } from 'yaml';
 import type { PeerStatus } from '../../../src/host/admin/index.ts';
+import { adminLimits } from '../../../src/host/admin/limits.ts';
 import { createMetrics } from '../../../src/host/admin/metrics/metrics.ts';
 import { Counters } from '../../../src/base/counters.ts';
+import { lowerLimits } from '../../support/lower-limits.ts';
 import { findTool, requireTool } from '../../support/tools.ts';
 import { fullSource, metricsReference, referenceFile } from './metrics-reference.ts';
 
@@ -50,8 +52,30 @@ const fresh: PeerStatus = {
 function pageOf(counters: Counters, instances: readonly string[] = []): Promise<string> {
   const drain = (): void => undefined;
   const source = { status: () => fresh, counters, drain, undrain: drain, routes: [] };
-  return createMetrics({ ...source, instanceNames: () => instances }).page();
+  return createMetrics({ ...source, instanceNames: () => instances })
+    .page()
+    .then((pieces) => pieces.join(''));
 }
+
+it('renders the page of a large site in bounded pieces, and lets the event loop turn meanwhile', async (t) => {
+  lowerLimits(t, adminLimits, { sliceMs: 0 });
+  const counters = new Counters();
+  const names = Array.from({ length: 100 }, (_, at) => `server-${at}`);
+  for (const name of names) counters.requests.answers('sip', name, 'BYE').count(200, 1);
+  let turns = 0;
+  const turn = (): void => {
+    turns++;
+    next = setImmediate(turn);
+  };
+  let next = setImmediate(turn);
+  const source = { status: () => fresh, counters, instanceNames: () => names };
+  const pieces = await createMetrics(source).page();
+  clearImmediate(next);
+  assert.ok(turns > 2 * names.length, `${turns} turns`);
+  assert.ok(pieces.every(({ length }) => length < 2 * adminLimits.pieceCharacters));
+  const lines = pieces.join('').match(/^sailring_requests_total.*"BYE",status="2xx".* 1$/gmu);
+  assert.equal(lines?.length, names.length);
+});
 
 /** Series of the metrics page with their values. */
 async function series(counters: Counters): Promise<ReadonlyMap<string, string>> {
@@ -109,7 +133,9 @@ describe('the metrics of a peer that has just started', () => {
         status: () => ({ ...fresh, calls: 5 }),
         counters: new Counters(),
       };
-      const page = await createMetrics({ ...source, countedCalls: () => counted }).page();
+      const page = (await createMetrics({ ...source, countedCalls: () => counted }).page()).join(
+        '',
+      );
       return page.match(/^sailring_(?:instance_)?calls\b.*/gmu);
     };
     assert.deepEqual(await callLines([['peer-1', 5]]), [

@@ -90,7 +90,7 @@ describe('The status of pools', () => {
     counters.requests.answers('sip', 'a-1', 'INVITE').count(200);
     const ignore = (): void => undefined;
     const source = { status: () => status, counters, routes: [], drain: ignore, undrain: ignore };
-    const lines = (await createMetrics(source).page()).split('\n');
+    const lines = (await createMetrics(source).page()).join('').split('\n');
     const expected = [
       'sailring_instance_info{served_by="b-1",pool="b"} 1',
       'sailring_pool_instances_available{pool="b"} 0',

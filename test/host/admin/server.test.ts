@@ -82,6 +82,10 @@ class Source implements AdminSource {
     { method: 'DELETE', path: '/things/', serve: ({ rest }) => json(200, { gone: rest }) },
   ];
 
+  warnings(): Promise<readonly string[]> {
+    return Promise.resolve(status.warnings);
+  }
+
   status(): PeerStatus {
     return this.current;
   }

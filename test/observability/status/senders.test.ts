@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { atOnce } from '../../../src/base/steps.ts';
 import { Reports } from '../../../src/observability/status/reports.ts';
 import { withSenders } from '../../../src/observability/status/senders.ts';
 import { RequestCounts } from '../../../src/base/request-counts.ts';
@@ -29,7 +30,7 @@ function findingOf(traffic: readonly TrafficRow[]): string {
     traffic,
   };
   const reports = new Reports();
-  reports.add('p1', report as PeerReport);
+  atOnce(reports.add('p1', report as PeerReport));
   const load = reports.of('web');
   const { text, advice } = withSenders(failureOf(load)!, load, reports);
   return `${text}\n${advice}`;

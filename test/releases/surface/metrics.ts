@@ -25,7 +25,7 @@ export async function metricFacts(tree: string): Promise<string[]> {
   }
   counters.windows.set('sip', () => [{ instance: '', size: 0, waiting: 0 }]);
   const status = () => ({ ...fullSource.status(), trunks });
-  const page = await createMetrics({ ...fullSource, status, counters }).page();
+  const page = [await createMetrics({ ...fullSource, status, counters }).page()].flat().join('');
   const metrics = page.matchAll(/^# TYPE (sailring_\w+) (\w+)\n((?:sailring_.*\n)*)/gmu);
   return [...metrics].flatMap(([, name, type, samples = '']) => [
     `metric ${name!}: is a ${type!}`,

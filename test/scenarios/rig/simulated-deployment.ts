@@ -314,8 +314,8 @@ export class SimulatedDeployment implements Deployment {
 
   metrics(): Promise<string> {
     const others = new Set(this.servers.map(({ name }) => name));
-    const pages = this.site.cluster.running.map(
-      ({ counters }) => requestMetrics(counters, [], this.nowMs, others) + windowMetrics(counters),
+    const pages = this.site.cluster.running.map(({ counters }) =>
+      [...requestMetrics(counters, [], this.nowMs, others), windowMetrics(counters)].join(''),
     );
     return Promise.resolve(pages.join(''));
   }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { atOnce } from '../../../src/base/steps.ts';
 import { Ladder } from '../../../src/host/admin/ladder.ts';
 import { composeOverview } from '../../../src/observability/status/compose.ts';
 import { Reports } from '../../../src/observability/status/reports.ts';
@@ -280,16 +281,15 @@ describe('callDurationMs', () => {
     rig.expectEnd(dialogs);
     const reports = new Reports();
     const hops = rig.cluster.running.map(({ name, core }) => {
-      reports.add(name, core.monitor.report({ hasHistory: false, hasEvents: false }));
+      atOnce(reports.add(name, core.monitor.report({ hasHistory: false, hasEvents: false })));
       return { peer: name, ...core.trace!.hops({ calls: [callNamed(dialogs[0]!.callId)] }) };
     });
     assert.match(
       new Ladder().lines(hops).join('\n'),
       /BYE .*hang-up after the trunk's callDurationMs/u,
     );
-    const { notes = [], problems } = composeOverview(
-      rig.cluster.peer('p1').core.monitor.knowledge(),
-      reports,
+    const { notes = [], problems } = atOnce(
+      composeOverview(rig.cluster.peer('p1').core.monitor.knowledge(), reports),
     );
     assert.match(
       notes.map(({ text }) => text).join(),

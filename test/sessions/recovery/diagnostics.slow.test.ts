@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { atOnce } from '../../../src/base/steps.ts';
 import { Ladder } from '../../../src/host/admin/ladder.ts';
 import { composeOverview } from '../../../src/observability/status/compose.ts';
 import { Reports } from '../../../src/observability/status/reports.ts';
@@ -40,9 +41,9 @@ function overviewOf({ site: { cluster } }: RecoverySite, olderPeers = false): Ov
   for (const { name, core } of cluster.running) {
     const report = { ...core.monitor.report({ hasHistory: false, hasEvents: false }) };
     if (olderPeers) delete report.repairs;
-    reports.add(name, report);
+    atOnce(reports.add(name, report));
   }
-  return composeOverview(cluster.running[0]!.core.monitor.knowledge(), reports);
+  return atOnce(composeOverview(cluster.running[0]!.core.monitor.knowledge(), reports));
 }
 
 function notesOf(rig: RecoverySite): string[] {

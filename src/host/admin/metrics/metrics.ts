@@ -1,7 +1,10 @@
 import { Registry, collectDefaultMetrics } from 'prom-client';
 import type { Counters } from '../../../base/counters.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { featureDefinitions } from '../../features/index.ts';
+import { adminLimits } from '../limits.ts';
 import type { AdminSource } from '../status.ts';
+import { inSlices } from '../time-slices.ts';
 import { counterTexts } from './declared-counters.ts';
 import { httpWindowMetrics } from './http-window-metrics.ts';
 import { overviewMetrics } from './overview-metrics.ts';
@@ -18,7 +21,8 @@ import { metricText } from './text.ts';
 /** Renders `/metrics` in the Prometheus text format. */
 export interface Metrics {
   readonly contentType: string;
-  page(): Promise<string>;
+  /** Returns the page in pieces, each of which ends with a whole line. */
+  page(): Promise<readonly Buffer[]>;
 }
 
 /**
@@ -31,42 +35,52 @@ export function createMetrics(source: AdminSource): Metrics {
   collectDefaultMetrics({ register: registry });
   return {
     contentType: registry.contentType,
-    async page(): Promise<string> {
-      const { counters } = source;
-      const status = source.status();
-      const instances = status.members.filter(hasInstance).map(({ name }) => name);
-      const peers = status.members.filter(({ link }) => link === 'up' || link === 'down');
+    async page(): Promise<Buffer[]> {
       source.measureLinks?.();
-      return [
-        requestMetrics(
-          counters,
-          instances,
-          performance.now(),
-          new Set(source.instanceNames?.() ?? pooledInstances(status)),
-        ),
-        windowMetrics(counters),
-        linkMetrics(
-          counters,
-          peers.map(({ name }) => name),
-        ),
-        httpWindowMetrics(source.httpWindows?.() ?? []),
-        statusMetrics(status, Date.now()),
-        callMetrics(status, source.countedCalls?.() ?? [[status.name, status.calls]]),
-        splitMetrics(source.splits?.() ?? [], [...instances, ...(source.instanceNames?.() ?? [])]),
-        featureGauges(source),
-        counterMetrics(
-          counters,
-          status.members.map(({ name }) => name),
-        ),
-        await clusterMetrics(source),
-        await registry.metrics(),
-      ].join('');
+      const warnings = (await source.warnings?.()) ?? [];
+      const own = await inSlices(inPieces(ownMetrics(source, warnings.length)));
+      const cluster = overviewMetrics(await source.overview?.());
+      return [...own, Buffer.from(cluster + (await registry.metrics()))];
     },
   };
 }
 
-async function clusterMetrics(source: AdminSource): Promise<string> {
-  return overviewMetrics(await source.overview?.());
+/** Joins texts to pieces of a bounded size. With traffic to 1,000 instances, the page has more than 15 MB. */
+function* inPieces(texts: Iterable<string>): Steps<Buffer[]> {
+  const pieces: Buffer[] = [];
+  let piece = '';
+  for (const text of texts) {
+    piece += text;
+    if (piece.length >= adminLimits.pieceCharacters) {
+      pieces.push(Buffer.from(piece));
+      piece = '';
+    }
+    yield;
+  }
+  return [...pieces, Buffer.from(piece)];
+}
+
+function* ownMetrics(source: AdminSource, warningCount: number): Generator<string> {
+  const { counters } = source;
+  const status = source.status();
+  const instances = status.members.filter(hasInstance).map(({ name }) => name);
+  const peers = status.members.filter(({ link }) => link === 'up' || link === 'down');
+  const others = new Set(source.instanceNames?.() ?? pooledInstances(status));
+  yield* requestMetrics(counters, instances, performance.now(), others);
+  yield windowMetrics(counters);
+  yield linkMetrics(
+    counters,
+    peers.map(({ name }) => name),
+  );
+  yield httpWindowMetrics(source.httpWindows?.() ?? []);
+  yield* statusMetrics(status, warningCount, Date.now());
+  yield callMetrics(status, source.countedCalls?.() ?? [[status.name, status.calls]]);
+  yield splitMetrics(source.splits?.() ?? [], [...instances, ...(source.instanceNames?.() ?? [])]);
+  yield featureGauges(source);
+  yield counterMetrics(
+    counters,
+    status.members.map(({ name }) => name),
+  );
 }
 
 function featureGauges(source: AdminSource): string {

@@ -6,7 +6,7 @@ import {
 import type { Counters } from '../../../base/counters.ts';
 import { secondsBounds, type Histogram } from '../../../base/histogram.ts';
 import type { PathCounts } from '../../../base/request-counts.ts';
-import { metricText, type Labels, type Sample } from './text.ts';
+import { metricParts, metricText, type Labels, type Sample } from './text.ts';
 
 /** For each protocol, maps each class of response status codes to its index in the array of response counts. */
 const statuses: Readonly<Record<CountedProtocol, Readonly<Record<string, number>>>> = {
@@ -24,43 +24,41 @@ const protocols = ['sip', 'http'] as const;
  * @param nowMs the current time on the clock that times requests
  * @param others all further instances, such as remote servers, whose series are exported from their first request on
  */
-export function requestMetrics(
+export function* requestMetrics(
   { requests }: Counters,
   instances: readonly string[],
   nowMs: number,
   others?: ReadonlySet<string>,
-): string {
+): Generator<string> {
   const shown = [...requests.shown(instances, nowMs, others)];
   const served = shown.filter(([name]) => name !== 'none');
-  return [
-    metricText(
-      'counter',
-      'requests_total',
-      'Client requests received by this peer, by final response. status="none" means no response. served_by is the ' +
-        'last instance tried, or "none" if the peer responded itself. The responses of the routing script count only in ' +
-        'sailring_sip_refusals_total and sailring_script_http_responses_total.',
-      shown.flatMap(([name, answers]) => answerSamples(name, answers)),
-    ),
-    metricText(
-      'histogram',
-      'response_seconds',
-      'Time from a client request to the headers of its final response. For INVITE this includes ringing.',
-      served.flatMap(([name, answers]) => timeSamples(name, answers)),
-    ),
-    metricText(
-      'counter',
-      'deliveries_total',
-      'Requests delivered to the local instance (here), forwarded to another peer (to-peer), received from another ' +
-        'peer (from-peer) or sent to a remote server (to-server).',
-      protocols.flatMap((protocol) => waySamples(protocol, requests.paths[protocol])),
-    ),
-    metricText(
-      'counter',
-      'requests_uncounted_total',
-      'SIP requests missing from sailring_requests_total because too many were awaiting a response.',
-      [{ value: requests.uncounted }],
-    ),
-  ].join('');
+  yield* metricParts(
+    'counter',
+    'requests_total',
+    'Client requests received by this peer, by final response. status="none" means no response. served_by is the ' +
+      'last instance tried, or "none" if the peer responded itself. The responses of the routing script count only in ' +
+      'sailring_sip_refusals_total and sailring_script_http_responses_total.',
+    shown.values().map(([name, answers]) => answerSamples(name, answers)),
+  );
+  yield* metricParts(
+    'histogram',
+    'response_seconds',
+    'Time from a client request to the headers of its final response. For INVITE this includes ringing.',
+    served.values().map(([name, answers]) => timeSamples(name, answers)),
+  );
+  yield metricText(
+    'counter',
+    'deliveries_total',
+    'Requests delivered to the local instance (here), forwarded to another peer (to-peer), received from another ' +
+      'peer (from-peer) or sent to a remote server (to-server).',
+    protocols.flatMap((protocol) => waySamples(protocol, requests.paths[protocol])),
+  );
+  yield metricText(
+    'counter',
+    'requests_uncounted_total',
+    'SIP requests missing from sailring_requests_total because too many were awaiting a response.',
+    [{ value: requests.uncounted }],
+  );
 }
 
 /** Renders the overload window that this peer keeps for each instance. */

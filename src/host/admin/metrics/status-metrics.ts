@@ -7,16 +7,18 @@ import { outageCauses } from '../store-status.ts';
 import { metricText, type Sample } from './text.ts';
 
 /** Renders the peer's status as gauges. `nowMs` is Unix time in milliseconds. */
-export function statusMetrics(status: PeerStatus, nowMs: number): string {
-  return [
-    ...ownMetrics(status, nowMs),
-    ...storeMetrics(status),
-    ...clusterMetrics(status),
-    ...memberMetrics(status),
-    ...poolMetrics(status),
-    ...trunkMetrics(status),
-    ...engineMetrics(status),
-  ].join('');
+export function* statusMetrics(
+  status: PeerStatus,
+  warningCount: number,
+  nowMs: number,
+): Generator<string> {
+  yield* ownMetrics(status, warningCount, nowMs);
+  yield* storeMetrics(status);
+  yield* clusterMetrics(status);
+  yield* memberMetrics(status);
+  yield* poolMetrics(status);
+  yield* trunkMetrics(status);
+  yield* engineMetrics(status);
 }
 
 /** Renders the calls that this process counts. Other processes have copies of them, which a sum must not include. */
@@ -55,9 +57,9 @@ export function splitMetrics(splits: readonly Split[], instances: readonly strin
 const noSessions = { held: 0, copies: 0, uncopied: 0 };
 const unusedRoom = { fill: { sessions: 0, characters: 0 }, stranded: 0 };
 
-function ownMetrics(status: PeerStatus, nowMs: number): string[] {
+function ownMetrics(status: PeerStatus, warningCount: number, nowMs: number): string[] {
   const { state, exchanges = 0, keysInUse = 0, drain } = status;
-  const { certificates = [], warnings, sessions = noSessions, sessionRoom = unusedRoom } = status;
+  const { certificates = [], sessions = noSessions, sessionRoom = unusedRoom } = status;
   const isLeaving = state === 'draining' || state === 'disabled';
   return [
     gauge(
@@ -68,7 +70,7 @@ function ownMetrics(status: PeerStatus, nowMs: number): string[] {
     gauge(
       'warnings',
       'Number of problems that do not affect readiness. "sailring status" lists them.',
-      warnings.length,
+      warningCount,
     ),
     gauge('exchanges', 'Active HTTP requests and tunnels of the local instance.', exchanges),
     gauge(

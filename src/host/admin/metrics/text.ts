@@ -18,16 +18,32 @@ export function metricText(
   help: string,
   samples: readonly Sample[],
 ): string {
+  return [...metricParts(type, name, help, [samples])].join('');
+}
+
+/** Works like {@link metricText} for a metric with very many series, and renders one group of them at a time. */
+export function* metricParts(
+  type: 'counter' | 'gauge' | 'histogram',
+  name: string,
+  help: string,
+  groups: Iterable<readonly Sample[]>,
+): Generator<string> {
   const whole = `sailring_${name}`;
-  const lines = samples.map(
-    ({ labels = {}, value, suffix = '' }) => `${whole}${suffix}${labelText(labels)} ${value}\n`,
-  );
-  return `# HELP ${whole} ${help}\n# TYPE ${whole} ${type}\n${lines.join('')}\n`;
+  yield `# HELP ${whole} ${help}\n# TYPE ${whole} ${type}\n`;
+  for (const samples of groups)
+    yield samples
+      .map(
+        ({ labels = {}, value, suffix = '' }) => `${whole}${suffix}${labelText(labels)} ${value}\n`,
+      )
+      .join('');
+  yield '\n';
 }
 
 function labelText(labels: Labels): string {
-  const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value)}"`);
-  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
+  let text = '';
+  for (const name of Object.keys(labels))
+    text += `${text === '' ? '{' : ','}${name}="${escaped(labels[name]!)}"`;
+  return text === '' ? '' : `${text}}`;
 }
 
 function escaped(value: string): string {

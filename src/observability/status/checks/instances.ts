@@ -2,6 +2,7 @@ import type { Unavailability } from '../../../base/health.ts';
 import { formatHostPort } from '../../../base/network.ts';
 import { defaultPool } from '../../../base/pool.ts';
 import type { Server, ServerAddress } from '../../../base/server.ts';
+import { mapInSteps, type Steps } from '../../../base/steps.ts';
 import { isOptionalPool } from '../../../cluster/view/index.ts';
 import type { JudgedPeer, Check, JudgedInstance } from '../check.ts';
 import { failureOf, slownessOf } from '../judge-traffic.ts';
@@ -11,7 +12,13 @@ import { withSenders } from '../senders.ts';
 import type { InstanceOverview } from '../shape.ts';
 import { byName, conditionOf, findingText, namesText, type Finding } from '../words.ts';
 import { ownerOf, silentPeersOf, uncertaintyOf } from './call-counts.ts';
-import { rejectionFinding, RegisterLog, type Registrar } from './registrars.ts';
+import {
+  acceptingAmong,
+  rejectionFinding,
+  RegisterLog,
+  type Accepting,
+  type Registrar,
+} from './registrars.ts';
 import { strandedSessionsOf } from './sessions.ts';
 
 export const instanceCheck: Check = {
@@ -66,23 +73,30 @@ const causes: Readonly<Record<string, readonly [InstanceFinding['state'], string
 };
 
 /** Gives each instance one state, from its peer, its health checks and its traffic. */
-export function judgeInstances(
+export function* judgeInstances(
   known: LocalKnowledge,
   reports: Reports,
   peers: readonly JudgedPeer[],
-): JudgedInstance[] {
+): Steps<JudgedInstance[]> {
   const local = peers.flatMap((peer) => instanceOfPeer(peer, known));
   const remote = known.servers.map(instanceOfServer);
   const all = new Map([...local, ...remote].map((instance) => [instance.name, instance]));
-  return [...Map.groupBy(all.values(), ({ pool }) => pool)]
-    .sort(([one], [other]) => byName(one, other))
-    .flatMap(([, instances]) => {
-      const load = Load.sum(instances.map(({ name }) => reports.of(name)));
-      const pool = { load, registrars: instances.map(({ name }) => registrarOf(name, reports)) };
-      return instances
-        .sort((one, other) => byName(one.name, other.name))
-        .map((instance) => judge(instance, known, reports, pool));
-    });
+  const pools = [...Map.groupBy(all.values(), ({ pool }) => pool)].sort(([one], [other]) =>
+    byName(one, other),
+  );
+  const judged: JudgedInstance[][] = [];
+  for (const [, instances] of pools) {
+    yield;
+    const load = Load.sum(instances.map(({ name }) => reports.of(name)));
+    yield;
+    const accepting = acceptingAmong(instances.map(({ name }) => registrarOf(name, reports)));
+    yield;
+    instances.sort((one, other) => byName(one.name, other.name));
+    judged.push(
+      yield* mapInSteps(instances, (it) => judge(it, known, reports, { load, accepting })),
+    );
+  }
+  return judged.flat();
 }
 
 function instanceOfPeer(peer: JudgedPeer, known: LocalKnowledge): Instance[] {
@@ -111,7 +125,7 @@ function judge(
   instance: Instance,
   known: LocalKnowledge,
   reports: Reports,
-  pool: { readonly load: Load; readonly registrars: readonly Registrar[] },
+  pool: { readonly load: Load; readonly accepting: Accepting },
 ): JudgedInstance {
   const { name, weight, sip, http } = instance;
   const load = reports.of(name);
@@ -125,7 +139,7 @@ function judge(
       tolerated(checkFinding(instance, known, reports)),
       trafficFinding(load, pool.load, reports),
     ) ??
-    rejectionFinding(registrarOf(name, reports), pool.registrars) ??
+    rejectionFinding(registrarOf(name, reports), pool.accepting) ??
     upFinding(instance, known);
   const { oldestCalls = [], ...calls } = sharedCalls(instance, finding, known, reports);
   const strandedSessions = strandedSessionsOf(name, reports);

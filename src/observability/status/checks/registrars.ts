@@ -121,15 +121,24 @@ export interface Registrar {
 
 const forbidden = 403;
 
-/** @param pool all instances of the pool, which may include the judged one */
+/** The servers of a pool that accept each kind of request. They are found once, because every server is compared with them. */
+export interface Accepting {
+  readonly phones: readonly Registrar[];
+  readonly probes: readonly Registrar[];
+}
+
+export function acceptingAmong(pool: readonly Registrar[]): Accepting {
+  return { phones: pool.filter(acceptsPhones), probes: pool.filter(acceptsProbes) };
+}
+
 export function rejectionFinding(
   server: Registrar,
-  pool: readonly Registrar[],
+  accepting: Accepting,
 ): Finding<'failing'> | undefined {
-  const others = pool.filter((it) => it.load !== server.load);
-  const causes = [registerCause(server, others), probeCause(server, others)].flatMap(
-    (cause) => cause ?? [],
-  );
+  const causes = [
+    registerCause(server, hasOther(accepting.phones, server)),
+    probeCause(server, hasOther(accepting.probes, server)),
+  ].filter((cause) => cause !== undefined);
   if (causes.length === 0) return undefined;
   const contrast = hasTurned(server)
     ? 'although it used to accept them'
@@ -143,6 +152,10 @@ export function rejectionFinding(
   };
 }
 
+function hasOther(servers: readonly Registrar[], { load }: Registrar): boolean {
+  return servers.some((it) => it.load !== load);
+}
+
 /** Some servers respond to a wrong password with 403, so the rejections of a single user prove nothing. */
 function rejectsPhones(server: Registrar): boolean {
   const { count, userCount } = rejectedRegisters(server.load);
@@ -152,17 +165,17 @@ function rejectsPhones(server: Registrar): boolean {
   return userCount > 1 && count >= (server.phones === 0 ? rejectedRegistersMin : judgedRequestsMin);
 }
 
-function registerCause(server: Registrar, others: readonly Registrar[]): string | undefined {
-  const { count, status } = rejectedRegisters(server.load);
+function registerCause(server: Registrar, doOthersAccept: boolean): string | undefined {
   if (!rejectsPhones(server)) return undefined;
-  if (!hasTurned(server) && !others.some(acceptsPhones)) return undefined;
+  const { count, status } = rejectedRegisters(server.load);
+  if (!hasTurned(server) && !doOthersAccept) return undefined;
   return `the last ${count} REGISTERs with ${statusText(status)}`;
 }
 
-function probeCause(server: Registrar, others: readonly Registrar[]): string | undefined {
+function probeCause(server: Registrar, doOthersAccept: boolean): string | undefined {
   if (probeStatus(server) !== forbidden) return undefined;
   const isServing = rejectedRegisters(server.load).count === 0 && isInUse(server);
-  const isSuspect = hasTurned(server) || (!isServing && others.some(acceptsProbes));
+  const isSuspect = hasTurned(server) || (!isServing && doOthersAccept);
   return isSuspect ? `OPTIONS probes with ${statusText(forbidden)}` : undefined;
 }
 
@@ -214,8 +227,9 @@ function hasPhones({ load, phones }: Registrar): boolean {
 }
 
 function acceptsPhones(server: Registrar): boolean {
-  const { count } = rejectedRegisters(server.load);
-  return hasPhones(server) && count < registerLimits.rejectedRegistersMin;
+  return (
+    hasPhones(server) && rejectedRegisters(server.load).count < registerLimits.rejectedRegistersMin
+  );
 }
 
 /** Some products reject OPTIONS from any source, and serve their users nevertheless. */
