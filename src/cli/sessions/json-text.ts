@@ -9,8 +9,8 @@ export function jsonText(value: unknown): string {
   );
 }
 
-/** Only a number with this many digits, or with an exponent, can be too large for JavaScript. */
-const mayBeLarge = /\d{16}|\de/iu;
+/** Only a number with this many digits, or with an exponent, can be too large for JavaScript. It must stand where a value can begin, or most digests would match. */
+const mayBeLarge = /(?:^|[:,[])\s*-?(?:\d{16}|[\d.]+[eE])/u;
 
 /** Parses JSON that a person may have written. Throws instead of rounding a large number, such as an account's. */
 export function parseExactly(text: string, remedy: string): unknown {

@@ -65,8 +65,7 @@ export class DatabaseCatalog {
 
   /** Lists sessions in the order of their names. */
   async *pages({ prefix, hasData: needsData }: Selection): AsyncGenerator<Page> {
-    const { pageSessions, parallelSessions } = catalogLimits;
-    const size = needsData ? parallelSessions : pageSessions;
+    const size = catalogLimits.pageSessions;
     let rows: readonly NamedSession[] = [];
     do {
       rows = await this.#options.driver.list(prefix, rows.at(-1), size);
@@ -173,11 +172,14 @@ export class DatabaseCatalog {
   async *#load(rows: readonly NamedSession[]): AsyncGenerator<Page> {
     const { driver, unixMs } = this.#options;
     const rest = rows.map(({ key }) => ({ key, known: undefined, receipts: [] }));
+    let size = rest.length;
     while (rest.length > 0) {
-      const sessions = (await driver.load(rest)).map(({ snapshot = absent }, at) =>
+      const sessions = (await driver.load(rest.slice(0, size))).map(({ snapshot = absent }, at) =>
         dataOf(new DetachedEntries(rest[at]!.key, snapshot.entries), snapshot, unixMs()),
       );
       rest.splice(0, sessions.length);
+      // Large sessions cut a reply short, and the database may have read the following ones in vain.
+      size = 2 * sessions.length;
       yield* inPages(sessions.filter(hasData));
     }
   }
@@ -200,16 +202,19 @@ export class DatabaseCatalog {
     const { idleMs, unixMs } = this.#options;
     const names = new Set([...stored.entries.map(([entry]) => entry), ...entries.all.names()]);
     return {
-      ...{ key: entries.key, name, receipts: [], ...ageOfRow(entries.all, unixMs()) },
+      key: entries.key,
+      name,
+      receipts: [],
       from: stored.version,
       to: this.#newVersion(),
       changes: Array.from(names, (entry) => [entry, entries.get(entry) ?? null]),
+      ...ageOfRow(entries.all, unixMs()),
       ...scanTimesOf(entries, idleMs),
     };
   }
 
   #newVersion(): Version {
-    const word = (): string => Math.floor(this.#options.random() * 2 ** 48).toString(36);
+    const word = (): string => BigInt(Math.floor(this.#options.random() * 2 ** 48)).toString(36);
     return `${word()}.${word()}`;
   }
 }

@@ -6,7 +6,7 @@ export const catalogLimits = {
   pageCharacters: 524_288,
   /** The largest page, batch or line of an export file. It holds a full page and the largest session. */
   messageBytesMax: 16_777_216,
-  /** The number of sessions that are read from a database, or imported into memory, at a time. */
+  /** The number of sessions that are moved to another pool, or imported into memory, at a time. */
   parallelSessions: 100,
   /** The number of unfinished listings at one peer. Above it, the one that has waited longest is ended. */
   listingsMax: 1_024,

@@ -102,8 +102,8 @@ export function importData(
   unixMs: number,
 ): Outcome {
   const before = dataOf(entries, {}, unixMs);
-  const wanted = dataOf(entriesOf(data), {}, unixMs);
-  if (contentOf(before) === contentOf(wanted)) return 'same';
+  const wanted = unexpired(data, unixMs);
+  if (hasData(before) === hasData(wanted) && contentOf(before) === contentOf(wanted)) return 'same';
   if (hasData(before) && !mayOverwrite) return 'conflict';
   try {
     replaceData(entries, wanted);
@@ -128,7 +128,7 @@ export function importErrorOf(data: SessionData): string | undefined {
   if (alarms.length > alarmsPerSessionMax)
     return `the session has ${alarms.length} alarms; keep at most ${alarmsPerSessionMax}`;
   try {
-    entriesOf(data);
+    writeData(new DetachedEntries(digest), data);
     return undefined;
   } catch (error) {
     if (error instanceof RangeError) return error.message;
@@ -136,14 +136,32 @@ export function importErrorOf(data: SessionData): string | undefined {
   }
 }
 
-function entriesOf(data: SessionData): SessionEntries {
-  const entries = new DetachedEntries(data.digest);
-  replaceData(entries, data);
-  return entries;
+/** Returns the values and alarms that {@link dataOf} would read from a session with this data. */
+function unexpired({ digest, values = [], alarms = [] }: SessionData, unixMs: number): SessionData {
+  const byName = (one: { name: string }, other: { name: string }): number =>
+    one.name < other.name ? -1 : 1;
+  return {
+    digest,
+    values: values
+      .map(({ name, value, expiresUnixMs }) =>
+        expiresUnixMs === undefined
+          ? { name, value }
+          : { name, value, expiresUnixMs: Math.ceil(expiresUnixMs) },
+      )
+      .filter(({ expiresUnixMs = Infinity }) => expiresUnixMs > unixMs)
+      .sort(byName),
+    alarms: alarms
+      .map(({ name, atUnixMs, id, failures }) => ({ name, atUnixMs, id, failures }))
+      .sort(byName),
+  };
 }
 
 function replaceData(entries: SessionEntries, data: SessionData): void {
   clearData(entries);
+  writeData(entries, data);
+}
+
+function writeData(entries: SessionEntries, data: SessionData): void {
   for (const { name, value, expiresUnixMs } of data.values ?? [])
     writeValue(entries, name, JSON.stringify(value), expiresUnixMs);
   for (const { name, ...alarm } of data.alarms ?? []) writeAlarm(entries, name, alarm);

@@ -12,6 +12,8 @@ export const storeDriverLimits = {
   upgradeTimeoutMs: 600_000,
   /** An unused connection to PostgreSQL is closed after this time, before a firewall would silently drop it. */
   idleTimeoutMs: 30_000,
+  /** The number of sessions from which PostgreSQL writes an import's batch, or reads an export's, together instead of one by one. */
+  bulkSessionsMin: 32,
   /** The interval at which an operation tries again to get the write lock of a SQLite file. */
   lockPollMs: 1,
 } as const;

@@ -161,7 +161,10 @@ function commitRow(commit: Commit): object {
   const { key, name, from, to, changes, receipts, wakeUnixMs, isEmpty } = commit;
   const at = Math.floor(commit.atUnixMs);
   return {
-    ...{ key, from, to, at },
+    key,
+    from,
+    to,
+    at,
     name: name === undefined ? null : storedName(name),
     changes: changes.map(([entry, text]) => [quoted(entry), text]),
     receipts: receipts.map(quoted),

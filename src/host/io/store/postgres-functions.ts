@@ -1,4 +1,5 @@
 import { storeLimits } from '../../../sessions/store/limits.ts';
+import { storeDriverLimits } from './limits.ts';
 import { latestTag, poolsQuery, recordPoolQuery, tagOf } from './portable-sql.ts';
 import { storeFormat, storeRevision } from './store-connection.ts';
 
@@ -24,15 +25,19 @@ export const runFunction: string = named('run');
 
 export const hashOf = (text: string): string => `sha256(convert_to(${text}, 'UTF8'))`;
 
-/** A STABLE function sees the database as the statement that calls it does, so the version and the entries match. They have SQLite's order. */
+/** Builds the snapshot of a key from its row `stored`, which may be missing. The entries have SQLite's order. */
+const snapshotOf = (key: string): string =>
+  `json_build_object('version', coalesce(stored.version, ''), 'name', coalesce(stored.name, ''), 'entries',
+    ARRAY(SELECT ARRAY[e.name, e.value] FROM sailring_entries e WHERE e.key = ${key} ORDER BY e.name COLLATE "C"))`;
+
+/** A STABLE function sees the database as the statement that calls it does, so the version and the entries match. */
 const snapshot = `
 CREATE OR REPLACE FUNCTION ${named('snapshot')}(wanted text, known text) RETURNS json LANGUAGE plpgsql STABLE AS $$
 DECLARE stored sailring_sessions;
 BEGIN
   SELECT * INTO stored FROM sailring_sessions WHERE key = wanted;
   IF coalesce(stored.version, '') = known THEN RETURN NULL; END IF;
-  RETURN json_build_object('version', coalesce(stored.version, ''), 'name', coalesce(stored.name, ''), 'entries',
-    ARRAY(SELECT json_build_array(name, value) FROM sailring_entries WHERE key = wanted ORDER BY name COLLATE "C"));
+  RETURN ${snapshotOf('wanted')};
 END $$;`;
 
 const load = `
@@ -86,6 +91,29 @@ BEGIN
 END $$;`;
 
 /**
+ * Applies a large batch of first commits, such as an import, with one statement for each table. If a session has a row
+ * already, or a commit has a receipt, it changes nothing and returns false, and the commits are applied one by one.
+ */
+const create = `
+CREATE OR REPLACE FUNCTION ${named('create')}(batch jsonb) RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+  IF jsonb_array_length(batch) < ${storeDriverLimits.bulkSessionsMin} THEN RETURN false; END IF;
+  PERFORM FROM jsonb_array_elements(batch) c WHERE c->>'from' <> '' OR c->'receipts' <> '[]';
+  IF FOUND THEN RETURN false; END IF;
+  BEGIN
+    INSERT INTO sailring_sessions
+      SELECT c->>'key', coalesce(c->>'name', ''), c->>'to', (c->>'wakeAt')::bigint, (c->>'emptiedAt')::bigint
+      FROM jsonb_array_elements(batch) c;
+    INSERT INTO sailring_entries SELECT c->>'key', ${hashOf('change->>0')}, change->>0, change->>1
+      FROM jsonb_array_elements(batch) c, jsonb_array_elements(c->'changes') change WHERE change->>1 IS NOT NULL;
+    INSERT INTO sailring_idle SELECT c->>'key', ${tagOf("c->>'key'")}, (c->>'idleSince')::bigint
+      FROM jsonb_array_elements(batch) c WHERE c->>'idleSince' IS NOT NULL;
+    RETURN true;
+  EXCEPTION WHEN unique_violation THEN RETURN false;
+  END;
+END $$;`;
+
+/**
  * While a backend waits for a standby, it keeps the lock of this row. Retries then fail, and leave no further backend behind.
  * An operation takes this lock last, so that one which waits for a session's row does not block the others of its process.
  */
@@ -93,13 +121,22 @@ const count = (writer: string): string => `INSERT INTO sailring_writers AS w VAL
       ON CONFLICT (name) DO UPDATE SET count = w.count + 1`;
 
 /** The reply to a batch ends with the result that makes it reach its limit. */
-const batch = (
-  result: string,
-): string => `FOR item IN SELECT jsonb_array_elements(input->'batch') LOOP
+const collect = (rows: string, result: string): string => `FOR ${rows} LOOP
       results := array_append(results, ${result});
       bytes := bytes + coalesce(octet_length(results[cardinality(results)]::text), 0);
       EXIT WHEN bytes >= ${storeLimits.replyCharactersMax};
     END LOOP`;
+
+const batch = (result: string): string =>
+  collect("item IN SELECT jsonb_array_elements(input->'batch')", result);
+
+/** Loads many whole sessions, as for an export, with one query in place of two function calls for each. */
+const loadTogether = collect(
+  `loaded IN SELECT json_build_object('snapshot', ${snapshotOf("wanted->>'key'")}, 'present', '[]'::json)
+      FROM jsonb_array_elements(input->'batch') wanted
+      LEFT JOIN LATERAL (SELECT * FROM sailring_sessions WHERE key = wanted->>'key' LIMIT 1) stored ON true`,
+  'loaded',
+);
 
 /**
  * A connection keeps its plans, so one that was made for a small table must not scan or sort the table once it has grown.
@@ -109,7 +146,7 @@ const batch = (
 const run = `
 CREATE OR REPLACE FUNCTION ${runFunction}(lock_ms integer, operation text, input jsonb) RETURNS json LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off AS $$
-DECLARE actual integer; results json[] := '{}'; item jsonb; bytes bigint := 0; deleted bigint; more bigint;
+DECLARE actual integer; results json[] := '{}'; item jsonb; loaded json; bytes bigint := 0; deleted bigint; more bigint;
 BEGIN
   PERFORM set_config('lock_timeout', lock_ms::text, true), set_config('synchronous_commit', CASE
     WHEN operation NOT IN ('load', 'commit') THEN 'local'
@@ -120,7 +157,12 @@ BEGIN
   IF NOT EXISTS (SELECT FROM sailring_meta WHERE id = 'revision') THEN RAISE SQLSTATE '${revisionCode}'; END IF;
   CASE operation
   WHEN 'load' THEN
-    ${batch(`${named('load')}(item->>'key', item->>'known', item->'receipts')`)};
+    IF NOT input ? 'writer' AND jsonb_array_length(input->'batch') >= ${storeDriverLimits.bulkSessionsMin}
+        AND NOT EXISTS (SELECT FROM jsonb_array_elements(input->'batch') l WHERE l ? 'known' OR l->'receipts' <> '[]') THEN
+      ${loadTogether};
+    ELSE
+      ${batch(`${named('load')}(item->>'key', item->>'known', item->'receipts')`)};
+    END IF;
     IF input ? 'writer' AND current_setting('synchronous_standby_names') <> '' THEN
       IF input->'batch'->0->>'key' = '' OR EXISTS (SELECT FROM unnest(results) r WHERE r->'snapshot'->>'version' <> '') THEN
         ${count("(input->>'writer') || ' loads'")};
@@ -128,7 +170,11 @@ BEGIN
     END IF;
   WHEN 'commit' THEN
     IF input->'batch' = '[]' THEN LOCK sailring_sessions, sailring_entries, sailring_idle IN ROW EXCLUSIVE MODE; END IF;
-    ${batch(`${named('commit')}(item)`)};
+    IF ${named('create')}(input->'batch') THEN
+      results := array_fill(NULL::json, ARRAY[jsonb_array_length(input->'batch')]);
+    ELSE
+      ${batch(`${named('commit')}(item)`)};
+    END IF;
     ${count("input->>'writer'")};
   WHEN 'count' THEN
     RETURN to_json(coalesce((SELECT count FROM sailring_writers WHERE name = input->>'writer'), 0));
@@ -168,4 +214,4 @@ BEGIN
   RETURN to_json(results);
 END $$;`;
 
-export const functions: string = snapshot + load + commit + run;
+export const functions: string = snapshot + load + commit + create + run;

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { it, type TestContext } from 'node:test';
 import type { KeyDigest } from '../../../../src/base/key-digest.ts';
+import { storeDriverLimits } from '../../../../src/host/io/store/limits.ts';
 import { openStore, type StoreConnection } from '../../../../src/host/io/store/open-store.ts';
 import type { StoreOptions } from '../../../../src/host/io/store/store-connection.ts';
 import type {
@@ -119,6 +120,53 @@ export function driverContract(
     assert.deepEqual(await driver.commit([commitOf('a', '', 'x')]), [present]);
     const [loaded] = await driver.load([{ key: stale.key, known: undefined, receipts: ['r'] }]);
     assert.deepEqual(loaded, { snapshot: present, receipts: [] });
+  });
+
+  it('treats large batches of first commits and of loads like single ones, also if some meet a row', async (t) => {
+    const [together, alone] = [await fresh(t), await fresh(t)];
+    const batchOf = (prefix: string): Commit[] =>
+      Array.from({ length: storeDriverLimits.bulkSessionsMin }, (_, at) => {
+        const name = oddTexts[at % oddTexts.length]!;
+        return commitOf(`${prefix}${100 + at}`, '', `${prefix}v${at}`, {
+          name: at === 0 ? undefined : name,
+          changes:
+            at === 1
+              ? []
+              : [
+                  [name, `${at}`],
+                  ['gone', null],
+                ],
+          isEmpty: at === 1,
+          ...(at % 2 === 0 ? { wakeUnixMs: at } : { idleSinceUnixMs: at }),
+        });
+      });
+    const batches = [
+      batchOf('a'),
+      batchOf('a'),
+      [commitOf('a100', '', 'other'), ...batchOf('b')],
+      [...batchOf('c'), commitOf('c131', '', 'twice')],
+      [...batchOf('d'), commitOf('e', 'v', 'stale')],
+      [...batchOf('f'), commitOf('g', '', 'v', { receipts: ['r'] })],
+    ];
+    for (const batch of batches) {
+      const expected = [];
+      for (const commit of batch) expected.push(...(await alone.commit([commit])));
+      assert.deepEqual(await together.commit(batch), expected);
+    }
+    const contentOf = async (driver: StoreConnection): Promise<unknown[]> => [
+      await driver.load(
+        batches.flat().map(({ key }) => ({ key, known: undefined, receipts: ['r'] })),
+      ),
+      await driver.list('', undefined, 999),
+      await driver.due(999, undefined, 999),
+      await driver.idle('', 999, undefined, 999),
+      await driver.prune(9_000, 999),
+    ];
+    assert.deepEqual(await contentOf(together), await contentOf(alone));
+    const loads = batches.flat().map(({ key }) => ({ key, known: undefined, receipts: [] }));
+    const singly = [];
+    for (const load of loads) singly.push(...(await alone.load([load])));
+    assert.deepEqual(await together.load(loads), singly);
   });
 
   it('refuses a commit whose receipt an earlier one has stored', async (t) => {
