@@ -123,7 +123,6 @@ export function driverContract(
   });
 
   it('treats large batches of first commits and of loads like single ones, also if some meet a row', async (t) => {
-    const [together, alone] = [await fresh(t), await fresh(t)];
     const batchOf = (prefix: string): Commit[] =>
       Array.from({ length: storeDriverLimits.bulkSessionsMin }, (_, at) => {
         const name = oddTexts[at % oddTexts.length]!;
@@ -148,25 +147,25 @@ export function driverContract(
       [...batchOf('d'), commitOf('e', 'v', 'stale')],
       [...batchOf('f'), commitOf('g', '', 'v', { receipts: ['r'] })],
     ];
-    for (const batch of batches) {
-      const expected = [];
-      for (const commit of batch) expected.push(...(await alone.commit([commit])));
-      assert.deepEqual(await together.commit(batch), expected);
-    }
-    const contentOf = async (driver: StoreConnection): Promise<unknown[]> => [
-      await driver.load(
-        batches.flat().map(({ key }) => ({ key, known: undefined, receipts: ['r'] })),
-      ),
-      await driver.list('', undefined, 999),
-      await driver.due(999, undefined, 999),
-      await driver.idle('', 999, undefined, 999),
-      await driver.prune(9_000, 999),
-    ];
-    assert.deepEqual(await contentOf(together), await contentOf(alone));
     const loads = batches.flat().map(({ key }) => ({ key, known: undefined, receipts: [] }));
-    const singly = [];
-    for (const load of loads) singly.push(...(await alone.load([load])));
-    assert.deepEqual(await together.load(loads), singly);
+    const resultsOf = async (divide: <Item>(all: Item[]) => Item[][]): Promise<unknown[]> => {
+      const driver = await fresh(t);
+      const results: unknown[] = [];
+      for (const part of batches.flatMap(divide)) results.push(...(await driver.commit(part)));
+      for (const part of divide(loads)) results.push(...(await driver.load(part)));
+      return [
+        ...results,
+        await driver.load(loads.map((load) => ({ ...load, receipts: ['r'] }))),
+        await driver.list('', undefined, 999),
+        await driver.due(999, undefined, 999),
+        await driver.idle('', 999, undefined, 999),
+        await driver.prune(9_000, 999),
+      ];
+    };
+    assert.deepEqual(
+      await resultsOf((all) => [all]),
+      await resultsOf((all) => all.map((it) => [it])),
+    );
   });
 
   it('refuses a commit whose receipt an earlier one has stored', async (t) => {
