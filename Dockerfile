@@ -3,9 +3,9 @@ FROM node:26-slim AS build
 WORKDIR /opt/sailring
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
-COPY tsconfig.json tsconfig.build.json ./
+COPY tsconfig.json ./
 COPY src src
-RUN npx tsc -p tsconfig.build.json
+RUN npm run bundle
 
 FROM node:26-slim AS dependencies
 WORKDIR /opt/sailring

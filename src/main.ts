@@ -14,7 +14,11 @@ if (Number.parseInt(process.versions.node, 10) < nodeMajorLeast) {
   // A service manager may send SIGHUP right after the start. Ignore it instead of dying, since the file is yet to be
   // read.
   if (process.argv[2] === 'start' && !process.stderr.isTTY) process.on('SIGHUP', () => undefined);
-  import('./cli/program.ts')
+  import('./cli/compile-cache.ts')
+    .then(({ useCompileCache }) => {
+      useCompileCache();
+      return import('./cli/program.ts');
+    })
     .then(async ({ runProgram }) => {
       process.exitCode = await runProgram(process.argv.slice(2));
     })

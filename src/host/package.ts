@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-/** Resolves a path relative to the package root, which is two folders up in both the source and the build. */
+/** Resolves a path relative to the package root, which is two folders up both from `src/host/` and from `dist/chunks/`. */
 export function packageFile(path: string): string {
   return fileURLToPath(new URL(`../../${path}`, import.meta.url));
 }

@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Logger } from 'pino';
@@ -344,6 +345,8 @@ async function startUnless(
   });
   try {
     const { startPeer } = await import('../../host/peer/peer.ts');
+    // Node would write its cache only at an orderly exit. Writing it now delays no traffic.
+    flushCompileCache();
     return await Promise.race([startPeer(config, log, stopping.signal, read, outputs), ended]);
   } catch (error) {
     if (stopping.signal.aborted && error === stopping.signal.reason) return undefined;
