@@ -11,7 +11,9 @@ const root = join(import.meta.dirname, '../..');
 function folderIn(t: TestContext, parent: string): string {
   mkdirSync(parent, { recursive: true });
   const folder = mkdtempSync(join(parent, 'sailring-home-'));
-  t.after(() => rmSync(folder, { recursive: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true });
+  });
   return folder;
 }
 

@@ -74,12 +74,14 @@ export function* ownWarnings(known: LocalKnowledge, report: PeerReport): Steps<s
     .map(({ text, advice }) => (advice === undefined ? text : `${text}. ${advice}`));
 }
 
+const withoutPause: StepRunner = (steps) => Promise.resolve(atOnce(steps));
+
 async function gather(
   parts: OverviewParts,
   reports: Reports,
   hasHistory: boolean,
 ): Promise<Overview> {
-  const { monitor, run = (steps) => Promise.resolve(atOnce(steps)) } = parts;
+  const { monitor, run = withoutPause } = parts;
   const { self, members } = monitor.knowledge();
   // The peer that has run longest has the oldest events.
   const others = livingPeers(members)

@@ -19,6 +19,8 @@ import { adminLimits } from '../../../src/host/admin/limits.ts';
 import { AdminTokenFile } from '../../../src/host/peer/admin-token-file.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
 
+const warnings = ['b has a clock 20 s behind'];
+
 const status: PeerStatus = {
   name: 'peer-1',
   state: 'ready',
@@ -63,7 +65,6 @@ const status: PeerStatus = {
     },
   ],
   differences: [],
-  warnings: ['b has a clock 20 s behind'],
   addresses: { admin: '127.0.0.1:7948' },
 };
 
@@ -83,7 +84,7 @@ class Source implements AdminSource {
   ];
 
   warnings(): Promise<readonly string[]> {
-    return Promise.resolve(status.warnings);
+    return Promise.resolve(warnings);
   }
 
   status(): PeerStatus {
@@ -160,10 +161,7 @@ describe('the admin server', () => {
   it('is ready when the peer is', async (t) => {
     const { ask } = await setUp(t);
     const { status: code, body } = await ask('GET', '/readyz');
-    assert.deepEqual(
-      [code, JSON.parse(body)],
-      [200, { ready: true, reasons: [], warnings: status.warnings }],
-    );
+    assert.deepEqual([code, JSON.parse(body)], [200, { ready: true, reasons: [], warnings }]);
   });
 
   for (const state of ['joining', 'draining', 'disabled'] as const)
@@ -178,7 +176,7 @@ describe('the admin server', () => {
           {
             ready: false,
             reasons: [`the peer is ${state}`, 'the ring is empty'],
-            warnings: status.warnings,
+            warnings,
           },
         ],
       );
@@ -203,7 +201,7 @@ describe('the admin server', () => {
         {
           ready: false,
           reasons: ['its rules (BBBBBBBB) differ from those of the cluster (CCCCCCCC)'],
-          warnings: status.warnings,
+          warnings,
         },
       ],
     );

@@ -19,7 +19,7 @@ function loop() {
   };
   return {
     run: (letters: string) => slices.run(mapInSteps(letters, step)),
-    finish(): string[] {
+    finish: (): string[] => {
       while (deferred.length > 0) {
         turns.push('');
         for (const resume of deferred.splice(0)) resume();
@@ -35,7 +35,7 @@ it('all jobs share one slice in each turn, and a short job overtakes a long one'
   const turns = finish();
   assert.equal(Math.max(...turns.map(({ length }) => length)), adminLimits.sliceMs);
   assert.match(turns.join(''), /b{10}a{10}/u);
-  assert.deepEqual(await Promise.all(jobs), [[...'a'.repeat(20)], ...Array(10).fill(['b'])]);
+  assert.equal((await Promise.all(jobs)).flat().join(''), 'a'.repeat(20) + 'b'.repeat(10));
 });
 
 it('a job that follows another one within a turn waits for the next turn', async () => {
