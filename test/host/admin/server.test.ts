@@ -258,6 +258,7 @@ describe('the admin server', () => {
     assert.equal(answer.headers['cache-control'], 'no-store');
     assert.deepEqual(JSON.parse(answer.body), {
       ...status,
+      warnings,
       reasons: [],
       instances: [
         { name: 'peer-1', status: 'ready', weight: 1 },
