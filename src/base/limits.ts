@@ -9,6 +9,15 @@ export const keyLimits = {
   keyTextCharactersMax: 256,
 } as const;
 
+/** Limits of the conversion of telephone numbers. */
+export const numberLimits = {
+  /**
+   * The capacity of the cache of converted telephone numbers. The cache has two generations, each of this size. A number
+   * that has left it is converted again.
+   */
+  conversionsRemembered: 4_096,
+} as const;
+
 /** Limits of the table that tracks SIP requests until their final response, for the response metrics. */
 export const openRequestLimits = {
   /**

@@ -1,5 +1,8 @@
 import type { CountryCode, PhoneNumber } from 'libphonenumber-js/max';
-import { numberLibrary } from './number-library.ts';
+import { BoundedCache } from './bounded-cache.ts';
+import { numberLimits } from './limits.ts';
+import { numberLibrary, parseNumber } from './number-library.ts';
+import { own } from './own-text.ts';
 
 /*
  * Converts telephone numbers between E.164 and the formats that carriers expect. A text that is not certainly a full
@@ -21,6 +24,18 @@ export interface NumberPlan {
 /** The shortest full numbers have seven digits. The longest text is an international prefix and 15 digits (ITU-T E.164). */
 const fullNumber = /^\+?\d{7,20}$/u;
 
+/** A call repeats its numbers in several fields and messages. An empty text stands for "no full number". */
+const conversions = new BoundedCache<string>(numberLimits.conversionsRemembered);
+
+/** The digits that precede a number in one country. */
+interface Prefixes {
+  readonly callingCode: string;
+  readonly international: string | undefined;
+}
+
+/** Has at most one entry for each country that the library knows, because the library throws for any other. */
+const prefixesByCountry = new Map<CountryCode, Prefixes>();
+
 export function isCountry(code: string): code is CountryCode {
   return numberLibrary().isSupportedCountry(code);
 }
@@ -39,8 +54,20 @@ export function toE164(
   // RFC 3966 section 5.1.1: visual separators have no meaning.
   const digits = text.replaceAll(/[-.() ]/gu, '');
   if (!fullNumber.test(digits)) return undefined;
-  if (digits.startsWith('+')) return parse(digits)?.number ?? digits;
-  return withoutPlus(digits, country, expected === 'digits' || expected === 'e164')?.number;
+  if (digits.startsWith('+'))
+    return remembered(digits, () => parseNumber(digits)?.number ?? digits);
+  const isInternational = expected === 'digits' || expected === 'e164';
+  const e164 = remembered(
+    `${country}${isInternational ? '+' : ' '}${digits}`,
+    () => withoutPlus(digits, country, isInternational)?.number ?? '',
+  );
+  return e164 === '' ? undefined : e164;
+}
+
+function remembered(cacheKey: string, convert: () => string): string {
+  let result = conversions.get(cacheKey);
+  if (result === undefined) conversions.set(cacheKey, (result = own(convert())));
+  return result;
 }
 
 /** Reads digits as a national number, or as an international one that lacks its "+". */
@@ -49,27 +76,23 @@ function withoutPlus(
   country: CountryCode,
   isInternational: boolean,
 ): PhoneNumber | undefined {
-  const national = parse(digits, country);
-  const international = parse(`+${digits}`);
-  const readings =
-    isInternational && !isNorthAmerican(national, digits)
-      ? [international, national]
-      : [national, international];
-  const valid = readings.find((number) => number?.isValid() === true && isFull(number));
-  if (valid !== undefined) return valid;
+  const national = parseNumber(digits, country);
+  // Where area codes vary in length, a local number or a long extension may look like a number without its trunk prefix.
+  const isNational =
+    national?.isValid() === true && (digits.length >= 9 || isDialledAs(digits, national, country));
+  if (isNational && (!isInternational || isNorthAmerican(national, digits))) return national;
+  // No country code begins with 0, and the library is slow to reject one.
+  const international = digits.startsWith('0') ? undefined : parseNumber(`+${digits}`);
+  if (international?.isValid() === true) return international;
+  if (isNational) return national;
   // The library does not know the ranges that were opened after its release, or those that are reserved for tests.
   if (national?.isPossible() === true && isDialledAs(digits, national, country)) return national;
   return isInternational && international?.isPossible() === true ? international : undefined;
-
-  function isFull(number: PhoneNumber): boolean {
-    // Where area codes vary in length, a local number or a long extension may look like a number without its trunk prefix.
-    return number !== national || digits.length >= 9 || isDialledAs(digits, number, country);
-  }
 }
 
 /** North American carriers send domestic callers with ten digits, whatever format they want. */
-function isNorthAmerican(number: PhoneNumber | undefined, digits: string): boolean {
-  return number?.countryCallingCode === '1' && number.isValid() && number.nationalNumber === digits;
+function isNorthAmerican(number: PhoneNumber, digits: string): boolean {
+  return number.countryCallingCode === '1' && number.nationalNumber === digits;
 }
 
 /** Writes an E.164 number in a format. A number in another country has no national form, and gets the international one. */
@@ -77,36 +100,50 @@ export function fromE164(e164: string, country: CountryCode, format: NumberForma
   const digits = e164.slice(1);
   if (format === 'e164') return e164;
   if (format === 'digits') return digits;
-  const number = format === 'national' ? parse(e164) : undefined;
-  if (number?.countryCallingCode === numberLibrary().getCountryCallingCode(country))
-    return nationalDigits(number);
-  return (internationalPrefix(country) ?? '+') + digits;
+  const { callingCode, international = '+' } = prefixesOf(country);
+  // No country code is the start of another (ITU-T E.164).
+  const isDomestic = format === 'national' && digits.startsWith(callingCode);
+  const national = isDomestic ? remembered(`national ${e164}`, () => nationalDigits(e164)) : '';
+  return national || international + digits;
 }
 
 /** Returns the digits that precede a country code, or undefined if they depend on the carrier, as in Brazil. */
 export function internationalPrefix(country: CountryCode): string | undefined {
+  return prefixesOf(country).international;
+}
+
+export function callingCodeOf(country: CountryCode): string {
+  return prefixesOf(country).callingCode;
+}
+
+function prefixesOf(country: CountryCode): Prefixes {
+  return prefixesByCountry.getOrInsertComputed(country, lookUpPrefixes);
+}
+
+function lookUpPrefixes(country: CountryCode): Prefixes {
   const freephone = '80012345678';
-  // The type omits that the library has no result for such a country.
-  const dialled: string | undefined = parse(`+${freephone}`)?.format('IDD', {
+  // The type omits that the library has no result for a country with several international prefixes.
+  const dialled: string | undefined = parseNumber(`+${freephone}`)?.format('IDD', {
     fromCountry: country,
   });
-  return dialled?.replaceAll(/\D/gu, '').slice(0, -freephone.length);
+  return {
+    callingCode: numberLibrary().getCountryCallingCode(country),
+    international: dialled?.replaceAll(/\D/gu, '').slice(0, -freephone.length),
+  };
 }
 
 function isDialledAs(digits: string, number: PhoneNumber, country: CountryCode): boolean {
-  const forms = ['digits', 'national', 'international'] as const;
+  const forms = ['digits', 'international', 'national'] as const;
   return forms.some((format) => fromE164(number.number, country, format) === digits);
 }
 
-/** The library omits the trunk prefix of a number whose range it does not know, so that is taken from the country's plan. */
-function nationalDigits(number: PhoneNumber): string {
+/** Returns a number as people dial it within its country, or an empty text if the library cannot read it. */
+function nationalDigits(e164: string): string {
+  const number = parseNumber(e164);
+  if (number === undefined) return '';
   const digits = number.formatNational().replaceAll(/\D/gu, '');
-  if (number.isValid() || digits !== number.nationalNumber) return digits;
-  const hasZero = parse(`+${number.countryCallingCode}0${digits}`)?.number === number.number;
+  if (digits !== number.nationalNumber || number.isValid()) return digits;
+  // The library omits the trunk prefix of a number whose range it does not know, so that is taken from the country's plan.
+  const hasZero = parseNumber(`+${number.countryCallingCode}0${digits}`)?.number === number.number;
   return hasZero ? `0${digits}` : digits;
-}
-
-function parse(text: string, defaultCountry?: CountryCode): PhoneNumber | undefined {
-  const options = { extract: false, ...(defaultCountry && { defaultCountry }) };
-  return numberLibrary().parsePhoneNumberFromString(text, options);
 }

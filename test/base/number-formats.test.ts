@@ -1,9 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
-import { getExampleNumber, getCountries } from 'libphonenumber-js/max';
+import { getExampleNumber, getCountries, type CountryCode } from 'libphonenumber-js/max';
 import examples from 'libphonenumber-js/mobile/examples';
-import { fromE164, numberFormats, toE164 } from '../../src/base/number-formats.ts';
+import { numberLimits } from '../../src/base/limits.ts';
+import {
+  fromE164,
+  internationalPrefix,
+  numberFormats,
+  toE164,
+} from '../../src/base/number-formats.ts';
+import * as reference from './number-formats-reference.ts';
 
 describe('toE164', () => {
   for (const [text, country, expected, result] of [
@@ -86,5 +93,56 @@ describe('fromE164', () => {
           assert.equal(toE164(text, country, format), number, `${text} in ${country}`);
       }
     }
+  });
+});
+
+describe("the conversions beside the library's plain calls", () => {
+  function assertSame(text: string, country: CountryCode): void {
+    for (const format of numberFormats) {
+      const label = `${text} in ${country} as ${format}`;
+      const e164 = reference.toE164(text, country, format);
+      assert.equal(toE164(text, country, format), e164, label);
+      if (e164 === undefined) continue;
+      assert.equal(
+        fromE164(e164, country, format),
+        reference.fromE164(e164, country, format),
+        label,
+      );
+    }
+  }
+
+  it('have the same international prefix for every country', () => {
+    for (const country of getCountries())
+      assert.equal(internationalPrefix(country), reference.internationalPrefix(country), country);
+  });
+
+  it('agree on valid and damaged numbers in every form, at home and abroad', async () => {
+    const countries = fc.constantFrom(...getCountries());
+    const damage = fc.tuple(fc.nat(12), fc.nat(3), fc.stringMatching(/^\d{0,3}$/u));
+    await fc.assert(
+      fc.property(countries, countries, damage, (home, other, [at, length, inserted]) => {
+        const { countryCallingCode: code, nationalNumber } = getExampleNumber(home, examples)!;
+        const digits = [...nationalNumber].toSpliced(at, length, inserted).join('');
+        const abroad = reference.internationalPrefix(other) ?? '00';
+        // The same text is read in two countries, so that a cache must keep them apart.
+        for (const start of ['', '0', code, `+${code}`, `+${code}0`, abroad + code])
+          for (const country of [home, other]) assertSame(start + digits, country);
+      }),
+      { numRuns: 250 },
+    );
+  });
+
+  it('agree on arbitrary digits', async () => {
+    const countries = fc.constantFrom<CountryCode>('DE', 'GB', 'US', 'IT', 'BR', 'AR', 'RU', 'AG');
+    await fc.assert(fc.property(fc.stringMatching(/^\+?\d{6,21}$/u), countries, assertSame), {
+      numRuns: 500,
+    });
+  });
+
+  it('agree on a number that has left the cache', () => {
+    assertSame('03023125000', 'DE');
+    for (let count = 0; count <= 2 * numberLimits.conversionsRemembered; count++)
+      toE164(`+4930${23_000_000 + count}`, 'DE', 'e164');
+    assertSame('03023125000', 'DE');
   });
 });

@@ -1,11 +1,12 @@
 import {
+  callingCodeOf,
   fromE164,
   internationalPrefix,
   toE164,
   type NumberFormat,
   type NumberPlan,
 } from '../../../../base/number-formats.ts';
-import { numberLibrary } from '../../../../base/number-library.ts';
+import { parseNumber } from '../../../../base/number-library.ts';
 import { percentDecoded } from '../../../../base/unicode.ts';
 import {
   HeaderId,
@@ -59,14 +60,22 @@ interface PartyValue {
   readonly range: [start: number, end: number];
 }
 
-function* partiesIn(message: SipMessage, { sources }: Trunk): Iterable<PartyValue> {
+const partyEntries = Object.entries(partyFields);
+const redirectionEntries = Object.entries(redirectionFields);
+
+function partiesIn(message: SipMessage, { sources }: Trunk): PartyValue[] {
   // Without sources, the call to the new Contact would not belong to the trunk, and would keep a converted number.
   const isRedirection = message.status >= 300 && message.status < 400 && sources.length > 0;
-  const fields = Object.entries(isRedirection ? redirectionFields : partyFields);
-  for (let line = 0; line < message.lineCount; line++)
-    for (const [field, formatKey] of fields)
+  const values: PartyValue[] = [];
+  for (let line = 0; line < message.lineCount; line++) {
+    // Of the headers that the parser knows, only Contact can be such a field.
+    const id = message.idOfLine(line);
+    if (id !== HeaderId.other && !(isRedirection && id === HeaderId.contact)) continue;
+    for (const [field, formatKey] of isRedirection ? redirectionEntries : partyEntries)
       if (isHeaderNamed(message.text, message.lineStart(line), field))
-        for (const range of valuesIn(message, line)) yield { field, formatKey, range };
+        for (const range of valuesIn(message, line)) values.push({ field, formatKey, range });
+  }
+  return values;
 }
 
 /** Whether a transfer leads to a host outside the call, which does not share the trunk's number format. */
@@ -125,7 +134,7 @@ export function incomingCallee(user: UserPart | undefined, trunk: Trunk): string
   if (lacksPrefix(dialled, incomingPrefix)) return whole;
   const rest = converted({ ...user, text }, trunk, 'in', format) || text;
   // To often lacks the prefix, and its number may begin with the same digits.
-  const { isValidPhoneNumber: isValid } = numberLibrary();
+  const isValid = (number: string): boolean => parseNumber(number)?.isValid() === true;
   return isValid(whole) && !isValid(rest) ? whole : rest;
 }
 
@@ -134,7 +143,7 @@ function beginsFullNumbers(prefix: string, country: NumberPlan['country']): bool
   const international = internationalPrefix(country);
   // Where each carrier has its own international prefix, `prefix` holds that.
   if (international === undefined ? prefix.startsWith('0') : prefix === international) return true;
-  return prefix === numberLibrary().getCountryCallingCode(country);
+  return prefix === callingCodeOf(country);
 }
 
 /** Whether a user is a number to which its sender has not added the prefix. The 9 of 911 is not a prefix. */
@@ -172,7 +181,9 @@ function isAccount({ text }: UserPart, { credentials, register }: Trunk): boolea
 
 /** Returns the unescaped number, after the country code of its `phone-context`. A short number has no global form. */
 function numberIn({ text }: UserPart): string {
-  const [number = '', context = ''] = percentDecoded(text).split(/;phone-context=/iu);
+  const decoded = percentDecoded(text);
+  if (!decoded.includes(';')) return decoded;
+  const [number = '', context = ''] = decoded.split(/;phone-context=/iu);
   const isLocal = context.startsWith('+') && !number.startsWith('+') && number.length >= 7;
   return isLocal ? context + number : number;
 }
