@@ -1,6 +1,5 @@
 import {
   hash64,
-  uriParameter,
   viaParameter,
   type Edits,
   type SipMessage,
@@ -42,7 +41,8 @@ export interface DialogTranslation {
   readonly contact: string;
 }
 
-const fieldPattern = /^[\w+%().*'#!~&$;=:[\]-]{0,300}$/u;
+const fieldSyntax = String.raw`[\w+%().*'#!~&$;=:[\]-]{0,300}`;
+const fieldsPattern = new RegExp(`^${fieldSyntax}(?: ${fieldSyntax})*$`, 'u');
 
 export function tagHash(tag = ''): string {
   return hash64(tag).slice(-5);
@@ -101,12 +101,22 @@ export function translationParameterIn(text: string): string {
 /** Reads the translations in the cluster's Routes of an in-dialog request. */
 export function readDialogTranslations({ message, recognised }: SipRequest): DialogTranslation[] {
   if (message.toTag === undefined) return [];
+  const uris = recognised.removed.map(({ text }) => text);
   // A strict router moves our Route into the Request-URI (RFC 3261 section 16.4).
-  const strict = recognised.requestUri === undefined ? [] : [message.requestUri];
-  const texts = [...strict, ...recognised.removed.map(({ text }) => text)].flatMap(
-    (text) => uriParameter(translationParameterIn(text), 'tr')?.split('.') ?? [],
-  );
-  return [...new Set(texts)].flatMap((text) => unpackDialog(text) ?? []);
+  if (recognised.requestUri !== undefined) uris.unshift(message.requestUri);
+  const texts = new Set<string>();
+  for (const uri of uris)
+    for (const text of translationParameterIn(uri).slice(';tr='.length).split('.')) texts.add(text);
+  texts.delete('');
+  return [...texts].map(dialogIn).filter((dialog) => dialog !== undefined);
+}
+
+/** Only the last translation is cached, because one request needs it several times and each call has another. */
+let last: { readonly text: string; readonly dialog: DialogTranslation | undefined } | undefined;
+
+function dialogIn(text: string): DialogTranslation | undefined {
+  if (last?.text !== text) last = { text, dialog: unpackDialog(text) };
+  return last.dialog;
 }
 
 /**
@@ -166,6 +176,6 @@ function pack(fields: readonly string[]): string {
 }
 
 function unpack(text: string): string[] | undefined {
-  const fields = Buffer.from(text, 'base64url').toString('latin1').split(' ');
-  return text !== '' && fields.every((field) => fieldPattern.test(field)) ? fields : undefined;
+  const fields = Buffer.from(text, 'base64url').toString('latin1');
+  return text !== '' && fieldsPattern.test(fields) ? fields.split(' ') : undefined;
 }

@@ -12,6 +12,7 @@ import {
   setPart,
   userIn,
   type Name,
+  type WrittenName,
 } from './user-parts.ts';
 import { removesHeader } from '../trunk-headers.ts';
 
@@ -42,7 +43,7 @@ export function translateIncoming(edits: Edits, message: SipMessage, trunk: Trun
   rename(edits, message, target, { user: called, host: '' });
   convertFields(edits, message, trunk, 'in');
   const partyOf = (range: Range, user: string): Party => {
-    const [outside, inside] = change(edits, message, range, { user, host: '' });
+    const [outside, inside] = change(edits, nameIn(message, range), { user, host: '' });
     return [inside, outside];
   };
   return { caller: partyOf(from, caller), callee: partyOf(to, userOf(to)) };
@@ -77,13 +78,12 @@ export function translateOutgoing(
   return {
     caller: change(
       edits,
-      message,
-      from,
+      nameIn(message, from),
       isDialling
         ? asAccount(edits, message, own, trunk, isUnverified)
         : { ...own, host: hiddenHost ?? own.host },
     ),
-    callee: change(edits, message, to, nameOf(to, format, routedHost)),
+    callee: change(edits, nameIn(message, to), nameOf(to, format, routedHost)),
   };
 }
 
@@ -131,19 +131,14 @@ function rangesOf(message: SipMessage): [target: Range, from: Range, to: Range] 
 }
 
 /** Renames a URI, and returns the parts that have changed, before and after. */
-function change(
-  edits: Edits,
-  message: SipMessage,
-  range: Range,
-  wanted: Name,
-): readonly [Name, Name] {
-  const written = nameIn(message, range);
+function change(edits: Edits, written: WrittenName, wanted: Name): readonly [Name, Name] {
   const changed = (name: Name): Name => ({
     user: [written.user, ''].includes(wanted.user) ? '' : name.user,
     host: [written.host, ''].includes(wanted.host) ? '' : name.host,
   });
-  rename(edits, message, range, changed(wanted));
-  return [changed(written), changed(wanted)];
+  const after = changed(wanted);
+  written.replace(edits, after);
+  return [changed(written), after];
 }
 
 /**
@@ -157,8 +152,7 @@ export function swapParty(
   [old, wanted]: Party,
 ): Name {
   if (wanted.user === '' && wanted.host === '') return noName;
-  const range = rangeOf(message, id);
-  const written = nameIn(message, range);
+  const written = nameIn(message, rangeOf(message, id));
   const partOf = (part: keyof Name): string => (written[part] === old[part] ? wanted[part] : '');
-  return change(edits, message, range, { user: partOf('user'), host: partOf('host') })[0];
+  return change(edits, written, { user: partOf('user'), host: partOf('host') })[0];
 }

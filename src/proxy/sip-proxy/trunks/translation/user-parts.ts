@@ -34,10 +34,10 @@ const namePattern = new RegExp(String.raw`^(${beforeUri})(\w+:(?:[^@>\s]*@)?[^;?
 
 /** Finds the user in a URI, or in a header value with one URI, that lies between two offsets of a message. */
 export function userIn({ text }: SipMessage, from: number, to: number): UserPart | undefined {
-  const [, before, tel, user] = userPattern.exec(text.slice(from, to)) ?? [];
-  if (before === undefined || user === undefined) return undefined;
-  const start = from + before.length;
-  return { text: user, start, end: start + user.length, isTel: tel !== undefined };
+  const match = userPattern.exec(text.slice(from, to));
+  if (match === null) return undefined;
+  const [start, end] = [from + match[1]!.length, from + match[0].length];
+  return { text: match[3]!, start, end, isTel: match[2] !== undefined };
 }
 
 export function hostIn(message: SipMessage, from: number, to: number): Part | undefined {
@@ -51,9 +51,9 @@ export function isSameHost(hostPort = '', other = ''): boolean {
 }
 
 function partIn(pattern: RegExp, message: SipMessage, from: number, to: number): Part | undefined {
-  const [, before, text] = pattern.exec(message.text.slice(from, to)) ?? [];
-  if (before === undefined || text === undefined) return undefined;
-  return { text, start: from + before.length, end: from + before.length + text.length };
+  const match = pattern.exec(message.text.slice(from, to));
+  if (match === null) return undefined;
+  return { text: match[2]!, start: from + match[1]!.length, end: from + match[0].length };
 }
 
 /** Returns the range of the value of From or To, which is empty if the header is missing. */
@@ -62,28 +62,49 @@ export function rangeOf(message: SipMessage, id: HeaderId): [from: number, to: n
   return line < 0 ? [0, 0] : [message.valueStart(line), message.valueEnd(line)];
 }
 
-export function nameIn(message: SipMessage, [from, to]: readonly [number, number]): Name {
-  return {
-    user: userIn(message, from, to)?.text ?? '',
-    host: hostIn(message, from, to)?.text ?? '',
-  };
+/** The user and the host of a URI, which are found once and can then be read and replaced. */
+export class WrittenName implements Name {
+  readonly user: string;
+  readonly host: string;
+  readonly #message: SipMessage;
+  readonly #range: readonly [number, number];
+  readonly #user: UserPart | undefined;
+  readonly #host: Part | undefined;
+
+  constructor(message: SipMessage, range: readonly [number, number]) {
+    this.#message = message;
+    this.#range = range;
+    this.#user = userIn(message, range[0], range[1]);
+    this.#host = hostIn(message, range[0], range[1]);
+    this.user = this.#user?.text ?? '';
+    this.host = this.#host?.text ?? '';
+  }
+
+  /** Replaces the user and the host. If the URI lacks one of them and both are known, it is written anew. */
+  replace(edits: Edits, name: Name): void {
+    if (name.user === '' && name.host === '') return;
+    const [user, host] = [name.user || this.user, name.host || this.host];
+    if ((this.user === '' || this.host === '') && user !== '' && host !== '') {
+      const whole = partIn(namePattern, this.#message, ...this.#range);
+      return setPart(edits, whole, `sip:${user}@${host}`);
+    }
+    setPart(edits, this.#user, name.user);
+    setPart(edits, this.#host, name.host);
+  }
 }
 
-/** Replaces the user and the host of a URI. If it lacks one of them and both are known, it is written anew. */
+export function nameIn(message: SipMessage, range: readonly [number, number]): WrittenName {
+  return new WrittenName(message, range);
+}
+
+/** Replaces the user and the host of a URI, and does not search for them if the name is empty. */
 export function rename(
   edits: Edits,
   message: SipMessage,
-  [from, to]: readonly [number, number],
+  range: readonly [number, number],
   name: Name,
 ): void {
-  if (name.user === '' && name.host === '') return;
-  const [user, host] = [userIn(message, from, to), hostIn(message, from, to)];
-  const written = nameIn(message, [from, to]);
-  const whole = [name.user || written.user, name.host || written.host];
-  if ((user === undefined || host === undefined) && !whole.includes(''))
-    return setPart(edits, partIn(namePattern, message, from, to), `sip:${whole.join('@')}`);
-  setPart(edits, user, name.user);
-  setPart(edits, host, name.host);
+  if (name.user !== '' || name.host !== '') nameIn(message, range).replace(edits, name);
 }
 
 /** Replaces a part, unless the text is empty or the same. */
