@@ -30,6 +30,7 @@ export class Pattern {
   readonly prefix: string;
   /** The group that is the value. Group 0 is the whole match. */
   readonly groupNumber: 0 | 1;
+  #hasJustMatched = false;
 
   private constructor(expression: RE2JS, writtenExpression: RE2JS, prefix: string) {
     this.expression = expression;
@@ -123,13 +124,14 @@ export class Pattern {
   }
 
   #groupIn(text: string, expression: RE2JS): string | null {
-    // Testing for a match first is many times cheaper than extracting the capturing groups, and most rules do not
-    // match.
-    if (!expression.test(text)) return null;
-    const matcher = expression.matcher(text);
-    if (!matcher.find()) return null;
-    const group = matcher.group(this.groupNumber);
-    return group === null || group === '' ? null : group;
+    // A test is many times cheaper than extracting the groups, and most rules do not match. A rule that has just matched
+    // will probably match again, and the test would then only repeat the work.
+    if (!this.#hasJustMatched && !expression.test(text)) return null;
+    // A `Matcher` would scan the text twice, first for the match and then for its groups.
+    const groups = expression.re2().findSubmatch(text) as (string | null)[] | null;
+    this.#hasJustMatched = groups !== null;
+    const group = groups?.[this.groupNumber] ?? '';
+    return group === '' ? null : group;
   }
 }
 
