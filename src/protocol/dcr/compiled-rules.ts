@@ -300,8 +300,9 @@ class Tracer {
 
   /** Wraps an element's closure so that its steps are recorded. */
   element<Subject>(position: ElementPosition, depth: number, read: Read<Subject>): Read<Subject> {
+    const { line, column, element } = position;
     return (subject) => {
-      const step: OpenStep = { ...position, depth, value: null };
+      const step: OpenStep = { line, column, element, depth, value: null };
       this.#steps.push(step);
       const value = read(subject);
       step.value = value ?? null;

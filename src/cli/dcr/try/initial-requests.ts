@@ -28,7 +28,7 @@ export class InitialRequests implements TrafficSink {
   }
 
   request(input: Recorded, place: Place): void {
-    const recorded = { ...input, listener: this.#listener };
+    const recorded = this.#listener === undefined ? input : { ...input, listener: this.#listener };
     if (recorded.protocol === 'sip') this.#sip(recorded, place);
     else this.#http(recorded, place);
   }

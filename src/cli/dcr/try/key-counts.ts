@@ -1,5 +1,4 @@
-import type { KeyDigest } from '../../../base/key-digest.ts';
-import { hashOfDigest } from '../../../protocol/ring/index.ts';
+import { hashOfTexts } from '../../../protocol/sip/index.ts';
 import { tryLimits } from './limits.ts';
 import { shortened } from './shortened.ts';
 
@@ -14,7 +13,7 @@ export interface KeySummary {
   readonly largest: readonly { key: string; requests: number; sip: number; http: number }[];
 }
 
-/** A slot has two words of the key's digest, and then the number of requests of each protocol. */
+/** A slot has two words of the key's hash, and then the number of requests of each protocol. */
 const slotWords = 4;
 const countAt = { sip: 2, http: 3 } as const;
 
@@ -23,21 +22,26 @@ const countAt = { sip: 2, http: 3 } as const;
  * is enough, because a key can become one of the largest only while one of its requests is being counted.
  */
 export class KeyCounts {
-  readonly #table = new Uint32Array(2 * tryLimits.keysMax * slotWords);
+  /** The slots are assigned in order, so that few keys touch little memory. Slot 0 stays unused. */
+  readonly #table = new Uint32Array((tryLimits.keysMax + 1) * slotWords);
+  /** The slots by the hash of their keys, and 0 at a free place. */
+  readonly #index = new Uint32Array(2 * tryLimits.keysMax);
   readonly #totals = { distinct: 0, sip: 0, http: 0, uncountedRequests: 0 };
   /** The largest keys in descending order. */
   readonly #largest: { readonly slot: number; readonly key: string }[] = [];
 
-  add(key: string, digest: KeyDigest, protocol: 'sip' | 'http'): void {
-    const slot = this.#slotOf(digest);
+  /** Counts a request, and returns the number of its key, from 1 to `keysMax`, or undefined for a key beyond that limit. */
+  add(key: string, protocol: 'sip' | 'http'): number | undefined {
+    const slot = this.#slotOf(key);
     if (slot === undefined) {
       this.#totals.uncountedRequests += 1;
-      return;
+      return undefined;
     }
     const at = slot + countAt[protocol];
     if (this.#table[at] === 0) this.#totals[protocol] += 1;
     this.#table[at]! += 1;
     this.#rank(slot, key);
+    return slot / slotWords;
   }
 
   summary(): KeySummary {
@@ -55,28 +59,30 @@ export class KeyCounts {
     return this.#table[slot + countAt.sip]! + this.#table[slot + countAt.http]!;
   }
 
-  /** Finds or assigns a slot by linear probing. The table is at most half full, so the search is short. */
-  #slotOf(digest: KeyDigest): number | undefined {
-    const table = this.#table;
-    const bytes = Buffer.from(hashOfDigest(digest), 'base64url');
-    const high = bytes.readUInt32LE(0);
-    const low = bytes.readUInt32LE(4);
-    let slot = (bytes.readUInt32LE(8) * slotWords) % table.length;
-    while (this.#requests(slot) > 0) {
+  /** Finds or assigns a slot by linear probing. The index is at most half full, so the search is short. */
+  #slotOf(key: string): number | undefined {
+    const [table, index] = [this.#table, this.#index];
+    const hash = hashOfTexts([key]);
+    const [high, low] = [hash.high >>> 0, hash.low >>> 0];
+    let at = high % index.length;
+    for (; index[at] !== 0; at = (at + 1) % index.length) {
+      const slot = index[at]!;
       if (table[slot] === high && table[slot + 1] === low) return slot;
-      slot = (slot + slotWords) % table.length;
     }
     if (this.#totals.distinct >= tryLimits.keysMax) return undefined;
     this.#totals.distinct += 1;
+    const slot = this.#totals.distinct * slotWords;
+    index[at] = slot;
     table.set([high, low], slot);
     return slot;
   }
 
   #rank(slot: number, key: string): void {
     const largest = this.#largest;
+    const last = largest[tryLimits.listedMax - 1];
+    // A key of the list has just gained a request, so it has more than the last one, or is the last one.
+    if (last && last.slot !== slot && this.#requests(slot) <= this.#requests(last.slot)) return;
     if (!largest.some((entry) => entry.slot === slot)) {
-      const last = largest[tryLimits.listedMax - 1];
-      if (last !== undefined && this.#requests(slot) <= this.#requests(last.slot)) return;
       if (last !== undefined) largest.pop();
       largest.push({ slot, key: shortened(key) });
     }

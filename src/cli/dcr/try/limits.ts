@@ -8,7 +8,7 @@ export const tryLimits = {
   bannerLinesMax: 150,
   /** Only the start of such a line is kept. */
   bannerCharactersMax: 300,
-  /** The number of distinct routing keys that are counted. Each takes 32 bytes. */
+  /** The number of distinct routing keys that are counted. Each takes 28 bytes. */
   keysMax: 2_000_000,
   /** The number of distinct pools whose instances are counted. */
   poolsMax: 1_000,

@@ -21,6 +21,8 @@ const cutReason = 'the log entry is cut off; in HAProxy, raise "len" in the "log
 const requestLine = /^(\S+) (\S+) HTTP\/\d(?:\.\d)?$/u;
 /** A single letter is not a host, but the flag in the prefix "stdout F" of a Kubernetes container log. */
 const virtualHost = /^(?:[a-z\d][\w.-]+|\[[\da-f:]+\])(?::\d+)?$/iu;
+/** Matches the start of nearly all entries: one client without an identity or a user. */
+const anonymousClient = /^([^\s,]+) - -$/u;
 const escapedControls: Readonly<Record<string, string>> = { t: '\t', n: ' ', r: ' ' };
 
 /** The parts of a request that a line of a web server's log has. */
@@ -38,37 +40,34 @@ interface Logged {
  * @returns the request; a string that says why the entry has none; or undefined if the line is not a log entry
  */
 export function loggedRequest(line: string): Recorded | string | undefined {
+  // Every format has a time in brackets. This test spares the lines of a capture the expressions.
+  if (!line.includes('] ')) return undefined;
   const logged = commonEntry(line) ?? httplogEntry(line);
   if (logged === undefined) return cutEntry.test(line) ? cutReason : undefined;
-  const { request, clientHost, host, referer, agent } = logged;
-  const [, method, target] = requestLine.exec(request) ?? [];
-  if (target === undefined) return 'the log entry has no valid request line';
-  const targetHost = /^https?:\/\/([^/?]+)/iu.exec(target)?.[1];
-  const fields = Object.entries({ host: targetHost ?? host, referer, 'user-agent': agent });
+  const { request, clientHost, referer, agent } = logged;
+  const start = requestLine.exec(request);
+  if (start === null) return 'the log entry has no valid request line';
+  const [method, target] = [start[1]!, start[2]!];
+  const host = /^https?:\/\/([^/?]+)/iu.exec(target)?.[1] ?? logged.host;
   const knownHeaders: string[] = [];
-  let head = `${method!} ${wireText(target)} HTTP/1.1\r\n`;
-  for (const [name, value] of fields) {
-    if (value === undefined) continue;
+  const field = (name: string, value: string | undefined): string => {
+    if (value === undefined) return '';
     knownHeaders.push(name);
-    if (value !== '-') head += `${name}: ${wireText(value)}\r\n`;
-  }
-  if (!knownHeaders.includes('host')) head += 'host: unknown.invalid\r\n';
-  return {
-    protocol: 'http',
-    bytes: Buffer.from(`${head}\r\n`, 'latin1'),
-    clientHost,
-    knownHeaders,
+    return value === '-' ? '' : `${name}: ${wireText(value)}\r\n`;
   };
+  const fields = field('host', host) + field('referer', referer) + field('user-agent', agent);
+  const placeholder = host === undefined ? 'host: unknown.invalid\r\n' : '';
+  const head = `${method} ${wireText(target)} HTTP/1.1\r\n${fields}${placeholder}\r\n`;
+  return { protocol: 'http', bytes: Buffer.from(head, 'latin1'), clientHost, knownHeaders };
 }
 
 function commonEntry(line: string): Logged | undefined {
   const entry = line.includes('] "') ? logEntry.exec(line) : null;
   if (entry === null) return undefined;
-  const [{ length }, request = '', referer, agent] = entry;
-  const addresses = addressesOf(line.slice(0, entry.index));
-  return haproxyClfEnd.test(line.slice(entry.index + length))
-    ? { ...addresses, request: fromHaproxy(request) }
-    : { ...addresses, request, referer, agent };
+  const { clientHost, host } = addressesOf(line.slice(0, entry.index));
+  return haproxyClfEnd.test(line.slice(entry.index + entry[0].length))
+    ? { clientHost, host, request: fromHaproxy(entry[1]!) }
+    : { clientHost, host, request: entry[1]!, referer: entry[2], agent: entry[3] };
 }
 
 function httplogEntry(line: string): Logged | undefined {
@@ -89,6 +88,8 @@ function addressIn(field = ''): string | undefined {
 
 /** Reads the fields before the time: any prefix, an optional virtual host, the client, its identity and its user. */
 function addressesOf(start: string): Pick<Logged, 'clientHost' | 'host'> {
+  const client = anonymousClient.exec(start)?.[1];
+  if (client !== undefined) return { clientHost: addressIn(client) };
   // X-Forwarded-For may stand for the client. Its list begins with the client, and the proxies follow.
   const fields = start.trim().replaceAll(', ', ',').split(' ');
   // The client is found by its form, because a user name may contain spaces. Some servers log its host name instead.
@@ -105,7 +106,7 @@ function addressesOf(start: string): Pick<Logged, 'clientHost' | 'host'> {
 
 /** Undoes the escapes of Apache and nginx, and returns one character for each byte. */
 function wireText(logged: string): string {
-  if (!/[^ -~]|\\/u.test(logged)) return logged;
+  if (!/[^ -[\]-~]/u.test(logged)) return logged;
   return Buffer.from(logged)
     .toString('latin1')
     .replaceAll(/\\(x[\da-f]{2}|.)/giu, (_, code: string) =>

@@ -1,4 +1,4 @@
-import type { KeyDigest } from '../../../base/key-digest.ts';
+import { digestOf } from '../../../cluster/routing/routing-key.ts';
 import { createRing, digestInPool, type Ring } from '../../../protocol/ring/index.ts';
 import { tryLimits } from './limits.ts';
 import { shortened } from './shortened.ts';
@@ -13,6 +13,8 @@ export interface SpreadSummary {
 }
 
 interface PoolLoad {
+  /** The position of the pool in the order of first occurrence, from 1. */
+  readonly number: number;
   requests: number;
   withoutDigest: number;
   readonly byInstance: Uint32Array;
@@ -23,6 +25,9 @@ export class Spread {
   readonly #ring: Ring;
   readonly #indexes: ReadonlyMap<string, number>;
   readonly #pools = new Map<string, PoolLoad>();
+  /** The pool and the instance of the last request of each routing key, by the key's number. They save two SHA-256 hashes. */
+  readonly #lastPools = new Uint16Array(tryLimits.keysMax + 1);
+  readonly #lastInstances = new Uint16Array(tryLimits.keysMax + 1);
   #uncountedRequests = 0;
 
   constructor(instances: number) {
@@ -31,8 +36,11 @@ export class Spread {
     this.#indexes = new Map(names.map((name, at) => [name, at]));
   }
 
-  /** @param digest undefined if the request's fallback key is unknown; such requests count as evenly spread */
-  add(pool: string, digest: KeyDigest | undefined): void {
+  /**
+   * @param key undefined if the request's fallback key is unknown; such requests count as evenly spread
+   * @param keyNumber the number that `KeyCounts` has given to the routing key, if any
+   */
+  add(pool: string, key: string | undefined, keyNumber?: number): void {
     const name = shortened(pool);
     const load = this.#pools.get(name) ?? this.#addPool(name);
     if (load === undefined) {
@@ -40,9 +48,15 @@ export class Spread {
       return;
     }
     load.requests += 1;
-    const owner = digest && this.#ring.owner(digestInPool(digest, name));
-    if (owner === undefined) load.withoutDigest += 1;
-    else load.byInstance[this.#indexes.get(owner)!]! += 1;
+    if (key === undefined) load.withoutDigest += 1;
+    else if (keyNumber === undefined) load.byInstance[this.#instanceOf(name, key)]! += 1;
+    else {
+      if (this.#lastPools[keyNumber] !== load.number) {
+        this.#lastPools[keyNumber] = load.number;
+        this.#lastInstances[keyNumber] = this.#instanceOf(name, key);
+      }
+      load.byInstance[this.#lastInstances[keyNumber]!]! += 1;
+    }
   }
 
   summary(): SpreadSummary {
@@ -62,9 +76,18 @@ export class Spread {
     };
   }
 
+  #instanceOf(pool: string, key: string): number {
+    return this.#indexes.get(this.#ring.owner(digestInPool(digestOf(key), pool))!)!;
+  }
+
   #addPool(name: string): PoolLoad | undefined {
     if (this.#pools.size >= tryLimits.poolsMax) return undefined;
-    const load = { requests: 0, withoutDigest: 0, byInstance: new Uint32Array(this.#indexes.size) };
+    const load = {
+      number: this.#pools.size + 1,
+      requests: 0,
+      withoutDigest: 0,
+      byInstance: new Uint32Array(this.#indexes.size),
+    };
     this.#pools.set(name, load);
     return load;
   }

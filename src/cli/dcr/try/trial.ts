@@ -1,5 +1,3 @@
-import type { KeyDigest } from '../../../base/key-digest.ts';
-import { digestOf } from '../../../cluster/routing/routing-key.ts';
 import { Causes, type Cause } from './causes.ts';
 import { Changes, type ChangeSummary } from './changes.ts';
 import { InitialRequests, type InitialRequest } from './initial-requests.ts';
@@ -33,6 +31,7 @@ export class Trial {
   readonly requests = { total: 0, sip: 0, http: 0, withoutKey: 0 };
   readonly #draft: TriedRules;
   readonly #other: TriedRules | undefined;
+  readonly #tried: readonly TriedRules[];
   readonly #sections = new Map<SectionName, RuleCounts>();
   readonly #keys = new KeyCounts();
   readonly #spread: Spread;
@@ -49,6 +48,7 @@ export class Trial {
     this.input = new InitialRequests((request) => this.#add(request), listener);
     this.#draft = draft;
     this.#other = other;
+    this.#tried = other ? [draft, other] : [draft];
     this.#spread = new Spread(instances);
     const { rules, document } = draft;
     this.#sections.set('sip-rules', new RuleCounts(document?.sip));
@@ -79,39 +79,36 @@ export class Trial {
     const { key, pool, poolName } = decision;
     this.requests.total += 1;
     this.requests[kind] += 1;
-    this.#sections.get(`${kind}-rules`)?.add(request, key.value, key.last);
-    this.#sections.get(`${kind}-pools`)?.add(request, pool.value, pool.last);
+    const isSip = kind === 'sip';
+    this.#sections.get(isSip ? 'sip-rules' : 'http-rules')?.add(request, key.value, key.last);
+    this.#sections.get(isSip ? 'sip-pools' : 'http-pools')?.add(request, pool.value, pool.last);
     if (key.value === null) {
       this.requests.withoutKey += 1;
-      this.#spread.add(poolName, this.#fallbackDigest(request));
-    } else {
-      const digest = digestOf(key.value);
-      this.#keys.add(key.value, digest, kind);
-      this.#spread.add(poolName, digest);
-    }
+      this.#spread.add(poolName, this.#fallbackKey(request));
+    } else this.#spread.add(poolName, key.value, this.#keys.add(key.value, kind));
     if (this.#other) this.#changes.add(request, decide(this.#other.rules, request), decision);
     this.#addProblems(request);
   }
 
   /** The fallback key of HTTP contains the client's port, which logs do not record. */
-  #fallbackDigest(request: InitialRequest): KeyDigest | undefined {
+  #fallbackKey(request: InitialRequest): string | undefined {
     if (request.kind === 'http' || request.callId === '') return undefined;
-    return digestOf(this.#draft.rules.offlineKey?.(request.callId) ?? request.callId);
+    return this.#draft.rules.offlineKey?.(request.callId) ?? request.callId;
   }
 
   #addProblems(request: InitialRequest): void {
     const { subject, place } = request;
-    if ([this.#draft, this.#other].some((rules) => rules && needsDroppedPart(rules, request)))
+    if (subject.isShortened && this.#tried.some((rules) => needsDroppedPart(rules, request)))
       subject.missing.add(droppedParts[request.kind]);
     for (const part of subject.missing) this.#missing.add(part, place);
-    for (const rules of [this.#draft, this.#other])
-      for (const error of rules?.errors.splice(0) ?? []) this.#pluginErrors.add(error, place);
+    for (const { errors } of this.#tried)
+      while (errors.length > 0) this.#pluginErrors.add(errors.shift()!, place);
   }
 }
 
-/** Returns whether what a log has left out of an address could change the routing key or the pool of a request. */
+/** Returns whether what a log has left out of an address could change the routing key or the pool of a shortened request. */
 function needsDroppedPart({ rules, namesDropped }: TriedRules, request: InitialRequest): boolean {
-  if (request.subject.isShortened && namesDropped[request.kind]) return true;
+  if (namesDropped[request.kind]) return true;
   // A rule such as `^/rooms/(.*)` or `@(.*)` takes such a part without naming it.
   const probed = probe(rules, request);
   if (probed === undefined) return false;

@@ -260,6 +260,7 @@ function unprefixed(start: RequestLine, lines: readonly string[], at: number): L
  * next line repeats. Numbers in the prefix, such as a time, may differ from line to line.
  */
 function sharedPrefix(prefix: string, nextLine: string): RegExp {
+  if (prefix === '') return /^/;
   const words = prefix
     .slice(0, prefixCharactersMax)
     .trimEnd()
@@ -384,7 +385,8 @@ function withLength(head: readonly string[], body: Buffer): Buffer {
 }
 
 function serialize(head: readonly string[], body: Buffer): Buffer {
-  return Buffer.concat([Buffer.from(`${head.join('\r\n')}\r\n\r\n`), body]);
+  const bytes = Buffer.from(`${head.join('\r\n')}\r\n\r\n`);
+  return body.length === 0 ? bytes : Buffer.concat([bytes, body]);
 }
 
 function packetSource(lines: readonly string[], at: number): Source | undefined {
