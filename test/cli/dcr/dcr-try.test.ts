@@ -10,7 +10,7 @@ import { tryLimits } from '../../../src/cli/dcr/try/limits.ts';
 import { textLines } from '../../../src/cli/dcr/try/text-lines.ts';
 import type { TryReport } from '../../../src/cli/dcr/try/trial.ts';
 import { runProgram } from '../../../src/cli/program.ts';
-import { createRing } from '../../../src/protocol/ring/index.ts';
+import { createRing, digestInPool } from '../../../src/protocol/ring/index.ts';
 import { digestOf } from '../../../src/cluster/routing/routing-key.ts';
 import { lowerLimits } from '../../support/lower-limits.ts';
 import { run } from '../recorded-output.ts';
@@ -291,6 +291,21 @@ describe('the report of dcr try', () => {
     const owned = Map.groupBy('aaabcd', (key) => ring.owner(digestOf(key)));
     const most = Math.max(...[...owned.values()].map(({ length }) => length));
     assert.equal(report.spread.pools[0]!.busiestShare, (most + 1 / 3) / 7);
+  });
+
+  it('places a routing key in each pool in which it occurs', async () => {
+    const byPool = byRoom.replaceAll('room', 'pool');
+    const rules = xml(`<http-pools>${byPool}</http-pools><http-rules>${byRoom}</http-rules>`);
+    const keys = [...'abcdefghijklmnopqaaab'];
+    const lines = keys.flatMap((key) => ['x', 'y'].map((pool) => logged(`/?room=${key}&pool=${pool}`)));
+    const { spread } = await tried(rules, lines);
+    const ring = createRing([1, 2, 3].map((number) => ({ name: `peer-${number}`, weight: 1 })));
+    const shares = ['x', 'y'].map((pool) => {
+      const owned = Map.groupBy(keys, (key) => ring.owner(digestInPool(digestOf(key), pool)));
+      return Math.max(...[...owned.values()].map(({ length }) => length)) / keys.length;
+    });
+    assert.notEqual(shares[0], shares[1]);
+    assert.deepEqual(spread.pools.map(({ busiestShare }) => busiestShare), shares);
   });
 
   it('lists an and under its last child', async () => {
