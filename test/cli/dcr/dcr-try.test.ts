@@ -297,7 +297,9 @@ describe('the report of dcr try', () => {
     const byPool = byRoom.replaceAll('room', 'pool');
     const rules = xml(`<http-pools>${byPool}</http-pools><http-rules>${byRoom}</http-rules>`);
     const keys = [...'abcdefghijklmnopqaaab'];
-    const lines = keys.flatMap((key) => ['x', 'y'].map((pool) => logged(`/?room=${key}&pool=${pool}`)));
+    const lines = keys.flatMap((key) =>
+      ['x', 'y'].map((pool) => logged(`/?room=${key}&pool=${pool}`)),
+    );
     const { spread } = await tried(rules, lines);
     const ring = createRing([1, 2, 3].map((number) => ({ name: `peer-${number}`, weight: 1 })));
     const shares = ['x', 'y'].map((pool) => {
@@ -305,7 +307,10 @@ describe('the report of dcr try', () => {
       return Math.max(...[...owned.values()].map(({ length }) => length)) / keys.length;
     });
     assert.notEqual(shares[0], shares[1]);
-    assert.deepEqual(spread.pools.map(({ busiestShare }) => busiestShare), shares);
+    assert.deepEqual(
+      spread.pools.map(({ busiestShare }) => busiestShare),
+      shares,
+    );
   });
 
   it('lists an and under its last child', async () => {

@@ -1,5 +1,4 @@
 import { emergencyNumbersIn } from '../../../base/emergency-numbers.ts';
-import { fromE164, internationalPrefix, toE164 } from '../../../base/number-formats.ts';
 import { defaultPool } from '../../../base/pool.ts';
 import { viewOfPool } from '../../../cluster/view/index.ts';
 import { HeaderId } from '../../../protocol/sip/index.ts';
@@ -18,6 +17,7 @@ import {
   numbersInAnyCountry,
   type EmergencySite,
 } from './emergency-routes.ts';
+import { RouteTable } from './route-table.ts';
 import { hostIn, isSameHost, rangeOf } from './translation/user-parts.ts';
 import type { Trunk, Trunks } from './trunks.ts';
 
@@ -26,9 +26,6 @@ import type { Trunk, Trunks } from './trunks.ts';
  * that trunk's `fallback`. The limits (limits/limit-stage.ts) and the failover (`../outgoing/to-target.ts`) move a request
  * to the next trunk. Any peer finds the same route for the CANCEL, with the exceptions in `../outgoing/follow-invite.ts`.
  */
-
-/** A shorter number is an extension or a room, unless it is an emergency number or a route lists it. */
-const fullNumber = /^(?:\+\d+|\d{7,})$/u;
 
 /** A prefix of this length is a block of the site's own numbers. A shorter one is a country or an area, where others live too. */
 export const ownDigitsMin = 9;
@@ -113,71 +110,24 @@ function byNumber(
   trunks: Trunks,
   options: PipelineOptions,
 ): TrunkRoute | undefined {
-  const { outbound = [], sip } = options.config;
+  const { outbound, sip } = options.config;
+  const table = RouteTable.of(outbound);
   const dialled = dialledNumber(request.message);
-  const trunksOf = (routes: readonly OutboundRoute[]): Trunk[] =>
-    routes.flatMap((it) => it.trunks).flatMap((name) => trunks.named(name) ?? []);
-  const general = trunksOf(outbound.filter(({ prefixes }) => prefixes === undefined));
-  const used = [...general, ...trunksOf(outbound)];
-  const country = sip.country ?? sharedCountryOf(used);
-  const [prefix, listed] = longestMatch(request, options, country);
-  if (used.length === 0 || listed?.trunks.length === 0) return undefined;
+  const first = trunks.named(table.allTrunks.find((name) => trunks.named(name) !== undefined));
+  // Without `sip.country`, a configuration is valid only if all trunks of the routes have the same country.
+  const country = sip.country ?? first?.numbers?.country;
+  const { prefix, route: listed } = table.longestMatch(dialled, country, request.emergencyNumbers);
+  if (first === undefined || listed?.trunks.length === 0) return undefined;
   if (listed === undefined ? isLocalEmergency(request, options) : dialsEmergency(request)) {
+    const trunksOf = (names: readonly string[]): Trunk[] =>
+      names.flatMap((name) => trunks.named(name) ?? []);
+    const [general, used] = [trunksOf(table.generalTrunks), trunksOf(table.allTrunks)];
     const names = forEmergency(dialled, listed, general, used, siteOf(options));
     return routeThrough(names, 'emergency calls', trunks, country);
   }
   if (listed === undefined || selectsPool(request, options)) return undefined;
   const reason = prefix === '' ? 'all other numbers' : `the prefix ${prefix}`;
   return routeThrough(listed.trunks, reason, trunks, country);
-}
-
-/** Without `sip.country`, a configuration is valid only if all trunks of the routes have the same country. */
-function sharedCountryOf([first]: readonly Trunk[]): TrunkRoute['country'] {
-  return first?.numbers?.country;
-}
-
-/** Returns a rank that grows with the length of a prefix, or -Infinity if it does not match the dialled number. */
-type Measure = (prefix: string) => number;
-
-/** Measures the prefixes against a number that has no known form. A server may leave the `+` out. */
-function asDialled(dialled: string): Measure {
-  const forms = [dialled, dialled.replace(/^(?:00|(?=[1-9]))/u, '+')];
-  return (prefix) => (forms.some((it) => it.startsWith(prefix)) ? prefix.length : -Infinity);
-}
-
-/** Measures each prefix by the digits that it leaves. In Britain, 020, 004420 and +4420 are then the same prefix. */
-function inOneForm(dialled: string, country: TrunkRoute['country']): Measure {
-  const e164 = country && toE164(dialled, country, 'national');
-  if (country === undefined || e164 === undefined) return asDialled(dialled);
-  const national = fromE164(e164, country, 'national');
-  const international = fromE164(e164, country, 'international');
-  const abroad = internationalPrefix(country);
-  return (prefix) => {
-    // The international prefix alone stands for foreign numbers only.
-    const local = prefix === abroad ? [national] : [national, international];
-    const forms = [e164, ...(prefix.startsWith('0') ? local : []), dialled];
-    const form = forms.find((it) => it.startsWith(prefix));
-    return form === undefined ? -Infinity : prefix.length - form.length;
-  };
-}
-
-/** An emergency number in `prefixes` stands only for itself. */
-function longestMatch(
-  { message, emergencyNumbers }: SipRequest,
-  { config: { outbound = [] } }: PipelineOptions,
-  country: TrunkRoute['country'],
-): readonly [prefix: string, route: OutboundRoute | undefined] {
-  const dialled = dialledNumber(message);
-  if (!fullNumber.test(dialled))
-    return [dialled, outbound.find((it) => it.prefixes?.includes(dialled))];
-  const measure = inOneForm(dialled, country);
-  let best = { prefix: '', rank: -Infinity, route: outbound.find((it) => !it.prefixes) };
-  for (const route of outbound)
-    for (const prefix of route.prefixes ?? []) {
-      const rank = measure(prefix);
-      if (rank > best.rank && !emergencyNumbers?.has(prefix)) best = { prefix, rank, route };
-    }
-  return [best.prefix, best.route];
 }
 
 /** Whether a call dials an emergency number of the site, and not that of another country. */
