@@ -1,4 +1,4 @@
-import type { CountryCode, PhoneNumber } from 'libphonenumber-js/max';
+import type { CountryCode, PhoneNumber } from 'libphonenumber-js/core';
 import { BoundedCache } from './bounded-cache.ts';
 import { numberLimits } from './limits.ts';
 import { numberLibrary, parseNumber } from './number-library.ts';
@@ -77,17 +77,30 @@ function withoutPlus(
   isInternational: boolean,
 ): PhoneNumber | undefined {
   const national = parseNumber(digits, country);
-  // Where area codes vary in length, a local number or a long extension may look like a number without its trunk prefix.
-  const isNational =
-    national?.isValid() === true && (digits.length >= 9 || isDialledAs(digits, national, country));
-  if (isNational && (!isInternational || isNorthAmerican(national, digits))) return national;
+  const valid = national && isFullAndValid(digits, national, country) ? national : undefined;
+  if (valid && (!isInternational || isNorthAmerican(valid, digits))) return valid;
   // No country code begins with 0, and the library is slow to reject one.
   const international = digits.startsWith('0') ? undefined : parseNumber(`+${digits}`);
   if (international?.isValid() === true) return international;
-  if (isNational) return national;
-  // The library does not know the ranges that were opened after its release, or those that are reserved for tests.
+  return (
+    valid ?? possibleOf(digits, country, national, isInternational ? international : undefined)
+  );
+}
+
+/** Where area codes vary in length, a local number or a long extension may look like a number without its trunk prefix. */
+function isFullAndValid(digits: string, number: PhoneNumber, country: CountryCode): boolean {
+  return number.isValid() && (digits.length >= 9 || isDialledAs(digits, number, country));
+}
+
+/** The library does not know the ranges that were opened after its release, or those that are reserved for tests. */
+function possibleOf(
+  digits: string,
+  country: CountryCode,
+  national: PhoneNumber | undefined,
+  international: PhoneNumber | undefined,
+): PhoneNumber | undefined {
   if (national?.isPossible() === true && isDialledAs(digits, national, country)) return national;
-  return isInternational && international?.isPossible() === true ? international : undefined;
+  return international?.isPossible() === true ? international : undefined;
 }
 
 /** North American carriers send domestic callers with ten digits, whatever format they want. */

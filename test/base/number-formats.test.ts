@@ -122,7 +122,7 @@ describe("the conversions beside the library's plain calls", () => {
     await fc.assert(
       fc.property(countries, countries, damage, (home, other, [at, length, inserted]) => {
         const { countryCallingCode: code, nationalNumber } = getExampleNumber(home, examples)!;
-        const digits = [...nationalNumber].toSpliced(at, length, inserted).join('');
+        const digits = nationalNumber.slice(0, at) + inserted + nationalNumber.slice(at + length);
         const abroad = reference.internationalPrefix(other) ?? '00';
         // The same text is read in two countries, so that a cache must keep them apart.
         for (const start of ['', '0', code, `+${code}`, `+${code}0`, abroad + code])

@@ -296,7 +296,7 @@ describe('the report of dcr try', () => {
   it('places a routing key in each pool in which it occurs', async () => {
     const byPool = byRoom.replaceAll('room', 'pool');
     const rules = xml(`<http-pools>${byPool}</http-pools><http-rules>${byRoom}</http-rules>`);
-    const keys = [...'abcdefghijklmnopqaaab'];
+    const keys = 'abcdefghijklmnopqaaab'.split('');
     const lines = keys.flatMap((key) =>
       ['x', 'y'].map((pool) => logged(`/?room=${key}&pool=${pool}`)),
     );
