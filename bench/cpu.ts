@@ -1,26 +1,39 @@
 import { readFileSync, readdirSync } from 'node:fs';
 
-/**
- * Processor time that the threads of these processes and of all their descendants have used, in
- * seconds, exact to the nanosecond of the scheduler (`/proc/<pid>/task/<tid>/schedstat`).
- */
+/** Returns the processor time of these processes and all their descendants, including those that have exited. */
 export function cpuSeconds(pids: readonly number[]): number {
-  return sumOverThreads(pids, 'schedstat', /^(\d+)/) / 1e9;
+  const members = families(pids);
+  const seconds = members.reduce((sum, pid) => sum + processSeconds(pid), 0);
+  // The time of a child moves to its parent when it exits, so an exit during the reading could lose it.
+  return families(pids).join() === members.join() ? seconds : cpuSeconds(pids);
+}
+
+/**
+ * The scheduler counts nanoseconds, but only for threads that are alive. Fields 14 to 17 of proc_pid_stat(5) count
+ * whole ticks, and include the threads and the children that have exited.
+ */
+function processSeconds(pid: number): number {
+  const stat = read(`/proc/${pid}/stat`);
+  const [user = 0, system = 0, childrenUser = 0, childrenSystem = 0] = stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .slice(11, 15)
+    .map((ticks) => Number(ticks) / ticksPerSecond);
+  const liveThreads = sumOverThreads(pid, 'schedstat', /^(\d+)/) / 1e9;
+  return Math.max(liveThreads, user + system) + childrenUser + childrenSystem;
 }
 
 /** Returns how often the threads of these processes and of their descendants have slept until an event woke them. */
 export function wakeUps(pids: readonly number[]): number {
-  return sumOverThreads(pids, 'status', /^voluntary_ctxt_switches:\s+(\d+)/m);
+  const field = /^voluntary_ctxt_switches:\s+(\d+)/m;
+  return families(pids).reduce((sum, pid) => sum + sumOverThreads(pid, 'status', field), 0);
 }
 
-function sumOverThreads(pids: readonly number[], file: string, field: RegExp): number {
-  let sum = 0;
-  for (const pid of pids.flatMap((root) => family(root))) {
-    for (const thread of list(`/proc/${pid}/task`)) {
-      sum += Number(field.exec(read(`/proc/${pid}/task/${thread}/${file}`))?.[1] ?? 0);
-    }
-  }
-  return sum;
+function sumOverThreads(pid: number, file: string, field: RegExp): number {
+  return list(`/proc/${pid}/task`).reduce(
+    (sum, thread) => sum + Number(field.exec(read(`/proc/${pid}/task/${thread}/${file}`))?.[1] ?? 0),
+    0,
+  );
 }
 
 /** Processor time of the whole machine, in seconds: everything but idle and waiting for disks. */
@@ -36,8 +49,12 @@ export function machineCpuSeconds(): number {
 /** USER_HZ; the same on every Linux architecture that Node runs on. */
 const ticksPerSecond = 100;
 
-/** Returns a process and all its descendants. */
-export function family(root: number): readonly number[] {
+/** Returns the processes and all their descendants, each once. */
+export function families(pids: readonly number[]): readonly number[] {
+  return [...new Set(pids.flatMap(family))];
+}
+
+function family(root: number): readonly number[] {
   const children = list(`/proc/${root}/task`).flatMap((thread) =>
     read(`/proc/${root}/task/${thread}/children`).split(' ').filter(Boolean).map(Number),
   );

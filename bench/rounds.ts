@@ -87,8 +87,8 @@ function describe(figures: Figures): string {
 export function startAccounting(
   subject: readonly number[],
 ): () => { readonly subjectSeconds: number; readonly foreignCores: number } {
-  // All that a measurement starts descends from this process.
-  const all = [process.pid];
+  // PostgreSQL detaches itself. Everything else that a measurement starts descends from this process.
+  const all = [process.pid, ...subject];
   const [subjectBefore, oursBefore, machineBefore, timeBefore] = [
     cpuSeconds(subject),
     cpuSeconds(all),

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { family, wakeUps } from './cpu.ts';
+import { families, wakeUps } from './cpu.ts';
 import { table } from './report.ts';
 import { median, type Round } from './rounds.ts';
 
@@ -34,7 +34,7 @@ export async function countSystemCalls(
 ): Promise<Counts> {
   const events = Object.values(tracepoints).flat().join();
   // perf counts while its command runs. The echo of `cat` shows that counting has begun, and closing its input ends it.
-  const parameters = ['stat', '-x;', '-e', events, '-p', pids.flatMap(family).join(), '--', 'cat'];
+  const parameters = ['stat', '-x;', '-e', events, '-p', families(pids).join(), '--', 'cat'];
   const perf = promisify(execFile)('perf', parameters);
   // If perf fails, its promise reports the cause.
   const input = perf.child.stdin!.on('error', () => undefined);
