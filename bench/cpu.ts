@@ -31,7 +31,8 @@ export function wakeUps(pids: readonly number[]): number {
 
 function sumOverThreads(pid: number, file: string, field: RegExp): number {
   return list(`/proc/${pid}/task`).reduce(
-    (sum, thread) => sum + Number(field.exec(read(`/proc/${pid}/task/${thread}/${file}`))?.[1] ?? 0),
+    (sum, thread) =>
+      sum + Number(field.exec(read(`/proc/${pid}/task/${thread}/${file}`))?.[1] ?? 0),
     0,
   );
 }

@@ -1,7 +1,7 @@
 import { digestOf } from '../src/cluster/routing/routing-key.ts';
 import { createRing } from '../src/protocol/ring/index.ts';
 
-/** Peers of the largest ring that is measured. What belongs to `owner` there does so in all smaller ones, too. */
+/** A routing key that belongs to `owner` in this ring does so in all smaller ones too. */
 export const ringNames: readonly string[] = [
   'owner',
   'entry',

@@ -4,7 +4,7 @@ import type { Owner } from '../test/support/fault-peers.ts';
 import { PeerCrowd } from '../test/support/peer-crowd.ts';
 import { cpuSeconds, machineCpuSeconds } from './cpu.ts';
 import { table } from './report.ts';
-import { median, type Progress } from './rounds.ts';
+import { median, percentile, type Progress } from './rounds.ts';
 
 /** Peers among which one crashes or leaves, and peers that do nothing at all. */
 const [changing, idle] = [10, 30];
@@ -140,12 +140,6 @@ function row(name: string, times: readonly number[], goalMs: number): string[] {
 
 function verdict(value: number, goal: number): string {
   return value <= goal ? 'met' : 'missed';
-}
-
-/** Nearest rank: of fewer than a hundred values, the 99th percentile is the greatest. */
-export function percentile(values: readonly number[], percent: number): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return sorted[Math.max(0, Math.ceil((sorted.length * percent) / 100) - 1)] ?? NaN;
 }
 
 /** Ends whatever was started, as a test does. */

@@ -1,9 +1,8 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { stringify } from 'yaml';
 import { transactionLimits } from '../src/protocol/sip/limits.ts';
-import { loadCore, startProgram, subjectCore } from './processes.ts';
+import { startProgram, subjectCore } from './processes.ts';
 import type { Started } from './processes.ts';
 import { answersOk, ports, until } from './ports.ts';
 import type { SipPorts, SubjectPorts } from './ports.ts';
@@ -96,7 +95,7 @@ export function remoteSipPeer(
 /** A peer with an HTTP server upstream. Number 0 listens where the load comes in. */
 export function httpPeer(
   name: string,
-  index: 0 | 1,
+  index: number,
   origin: 0 | 1,
   { subject, peers }: SubjectPorts = { subject: ports.subjectHttp, peers: ports.peers },
 ): PeerFile {
@@ -112,15 +111,8 @@ export function httpPeer(
 /** Until no peer asks others about new SIP requests any more: how they run, but after a change of the ring. */
 export const settleMs: number = transactionLimits.timeoutMs;
 
-/**
- * Starts peers and waits until each is ready and knows all others.
- *
- * @param restMs how long they are left alone then
- */
-export async function startPeers(
-  files: readonly PeerFile[],
-  restMs = 0,
-): Promise<readonly Started[]> {
+/** Starts peers and waits until each is ready and knows all others. */
+export async function startPeers(files: readonly PeerFile[]): Promise<readonly Started[]> {
   const started: Started[] = [];
   const processes = files.reduce(
     (sum, { settings }) => sum + Number(settings['processes'] ?? 1),
@@ -141,34 +133,11 @@ export async function startPeers(
         knowsAll(file.adminPort, servers ?? files.length, processes),
       );
     }
-    await setTimeout(restMs);
   } catch (error) {
     for (const peer of started) await peer.stop();
     throw error;
   }
   return started;
-}
-
-/**
- * Starts a peer and others that share one process, on the load's core: as many processes as peers would leave the load
- * less of it.
- */
-export async function startAmong(
-  file: PeerFile,
-  others: readonly PeerFile[],
-  restMs: number,
-): Promise<Started> {
-  const [peer] = await startPeers([file]);
-  if (peer === undefined) throw new Error(`peer ${file.name} was not started`);
-  const program = join(here, 'subjects', 'peers-together.ts');
-  const together = startProgram(process.execPath, [program, ...others.map(written)], loadCore);
-  await together.line('ready');
-  const count = others.length + 1;
-  await until(`what peer ${file.name} knows of the others`, together, () =>
-    knowsAll(file.adminPort, count, count),
-  );
-  await setTimeout(restMs);
-  return peer;
 }
 
 /** Returns the entry point of a checkout, by default of this one. */

@@ -23,12 +23,6 @@ export interface SipPorts extends SubjectPorts {
   readonly caller: number;
 }
 
-/** HTTP subjects run side by side in front of the same origins, so each has its own ports. */
-export function httpPorts(subject: number): SubjectPorts {
-  const first = ports.peers + subject * 30;
-  return { subject: first, peers: first + 10 };
-}
-
 const firstSipPort = 25_100;
 
 /** SIP subjects run beside each other: each has ports of its own. */

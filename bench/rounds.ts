@@ -3,16 +3,16 @@ import { cpuSeconds, machineCpuSeconds } from './cpu.ts';
 
 /** What one run of one subject gave. */
 export interface Figures {
-  /** Packets or requests that came through, a second. */
+  /** The operations that succeeded. */
+  readonly done: number;
+  /** The same for each second. */
   readonly rate: number;
-  /** Processor time of the subject, all its processes together, for each of them, in microseconds. */
+  /** The processor time of all the subject's processes for one operation. */
   readonly cpuUs: number;
-  /** The 99th percentile of the time from an INVITE to its 200, in microseconds. */
-  readonly p99Us?: number;
-  /** The median time of an operation, in microseconds. */
+  /** The median time until the response. For a call, that is the 200 to its INVITE. */
   readonly medianUs?: number;
-  /** The system calls and wake-ups for each packet, if they were counted. */
-  readonly systemCalls?: Readonly<Record<string, number>>;
+  /** The 99th percentile of that time. */
+  readonly p99Us?: number;
   /** Dialogs or requests that failed or got lost. */
   readonly failed: number;
   /** Cores that programs other than subject and load used meanwhile. A round with much of it is worth little. */
@@ -22,10 +22,6 @@ export interface Figures {
 /** Something to measure. */
 export interface Subject {
   readonly name: string;
-  /** Why it cannot run here, in words for the report; undefined when it can. */
-  readonly missing: string | undefined;
-  /** Starts what runs through all rounds, beside that of other subjects. The others start with each measurement. */
-  start?(): Promise<void>;
   measure(): Promise<Figures>;
 }
 
@@ -44,16 +40,11 @@ export async function runRounds(
   count: number,
   progress: Progress,
 ): Promise<readonly Round[]> {
-  for (const subject of subjects) {
-    if (subject.missing !== undefined) progress(`${subject.name}: left out, ${subject.missing}`);
-  }
   if (!canPin()) progress('no taskset or a single core: load and subject share what there is');
-  const present = subjects.filter(({ missing }) => missing === undefined);
-  await Promise.all(present.map((subject) => started(subject, progress)));
   const rounds: Round[] = [];
   for (let number = 1; number <= count; number++) {
     const round = new Map<string, Figures>();
-    for (const subject of present) {
+    for (const subject of subjects) {
       try {
         const figures = await subject.measure();
         round.set(subject.name, figures);
@@ -65,15 +56,6 @@ export async function runRounds(
     rounds.push(round);
   }
   return rounds;
-}
-
-/** One that fails to start fails in each round, too. */
-async function started(subject: Subject, progress: Progress): Promise<void> {
-  try {
-    await subject.start?.();
-  } catch (error) {
-    progress(`${subject.name}: ${String(error)}`);
-  }
 }
 
 function describe(figures: Figures): string {
@@ -114,15 +96,8 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? sorted[upper]! : (sorted[upper - 1]! + sorted[upper]!) / 2;
 }
 
-/** A figure made from two subjects of the same round, of each round that has both. */
-export function ofPairs(
-  rounds: readonly Round[],
-  a: string,
-  b: string,
-  figure: (a: Figures, b: Figures) => number,
-): readonly number[] {
-  return rounds.flatMap((round) => {
-    const [ofA, ofB] = [round.get(a), round.get(b)];
-    return ofA === undefined || ofB === undefined ? [] : [figure(ofA, ofB)];
-  });
+/** Returns the percentile by nearest rank. Of fewer than a hundred values, the 99th is the greatest. */
+export function percentile(values: readonly number[], percent: number): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  return sorted[Math.max(0, Math.ceil((sorted.length * percent) / 100) - 1)] ?? NaN;
 }

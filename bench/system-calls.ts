@@ -4,10 +4,9 @@ import { once } from 'node:events';
 import { promisify } from 'node:util';
 import { families, wakeUps } from './cpu.ts';
 import { table } from './report.ts';
-import { median, type Round } from './rounds.ts';
 
 /** Counts by their column in the report. */
-type Counts = Readonly<Record<string, number>>;
+export type Counts = Readonly<Record<string, number>>;
 
 const named = (...calls: string[]): string[] => calls.map((call) => `syscalls:sys_enter_${call}`);
 
@@ -24,9 +23,9 @@ const tracepoints = {
 };
 
 /**
- * Returns the counts for each packet, over all threads and descendants of the processes.
+ * Returns the counts for each operation, over all threads and descendants of the processes.
  *
- * @param play sends the load and resolves with the number of packets
+ * @param play sends the load and resolves with the number of operations
  */
 export async function countSystemCalls(
   pids: readonly number[],
@@ -41,13 +40,13 @@ export async function countSystemCalls(
   input.write('\n');
   await Promise.race([perf, once(perf.child.stdout!, 'data')]);
   const wakeUpsBefore = wakeUps(pids);
-  const packets = await play().finally(() => input.end());
-  const wakeUpsPerPacket = (wakeUps(pids) - wakeUpsBefore) / packets;
-  return { 'wake-ups': wakeUpsPerPacket, ...callsPerPacket((await perf).stderr, packets) };
+  const operations = await play().finally(() => input.end());
+  const wakeUpsPerOperation = (wakeUps(pids) - wakeUpsBefore) / operations;
+  return { 'wake-ups': wakeUpsPerOperation, ...callsPerOperation((await perf).stderr, operations) };
 }
 
 /** Reads the output of `perf stat -x;`. */
-export function callsPerPacket(output: string, packets: number): Counts {
+export function callsPerOperation(output: string, operations: number): Counts {
   const countOf = (event: string): number => {
     const count = new RegExp(`^(\\d+);;${event};`, 'm').exec(output)?.[1];
     if (count === undefined) throw new Error(`perf did not count ${event}:\n${output}`);
@@ -56,21 +55,17 @@ export function callsPerPacket(output: string, packets: number): Counts {
   return Object.fromEntries(
     Object.entries(tracepoints).map(([column, events]) => [
       column,
-      events.reduce((sum, event) => sum + countOf(event), 0) / packets,
+      events.reduce((sum, event) => sum + countOf(event), 0) / operations,
     ]),
   );
 }
 
-/** Returns a table of the medians of the rounds. */
-export function systemCallsReport(rounds: readonly Round[]): string {
+/** Returns a table with a row for each name. */
+export function systemCallsReport(counts: ReadonlyMap<string, Counts>): string {
   const columns = ['wake-ups', ...Object.keys(tracepoints)];
-  const names = new Set(rounds.flatMap((round) => [...round.keys()]));
-  const rows = [...names].flatMap((name) => {
-    const runs = rounds
-      .map((round) => round.get(name)?.systemCalls)
-      .filter((run) => run !== undefined);
-    const cells = columns.map((column) => median(runs.map((run) => run[column] ?? NaN)).toFixed(2));
-    return runs.length === 0 ? [] : [[name, ...cells]];
-  });
-  return table(['per packet', ...columns], rows);
+  const rows = [...counts].map(([name, each]) => [
+    name,
+    ...columns.map((column) => (each[column] ?? NaN).toFixed(2)),
+  ]);
+  return table(['per operation', ...columns], rows);
 }

@@ -1,4 +1,4 @@
-/** The messages of the instruction count and of the interfaces. They are those of load/sip-load.c, load/requests.lua and the nginx origin. */
+/** The messages of the instruction count and of the interfaces. They are those of load/sip-load.c and the nginx origin. */
 import { hash } from 'node:crypto';
 
 export interface Dialog {
@@ -9,8 +9,6 @@ export interface Dialog {
   readonly isTls?: boolean;
   /** The user that is called. The default is `service`. */
   readonly callee?: string;
-  /** The lines that the INVITE adds to its SDP. */
-  readonly moreSdp?: string;
 }
 
 const realm = 'bench.invalid';
@@ -56,7 +54,7 @@ export function invite(dialog: Dialog): string {
     ),
     `Contact: <sip:caller@127.0.0.1:${dialog.callerPort}${dialog.isTls === true ? ';transport=tls' : ''}>`,
     'Subject: Measurement',
-    ...withSdp(sdp + (dialog.moreSdp ?? '')),
+    ...withSdp(sdp),
   ].join('\r\n');
 }
 

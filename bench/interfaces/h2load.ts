@@ -57,6 +57,7 @@ function h2load({ path, url, flags, body, responseBytes }: Requests): Load {
       const failed = failuresIn(program.output(), requests, responseBytes);
       state.rate = Number(/([\d.]+) req\/s/.exec(program.output())?.[1]);
       return {
+        done: requests - failed,
         rate: state.rate,
         cpuUs: (1e6 * subjectSeconds) / (requests - failed),
         failed,

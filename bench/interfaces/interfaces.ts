@@ -1,7 +1,8 @@
 /** Times each interface of Sailring beside what a user would otherwise choose. rows.ts lists the comparisons. */
-import { setTimeout as delay } from 'node:timers/promises';
-import { programOf } from '../peers.ts';
+import { programOf, settleMs } from '../peers.ts';
 import { runRounds, type Figures, type Progress } from '../rounds.ts';
+import { countSystemCalls, systemCallsReport, type Counts } from '../system-calls.ts';
+import type { Pace } from './load.ts';
 import { interfacesReport, type Measured, type RowResult } from './report.ts';
 import { rowName, selectOperations, type Operation, type Row } from './rows.ts';
 import { Site } from './site.ts';
@@ -13,7 +14,9 @@ export interface Options {
   readonly only: readonly string[];
   readonly checkout?: string;
   readonly install: boolean;
+  readonly countsSystemCalls: boolean;
   readonly rounds: number;
+  /** The length of a run at saturation. */
   readonly measureMs: number;
   /** The longest warm-up of a path at one peer. */
   readonly warmUpMsMax: number;
@@ -40,6 +43,11 @@ interface Step {
   readonly entrants: readonly Entrant[];
 }
 
+/** V8 begins to discard the optimized code of a process that has been idle for this time. */
+const restMsMax = 8_000;
+/** A run at a fixed rate has fewer operations, so it is this much longer than one at saturation. */
+const fixedRateLengthFactor = 1.5;
+
 export async function runInterfaces(
   options: Options,
   progress: Progress,
@@ -52,15 +60,12 @@ export async function runInterfaces(
   for (const line of leftOut) progress(line);
   const steps = plan(operations, options);
   const results: RowResult[] = [];
+  const systemCalls = new Map<string, Counts>();
   for (const [index, step] of steps.entries()) {
     progress(`${step.operation.name} (after ${Math.round(process.uptime())} s)`);
-    // The ring of a SIP cluster needs half a minute to converge, so such clusters start a few operations ahead.
-    const converging = steps
-      .slice(index, index + 3)
-      .filter(({ operation }) => operation.load.isSip === true)
-      .flatMap(({ entrants }) => entrants.filter(({ subject }) => subject.compilers > 1));
-    await startAll([...step.entrants, ...converging]);
+    await startAll(step.entrants);
     results.push(...(await measure(step, options, progress)));
+    if (options.countsSystemCalls) await addSystemCalls(systemCalls, step, options);
     const later = steps.slice(index + 1).flatMap(({ entrants }) => entrants);
     const finished = step.entrants.filter((entrant) => !later.includes(entrant));
     await Promise.allSettled(finished.map(async ({ site }) => (await site)?.stop()));
@@ -68,7 +73,9 @@ export async function runInterfaces(
   progress(`finished after ${Math.round(process.uptime())} s`);
   const { text, hasFailures } = interfacesReport(results);
   return {
-    text: [text, ...leftOut].join('\n\n').trim(),
+    text: [text, ...(systemCalls.size > 0 ? [systemCallsReport(systemCalls)] : []), ...leftOut]
+      .join('\n\n')
+      .trim(),
     exitCode: hasFailures ? 1 : 0,
     versions: versionsOf(tools),
   };
@@ -115,8 +122,7 @@ function plan(operations: readonly Operation[], { only, checkout }: Options): re
   const other =
     checkout === undefined ? undefined : entrantsOf(programOf(checkout), ' (other checkout)');
   // With the other checkout in every row, a complete run would take half as long again.
-  const isCompared = ({ target, checkoutTarget }: Row): boolean =>
-    only.length > 0 || (target ?? checkoutTarget) !== undefined;
+  const isCompared = ({ target }: Row): boolean => only.length > 0 || target !== undefined;
   return operations.map((operation) => {
     const rows = operation.rows.map((row) => ({
       row,
@@ -149,46 +155,99 @@ async function start({ subject, program }: Entrant): Promise<Site> {
   }
 }
 
-async function measure(
-  { operation, rows, entrants }: Step,
+function paceOf({ rate }: Operation, { measureMs }: Options): Pace {
+  return { rate, durationMs: rate === undefined ? measureMs : fixedRateLengthFactor * measureMs };
+}
+
+/** An entrant during one operation. */
+class Contender {
+  warmUp: WarmUp | undefined;
+  failedInWarmUp = 0;
+  readonly site: Site;
+  readonly compilers: number;
+  readonly #operation: Operation;
+
+  constructor(site: Site, { compilers }: Subject, operation: Operation) {
+    this.site = site;
+    this.compilers = compilers;
+    this.#operation = operation;
+  }
+
+  async play(pace: Pace): Promise<Figures> {
+    const { load } = this.#operation;
+    const figures = await load.play(this.site, pace);
+    this.site.loadedAtMs = performance.now();
+    if (pace.isWarmUp === true) this.failedInWarmUp += figures.failed;
+    if (load.isSip === true && pace.rate === undefined)
+      this.site.settledAtMs = performance.now() + settleMs;
+    return figures;
+  }
+
+  /** Warms the subject at saturation. A path that is already compiled needs little, and none before a fixed rate. */
+  async warm(msMax: number): Promise<void> {
+    const { load, rate } = this.#operation;
+    const isWarm = this.site.warmPaths.has(load.path) || this.compilers === 0;
+    this.site.warmPaths.add(load.path);
+    if (isWarm && rate !== undefined) return;
+    const share = isWarm ? 0.25 : (1 + this.compilers) / 2;
+    const play = (durationMs: number): Promise<Figures> =>
+      this.play({ durationMs, isWarmUp: true });
+    this.warmUp = await warmUp(play, share * msMax);
+  }
+}
+
+/** Brings the subjects into the state of a site that has had this load for a long time. */
+async function prepare(
+  { operation, entrants }: Step,
   options: Options,
   progress: Progress,
-): Promise<readonly RowResult[]> {
-  const { load, rate } = operation;
-  const warmed = new Map<Entrant, { site: Site; warmUp: WarmUp | undefined }>();
+): Promise<ReadonlyMap<Entrant, Contender>> {
+  const contenders = new Map<Entrant, Contender>();
   for (const entrant of entrants) {
     try {
-      const site = await entrant.site!;
+      const contender = new Contender(await entrant.site!, entrant.subject, operation);
       const startMs = performance.now();
-      warmed.set(entrant, {
-        site,
-        warmUp: await warm(site, entrant.subject, operation, options.warmUpMsMax),
-      });
+      await contender.warm(options.warmUpMsMax);
+      contenders.set(entrant, contender);
       progress(`warm-up: ${entrant.name}: ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
     } catch (error) {
       progress(`${entrant.name}: ${String(error)}`);
     }
   }
-  // A subject has rested while the later ones were warmed, and V8 may have discarded its optimized code meanwhile.
-  for (const entry of [...warmed.values()].slice(0, -1)) {
-    if (entry.warmUp === undefined) continue;
-    const again = { durationMs: options.warmUpMsMax / 5, isWarmUp: true };
-    const { failed } = await load.play(entry.site, again);
-    entry.warmUp = { ...entry.warmUp, failed: entry.warmUp.failed + failed };
+  const all = [...contenders.values()];
+  const { load, rate } = operation;
+  if (load.hasFault !== true) {
+    const rested = all.filter(
+      ({ compilers, site }) => compilers > 0 && performance.now() - site.loadedAtMs > restMsMax,
+    );
+    for (const contender of rested)
+      await contender.play({ durationMs: options.warmUpMsMax / 4, isWarmUp: true });
   }
-  const settledAtMs = Math.max(0, ...[...warmed.values()].map(({ site }) => site.settledAtMs));
-  if (load.isSip === true) await delay(Math.max(0, settledAtMs - performance.now()));
+  if (load.isSip === true && rate !== undefined) {
+    const pace = { ...paceOf(operation, options), isWarmUp: true };
+    while (all.some(({ site }) => performance.now() < site.settledAtMs))
+      for (const contender of all) await contender.play(pace);
+  }
+  return contenders;
+}
 
-  const pace = { rate, durationMs: options.measureMs };
-  const subjects = [...warmed].map(([{ name }, { site }]) => ({
+async function measure(
+  step: Step,
+  options: Options,
+  progress: Progress,
+): Promise<readonly RowResult[]> {
+  const { operation, rows } = step;
+  const contenders = await prepare(step, options, progress);
+  const subjects = [...contenders].map(([{ name }, contender]) => ({
     name,
-    missing: undefined,
-    measure: (): Promise<Figures> => load.play(site, pace),
+    measure: (): Promise<Figures> => contender.play(paceOf(operation, options)),
   }));
-  const rounds = await runRounds(subjects, options.rounds, progress);
+  const count = operation.load.hasFault === true ? 1 : options.rounds;
+  const rounds = await runRounds(subjects, count, progress);
   const measured = (entrant: Entrant): Measured => ({
     runs: rounds.map((round) => round.get(entrant.name)),
-    warmUp: warmed.get(entrant)?.warmUp,
+    warmUp: contenders.get(entrant)?.warmUp,
+    failedInWarmUp: contenders.get(entrant)?.failedInWarmUp ?? 0,
   });
   return rows.map(({ row, own, reference, other }) => ({
     operation,
@@ -199,16 +258,18 @@ async function measure(
   }));
 }
 
-/** Warms a subject at saturation. A path that is already compiled needs little, and none before a fixed rate. */
-async function warm(
-  site: Site,
-  { compilers }: Subject,
-  { load, rate }: Operation,
-  msMax: number,
-): Promise<WarmUp | undefined> {
-  const isWarm = site.warmPaths.has(load.path);
-  if (isWarm && rate !== undefined) return undefined;
-  site.warmPaths.add(load.path);
-  const share = isWarm || compilers === 0 ? 0.25 : (3 + compilers) / 4;
-  return warmUp((durationMs) => load.play(site, { durationMs, isWarmUp: true }), share * msMax);
+/** Counting slows every system call down, so it gets a run of its own. */
+async function addSystemCalls(
+  counts: Map<string, Counts>,
+  { operation, entrants }: Step,
+  options: Options,
+): Promise<void> {
+  if (operation.load.hasFault === true) return;
+  // As in a warm-up, the load adds no lead-in, whose system calls would be counted too.
+  const pace = { ...paceOf(operation, options), isWarmUp: true };
+  for (const entrant of entrants) {
+    const site = await entrant.site!;
+    const play = async (): Promise<number> => (await operation.load.play(site, pace)).done;
+    counts.set(`${operation.name}; ${entrant.name}`, await countSystemCalls(site.pids, play));
+  }
 }

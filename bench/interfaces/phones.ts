@@ -1,42 +1,29 @@
-/** The SIP phones and servers around a subject. Like a sprayer, a phone on UDP sends each request to the next peer. */
+/** The SIP phones that load a subject. Like a sprayer, a phone on UDP sends each request to the next peer. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from 'node:tls';
-import {
-  inDialog,
-  invite,
-  register,
-  sipLabel,
-  sipOk,
-  type Dialog,
-} from '../instructions/messages.ts';
-import { measure } from '../sip.ts';
+import { inDialog, invite, register, sipLabel, type Dialog } from '../instructions/messages.ts';
+import { playCalls } from '../sip.ts';
 import { messageLength } from '../soak/sip-text.ts';
-import { PendingResponse, playClients, type Client, type Load } from './load.ts';
+import {
+  PendingResponse,
+  playClients,
+  responseTimeoutMs,
+  type Client,
+  type Load,
+  type Pace,
+} from './load.ts';
 import type { Site } from './site.ts';
 
 const host = '127.0.0.1';
 const phoneCount = 32;
-/** At a fixed rate, a call lasts for this time, and more phones are needed. */
-const callMs = 100;
-const phoneCountAtRate = 64;
+/** At a fixed rate, a call lasts so long that a peer reports its answer and its end separately. */
+const callMs = 500;
 const usersEach = 30;
-const packetsPerCall = 5;
+/** T1 of RFC 3261 section 17.1.1.1. */
+const firstRetransmissionMs = 500;
 let dialogCount = 0;
-
-/** Starts the SIP servers of a site, which accept each call. */
-export function startCallees(site: Site): void {
-  for (const port of site.ports.callees) {
-    const socket = createSocket({ type: 'udp4', recvBufferSize: 1_048_576 }).bind(port, host);
-    socket.on('message', (bytes, source) => {
-      const request = bytes.toString('latin1');
-      if (/^(INVITE|BYE|OPTIONS) /.test(request))
-        socket.send(sipOk(request, port), source.port, host);
-    });
-    site.onStop(() => socket.close());
-  }
-}
 
 interface Line {
   readonly localPort: number;
@@ -80,24 +67,31 @@ interface Phone {
   readonly index: number;
   newDialog(): Dialog;
   send(request: string): void;
-  /** Resolves with the final response. The phone does not retransmit. */
+  /** Resolves with the final response. */
   transact(request: string): Promise<string>;
 }
 
-type Scenario = (phone: Phone, isAtRate: boolean) => Promise<boolean>;
+type Scenario = (phone: Phone, pace: Pace, onAnswer?: () => void) => Promise<boolean>;
 
 const hasStatus = (response: string, status: number): boolean =>
   response.startsWith(`SIP/2.0 ${status} `);
 const transactionOf = (message: string): string => sipLabel(message).replace(/^\w+/, '');
 
-function phones(path: string, openLine: OpenLine, scenario: Scenario): Load {
-  async function open(site: Site, index: number, isAtRate: boolean): Promise<Client> {
+/** @param hasFault makes the phones retransmit, which would otherwise hide a lost message */
+function phones(path: string, openLine: OpenLine, scenario: Scenario, hasFault = false): Load {
+  async function open(site: Site, index: number, pace: Pace): Promise<Client> {
     let transaction = '';
+    let retransmission: NodeJS.Timeout | undefined;
     const line = await openLine(site, index, (message) => {
-      if (/^SIP\/2\.0 [2-6]/.test(message) && transactionOf(message) === transaction)
-        pending.settle(message);
+      if (!message.startsWith('SIP/2.0 ') || transactionOf(message) !== transaction) return;
+      clearTimeout(retransmission);
+      if (!message.startsWith('SIP/2.0 1')) pending.settle(message);
     });
     const pending = new PendingResponse();
+    function send(request: string, againInMs: number): void {
+      line.send(request);
+      if (hasFault) retransmission = setTimeout(send, againInMs, request, 2 * againInMs);
+    }
     const phone: Phone = {
       index,
       newDialog: () => {
@@ -113,37 +107,40 @@ function phones(path: string, openLine: OpenLine, scenario: Scenario): Load {
       send: (request) => line.send(request),
       transact: (request) => {
         transaction = transactionOf(request);
-        line.send(request);
-        return pending.next();
+        send(request, firstRetransmissionMs);
+        return pending.next().finally(() => clearTimeout(retransmission));
       },
     };
     return {
-      operate: () => scenario(phone, isAtRate),
+      isConnectionless: openLine === openUdp,
+      operate: (onAnswer) => scenario(phone, pace, onAnswer),
       close: () => {
         pending.close();
         line.close();
       },
     };
   }
+  // At a fixed rate, a phone must be free for each call. With a fault, the INVITE and the BYE may both time out.
+  const busyMs = 2 * (hasFault ? responseTimeoutMs : callMs);
   return {
     path,
     isSip: true,
+    hasFault,
     play: (site, pace) => {
-      const isAtRate = pace.rate !== undefined;
-      return playClients(site.pids, pace, isAtRate ? phoneCountAtRate : phoneCount, (index) =>
-        open(site, index, isAtRate),
-      );
+      const count = pace.rate === undefined ? phoneCount : Math.ceil((pace.rate * busyMs) / 1_000);
+      return playClients(site.pids, pace, count, (index) => open(site, index, pace));
     },
   };
 }
 
-function call(options: Pick<Dialog, 'callee' | 'moreSdp'>): Scenario {
-  return async (phone, isAtRate) => {
+function call(options: Pick<Dialog, 'callee'>): Scenario {
+  return async (phone, { rate }, onAnswer) => {
     const dialog = { ...phone.newDialog(), ...options };
     const answer = await phone.transact(invite(dialog));
     if (!hasStatus(answer, 200) || !answer.includes('\r\nm=audio ')) return false;
+    onAnswer?.();
     phone.send(inDialog(dialog, 'ACK', answer));
-    if (isAtRate) await delay(callMs);
+    if (rate !== undefined) await delay(callMs);
     return hasStatus(await phone.transact(inDialog(dialog, 'BYE', answer)), 200);
   };
 }
@@ -151,13 +148,42 @@ function call(options: Pick<Dialog, 'callee' | 'moreSdp'>): Scenario {
 export const answeredCalls: Load = phones('call', openUdp, call({}));
 export const bridgedCalls: Load = phones('bridge', openUdp, call({ callee: 'bridge' }));
 
-/** @param candidates the number of ICE candidates, of 64 bytes each, that enlarge the SDP offer */
-export function tlsCalls(candidates: number): Load {
-  const moreSdp = 'a=candidate:1 1 UDP 2130706431 127.0.0.1 6000 typ host gen 0001\r\n'.repeat(
-    candidates,
-  );
-  return phones('call', openTls, call({ moreSdp }));
+/** @param disturb causes the fault, and may return a function that repairs it */
+function callsWithFault(
+  durationMs: number,
+  disturb: (site: Site) => (() => Promise<void>) | undefined,
+): Load {
+  const load = phones('call', openUdp, call({}), true);
+  return {
+    ...load,
+    play: async (site, pace) => {
+      if (pace.isWarmUp === true) return answeredCalls.play(site, pace);
+      const repair = disturb(site);
+      return load.play(site, { ...pace, durationMs }).finally(repair);
+    },
+  };
 }
+
+/** The server stays away, so no other load can follow this one. */
+export const callsAfterExit: Load = callsWithFault(5_000, ({ callees }) => {
+  callees[0]!.close();
+  return undefined;
+});
+
+/** Kamailio probes a failed server every 5 s. */
+const recoveryMs = 6_000;
+
+export function callsToSlowServers(callsPerSecondEach: number): Load {
+  return callsWithFault(20_000, ({ callees }) => {
+    for (const callee of callees) callee.limit(callsPerSecondEach);
+    return () => {
+      for (const callee of callees) callee.removeLimit();
+      return delay(recoveryMs);
+    };
+  });
+}
+
+export const tlsCalls: Load = phones('call', openTls, call({}));
 
 let registrationCount = 0;
 
@@ -174,13 +200,6 @@ export const registrations: Load = phones('register', openUdp, async (phone) => 
 export const proxiedCalls: Load = {
   path: 'call',
   isSip: true,
-  play: async ({ caller, pids, fillMs }, { durationMs, isWarmUp }) => {
-    const running = { ...caller!, subjects: pids.map((pid) => ({ pid })) };
-    const figures = await measure(running, 0, isWarmUp === true ? 0 : fillMs, durationMs);
-    return {
-      ...figures,
-      rate: figures.rate / packetsPerCall,
-      cpuUs: figures.cpuUs * packetsPerCall,
-    };
-  },
+  play: ({ caller, pids, fillMs }, { durationMs, isWarmUp }) =>
+    playCalls(caller!, pids, isWarmUp === true ? 0 : fillMs, durationMs),
 };

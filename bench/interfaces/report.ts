@@ -1,17 +1,18 @@
 /** Prints the rows of the interfaces as Markdown. */
 import { spread, table } from '../report.ts';
 import { median, type Figures } from '../rounds.ts';
-import type { Operation, Row } from './rows.ts';
+import { rowName, type Operation, type Row } from './rows.ts';
 import { firstMs, type WarmUp } from './warm-up.ts';
 
 export interface Measured {
   /** The figures of each round, or undefined where the run broke off. */
   readonly runs: readonly (Figures | undefined)[];
   readonly warmUp: WarmUp | undefined;
+  readonly failedInWarmUp: number;
 }
 
 export interface RowResult {
-  readonly operation: Pick<Operation, 'name' | 'rate' | 'isLatency'>;
+  readonly operation: Operation;
   readonly row: Row;
   readonly own: Measured;
   readonly reference: Measured | undefined;
@@ -19,76 +20,88 @@ export interface RowResult {
 }
 
 const foreignCoresMax = 0.1;
-/** A run also waits for its last calls to end, so its rate is up to a tenth below the offered one. */
-const servedShareMin = 0.85;
+const servedShareMin = 0.9;
+
+type Column = readonly [head: string, cell: (result: RowResult) => string];
+
+const subject: Column = ['Sailring', ({ row }) => row.subject.name];
+const reference: Column = ['reference', ({ row }) => row.reference?.name ?? ''];
+const ratio: Column = [
+  'CPU ratio',
+  (result) => (result.reference === undefined ? '' : spread(ratios(result, result.reference))),
+];
+const otherRatio: Column = ['÷ other checkout', (result) => spread(ratios(result, result.other))];
+const times: readonly Column[] = [
+  ['median ms', (result) => pairCell(result, ({ medianUs = NaN }) => medianUs / 1_000)],
+  ['p99 ms', (result) => pairCell(result, ({ p99Us = NaN }) => p99Us / 1_000)],
+];
+
+const columnsOfTables = {
+  fixedRate: [
+    ['load', ({ operation }) => operation.name],
+    subject,
+    ['cores', coresCell],
+    reference,
+    ratio,
+    ...times,
+  ],
+  fault: [
+    ['fault', ({ operation }) => operation.name],
+    [
+      'completed calls, %',
+      (result) => pairCell(result, ({ done, failed }) => (100 * done) / (done + failed)),
+    ],
+    ...times,
+  ],
+  saturation: [
+    ['operation', ({ operation }) => operation.name],
+    subject,
+    ['µs', (result) => costCell(result, result.own)],
+    [`first ${firstMs / 1_000} s`, (result) => rounded(firstCost(result))],
+    reference,
+    ['µs', (result) => costCell(result, result.reference)],
+    ['ratio', ratio[1]],
+  ],
+} satisfies Record<string, readonly Column[]>;
+
+function tableOf({ operation }: RowResult): keyof typeof columnsOfTables {
+  if (operation.load.hasFault === true) return 'fault';
+  return operation.rate === undefined ? 'saturation' : 'fixedRate';
+}
 
 export function interfacesReport(results: readonly RowResult[]): {
   text: string;
   hasFailures: boolean;
 } {
   const comparesCheckouts = results.some(({ other }) => other !== undefined);
-  const otherHead = comparesCheckouts ? ['÷ other checkout'] : [];
-  const otherCell = (result: RowResult): string[] =>
-    comparesCheckouts ? [spread(ratios(result, result.other))] : [];
-
-  const costs = results
-    .filter(({ operation, row }) => operation.rate === undefined || row.reference !== undefined)
-    .map((result) => [
-      result.operation.name,
-      result.row.subject.name,
-      costCell(result, result.own),
-      microseconds(firstCost(result)),
-      result.row.reference?.name ?? '',
-      costCell(result, result.reference),
-      spread(ratios(result, result.reference)),
-      ...otherCell(result),
-      targetCell(result),
-      failuresCell(result),
-    ]);
-  const cores = results.flatMap((result) => {
-    const { name, rate } = result.operation;
-    if (rate === undefined || result.row.reference !== undefined) return [];
-    return [
-      [
-        name,
-        result.row.subject.name,
-        coresCell(result, rate),
-        ...otherCell(result),
-        failuresCell(result),
-      ],
-    ];
+  const tables = Object.entries(columnsOfTables).flatMap(([name, own]) => {
+    const columns = comparesCheckouts ? [...own, otherRatio] : own;
+    const rows = results
+      .filter((result) => tableOf(result) === name)
+      .map((result) => columns.map(([, cell]) => cell(result)));
+    return rows.length === 0
+      ? []
+      : table(
+          columns.map(([head]) => head),
+          rows,
+        );
   });
-
   const all = new Set(
     results.flatMap((result) =>
       partsOf(result).flatMap(({ runs }) => runs.flatMap((run) => run ?? [])),
     ),
   );
   const disturbed = [...all].filter(({ foreignCores }) => foreignCores > foreignCoresMax).length;
-  const costHead = [
-    'operation',
-    'Sailring',
-    'µs',
-    `first ${firstMs / 1_000} s`,
-    'reference',
-    'µs',
-    'ratio',
-    ...otherHead,
-    'target',
-    'failed',
-  ];
+  const failures = results.flatMap(failureLines);
   const paragraphs = [
-    costs.length > 0 && table(costHead, costs),
-    costs.flat().some((cell) => cell.endsWith('†')) &&
+    ...tables,
+    tables.join().includes('†') &&
       '† The cost was still falling when the warm-up reached its limit.',
-    cores.length > 0 && table(['load', 'Sailring', 'cores', ...otherHead, 'failed'], cores),
+    [...results.flatMap(targetLines), ...failures].join('\n'),
     disturbed > 0 &&
       `Other programs used over a tenth of a core during ${disturbed} of ${all.size} runs.`,
   ];
-  return {
-    text: paragraphs.filter(Boolean).join('\n\n'),
-    hasFailures: results.some((result) => failuresCell(result) !== '0'),
-  };
+  return { text: paragraphs.filter(Boolean).join('\n\n'), hasFailures: failures.length > 0 };
 }
 
 function partsOf({ own, reference, other }: RowResult): readonly Measured[] {
@@ -118,53 +131,58 @@ function ratios(result: RowResult, base: Measured | undefined): readonly number[
     .filter(Number.isFinite);
 }
 
-function microseconds(value: number): string {
+function rounded(value: number): string {
   return Number.isFinite(value)
     ? value.toLocaleString('en-GB', { maximumSignificantDigits: 3 })
     : '–';
 }
 
+/** Shows the median of a figure over the rounds, first for Sailring and then for the reference. */
+function pairCell({ own, reference: base }: RowResult, figure: (run: Figures) => number): string {
+  return [own, base ?? []]
+    .flat()
+    .map(({ runs }) =>
+      rounded(median(runs.flatMap((run) => (run === undefined ? [] : figure(run))))),
+    )
+    .join(' / ');
+}
+
 function costCell(result: RowResult, measured: Measured | undefined): string {
   return (
-    microseconds(median(costsOf(result, measured))) +
-    (measured?.warmUp?.isSteady === false ? '†' : '')
+    rounded(median(costsOf(result, measured))) + (measured?.warmUp?.isSteady === false ? '†' : '')
   );
 }
 
 /** The cost of a subject that fell behind says nothing about the cores that the rate would need. */
-function coresCell(result: RowResult, rate: number): string {
+function coresCell(result: RowResult): string {
+  const { rate = NaN } = result.operation;
   const served = median(result.own.runs.flatMap((run) => run?.rate ?? []));
   if (served < servedShareMin * rate) return `overloaded at ${Math.round(served)} a second`;
-  return spread(costsOf(result, result.own).map((cpuUs) => (cpuUs * rate) / 1e6));
+  return ((median(costsOf(result, result.own)) * rate) / 1e6).toFixed(2);
 }
 
-function targetCell(result: RowResult): string {
-  const { target, checkoutTarget } = result.row;
-  const limit = target ?? checkoutTarget;
-  if (limit === undefined) return '';
-  const ratio = median(ratios(result, target === undefined ? result.other : result.reference));
-  const verdict = Number.isNaN(ratio) ? 'not measured' : ratio <= limit ? 'met' : 'missed';
-  return `${limit}${target === undefined ? ' × other checkout' : ''}, ${verdict}`;
+function targetLines(result: RowResult): readonly string[] {
+  const { operation, row } = result;
+  const value = median(ratios(result, result.reference));
+  if (row.target === undefined || Number.isNaN(value)) return [];
+  const verdict = value <= row.target ? 'meets' : 'misses';
+  return [`- "${rowName(operation, row)}" ${verdict} its target of ${row.target}.`];
 }
 
-/** Counts the failed and wrong responses of each party, including those of its warm-up. */
-function failuresCell({ own, reference, other }: RowResult): string {
+/** Counts the failed and wrong responses of each party, including those of its warm-up, but not those that a fault causes. */
+function failureLines(result: RowResult): readonly string[] {
+  const { operation, row } = result;
   const parties = [
-    [own, ''],
-    [reference, ' at the reference'],
-    [other, ' at the other checkout'],
+    [result.own, 'Sailring'],
+    [result.reference, 'the reference'],
+    [result.other, 'the other checkout'],
   ] as const;
-  const texts = parties.flatMap(([measured, place]) => {
+  return parties.flatMap(([measured, party]) => {
     if (measured === undefined) return [];
-    const failed = measured.runs.reduce(
-      (sum, run) => sum + (run?.failed ?? 0),
-      measured.warmUp?.failed ?? 0,
-    );
+    const runs = operation.load.hasFault === true ? [] : measured.runs;
+    const failed = runs.reduce((sum, run) => sum + (run?.failed ?? 0), 0);
     const broken = measured.runs.filter((run) => run === undefined).length;
-    return [
-      failed > 0 ? `${failed}${place}` : [],
-      broken > 0 ? `${broken} whole runs${place}` : [],
-    ].flat();
+    if (failed + measured.failedInWarmUp + broken === 0) return [];
+    return `- "${rowName(operation, row)}" failed at ${party}: ${failed} operations, ${measured.failedInWarmUp} in the warm-up, ${broken} whole runs.`;
   });
-  return texts.length > 0 ? texts.join(', ') : '0';
 }

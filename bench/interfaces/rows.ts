@@ -4,18 +4,30 @@
  */
 import { grpcCalls, http1Requests, http2Requests } from './h2load.ts';
 import type { Load } from './load.ts';
-import { answeredCalls, bridgedCalls, proxiedCalls, registrations, tlsCalls } from './phones.ts';
+import {
+  answeredCalls,
+  bridgedCalls,
+  callsAfterExit,
+  callsToSlowServers,
+  proxiedCalls,
+  registrations,
+  tlsCalls,
+} from './phones.ts';
 import * as the from './subjects.ts';
 import type { Subject } from './subjects.ts';
-import { counterWrites, fetchesInTurn, sizedPosts, webSocketEchoes } from './web-clients.ts';
+import {
+  counterWrites,
+  fetchesInTurn,
+  proxiedRequests,
+  sizedPosts,
+  webSocketEchoes,
+} from './web-clients.ts';
 
 export interface Row {
   readonly subject: Subject;
   readonly reference?: Subject;
   /** The highest acceptable ratio to the reference. */
   readonly target?: number;
-  /** The highest acceptable ratio to the other checkout. */
-  readonly checkoutTarget?: number;
 }
 
 /** The subjects of an operation's rows alternate in each round. */
@@ -23,148 +35,126 @@ export interface Operation {
   readonly name: string;
   readonly load: Load;
   readonly rows: readonly Row[];
-  /** The operations per second. Without a rate, the rows show the cost at saturation. Rows with a rate and no reference show cores. */
+  /** The operations per second. Without a rate, the rows show the cost at saturation. */
   readonly rate?: number;
   /** Whether the rows compare the median latency instead of processor time. */
   readonly isLatency?: boolean;
 }
 
-function beside(reference: Subject, ...subjects: readonly Subject[]): readonly Row[] {
-  return subjects.map((subject) => ({ subject, reference }));
+function atRate(rate: number, what: string, load: Load, ...rows: readonly Row[]): Operation {
+  return { name: `${rate.toLocaleString('en-GB')} ${what} a second`, load, rate, rows };
 }
 
-/** Each subject gets all rates right after its warm-up, before it frees the SIP transactions of that warm-up. */
-function atRates(
+function saturated(
   name: string,
   load: Load,
-  rates: readonly number[],
-  subjects: readonly Subject[],
-): readonly Operation[] {
-  return subjects.flatMap((subject) =>
-    rates.map((rate) => ({
-      name: `${rate.toLocaleString('en-GB')} ${name} a second`,
-      load,
-      rate,
-      rows: [{ subject }],
-    })),
-  );
+  subject: Subject,
+  reference: Subject,
+  target?: number,
+): Operation {
+  return { name, load, rows: [{ subject, reference, ...(target !== undefined && { target }) }] };
 }
 
-function overHttp2(name: string, load: Load, target?: number): Operation {
-  const subject = the.http2ThroughOne;
-  const bare = { subject, reference: the.bareHttp2Proxy, ...(target !== undefined && { target }) };
-  return { name, load, rows: [bare, { subject, reference: the.http2Haproxy }] };
-}
-
-const inMemory = [the.oneInMemory, the.threeInMemory];
+const mainJob = { subject: the.sipToRemoteServers, reference: the.threeKamailios };
+const relayedCalls = { subject: the.sipToSidecars, reference: the.threeKamailios };
+const requests = [the.httpToRemoteServers, the.httpToSidecars].map((subject) => ({
+  subject,
+  reference: the.threeHaproxies,
+}));
+const writesAtOne = { subject: the.oneInMemory, reference: the.honoWithRedis };
+const writesAtThree = { subject: the.threeInMemory, reference: the.honoWithRedis };
 
 const operations: readonly Operation[] = [
+  atRate(300, 'calls', answeredCalls, { ...mainJob, target: 4 }),
+  atRate(100, 'calls', answeredCalls, mainJob),
+  atRate(1_000, 'calls', answeredCalls, mainJob),
+  atRate(
+    300,
+    'calls',
+    answeredCalls,
+    { subject: the.sipWithScript, reference: the.sipToRemoteServers, target: 1.3 },
+    { subject: the.sipWithAsyncScript, reference: the.sipToRemoteServers },
+  ),
+  atRate(300, 'calls', answeredCalls, relayedCalls),
+  atRate(100, 'calls', answeredCalls, relayedCalls),
+  {
+    name: 'Servers overloaded threefold',
+    load: callsToSlowServers(20),
+    rate: 120,
+    rows: [mainJob],
+  },
+  { name: "A server's process exits", load: callsAfterExit, rate: 100, rows: [mainJob] },
+
+  atRate(1_000, 'HTTP requests', proxiedRequests, ...requests),
+  atRate(5_000, 'HTTP requests', proxiedRequests, ...requests),
+
   // Each pair has its own rounds, because V8 discards optimized code in a process that rests for many seconds.
-  ...[
-    { subject: the.oneInMemory, reference: the.honoWithRedis, target: 1 },
-    { subject: the.threeInMemory, reference: the.honoWithRedis, target: 5 },
-    { subject: the.oneWithSqlite, reference: the.objectWithSqlite, target: 0.5 },
-    { subject: the.threeWithPostgres, reference: the.honoWithPostgres, target: 3 },
-  ].map((row) => ({ name: 'Hono write', load: counterWrites, rows: [row] })),
-  ...atRates('Hono writes', counterWrites, [200, 1_000], inMemory),
+  ...[writesAtOne, writesAtThree].flatMap((row) => [
+    { name: 'Write', load: counterWrites, rows: [row] },
+    atRate(200, 'writes', counterWrites, row),
+    atRate(1_000, 'writes', counterWrites, row),
+  ]),
+  atRate(200, 'writes', counterWrites, {
+    subject: the.oneWithSqlite,
+    reference: the.objectWithSqlite,
+  }),
+  atRate(200, 'writes', counterWrites, {
+    subject: the.threeWithPostgres,
+    reference: the.honoWithPostgres,
+  }),
   {
-    name: 'Hono write of 16 kB',
-    load: sizedPosts('note', 16_000),
-    rows: beside(the.honoWithRedis, the.oneInMemory),
-  },
-  {
-    name: 'Latency of ten `context.fetch`',
-    load: fetchesInTurn(10),
+    ...saturated(
+      'Latency of ten `context.fetch`',
+      fetchesInTurn(10),
+      the.oneInMemory,
+      the.objectInMemory,
+      1,
+    ),
     isLatency: true,
-    rows: [{ subject: the.oneInMemory, reference: the.objectInMemory, target: 1 }],
   },
+  saturated('WebSocket echo of 100 B', webSocketEchoes(100), the.oneInMemory, the.objectInMemory),
+  saturated('Alarm', sizedPosts('alarm', 100), the.oneInMemory, the.objectInMemory),
+  saturated(
+    'Upload of 1 MiB',
+    sizedPosts('upload', 1_048_576, 6),
+    the.threeInMemory,
+    the.oneInMemory,
+    3,
+  ),
+  saturated('REGISTER with a challenge', registrations, the.oneInMemory, the.registrarKamailio),
+  atRate(100, 'bridged calls', bridgedCalls, { subject: the.oneInMemory, reference: the.asterisk }),
+  atRate(300, 'answered calls', answeredCalls, { subject: the.threeInMemory }),
+  atRate(100, 'answered calls', answeredCalls, { subject: the.threeInMemory }),
+
+  saturated('Proxied call over UDP', proxiedCalls, the.udpThroughOne, the.udpKamailio),
+  saturated('Proxied call over TLS', tlsCalls, the.tlsThroughOne, the.tlsKamailio),
+  saturated('HTTP/1.1 request', http1Requests, the.httpWithScript, the.scriptedHaproxy),
+  saturated('HTTP/1.1 request', http1Requests, the.httpThroughOne, the.httpHaproxy),
+  saturated(
+    'HTTP/2 request to an HTTP/1.1 server',
+    http2Requests(),
+    the.httpThroughOne,
+    the.httpHaproxy,
+  ),
   {
-    name: 'Upload of 1 MiB',
-    load: sizedPosts('upload', 1_048_576, 6),
-    rows: [{ subject: the.threeInMemory, reference: the.oneInMemory, target: 3 }],
-  },
-  {
-    name: 'WebSocket echo of 100 B',
-    load: webSocketEchoes(100),
-    rows: beside(the.objectInMemory, the.oneInMemory),
-  },
-  {
-    name: 'WebSocket echo of 64 kB',
-    load: webSocketEchoes(64_000),
-    rows: beside(the.objectInMemory, the.oneInMemory),
-  },
-  {
-    name: 'Alarm with 100 B',
-    load: sizedPosts('alarm', 100),
-    rows: beside(the.objectInMemory, the.oneInMemory),
-  },
-  {
-    name: 'Alarm with 16 kB',
-    load: sizedPosts('alarm', 16_000),
-    rows: beside(the.objectInMemory, the.oneInMemory),
-  },
-  {
-    name: 'REGISTER with a challenge',
-    load: registrations,
-    rows: [{ subject: the.oneInMemory, reference: the.registrarKamailio, checkoutTarget: 0.6 }],
-  },
-  {
-    name: 'Bridged call',
-    load: bridgedCalls,
-    rows: [{ subject: the.oneInMemory, reference: the.registrarKamailio, checkoutTarget: 0.6 }],
-  },
-  {
-    name: 'Proxied call over TLS',
-    load: tlsCalls(0),
-    rows: beside(the.tlsKamailio, the.tlsThroughOne),
-  },
-  {
-    name: 'Proxied call over TLS, 4 kB of SDP',
-    load: tlsCalls(60),
-    rows: beside(the.tlsKamailio, the.tlsThroughOne),
-  },
-  {
-    name: 'Proxied call over UDP',
-    load: proxiedCalls,
-    rows: beside(the.udpKamailio, the.udpThroughOne, the.udpThroughTwo),
-  },
-  ...[
-    { subject: the.udpWithScript, reference: the.scriptedKamailio },
-    { subject: the.udpWithAsyncScript, reference: the.asyncKamailio },
-  ].map((row) => ({ name: 'Scripted call', load: proxiedCalls, rows: [row] })),
-  {
-    name: 'Scripted HTTP/1.1 request',
-    load: http1Requests,
-    rows: beside(the.scriptedHaproxy, the.httpWithScript, the.httpWithAsyncScript),
-  },
-  {
-    name: 'HTTP/1.1 request',
-    load: http1Requests,
-    rows: beside(the.httpHaproxy, the.httpThroughOne, the.httpThroughTwo),
-  },
-  {
-    name: 'HTTP/2 request to an HTTP/1.1 server',
+    name: 'HTTP/2 request',
     load: http2Requests(),
-    rows: beside(the.httpHaproxy, the.httpThroughOne),
-  },
-  overHttp2('HTTP/2 request', http2Requests(), 1.25),
-  overHttp2('HTTP/2 request for 64 kB', http2Requests(64_000)),
-  overHttp2('gRPC call', grpcCalls(20), 1.25),
-  overHttp2('gRPC call with 64 kB', grpcCalls(64_000)),
-  // Before the bridged calls, these would warm only this checkout. Right after them, they would pay for their clean-up.
-  ...atRates('calls', answeredCalls, [100, 300], [...inMemory, the.threeWithRemoteServers]),
-  {
-    name: 'Scripted call, 300 a second',
-    load: answeredCalls,
-    rate: 300,
     rows: [
-      { subject: the.threeWithScript, reference: the.threeWithRemoteServers, target: 1.3 },
-      { subject: the.threeWithAsyncScript, reference: the.threeWithRemoteServers },
+      { subject: the.http2ThroughOne, reference: the.http2Haproxy },
+      { subject: the.http2ThroughOne, reference: the.bareHttp2Proxy, target: 1.25 },
     ],
   },
+  saturated(
+    'HTTP/2 request for 64 kB',
+    http2Requests(64_000),
+    the.http2ThroughOne,
+    the.http2Haproxy,
+  ),
+  saturated('gRPC call', grpcCalls(20), the.http2ThroughOne, the.http2Haproxy),
+  saturated('gRPC call with 64 kB', grpcCalls(64_000), the.http2ThroughOne, the.http2Haproxy),
 ];
 
-/** Returns the text that `--only` searches, such as "Hono write; one peer, memory; Hono, Redis and a replica". */
+/** Returns the text that `--only` searches, such as "Write; one peer, memory; Hono, Redis and a replica". */
 export function rowName({ name }: Operation, { subject, reference }: Row): string {
   return [name, subject.name, reference?.name ?? ''].join('; ').replaceAll('`', '');
 }

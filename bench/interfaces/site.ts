@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { sipPorts, type SipPorts } from '../ports.ts';
 import type { Started } from '../processes.ts';
-import type { Running } from '../sip.ts';
+import type { Caller } from '../sip.ts';
+import { Callee } from './callee.ts';
 
 const portsEach = 120;
 let siteCount = 0;
@@ -16,10 +17,14 @@ export class Site {
   ingress: readonly number[] = [this.ports.subject];
   /** The processes whose processor time counts, with their children. */
   readonly pids: number[] = [];
-  /** The time at which its peers stop querying each other about each new SIP request. */
+  /** The time at which its peers have freed the SIP transactions of their warm-up, and their ring has converged. */
   settledAtMs = 0;
+  /** The time at which its latest load ended. */
+  loadedAtMs = 0;
+  /** The SIP servers, if this process plays them. */
+  callees: readonly Callee[] = [];
   /** The SIP load program, if that plays the callees of this site. */
-  caller: Omit<Running, 'subjects'> | undefined;
+  caller: Caller | undefined;
   /** How long the site needs load before each run, until its tables have their steady size. */
   fillMs = 0;
   /** The `path` of each load that has warmed this site. */
@@ -32,6 +37,11 @@ export class Site {
       this.pids.push(program.pid);
       this.onStop(() => program.stop());
     }
+  }
+
+  startCallees(): void {
+    this.callees = this.ports.callees.map((port) => new Callee(port));
+    for (const callee of this.callees) this.onStop(() => callee.close());
   }
 
   onStop(stop: () => unknown): void {

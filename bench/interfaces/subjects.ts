@@ -1,6 +1,6 @@
 /**
- * Starts Sailring and its references. Proxies have one core, as in the benchmarks `sip` and `http`. Modules and their
- * references may use all cores, because three peers can need more than one.
+ * Starts Sailring and its references. A single proxy has one core. Clusters, modules and their references may use all
+ * cores, because three peers can need more than one.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -11,9 +11,15 @@ import { httpPeer, settleMs, sipPeer, startPeers, type PeerFile } from '../peers
 import { startPostgres } from '../postgres.ts';
 import { isBound, ports as sharedPorts, until } from '../ports.ts';
 import { findProgram, loadCore, startProgram, subjectCore, type Started } from '../processes.ts';
-import { startCaller, startKamailio, transactionTableFillMs } from '../sip.ts';
-import { ingressPorts, interfacesPeers, sitePeers } from '../three-peers.ts';
-import { startCallees } from './phones.ts';
+import { startCaller, startKamailios, transactionTableFillMs } from '../sip.ts';
+import {
+  ingressPorts,
+  interfacesPeers,
+  sitePeers,
+  webPeers,
+  type ProxyLayout,
+} from '../three-peers.ts';
+import { startAsterisk } from './asterisk.ts';
 import { temporaryFolder, type Site } from './site.ts';
 import { toolsFolder, type Tool } from './tools.ts';
 
@@ -28,7 +34,6 @@ export interface Subject {
 
 const folder = join(import.meta.dirname, '..', 'subjects');
 const http2OriginPort = sharedPorts.origins[1] + 1;
-const openCalls = 48;
 
 function once<Value>(create: () => Value): () => Value {
   let value: Value | undefined;
@@ -69,6 +74,16 @@ async function addPeers(site: Site, program: string, files: readonly PeerFile[])
   if (files.length > 1) site.settledAtMs = performance.now() + settleMs;
 }
 
+/** Starts peers that all receive load, on all cores. */
+function addCluster(site: Site, program: string, files: readonly PeerFile[]): Promise<void> {
+  site.ingress = ingressPorts(site.ports).slice(0, files.length);
+  return addPeers(
+    site,
+    program,
+    files.map((file) => ({ ...file, usesAllCores: true })),
+  );
+}
+
 async function addPostgres(site: Site): Promise<string> {
   const { url, pid, stop } = await startPostgres();
   site.pids.push(pid);
@@ -87,14 +102,8 @@ function moduleOn(
     needs,
     compilers: count,
     start: async (site, program) => {
-      startCallees(site);
-      site.ingress = ingressPorts(site.ports).slice(0, count);
-      const files = interfacesPeers(count, site.ports, await store(site));
-      await addPeers(
-        site,
-        program,
-        files.map((file) => ({ ...file, usesAllCores: true })),
-      );
+      site.startCallees();
+      await addCluster(site, program, interfacesPeers(count, site.ports, await store(site)));
     },
   };
 }
@@ -118,30 +127,67 @@ function withScript(file: PeerFile, script: Script | undefined): PeerFile {
   return { ...file, settings: { ...file.settings, rules } };
 }
 
-function remoteSite(name: string, script?: Script): Subject {
+function sipCluster(name: string, layout: ProxyLayout, script?: Script): Subject {
   return {
     name,
     needs: [],
     compilers: 3,
     start: (site, program) => {
-      startCallees(site);
-      site.ingress = ingressPorts(site.ports);
-      const files = sitePeers('remote', site.ports).map((file) => withScript(file, script));
-      return addPeers(
-        site,
-        program,
-        files.map((file) => ({ ...file, usesAllCores: true })),
-      );
+      site.startCallees();
+      const files = sitePeers(layout, site.ports).map((file) => withScript(file, script));
+      return addCluster(site, program, files);
     },
   };
 }
 
-export const threeWithRemoteServers: Subject = remoteSite('three peers, remote servers');
-export const threeWithScript: Subject = remoteSite('three peers, script', 'script.mjs');
-export const threeWithAsyncScript: Subject = remoteSite(
+export const sipToRemoteServers: Subject = sipCluster('three peers, remote servers', 'remote');
+export const sipToSidecars: Subject = sipCluster('three peers, sidecar', 'sidecar');
+export const sipWithScript: Subject = sipCluster('three peers, script', 'remote', 'script.mjs');
+export const sipWithAsyncScript: Subject = sipCluster(
   'three peers, script that awaits',
+  'remote',
   'async-script.mjs',
 );
+
+function webCluster(name: string, layout: ProxyLayout): Subject {
+  return {
+    name,
+    needs: [],
+    compilers: 3,
+    start: async (site, program) => {
+      await origin();
+      await addCluster(site, program, webPeers(layout, site.ports));
+    },
+  };
+}
+
+export const httpToRemoteServers: Subject = webCluster('three peers, remote servers', 'remote');
+export const httpToSidecars: Subject = webCluster('three peers, sidecar', 'sidecar');
+
+export const threeHaproxies: Subject = {
+  name: 'three HAProxies',
+  needs: ['haproxy'],
+  compilers: 0,
+  start: async (site) => {
+    await origin();
+    site.ingress = ingressPorts(site.ports);
+    for (const port of site.ingress) {
+      const parameters = ['-db', '-f', configure('haproxy.cfg', port)];
+      const started = startProgram(findProgram('haproxy')!, parameters, undefined);
+      await addListening(site, 'HAProxy', started, port);
+    }
+  },
+};
+
+export const asterisk: Subject = {
+  name: 'Asterisk',
+  needs: ['asterisk'],
+  compilers: 0,
+  start: async (site) => {
+    site.startCallees();
+    site.add(await startAsterisk(site.ports));
+  },
+};
 
 function addHono(site: Site, storeUrl: string): Promise<void> {
   const { subject } = site.ports;
@@ -212,40 +258,26 @@ export const objectInMemory: Subject = durableObject('Durable Object in memory',
 export const objectWithSqlite: Subject = durableObject('Durable Object, SQLite', true);
 
 async function addCaller(site: Site): Promise<void> {
-  const { caller } = (site.caller = await startCaller(site.ports, openCalls, site.ports.subject));
-  site.onStop(() => caller.stop());
+  const { program } = (site.caller = await startCaller(site.ports));
+  site.onStop(() => program.stop());
 }
 
-function udpProxy(name: string, peerNames: readonly string[], script?: Script): Subject {
-  return {
-    name,
-    needs: ['gcc'],
-    compilers: peerNames.length,
-    start: async (site, program) => {
-      await addCaller(site);
-      const files = peerNames.map((peer, index) =>
-        withScript(sipPeer(peer, index, site.ports, peer === 'owner' ? 1 : 0), script),
-      );
-      await addPeers(site, program, files);
-    },
-  };
-}
-
-export const udpThroughOne: Subject = udpProxy('one peer', ['owner']);
-export const udpThroughTwo: Subject = udpProxy('two peers', ['entry', 'owner']);
-export const udpWithScript: Subject = udpProxy('one peer, script', ['owner'], 'script.mjs');
-export const udpWithAsyncScript: Subject = udpProxy(
-  'one peer, script that awaits',
-  ['owner'],
-  'async-script.mjs',
-);
+export const udpThroughOne: Subject = {
+  name: 'one peer',
+  needs: ['gcc'],
+  compilers: 1,
+  start: async (site, program) => {
+    await addCaller(site);
+    await addPeers(site, program, [sipPeer('owner', 0, site.ports, 1)]);
+  },
+};
 
 export const tlsThroughOne: Subject = {
   name: 'one peer',
   needs: ['openssl'],
   compilers: 1,
   start: async (site, program) => {
-    startCallees(site);
+    site.startCallees();
     const { settings, ...file } = sipPeer('owner', 0, site.ports, 1);
     const listeners = [
       { transport: 'udp', port: site.ports.subject },
@@ -258,70 +290,56 @@ export const tlsThroughOne: Subject = {
 
 /** @param prepare starts the callees, and returns the macros of the configuration */
 function kamailio(
+  name: string,
   needs: readonly Tool[],
   prepare: (site: Site) => string[] | Promise<string[]>,
 ): Subject {
   return {
-    name: 'Kamailio, stateful',
+    name,
     needs: ['kamailio', ...needs],
     compilers: 0,
     start: async (site) => {
-      site.add(
-        ...(await startKamailio('kamailio-stateful', 4_096, site.ports, await prepare(site))),
-      );
+      const defines = await prepare(site);
+      site.add(...(await startKamailios(site.ingress, site.ports.callees, defines)));
     },
   };
 }
 
-function udpKamailioWith(name: string, ...macros: string[]): Subject {
-  const subject = kamailio(['gcc'], async (site) => {
-    site.fillMs = transactionTableFillMs;
-    await addCaller(site);
-    return macros;
-  });
-  return { ...subject, name };
-}
+export const threeKamailios: Subject = kamailio('three Kamailios', [], (site) => {
+  site.startCallees();
+  site.ingress = ingressPorts(site.ports);
+  return [];
+});
 
-export const udpKamailio: Subject = udpKamailioWith('Kamailio, stateful');
-export const scriptedKamailio: Subject = udpKamailioWith('Kamailio, same logic', 'WITH_SCRIPT');
-export const asyncKamailio: Subject = udpKamailioWith(
-  'Kamailio, same logic in `async`',
-  'WITH_SCRIPT',
-  'WITH_ASYNC',
-);
+export const udpKamailio: Subject = kamailio('Kamailio', ['gcc'], async (site) => {
+  site.fillMs = transactionTableFillMs;
+  await addCaller(site);
+  return [];
+});
 
-export const registrarKamailio: Subject = kamailio([], (site) => {
-  startCallees(site);
+export const registrarKamailio: Subject = kamailio('Kamailio', [], (site) => {
+  site.startCallees();
   return ['WITH_REGISTRAR'];
 });
 
-export const tlsKamailio: Subject = kamailio(['kamailio-tls', 'openssl'], async (site) => {
-  startCallees(site);
-  const files = await certificate();
-  return [
-    `TLS_SOCKET=tls:127.0.0.1:${site.tlsPort}`,
-    `TLS_CERTIFICATE="${files.certificate}"`,
-    `TLS_KEY="${files.key}"`,
-  ];
-});
+export const tlsKamailio: Subject = kamailio(
+  'Kamailio',
+  ['kamailio-tls', 'openssl'],
+  async (site) => {
+    site.startCallees();
+    const files = await certificate();
+    return [
+      `TLS_SOCKET=tls:127.0.0.1:${site.tlsPort}`,
+      `TLS_CERTIFICATE="${files.certificate}"`,
+      `TLS_KEY="${files.key}"`,
+    ];
+  },
+);
 
 type Upstream = 'http1' | 'http2';
 
 const startOriginFor = (upstream: Upstream): Promise<unknown> =>
   upstream === 'http1' ? origin() : http2Origin();
-
-export const httpThroughTwo: Subject = {
-  name: 'two peers',
-  needs: [],
-  compilers: 2,
-  start: async (site, program) => {
-    await origin();
-    await addPeers(site, program, [
-      httpPeer('entry', 0, 0, site.ports),
-      httpPeer('owner', 1, 1, site.ports),
-    ]);
-  },
-};
 
 function httpProxy(upstream: Upstream): Subject {
   return {
@@ -347,23 +365,15 @@ function httpProxy(upstream: Upstream): Subject {
   };
 }
 
-function scriptedHttpProxy(name: string, script: Script): Subject {
-  return {
-    name,
-    needs: [],
-    compilers: 1,
-    start: async (site, program) => {
-      await origin();
-      await addPeers(site, program, [withScript(httpPeer('owner', 0, 1, site.ports), script)]);
-    },
-  };
-}
-
-export const httpWithScript: Subject = scriptedHttpProxy('one peer, script', 'script.mjs');
-export const httpWithAsyncScript: Subject = scriptedHttpProxy(
-  'one peer, script that awaits',
-  'async-script.mjs',
-);
+export const httpWithScript: Subject = {
+  name: 'one peer, script',
+  needs: [],
+  compilers: 1,
+  start: async (site, program) => {
+    await origin();
+    await addPeers(site, program, [withScript(httpPeer('owner', 0, 1, site.ports), 'script.mjs')]);
+  },
+};
 
 export const scriptedHaproxy: Subject = {
   name: 'HAProxy, same logic',

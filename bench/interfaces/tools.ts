@@ -4,6 +4,7 @@ import { existsSync, globSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findTool, toolVersion } from '../../test/support/tools.ts';
 import { findProgram } from '../processes.ts';
+import { asteriskVersion, hasAsterisk } from './asterisk.ts';
 
 /** Git ignores this folder, and its packages are no dependencies of Sailring. */
 export const toolsFolder: string = join(import.meta.dirname, '..', 'build', 'tools');
@@ -23,7 +24,7 @@ const debianPackages = {
 
 type Package = keyof typeof packages;
 type Program = keyof typeof debianPackages;
-export type Tool = Package | Program;
+export type Tool = Package | Program | 'asterisk';
 
 const isPackage = (tool: Tool): tool is Package => tool in packages;
 
@@ -40,6 +41,10 @@ export function installPackages(): void {
 
 /** Returns how to install a tool, or undefined if it is installed. */
 export function installHint(tool: Tool): string | undefined {
+  if (tool === 'asterisk')
+    return hasAsterisk()
+      ? undefined
+      : 'Asterisk (run .ci/install-asterisk DIR and set ASTERISK_ROOT=DIR)';
   if (isPackage(tool)) return hasPackage(tool) ? undefined : `${tool} (add --install)`;
   return hasProgram(tool) ? undefined : `${tool} (apt-get install ${debianPackages[tool]})`;
 }
@@ -58,6 +63,7 @@ function hasProgram(name: Program): boolean {
 /** Returns the names and versions of those tools that are part of a subject. */
 export function versionsOf(tools: ReadonlySet<Tool>): readonly string[] {
   const printed: Partial<Record<Tool, readonly [string, () => string | undefined]>> = {
+    asterisk: ['Asterisk', asteriskVersion],
     haproxy: ['HAProxy', () => toolVersion('haproxy')],
     kamailio: ['Kamailio', () => toolVersion('kamailio')],
     postgres: ['PostgreSQL', () => toolVersion('postgres')],

@@ -5,7 +5,6 @@ export interface WarmUp {
   /** The runs that began in the first two seconds. */
   readonly first: readonly Figures[];
   readonly isSteady: boolean;
-  readonly failed: number;
 }
 
 export const firstMs = 2_000;
@@ -37,9 +36,5 @@ export async function warmUp(
     runs.push(run);
     if (elapsedMs < firstMs) first.push(run);
   }
-  return {
-    first,
-    isSteady: isSteady(costs()),
-    failed: runs.reduce((sum, { failed }) => sum + failed, 0),
-  };
+  return { first, isSteady: isSteady(costs()) };
 }

@@ -1,8 +1,8 @@
-/** The HTTP and WebSocket clients of a module. Each client has users of its own, so it can predict every response. */
+/** The HTTP and WebSocket clients that run in this process. Each client has users of its own, so it can predict every response. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { WebSocket } from 'ws';
-import { httpMessageLength, httpPost, resultOf } from '../instructions/messages.ts';
+import { httpMessageLength, httpPost, httpRequest, resultOf } from '../instructions/messages.ts';
 import { PendingResponse, playClients, responseTimeoutMs, type Client, type Load } from './load.ts';
 import type { Site } from './site.ts';
 
@@ -16,9 +16,8 @@ type Check = (result: number, user: string, site: Site) => boolean;
 async function openHttp(
   site: Site,
   index: number,
-  route: string,
-  body: string,
-  isRight: Check,
+  requestOf: (user: string) => string,
+  isRight: (response: string, user: string) => boolean,
 ): Promise<Client> {
   const socket = connect(portOf(site, index), '127.0.0.1').setNoDelay().setEncoding('latin1');
   await once(socket, 'connect');
@@ -35,11 +34,11 @@ async function openHttp(
   return {
     operate: async () => {
       const user = `user${index * usersEach + (turn++ % usersEach)}`;
-      socket.write(httpPost(`/${route}?user=${user}`, body), 'latin1');
+      socket.write(requestOf(user), 'latin1');
       const response = await pending.next();
       // A late response would be taken for that of the next request.
       if (response === '') socket.destroy();
-      return isRight(resultOf(response), user, site);
+      return isRight(response, user);
     },
     close: () => socket.destroy(),
   };
@@ -49,9 +48,27 @@ function posts(route: string, body: string, isRight: Check, clients = clientCoun
   return {
     path: route,
     play: (site, pace) =>
-      playClients(site.pids, pace, clients, (index) => openHttp(site, index, route, body, isRight)),
+      playClients(site.pids, pace, clients, (index) =>
+        openHttp(
+          site,
+          index,
+          (user) => httpPost(`/${route}?user=${user}`, body),
+          (response, user) => isRight(resultOf(response), user, site),
+        ),
+      ),
   };
 }
+
+const isFromOrigin = (response: string): boolean =>
+  response.startsWith('HTTP/1.1 200 ') && response.includes('hello from origin');
+
+export const proxiedRequests: Load = {
+  path: 'http1',
+  play: (site, pace) =>
+    playClients(site.pids, pace, clientCount, (index) =>
+      openHttp(site, index, httpRequest, isFromOrigin),
+    ),
+};
 
 /** The latest count of each user at each site. It is NaN after a failed write, which may or may not have happened. */
 const counts = new Map<string, number>();
@@ -64,11 +81,7 @@ export const counterWrites: Load = posts('count', '1', (count, user, { ports }) 
 });
 
 /** Posts a body to a route that responds with its length. */
-export function sizedPosts(
-  route: 'note' | 'alarm' | 'upload',
-  bytes: number,
-  clients?: number,
-): Load {
+export function sizedPosts(route: 'alarm' | 'upload', bytes: number, clients?: number): Load {
   return posts(route, 'x'.repeat(bytes), (length) => length === bytes, clients);
 }
 

@@ -1,10 +1,8 @@
 // Plays whole SIP dialogs over UDP through the program under test, caller and callee in one thread:
 // INVITE, 200, ACK, BYE, 200. Counts the packets that came through in either direction.
 //
-// At saturation the loop is closed: a fixed number of dialogs is open at a time, and a new one starts
-// when one ends, so the program under test sets the pace. At a fixed rate the loop is open: calls start
-// at even intervals, whatever has become of earlier ones. The latency of a call runs from the time at
-// which its INVITE was due to its 200, so a stall counts against every call that it delays.
+// A fixed number of dialogs is open at a time, and a new one starts when one ends, so the program
+// under test sets the pace.
 //
 // Each dialog has one of several ports of the caller: of several processes that share a port, the system chooses
 // one by where a packet comes from.
@@ -13,7 +11,7 @@
 // subject may look after it. Prints "measure" when a warm-up is over and one line of JSON at the end of a run,
 // all on stdout.
 //
-// Each run reads "CALLS_PER_SECOND WARMUP_MS MEASURE_MS" from the file that --plan names. Rate 0 is saturation.
+// Each run reads "WARMUP_MS MEASURE_MS" from the file that --plan names.
 //
 // gcc -O2 -Wall -Wextra -o sip-load sip-load.c
 #define _GNU_SOURCE
@@ -42,7 +40,6 @@ enum {
   ROUTES_MAX = 8,
   LOST_AFTER_MS = 1000,
   IDLE_MS = 100,
-  LATENCIES_MAX = 1 << 22,
 };
 
 static const char sdp[] =
@@ -93,11 +90,6 @@ static int callerCount = 1, sinkCount;
 static struct sockaddr_in target;
 static double clockNow;
 static uint64_t packets, dialogsDone, dialogsLost, answersBad, packetsStale, sinkPackets[SINKS_MAX];
-
-// The calls per second of the current run, or 0 at saturation.
-static double rate;
-static float latenciesUs[LATENCIES_MAX];
-static size_t latencyCount;
 
 static volatile sig_atomic_t isCalling;
 
@@ -290,10 +282,10 @@ static void sendInDialog(struct caller *caller, const char *method, const struct
 
 static struct caller *callerOf(int slot) { return &callers[slot % callerCount]; }
 
-static void startDialog(int slot, double dueAt) {
+static void startDialog(int slot) {
   struct identity *identity = &identities[nextIdentity];
   if (identity->slot >= 0) fail("more dialogs are open than there are identifiers");
-  dialogs[slot] = (struct dialog){.phase = INVITED, .id = nextIdentity, .sentAt = dueAt};
+  dialogs[slot] = (struct dialog){.phase = INVITED, .id = nextIdentity, .sentAt = clockNow};
   identity->slot = slot;
   sendInvite(callerOf(slot), identity);
   nextIdentity = (nextIdentity + 1) % identityCount;
@@ -335,8 +327,6 @@ static int onAnswer(const char *text) {
     return slot;
   }
   if (isInvite) {
-    if (latencyCount < LATENCIES_MAX)
-      latenciesUs[latencyCount++] = (float)((secondsNow() - dialog->sentAt) * 1e6);
     dialog->phase = LEAVING;
     dialog->sentAt = clockNow;
     sendInDialog(callerOf(slot), "ACK", identity, sequence, text);
@@ -387,7 +377,7 @@ static void onRequest(struct port *sink, int index, const char *text, const stru
 // Returns the number of dialogs that are still open.
 static int dropLostDialogs(void) {
   int open = 0;
-  for (int slot = 0; slot < (rate > 0 ? WINDOW_MAX : window); slot++) {
+  for (int slot = 0; slot < window; slot++) {
     if (dialogs[slot].phase == IDLE) continue;
     if ((clockNow - dialogs[slot].sentAt) * 1e3 < LOST_AFTER_MS) {
       open++;
@@ -426,7 +416,7 @@ static void serve(void) {
     int count = receive(port);
     for (int at = 0; at < count; at++) {
       int ended = onAnswer(port->inText[at]);
-      if (ended >= 0 && isCalling && rate == 0) startDialog(ended, clockNow);
+      if (ended >= 0 && isCalling) startDialog(ended);
     }
     flush(port);
   }
@@ -443,32 +433,6 @@ static void rest(void) {
   poll(ports, count, IDLE_MS);
 }
 
-// Starts the calls that are due at the fixed rate, and returns the time at which the next one is due.
-static double startDueDialogs(double dueAt) {
-  static int slot;
-  for (; dueAt <= clockNow; dueAt += 1 / rate) {
-    if (dialogs[slot].phase != IDLE) {
-      dialogsLost++;
-      endDialog(slot);
-    }
-    startDialog(slot, dueAt);
-    flush(&callerOf(slot)->port);
-    slot = (slot + 1) % WINDOW_MAX;
-  }
-  return dueAt;
-}
-
-static int compareFloats(const void *one, const void *other) {
-  float a = *(const float *)one, b = *(const float *)other;
-  return (a > b) - (a < b);
-}
-
-static double latencyP99Us(void) {
-  if (latencyCount == 0) return 0;
-  qsort(latenciesUs, latencyCount, sizeof *latenciesUs, compareFloats);
-  return latenciesUs[(latencyCount * 99 + 99) / 100 - 1];
-}
-
 // Waits for its signal, then calls.
 static void run(const char *planPath) {
   while (!isCalling) {
@@ -478,11 +442,11 @@ static void run(const char *planPath) {
   }
   double warmupMs, measureMs;
   FILE *plan = fopen(planPath, "r");
-  if (plan == NULL || fscanf(plan, "%lf %lf %lf", &rate, &warmupMs, &measureMs) != 3)
+  if (plan == NULL || fscanf(plan, "%lf %lf", &warmupMs, &measureMs) != 2)
     fail("cannot read the plan");
   fclose(plan);
-  double dueAt = secondsNow(), measure = measureMs / 1e3;
-  double measureFrom = dueAt + warmupMs / 1e3, end = measureFrom + measure;
+  double measure = measureMs / 1e3;
+  double measureFrom = secondsNow() + warmupMs / 1e3, end = measureFrom + measure;
   bool isMeasuring = false;
   uint64_t packetsBefore = 0, doneBefore = 0, lostBefore = 0, badBefore = 0;
   for (uint32_t turn = 0;; turn++) {
@@ -495,15 +459,13 @@ static void run(const char *planPath) {
       doneBefore = dialogsDone;
       lostBefore = dialogsLost;
       badBefore = answersBad;
-      latencyCount = 0;
       puts("measure");
       fflush(stdout);
     }
     if (clockNow >= end) break;
-    if (rate > 0) dueAt = startDueDialogs(dueAt);
     // Slots are idle at the start and after a loss.
-    for (int slot = 0; rate == 0 && (turn & 63) == 0 && slot < window; slot++) {
-      if (dialogs[slot].phase == IDLE) startDialog(slot, clockNow);
+    for (int slot = 0; (turn & 63) == 0 && slot < window; slot++) {
+      if (dialogs[slot].phase == IDLE) startDialog(slot);
     }
     serve();
     if ((turn & 4095) == 0) dropLostDialogs();
@@ -515,9 +477,9 @@ static void run(const char *planPath) {
     serve();
   } while (dropLostDialogs() > 0);
   printf("{\"seconds\":%.4f,\"packets\":%lu,\"dialogs\":%lu,\"lost\":%lu,\"bad\":%lu,\"stale\":%lu,"
-         "\"p99Us\":%.1f,\"sinks\":[",
+         "\"sinks\":[",
          clockNow - measureFrom, packets - packetsBefore, dialogsDone - doneBefore,
-         dialogsLost - lostBefore, answersBad - badBefore, packetsStale, latencyP99Us());
+         dialogsLost - lostBefore, answersBad - badBefore, packetsStale);
   for (int index = 0; index < sinkCount; index++)
     printf("%s%lu", index > 0 ? "," : "", sinkPackets[index]);
   puts("]}");

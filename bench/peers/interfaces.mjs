@@ -24,11 +24,6 @@ export function createApplication(context) {
     c.env.session.set('count', count);
     return c.json({ result: count });
   });
-  app.post('/note', async (c) => {
-    const note = await c.req.text();
-    c.env.session.set('note', note);
-    return c.json({ result: note.length });
-  });
   app.post('/upload', async (c) => c.json({ result: (await c.req.arrayBuffer()).byteLength }));
   app.get('/one', (c) => c.json({ result: c.env.session.get('one') ?? 1 }));
   app.post('/fetch', async (c) => {

@@ -23,10 +23,7 @@ function redisStore() {
       throw error ?? new Error('the replica did not confirm a write');
     return result;
   }
-  return {
-    add: (user, step) => replicated('incrby', user, step),
-    setNote: (user, note) => replicated('set', `note:${user}`, note),
-  };
+  return { add: (user, step) => replicated('incrby', user, step) };
 }
 
 async function postgresStore() {
@@ -43,11 +40,6 @@ const app = new Hono();
 app.post('/count', async (c) =>
   c.json({ result: await store.add(c.req.query('user'), await c.req.json()) }),
 );
-app.post('/note', async (c) => {
-  const note = await c.req.text();
-  await store.setNote(c.req.query('user'), note);
-  return c.json({ result: note.length });
-});
 requireTool('@hono/node-server').serve({
   fetch: app.fetch,
   hostname: '127.0.0.1',

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { membershipReport, percentile } from '../../bench/membership.ts';
+import { membershipReport } from '../../bench/membership.ts';
+import { percentile } from '../../bench/rounds.ts';
 
 describe('a percentile', () => {
   it('is the value that so many do not exceed', () => {

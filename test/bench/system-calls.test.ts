@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { callsPerPacket } from '../../bench/system-calls.ts';
+import { callsPerOperation } from '../../bench/system-calls.ts';
 
 const calls = {
   epoll_pwait: 30,
@@ -24,8 +24,8 @@ const output = [
 ].join('\n');
 
 describe('the count of system calls', () => {
-  it('adds up related calls and divides them by the packets', () => {
-    assert.deepEqual(callsPerPacket(output, 10), {
+  it('adds up related calls and divides them by the operations', () => {
+    assert.deepEqual(callsPerOperation(output, 10), {
       'system calls': 9,
       epoll_pwait: 3,
       epoll_ctl: 0,
@@ -39,7 +39,7 @@ describe('the count of system calls', () => {
 
   it('does not take an event that perf could not count for zero', () => {
     assert.throws(
-      () => callsPerPacket(output.replace('90', '<not counted>'), 10),
+      () => callsPerOperation(output.replace('90', '<not counted>'), 10),
       /did not count raw_syscalls:sys_enter/,
     );
   });

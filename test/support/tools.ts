@@ -37,8 +37,7 @@ export type ToolName =
   | 'serf'
   | 'sipp'
   | 'sipsak'
-  | 'sqlite3'
-  | 'wrk';
+  | 'sqlite3';
 
 interface Tool {
   readonly debian: string;
@@ -80,7 +79,6 @@ const tools: Readonly<Record<ToolName, Tool>> = {
   sipp: { debian: 'sip-tester', version: ['-v'] },
   sipsak: { debian: 'sipsak', version: ['-V'] },
   sqlite3: { debian: 'sqlite3', version: ['--version'] },
-  wrk: { debian: 'wrk', version: ['-v'] },
 };
 
 /**
