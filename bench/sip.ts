@@ -119,7 +119,7 @@ export function startKamailios(
       template.replaceAll('SIP_PORT', String(port)).replaceAll('WORK_DIR', folder),
     );
     writeFileSync(join(folder, 'dispatcher.list'), destinations);
-    const files = ['-f', config, '-P', join(folder, 'kamailio.pid'), '-Y', folder];
+    const files = ['-f', config, '-Y', folder];
     const kamailio = startProgram(
       'kamailio',
       [...files, ...macros, ...aliases, '-DD', '-E', ...memory],

@@ -173,6 +173,12 @@ class Contender {
     this.#operation = operation;
   }
 
+  /** A fault limits the servers and not the peers, so its runs need no optimized code. */
+  get hasRested(): boolean {
+    const isAffected = this.compilers > 0 && this.#operation.load.hasFault !== true;
+    return isAffected && performance.now() - this.site.loadedAtMs > restMsMax;
+  }
+
   async play(pace: Pace): Promise<Figures> {
     const { load } = this.#operation;
     const figures = await load.play(this.site, pace);
@@ -186,7 +192,8 @@ class Contender {
   /** Warms the subject at saturation. A path that is already compiled needs little, and none before a fixed rate. */
   async warm(msMax: number): Promise<void> {
     const { load, rate } = this.#operation;
-    const isWarm = this.site.warmPaths.has(load.path) || this.compilers === 0;
+    const isCompiled = this.site.warmPaths.has(load.path) && !this.hasRested;
+    const isWarm = isCompiled || this.compilers === 0;
     this.site.warmPaths.add(load.path);
     if (isWarm && rate !== undefined) return;
     const share = isWarm ? 0.25 : (1 + this.compilers) / 2;
@@ -216,13 +223,8 @@ async function prepare(
   }
   const all = [...contenders.values()];
   const { load, rate } = operation;
-  if (load.hasFault !== true) {
-    const rested = all.filter(
-      ({ compilers, site }) => compilers > 0 && performance.now() - site.loadedAtMs > restMsMax,
-    );
-    for (const contender of rested)
-      await contender.play({ durationMs: options.warmUpMsMax / 4, isWarmUp: true });
-  }
+  for (const contender of all.filter(({ hasRested }) => hasRested))
+    await contender.play({ durationMs: options.warmUpMsMax / 4, isWarmUp: true });
   if (load.isSip === true && rate !== undefined) {
     const pace = { ...paceOf(operation, options), isWarmUp: true };
     while (all.some(({ site }) => performance.now() < site.settledAtMs))

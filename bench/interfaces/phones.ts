@@ -153,7 +153,16 @@ function callsWithFault(
   durationMs: number,
   disturb: (site: Site) => (() => Promise<void>) | undefined,
 ): Load {
-  const load = phones('call', openUdp, call({}), true);
+  // A call counts once it is answered, whatever becomes of its BYE.
+  const answered: Scenario = async (phone, pace, onAnswer) => {
+    let isAnswered = false;
+    await call({})(phone, pace, () => {
+      isAnswered = true;
+      onAnswer?.();
+    });
+    return isAnswered;
+  };
+  const load = phones('call', openUdp, answered, true);
   return {
     ...load,
     play: async (site, pace) => {

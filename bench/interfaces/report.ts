@@ -48,7 +48,7 @@ const columnsOfTables = {
   fault: [
     ['fault', ({ operation }) => operation.name],
     [
-      'completed calls, %',
+      'answered calls, %',
       (result) => pairCell(result, ({ done, failed }) => (100 * done) / (done + failed)),
     ],
     ...times,

@@ -86,7 +86,7 @@ const operations: readonly Operation[] = [
   { name: "A server's process exits", load: callsAfterExit, rate: 100, rows: [mainJob] },
 
   atRate(1_000, 'HTTP requests', proxiedRequests, ...requests),
-  atRate(5_000, 'HTTP requests', proxiedRequests, ...requests),
+  atRate(3_000, 'HTTP requests', proxiedRequests, ...requests),
 
   // Each pair has its own rounds, because V8 discards optimized code in a process that rests for many seconds.
   ...[writesAtOne, writesAtThree].flatMap((row) => [

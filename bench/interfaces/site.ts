@@ -41,7 +41,9 @@ export class Site {
 
   startCallees(): void {
     this.callees = this.ports.callees.map((port) => new Callee(port));
-    for (const callee of this.callees) this.onStop(() => callee.close());
+    this.onStop(() => {
+      for (const callee of this.callees) callee.close();
+    });
   }
 
   onStop(stop: () => unknown): void {
