@@ -25,6 +25,7 @@ describe('the figures of the instruction count', () => {
     assert.deepEqual(names(), [
       'sip-local',
       'sip-remote',
+      'sip-script',
       'sip-relayed',
       'http-local',
       'http-relayed',
@@ -40,6 +41,7 @@ describe('the figures of the instruction count', () => {
     assert.deepEqual(names('sip', 'local'), [
       'sip-local',
       'sip-remote',
+      'sip-script',
       'sip-relayed',
       'http-local',
     ]);

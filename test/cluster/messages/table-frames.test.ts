@@ -90,6 +90,7 @@ describe('The shared tables', () => {
       const written = new Set(writtenEntries(1, level).map(formOf));
       const recorded = Object.entries(tables).flatMap(([name, table]) =>
         table.entries
+          .filter(({ isOnlyRead }) => isOnlyRead !== true)
           .filter((entry) => (entry.level ?? table.level ?? oldestLevel) === level)
           .map(({ shard, key, version, value }) => formOf([name, shard, key, version, 0, value])),
       );

@@ -9,6 +9,8 @@ import recorded from './tables.json' with { type: 'json' };
 export interface RecordedEntry {
   /** The cluster protocol level from which the value is written, if that is above the level of its table. */
   readonly level?: number;
+  /** Set if only an earlier release writes such a value. */
+  readonly isOnlyRead?: boolean;
   readonly shard: string;
   readonly key: string;
   readonly version: number;
