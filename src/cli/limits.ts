@@ -30,6 +30,8 @@ export const cliLimits = {
   signalRepeatMs: 250,
   /** A peer that is stopped without a drain, for example because its parent exited, is killed after this time. */
   stopTimeoutMs: 4_000,
+  /** The time after its start at which a peer loads the code that it does not need at once. */
+  laterCodeMs: 10_000,
   clusterPeersDefault: 3,
   clusterPeersMax: 32,
   /** The size of the port block for each peer of `sailring cluster`. Some ports of a block are unused. */

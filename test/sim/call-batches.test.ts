@@ -116,17 +116,18 @@ describe('three busy peers', () => {
   });
 });
 
-describe('the calls in the last batch of a peer that dies', () => {
+describe('after a peer has died', () => {
   for (const peers of [3, 5])
-    it(`keep their routing keys, if their ACKs have passed another of ${peers} peers`, () => {
+    it(`the calls in its last batch keep their routing keys, if their ACKs have passed a keeper among ${peers} peers`, () => {
       const site = new BusySite({ peers });
       const { cluster } = site.site;
       const acknowledged = new Set<string>();
       for (const { name, core } of cluster.running) {
-        const { tracking } = core;
+        const { tracking, tables } = core;
         const observe = tracking.observe.bind(tracking);
         tracking.observe = (instance, message, ...rest) => {
-          if (name !== 'p1' && message.method === 'ACK') acknowledged.add(message.callId);
+          if (name !== 'p1' && tables.keeps(instance) && message.method === 'ACK')
+            acknowledged.add(message.callId);
           observe(instance, message, ...rest);
         };
       }
@@ -141,7 +142,24 @@ describe('the calls in the last batch of a peer that dies', () => {
         return Array.from(owner.tracker.of(name).all(), ([, call]) => call);
       });
       const keyed = new Set(records.flatMap(([, digest, callId]) => (digest ? callId : [])));
-      assert.ok(acknowledged.size > 30);
+      assert.ok(acknowledged.size > 15);
       assert.deepEqual(acknowledged.difference(keyed), new Set());
     });
+
+  it('the ACK of a 481 to a re-INVITE revives no call at any of six peers', () => {
+    const site = new CallSite({ peers: 6, config: { health: { probeCalls: false } } });
+    const calls = site.place(30);
+    site.phone.admits = ({ method }) => method !== 'BYE';
+    for (const { callee } of calls) callee.hangUp();
+    site.run(120_000);
+    for (const { caller } of calls)
+      for (const server of site.site.servers.values()) server.forget(caller.callId);
+    site.site.killPeer('p6', 'process');
+    site.run(10_000);
+    const statuses = new Set<number>();
+    for (const { caller } of calls)
+      caller.send('INVITE', [], ({ status }) => void statuses.add(status));
+    site.run(10_000);
+    assert.deepEqual([statuses.has(481), site.counted], [true, 0]);
+  });
 });

@@ -15,6 +15,7 @@ import { tryPort } from '../local-cluster/free-ports.ts';
 import type { LocalPeer } from '../local-cluster/local-peer.ts';
 import { printError, type CliOutput } from '../output.ts';
 import { watchFiles } from './file-watch.ts';
+import { loadLaterCode } from './later-code.ts';
 import { configFromOptions, type ServerOptions } from './options-config.ts';
 import {
   isMeantToBeAlone,
@@ -265,6 +266,9 @@ async function runOne(
       return 0;
     }
     optimiseEarly();
+    void passed(cliLimits.laterCodeMs, undefined, { ref: false })
+      .then(loadLaterCode)
+      .catch((err: unknown) => log.warn({ err }, 'the package has changed; restart this peer'));
   } catch (error) {
     log.debug({ err: error }, 'start failed');
     printError(out, describeStartFailure(error, config, source));

@@ -17,6 +17,8 @@ export const dialogLimits = {
   /** The number of ACKs and BYEs that a peer keeps until the table reflects them, and for how long; see `lost-records.ts`. */
   keptRequestsMax: 65_536,
   keptRequestMs: 32_000,
+  /** The time after which such a request no longer waits for a batch, if a peer has been lost. */
+  batchOverdueMs: 1_000,
   /** The maximum length of the Call-ID and the tags of such a request. */
   keptCharactersMax: 512,
   /** The maximum number of entries about restarts and outages, of which each instance has four, and two for each host. */

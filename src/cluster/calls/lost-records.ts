@@ -17,11 +17,14 @@ import { dialogLimits } from './limits.ts';
  *
  * Such a request usually overtakes the batch, so its ingress peer keeps it until that batch arrives. It is written to the
  * table only after the loss of a peer, because a caller could otherwise revive an ended call by repeating its ACK.
+ * Only a keeper of the shard can see that an ACK does not belong to a failure. Any other peer supplies just the routing key.
  */
 
 interface KeptRequest extends Pick<SipMessage, 'callId' | 'fromTag' | 'toTag'> {
   readonly instance: string;
   readonly isBye: boolean;
+  /** Whether this peer has kept the instance's shard, and so must have received the records that precede the request. */
+  readonly wasKeeper: boolean;
   /** The result of `inviteOf`. The ACK of a failure shares it with its INVITE (RFC 3261 section 17.1.1.3). */
   readonly invite: string;
   readonly keyDigest: KeyDigest;
@@ -57,6 +60,7 @@ export class LostRecords {
     this.#kept.set(name, {
       instance,
       isBye: method === 'BYE',
+      wasKeeper: calls.keeps(instance),
       callId: own(callId),
       fromTag: own(fromTag),
       toTag: own(toTag),
@@ -66,7 +70,7 @@ export class LostRecords {
     });
   }
 
-  /** Must be called when a peer has gone or has restarted. A call that rang through it may be answered much later. */
+  /** Must be called when a peer has died or has restarted without a shutdown. A call that rang through it may be answered much later. */
   peerLost(): void {
     this.#lostAtMs = this.#parts.clock.now();
   }
@@ -78,9 +82,13 @@ export class LostRecords {
     const mayBeLost = nowMs - this.#lostAtMs < dialogLimits.earlyMs;
     for (const [name, request] of this.#kept) {
       const known = calls.peek(request.instance, name);
-      if (known !== undefined && reflects(known, request)) this.#supplyKey(name, request, known);
-      else if (mayBeLost) calls.merge(request.instance, name, this.#recordOf(request), false);
-      else if (nowMs - request.atMs < dialogLimits.keptRequestMs) continue;
+      const ageMs = nowMs - request.atMs;
+      const isReflected = known !== undefined && reflects(known, request);
+      if (isReflected) this.#supplyKey(name, request, known);
+      else if (ageMs < dialogLimits.keptRequestMs) {
+        if (!mayBeLost || ageMs < dialogLimits.batchOverdueMs) continue;
+        this.#write(name, request);
+      }
       this.#kept.delete(name);
     }
     this.#kept.releaseIterator();
@@ -88,19 +96,28 @@ export class LostRecords {
 
   /** The answer may have passed another peer than the INVITE, whose record was lost. */
   #supplyKey(name: string, request: KeptRequest, known: Call): void {
-    if (known[at.digest] !== '' || !isAnswered(known) || lifeMsOf(known) === 0) return;
-    const record = this.#recordOf(request);
-    if (record[at.digest] !== '') this.#parts.calls.merge(request.instance, name, record, false);
+    if (known[at.digest] === '' && isAnswered(known) && lifeMsOf(known) > 0)
+      this.#writeKey(name, request);
   }
 
-  #recordOf(request: KeptRequest): Call {
-    const { clock, hasRules } = this.#parts;
-    const { isBye, keyDigest, atMs } = request;
+  #write(name: string, request: KeptRequest): void {
+    const { calls, clock } = this.#parts;
+    const { instance, isBye, wasKeeper, atMs } = request;
     const leg = legOf('d', dialogOf(request), isBye ? stages.ended : stages.confirmed);
-    if (isBye) return withLegs(leg);
-    const digest = hasRules() ? ruleKeyOf({ keyDigest, reason: 'stamp' }, request) : noDigest;
+    if (isBye) return calls.merge(instance, name, withLegs(leg), false);
+    this.#writeKey(name, request);
+    if (!wasKeeper || !calls.keeps(instance)) return;
     const callId = request.callId.slice(0, dialogLimits.callIdCharactersMax);
-    return [leg, digest, callId, Math.round(clock.unixMs() - (clock.now() - atMs)), 0, 0, 0];
+    const beganUnixMs = Math.round(clock.unixMs() - (clock.now() - atMs));
+    calls.merge(instance, name, [leg, noDigest, callId, beganUnixMs, 0, 0, 0], false);
+  }
+
+  /** An entry without legs begins no call. */
+  #writeKey(name: string, request: KeptRequest): void {
+    const { calls, hasRules } = this.#parts;
+    const { instance, keyDigest } = request;
+    const digest = hasRules() ? ruleKeyOf({ keyDigest, reason: 'stamp' }, request) : noDigest;
+    if (digest !== '') calls.merge(instance, name, ['', digest, '', 0, 0, 0, 0], false);
   }
 }
 

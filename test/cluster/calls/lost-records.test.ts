@@ -31,6 +31,7 @@ function afterAck(ack = ackOf('a'), keyDigest = lobby) {
   const { lostRecords } = parts.tracker;
   lostRecords.keep('a', ack, keyDigest);
   const callAfterLoss = () => {
+    parts.clock.run(dialogLimits.batchOverdueMs);
     lostRecords.peerLost();
     lostRecords.review();
     return parts.dialogs.get(callName(ack.callId));
@@ -73,10 +74,16 @@ describe('an ACK whose answer is unknown', () => {
     assert.equal(callAfterLoss(), undefined);
   });
 
-  it('is forgotten after keptRequestMs', () => {
-    const { clock, lostRecords, callAfterLoss } = afterAck();
-    clock.run(dialogLimits.keptRequestMs);
+  it('waits for a batch that may still bring its rejection', () => {
+    const { dialogs, lostRecords } = afterAck();
+    lostRecords.peerLost();
     lostRecords.review();
+    assert.equal(dialogs.size, 0);
+  });
+
+  it('is forgotten after keptRequestMs', () => {
+    const { clock, callAfterLoss } = afterAck();
+    clock.run(dialogLimits.keptRequestMs);
     assert.equal(callAfterLoss(), undefined);
   });
 

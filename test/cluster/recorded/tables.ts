@@ -9,7 +9,7 @@ import recorded from './tables.json' with { type: 'json' };
 export interface RecordedEntry {
   /** The cluster protocol level from which the value is written, if that is above the level of its table. */
   readonly level?: number;
-  /** Set if only an earlier release writes such a value. */
+  /** Set if the scripts do not write such a value, although a peer must read it. */
   readonly isOnlyRead?: boolean;
   readonly shard: string;
   readonly key: string;

@@ -182,6 +182,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Offers without a response that a peer watches', `${count(mediaLimits.unansweredMax)}, for ${time(mediaLimits.unansweredMs)}`, "Further sessions are left to rtpengine's timeouts.", 'media_limits{unanswered}'],
     ['SDP remembered for forked calls', `${count(mediaLimits.forkBodiesMax)} bodies of ${bytes(mediaLimits.forkBodyBytesMax)}`, 'A further callee has no audio if it chooses another codec, or answers without SDP.', 'media_limits{fork-body}'],
     ['Calls tracked at one peer, for all instances', count(dialogLimits.callsMax), 'The oldest call of the busiest instance is no longer counted, and a drain does not wait for it.', 'dialogs_forgotten{calls-full}'],
+    ['ACKs and BYEs that one peer keeps to repair the records of their calls', `${count(dialogLimits.keptRequestsMax)} for ${time(dialogLimits.keptRequestMs)}, with ${count(dialogLimits.keptCharactersMax)} characters of Call-ID and tags`, 'The count of the call stays wrong if another peer dies within 100 ms of recording it.', 'dialogs_forgotten{request}'],
     ['Ringing call without a final response', time(dialogLimits.earlyMs), 'The call is no longer counted.'],
     ['Answered call that no request or probe renews', time(dialogLimits.confirmedMs), 'The call is no longer counted.'],
     ['Requests that are kept for a retry while a server is tried with the shared address', count(sharedSourceLimits.trialsMax), 'Further ones leave from the peer’s own address.', 'sip_shared_source{trials-full}'],

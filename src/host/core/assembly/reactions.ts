@@ -55,7 +55,8 @@ export class Reactions {
       before.get(name)?.announced.epoch !== announced.epoch;
     const isLost = ({ name }: LivingPeer): boolean => {
       const present = this.#peers.get(name);
-      return present === undefined || hasRestarted(present);
+      if (present !== undefined) return hasRestarted(present);
+      return !membership.members().some((it) => it.name === name && it.state === 'left');
     };
     if (before.values().some(isLost)) tracker.lostRecords.peerLost();
     if (tables.setPeers(others.map(tablePeerOf)) || others.some(hasRestarted)) {
