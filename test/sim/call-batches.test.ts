@@ -158,8 +158,8 @@ describe('after a peer has died', () => {
     site.run(10_000);
     const statuses = new Set<number>();
     for (const { caller } of calls)
-      caller.send('INVITE', [], ({ status }) => void statuses.add(status));
+      caller.send('INVITE', [], (status) => void statuses.add(status));
     site.run(10_000);
-    assert.deepEqual([statuses.has(481), site.counted], [true, 0]);
+    assert.deepEqual([[...statuses], site.counted], [[481], 0]);
   });
 });
