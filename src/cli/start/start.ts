@@ -7,7 +7,6 @@ import type { Notice } from '../../observability/status/notice.ts';
 import { cliLimits } from '../limits.ts';
 import { processConfig, type Config } from '../../host/config/index.ts';
 import type { PeerAddresses, PeerOutputs, ReadConfig, RunningPeer } from '../../host/peer/peer.ts';
-import { optimiseEarly } from '../../host/io/node-internals/early-optimisation.ts';
 import type { BufferedOutput } from '../buffered-output.ts';
 import { readConfig, readConfigWithTls, type ConfigSource } from '../read-config.ts';
 import { createLog } from '../log.ts';
@@ -265,7 +264,6 @@ async function runOne(
       log.info({ reason: await stopRequest }, 'stopped before it was ready');
       return 0;
     }
-    optimiseEarly();
     void passed(cliLimits.laterCodeMs, undefined, { ref: false })
       .then(loadLaterCode)
       .catch((err: unknown) => log.warn({ err }, 'the package has changed; restart this peer'));

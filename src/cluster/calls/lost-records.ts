@@ -20,15 +20,21 @@ import { dialogLimits } from './limits.ts';
  * Only a keeper of the shard can see that an ACK does not belong to a failure. Any other peer supplies just the routing key.
  */
 
-interface KeptRequest extends Pick<SipMessage, 'callId' | 'fromTag' | 'toTag'> {
+interface KeptRequest {
   readonly instance: string;
-  readonly isBye: boolean;
-  /** Whether this peer has kept the instance's shard, and so must have received the records that precede the request. */
-  readonly wasKeeper: boolean;
+  /** The result of `dialogOf`. */
+  readonly dialog: string;
+  readonly atMs: number;
+  /** Undefined for a BYE. */
+  readonly ack: KeptAck | undefined;
+}
+
+interface KeptAck extends Pick<SipMessage, 'callId' | 'fromTag' | 'toTag'> {
   /** The result of `inviteOf`. The ACK of a failure shares it with its INVITE (RFC 3261 section 17.1.1.3). */
   readonly invite: string;
   readonly keyDigest: KeyDigest;
-  readonly atMs: number;
+  /** Whether this peer has kept the instance's shard, and so must have received the records that precede the ACK. */
+  readonly wasKeeper: boolean;
 }
 
 interface LostRecordsParts extends Pick<DialogsParts, 'clock' | 'hasRules'> {
@@ -57,17 +63,8 @@ export class LostRecords {
     if (isLong || this.#kept.size === dialogLimits.keptRequestsMax)
       counters.count('dialogs_forgotten', 'request');
     if (isLong) return;
-    this.#kept.set(name, {
-      instance,
-      isBye: method === 'BYE',
-      wasKeeper: calls.keeps(instance),
-      callId: own(callId),
-      fromTag: own(fromTag),
-      toTag: own(toTag),
-      invite: inviteOf(message),
-      keyDigest: own(keyDigest),
-      atMs: clock.now(),
-    });
+    const ack = method === 'ACK' ? this.#ackOf(instance, message, keyDigest) : undefined;
+    this.#kept.set(name, { instance, dialog: dialogOf(message), atMs: clock.now(), ack });
   }
 
   /** Must be called when a peer has died or has restarted without a shutdown. A call that rang through it may be answered much later. */
@@ -102,28 +99,39 @@ export class LostRecords {
 
   #write(name: string, request: KeptRequest): void {
     const { calls, clock } = this.#parts;
-    const { instance, isBye, wasKeeper, atMs } = request;
-    const leg = legOf('d', dialogOf(request), isBye ? stages.ended : stages.confirmed);
-    if (isBye) return calls.merge(instance, name, withLegs(leg), false);
+    const { instance, dialog, atMs, ack } = request;
+    const leg = legOf('d', dialog, ack === undefined ? stages.ended : stages.confirmed);
+    if (ack === undefined) return calls.merge(instance, name, withLegs(leg), false);
     this.#writeKey(name, request);
-    if (!wasKeeper || !calls.keeps(instance)) return;
-    const callId = request.callId.slice(0, dialogLimits.callIdCharactersMax);
+    if (!ack.wasKeeper || !calls.keeps(instance)) return;
+    const callId = ack.callId.slice(0, dialogLimits.callIdCharactersMax);
     const beganUnixMs = Math.round(clock.unixMs() - (clock.now() - atMs));
     calls.merge(instance, name, [leg, noDigest, callId, beganUnixMs, 0, 0, 0], false);
   }
 
   /** An entry without legs begins no call. */
-  #writeKey(name: string, request: KeptRequest): void {
+  #writeKey(name: string, { instance, ack }: KeptRequest): void {
     const { calls, hasRules } = this.#parts;
-    const { instance, keyDigest } = request;
-    const digest = hasRules() ? ruleKeyOf({ keyDigest, reason: 'stamp' }, request) : noDigest;
+    if (ack === undefined || !hasRules()) return;
+    const digest = ruleKeyOf({ keyDigest: ack.keyDigest, reason: 'stamp' }, ack);
     if (digest !== '') calls.merge(instance, name, ['', digest, '', 0, 0, 0, 0], false);
+  }
+
+  #ackOf(instance: string, message: SipMessage, keyDigest: KeyDigest): KeptAck {
+    const { callId, fromTag = '', toTag = '' } = message;
+    return {
+      callId: own(callId),
+      fromTag: own(fromTag),
+      toTag: own(toTag),
+      invite: inviteOf(message),
+      keyDigest: own(keyDigest),
+      wasKeeper: this.#parts.calls.keeps(instance),
+    };
   }
 }
 
 /** Whether a record has what a request proves. Some clients repeat the stamp in the ACK of a failure, which proves no answer. */
-function reflects(call: Call, request: KeptRequest): boolean {
-  if (request.isBye)
-    return stageOf(call, legOf('d', dialogOf(request), stages.ended)) === stages.ended;
-  return isAnswered(call) || stageOf(call, legOf('i', request.invite, stages.trying)) !== undefined;
+function reflects(call: Call, { dialog, ack }: KeptRequest): boolean {
+  if (ack === undefined) return stageOf(call, legOf('d', dialog, stages.ended)) === stages.ended;
+  return isAnswered(call) || stageOf(call, legOf('i', ack.invite, stages.trying)) !== undefined;
 }
