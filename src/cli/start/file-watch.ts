@@ -41,7 +41,7 @@ export function watchFiles(
       loaded.ok && isPluginFile(loaded.config.rules.file ?? '')
         ? await checkPrefixes(loaded.config, { ...out, err })
         : (await readConfigWithTls(source, { ...out, err })) !== undefined;
-    const { checkScript } = await import('../module-check/module-check.ts');
+    const { checkScript } = await loadModuleCheck();
     const isValid =
       hasValidRules && loaded.ok && (await checkScript(file ?? '', loaded.config, true, { err }));
     // The check of a script can take seconds, so that of a later change may have overtaken it.
@@ -54,4 +54,9 @@ export function watchFiles(
   }
   if (file !== undefined) watch(file);
   followRules(running);
+}
+
+/** A peer calls this soon after its start, for the reason in `host/admin/later-code.ts`. */
+export function loadModuleCheck(): Promise<typeof import('../module-check/module-check.ts')> {
+  return import('../module-check/module-check.ts');
 }

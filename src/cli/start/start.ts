@@ -13,8 +13,8 @@ import { createLog } from '../log.ts';
 import { tryPort } from '../local-cluster/free-ports.ts';
 import type { LocalPeer } from '../local-cluster/local-peer.ts';
 import { printError, type CliOutput } from '../output.ts';
-import { watchFiles } from './file-watch.ts';
-import { loadLaterCode } from './later-code.ts';
+import { loadModuleCheck, watchFiles } from './file-watch.ts';
+import { loadAdminPages } from '../../host/admin/later-code.ts';
 import { configFromOptions, type ServerOptions } from './options-config.ts';
 import {
   isMeantToBeAlone,
@@ -265,7 +265,8 @@ async function runOne(
       return 0;
     }
     void passed(cliLimits.laterCodeMs, undefined, { ref: false })
-      .then(loadLaterCode)
+      .then(loadAdminPages)
+      .then(loadModuleCheck)
       .catch((err: unknown) => log.warn({ err }, 'the package has changed; restart this peer'));
   } catch (error) {
     log.debug({ err: error }, 'start failed');

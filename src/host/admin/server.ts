@@ -19,6 +19,7 @@ import {
   type Route,
 } from './route.ts';
 import { type AdminSource, floatingUnreadyReasons, unreadyReasons } from './status.ts';
+import { loadDashboard, loadMetrics, loadOpenApi } from './later-code.ts';
 
 const { createServer } = process.getBuiltinModule('node:http');
 
@@ -262,20 +263,18 @@ export class AdminServer {
 
   async #metricsPage(): Promise<Answer> {
     // Load the metrics code on the first scrape to keep start-up fast.
-    this.#metrics ??= import('./metrics/metrics.ts').then(({ createMetrics }) =>
-      createMetrics(this.#source),
-    );
+    this.#metrics ??= loadMetrics().then(({ createMetrics }) => createMetrics(this.#source));
     const metrics = await this.#metrics;
     return { status: 200, type: metrics.contentType, pieces: await metrics.page(), body: '' };
   }
 
   async #description(): Promise<Answer> {
-    const { openApiDocument } = await import('./openapi/document.ts');
+    const { openApiDocument } = await loadOpenApi();
     return json(200, openApiDocument());
   }
 
   async #dashboard(action: 'show' | 'submit', request: AdminRequest): Promise<Answer> {
-    const { Dashboard } = await import('./dashboard/dashboard.ts');
+    const { Dashboard } = await loadDashboard();
     return new Dashboard(this.#source, request)[action]();
   }
 

@@ -14,6 +14,7 @@ import { StoreFault } from '../../sessions/store/driver.ts';
 import type { ApiBody, ShapeName } from './openapi/shapes.ts';
 import { json, type AuditLog, type Route } from './route.ts';
 import { objectOf } from './state-change.ts';
+import { loadShapes } from './later-code.ts';
 
 export interface SessionsSource {
   /** Undefined if this peer runs no module. */
@@ -100,7 +101,7 @@ function route<Name extends ShapeName>(
     method: 'POST',
     path: `/sessions/${action}`,
     serve: async (request) => {
-      const { shapes } = await import('./openapi/shapes.ts');
+      const { shapes } = await loadShapes();
       const text = await request.body(
         action === 'import' ? catalogLimits.messageBytesMax : undefined,
       );

@@ -8,6 +8,7 @@ import { trialLimits } from './limits.ts';
 import type { ApiBody } from './openapi/shapes.ts';
 import { PacedQueue } from './paced-queue.ts';
 import { json, type AdminRequest, type Answer, type Route } from './route.ts';
+import { loadTrialShape } from './later-code.ts';
 
 /** A draft of the rules, and the sample requests that it is to route. */
 export interface TrialOrder {
@@ -66,7 +67,7 @@ function sizeError({ draft, requests }: TrialOrder): string | undefined {
 
 /** Parses the request body, or returns an error message. */
 async function orderOf(body: string): Promise<TrialOrder | string> {
-  const { trialInput } = await import('../../observability/diagnostics/trial/shape.ts');
+  const { trialInput } = await loadTrialShape();
   let input: ApiBody<'RulesDraft'>;
   try {
     input = trialInput.parse(JSON.parse(body));
