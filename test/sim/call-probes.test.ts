@@ -186,7 +186,7 @@ describe('a call whose messages were missed', () => {
       };
     }
     site.place(12);
-    site.run(1_000);
+    site.run(dialogLimits.batchOverdueMs + 1_500);
     const owner = cores.find(({ tables }) => tables.owns('s1'))!;
     const uses = Array.from(owner.affinity.keysOf('s1').all(owner.world.clock.now), ([, it]) => it);
     assert.deepEqual(
