@@ -104,7 +104,7 @@ export function startKamailios(
   callees: readonly number[],
   defines: readonly string[],
 ): Promise<readonly Started[]> {
-  const template = readFileSync(join(here, 'peers', 'kamailio.cfg'), 'utf8');
+  const template = readFileSync(join(here, 'peers', 'kamailio-stateful.cfg'), 'utf8');
   const destinations = callees.map((port) => `1 sip:127.0.0.1:${port}\n`).join('');
   // With the allocator `fm` for shared memory, Kamailio becomes several times slower within a few rounds.
   const memory = ['-m', '4096', '-M', '8', '-x', 'tlsf', '-X', 'fm'];
@@ -113,7 +113,7 @@ export function startKamailios(
   async function start(port: number): Promise<Started> {
     const folder = join(build, `kamailio-${port}`);
     mkdirSync(folder, { recursive: true });
-    const config = join(folder, 'kamailio.cfg');
+    const config = join(folder, 'kamailio-stateful.cfg');
     writeFileSync(
       config,
       template.replaceAll('SIP_PORT', String(port)).replaceAll('WORK_DIR', folder),
