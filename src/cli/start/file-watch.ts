@@ -4,6 +4,7 @@ import { isPluginFile } from '../../host/io/rules/load-rules.ts';
 import { checkPrefixes, loadSource, readConfigWithTls, type ConfigSource } from '../read-config.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';
+import type * as ModuleCheck from '../module-check/module-check.ts';
 
 /**
  * Validates the configuration file, its rule file, its prefix table and its routing script whenever one of them changes,
@@ -57,6 +58,6 @@ export function watchFiles(
 }
 
 /** A peer calls this soon after its start, for the reason in `host/admin/later-code.ts`. */
-export function loadModuleCheck(): Promise<typeof import('../module-check/module-check.ts')> {
+export function loadModuleCheck(): Promise<typeof ModuleCheck> {
   return import('../module-check/module-check.ts');
 }
