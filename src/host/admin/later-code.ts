@@ -1,4 +1,3 @@
-import type * as TrialShape from '../../observability/diagnostics/trial/shape.ts';
 import type * as Dashboard from './dashboard/dashboard.ts';
 import type * as Metrics from './metrics/metrics.ts';
 import type * as OpenApi from './openapi/document.ts';
@@ -18,11 +17,7 @@ export const loadOpenApi = (): Promise<typeof OpenApi> => import('./openapi/docu
 
 export const loadDashboard = (): Promise<typeof Dashboard> => import('./dashboard/dashboard.ts');
 
-export const loadTrialShape = (): Promise<typeof TrialShape> =>
-  import('../../observability/diagnostics/trial/shape.ts');
-
 /** Loads one part at a time, so that traffic is served in between. */
 export async function loadAdminPages(): Promise<void> {
-  for (const load of [loadMetrics, loadShapes, loadOpenApi, loadDashboard, loadTrialShape])
-    await load();
+  for (const load of [loadMetrics, loadShapes, loadOpenApi, loadDashboard]) await load();
 }

@@ -2,13 +2,12 @@ import type { Counters } from '../../base/counters.ts';
 import { parseAddress } from '../../base/network.ts';
 import { parseHostPort } from '../config/address.ts';
 import type { Source } from '../../observability/diagnostics/explain/index.ts';
-import type { Trial } from '../../observability/diagnostics/trial/shape.ts';
+import { trialInput, type Trial } from '../../observability/diagnostics/trial/shape.ts';
 import { CpuBudget } from './cpu-budget.ts';
 import { trialLimits } from './limits.ts';
 import type { ApiBody } from './openapi/shapes.ts';
 import { PacedQueue } from './paced-queue.ts';
 import { json, type AdminRequest, type Answer, type Route } from './route.ts';
-import { loadTrialShape } from './later-code.ts';
 
 /** A draft of the rules, and the sample requests that it is to route. */
 export interface TrialOrder {
@@ -33,7 +32,7 @@ export function trialPages(
     return json(status, { error });
   };
   const serve = async ({ body }: AdminRequest): Promise<Answer> => {
-    const order = await orderOf(await body());
+    const order = orderOf(await body());
     if (typeof order === 'string') return json(400, { error: order });
     const oversize = sizeError(order);
     if (oversize !== undefined) return overLimit(422, 'trial_size', oversize);
@@ -66,8 +65,7 @@ function sizeError({ draft, requests }: TrialOrder): string | undefined {
 }
 
 /** Parses the request body, or returns an error message. */
-async function orderOf(body: string): Promise<TrialOrder | string> {
-  const { trialInput } = await loadTrialShape();
+function orderOf(body: string): TrialOrder | string {
   let input: ApiBody<'RulesDraft'>;
   try {
     input = trialInput.parse(JSON.parse(body));
