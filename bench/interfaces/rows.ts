@@ -128,7 +128,16 @@ const operations: readonly Operation[] = [
 
   saturated('Proxied call over UDP', proxiedCalls, the.udpThroughOne, the.udpKamailio),
   saturated('Proxied call over TLS', tlsCalls, the.tlsThroughOne, the.tlsKamailio),
-  saturated('HTTP/1.1 request', http1Requests, the.httpWithScript, the.scriptedHaproxy),
+  saturated('Scripted call', proxiedCalls, the.udpWithScript, the.scriptedKamailio),
+  saturated('Scripted call', proxiedCalls, the.udpWithAsyncScript, the.asyncKamailio),
+  {
+    name: 'Scripted HTTP/1.1 request',
+    load: http1Requests,
+    rows: [the.httpWithScript, the.httpWithAsyncScript].map((subject) => ({
+      subject,
+      reference: the.scriptedHaproxy,
+    })),
+  },
   saturated('HTTP/1.1 request', http1Requests, the.httpThroughOne, the.httpHaproxy),
   saturated(
     'HTTP/2 request to an HTTP/1.1 server',

@@ -262,15 +262,24 @@ async function addCaller(site: Site): Promise<void> {
   site.onStop(() => program.stop());
 }
 
-export const udpThroughOne: Subject = {
-  name: 'one peer',
-  needs: ['gcc'],
-  compilers: 1,
-  start: async (site, program) => {
-    await addCaller(site);
-    await addPeers(site, program, [sipPeer('owner', 0, site.ports, 1)]);
-  },
-};
+function udpProxy(name: string, script?: Script): Subject {
+  return {
+    name,
+    needs: ['gcc'],
+    compilers: 1,
+    start: async (site, program) => {
+      await addCaller(site);
+      await addPeers(site, program, [withScript(sipPeer('owner', 0, site.ports, 1), script)]);
+    },
+  };
+}
+
+export const udpThroughOne: Subject = udpProxy('one peer');
+export const udpWithScript: Subject = udpProxy('one peer, script', 'script.mjs');
+export const udpWithAsyncScript: Subject = udpProxy(
+  'one peer, script that awaits',
+  'async-script.mjs',
+);
 
 export const tlsThroughOne: Subject = {
   name: 'one peer',
@@ -311,11 +320,21 @@ export const threeKamailios: Subject = kamailio('three Kamailios', [], (site) =>
   return [];
 });
 
-export const udpKamailio: Subject = kamailio('Kamailio', ['gcc'], async (site) => {
-  site.fillMs = transactionTableFillMs;
-  await addCaller(site);
-  return [];
-});
+function udpKamailioWith(name: string, ...defines: readonly string[]): Subject {
+  return kamailio(name, ['gcc'], async (site) => {
+    site.fillMs = transactionTableFillMs;
+    await addCaller(site);
+    return defines;
+  });
+}
+
+export const udpKamailio: Subject = udpKamailioWith('Kamailio');
+export const scriptedKamailio: Subject = udpKamailioWith('Kamailio, same logic', 'WITH_SCRIPT');
+export const asyncKamailio: Subject = udpKamailioWith(
+  'Kamailio, same logic in `async`',
+  'WITH_SCRIPT',
+  'WITH_ASYNC',
+);
 
 export const registrarKamailio: Subject = kamailio('Kamailio', [], (site) => {
   site.startCallees();
@@ -365,15 +384,23 @@ function httpProxy(upstream: Upstream): Subject {
   };
 }
 
-export const httpWithScript: Subject = {
-  name: 'one peer, script',
-  needs: [],
-  compilers: 1,
-  start: async (site, program) => {
-    await origin();
-    await addPeers(site, program, [withScript(httpPeer('owner', 0, 1, site.ports), 'script.mjs')]);
-  },
-};
+function scriptedHttpProxy(name: string, script: Script): Subject {
+  return {
+    name,
+    needs: [],
+    compilers: 1,
+    start: async (site, program) => {
+      await origin();
+      await addPeers(site, program, [withScript(httpPeer('owner', 0, 1, site.ports), script)]);
+    },
+  };
+}
+
+export const httpWithScript: Subject = scriptedHttpProxy('one peer, script', 'script.mjs');
+export const httpWithAsyncScript: Subject = scriptedHttpProxy(
+  'one peer, script that awaits',
+  'async-script.mjs',
+);
 
 export const scriptedHaproxy: Subject = {
   name: 'HAProxy, same logic',

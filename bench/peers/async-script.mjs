@@ -3,3 +3,4 @@ import { setImmediate } from 'node:timers/promises';
 import * as script from './script.mjs';
 
 export const sip = (request) => setImmediate().then(() => script.sip(request));
+export const http = (request) => setImmediate().then(() => script.http(request));

@@ -1,4 +1,4 @@
-/* A routing script that awaits nothing. haproxy-script.cfg has the same logic for HTTP. */
+/* A routing script that awaits nothing. WITH_SCRIPT in kamailio-stateful.cfg and haproxy-script.cfg have the same logic. */
 
 export function sip({ method, clientHost, caller, callee }) {
   if (method !== 'INVITE') return { status: 405 };

@@ -9,7 +9,7 @@ export interface SliceWorld {
 
 /**
  * Runs long work in short slices, because SIP and HTTP wait while the admin server computes. All jobs share one slice in
- * each turn of the event loop, so more clients cause no longer pause. They take turns, so a short job need not wait for
+ * each turn of the event loop, so the pause does not grow with the number of clients. They take turns, so a short job need not wait for
  * the end of a long one.
  */
 export class TimeSlices {
