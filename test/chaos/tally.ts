@@ -1,6 +1,5 @@
 import { parseArgs } from 'node:util';
-import { dialogLimits } from '../../src/cluster/calls/limits.ts';
-import { withScript } from '../scenarios/options.ts';
+import { withLoad, withScript } from '../scenarios/options.ts';
 import { nameOfFault, overlappingHistory, singleFaultHistory } from './embedded/histories.ts';
 import type { ViolationKind } from './evidence.ts';
 import { allowances, harmsOf, Series, type Allowance } from './gate.ts';
@@ -55,12 +54,12 @@ const { values: options, positionals } = parseArgs({
     trace: { type: 'string' },
   },
 });
-if (options.busy) Object.assign(dialogLimits, { promptWritesBurst: 0 });
 const shown = positionals as ViolationKind[];
 const isSingle = options.embedded && !options.overlapping;
 const histories = (options.seed === undefined ? seedsOf(200) : [Number(options.seed)])
   .map(historyOfSeed)
   .map((history) => (options.script ? { ...history, row: withScript(history.row) } : history))
+  .map((history) => (options.busy ? { ...history, row: withLoad(history.row) } : history))
   .filter(({ faults }) => !options.fault || faults.some(({ kind }) => kind === options.fault));
 const series = new Series(allowance());
 

@@ -345,6 +345,7 @@ const table = {
     },
   },
   script: { none: {}, set: { ...set({ hasScript: true }), invariants: [scriptInvariants] } },
+  load: { light: {}, busy: set({ isBusy: true }) },
 } as const satisfies Record<string, Record<string, Value>>;
 
 /** One value for each option. */
@@ -364,21 +365,30 @@ const impossible = Object.entries(options).flatMap(([name, values]) =>
 
 /**
  * Returns rows that contain every possible pair, or larger combination, of values except the given ones. The option
- * `names` merely alternates, and no row has a `script`, because one more option in the search would give every chaos
- * seed another history. {@link withScript} adds one.
+ * `names` merely alternates, and no row has a `script` or a `load`, because one more option in the search would give
+ * every chaos seed another history. {@link withScript} and {@link withLoad} add them.
  */
 export function rowsWithout(excluded: readonly Partial<Row>[] = [], strength = 2, seed = 1): Row[] {
-  const { names: _names, script: _script, ...searched } = valueNames;
+  const { names: _names, script: _script, load: _load, ...searched } = valueNames;
   const forbidden = [...impossible, ...excluded];
   return coveringRows(searched, forbidden, strength, seededRandom(seed)).map((row, at) => {
     const derived = { ...row, names: 'derived' };
     const isDerived = at % 2 === 1 && !forbidden.some((it) => includes(derived, it));
-    return { ...row, names: isDerived ? 'derived' : 'chosen', script: 'none' } as Row;
+    return {
+      ...row,
+      names: isDerived ? 'derived' : 'chosen',
+      script: 'none',
+      load: 'light',
+    } as Row;
   });
 }
 
 export function withScript(row: Row): Row {
   return { ...row, script: 'set' };
+}
+
+export function withLoad(row: Row): Row {
+  return { ...row, load: 'busy' };
 }
 
 /** Returns the values of a row, in the order of the table. */

@@ -4,7 +4,7 @@ import { fnv1aText } from '../../src/base/fnv1a.ts';
 import { bySuite } from '../support/suite.ts';
 import { includes } from './covering.ts';
 import { rareRows, unexplained, unseenFaults } from './known-faults.ts';
-import { nameOf, rowNamed, rowsWithout, withScript, type Row } from './options.ts';
+import { nameOf, rowNamed, rowsWithout, withLoad, withScript, type Row } from './options.ts';
 import { simulate } from './play.ts';
 import { scenarioNamed, scenarios } from './scenarios.ts';
 
@@ -23,11 +23,9 @@ const rowsMax = isSelected ? Infinity : bySuite({ full: 4, release: Infinity });
 // Each scenario has its own rows, so that together they also cover most combinations of three options.
 const plans = (names?.split(',').map(scenarioNamed) ?? scenarios).map((scenario) => ({
   scenario,
-  covering: rowsWithout(
-    scenario.without,
-    Number(strength ?? 2),
-    fnv1aText(scenario.name) + seed,
-  ).map((row, at) => (at % 4 === 2 || scenario.needs?.hasScript ? withScript(row) : row)),
+  covering: rowsWithout(scenario.without, Number(strength ?? 2), fnv1aText(scenario.name) + seed)
+    .map((row, at) => (at % 4 === 2 || scenario.needs?.hasScript ? withScript(row) : row))
+    .map((row, at) => (at % 2 === 1 ? withLoad(row) : row)),
 }));
 const playedPairs = new Set(
   plans.flatMap(({ covering }) => covering.slice(0, rowsMax)).flatMap(pairsOf),

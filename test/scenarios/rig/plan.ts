@@ -68,6 +68,8 @@ export interface Plan extends Premises {
   hasKeyRule: boolean;
   /** Whether the peers run the script of `site-script.ts`. Only the simulator has it. */
   hasScript?: boolean;
+  /** Whether the peers share calls in batches from the start, as they do at high rates. Only the simulator can. */
+  isBusy?: boolean;
   /** The path prefix that browsers use and the peers strip. With one, each request also has a JSON body. */
   webPrefix: string;
   /** The configuration keys of all peers. A deployment adds those for addresses and instances. */

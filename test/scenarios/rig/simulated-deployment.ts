@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { dialogLimits } from '../../../src/cluster/calls/limits.ts';
 import { pathLimits } from '../../../src/observability/diagnostics/paths/limits.ts';
 import { bans as banFeature } from '../../../src/host/features/bans/index.ts';
 import { useScript } from '../../../src/host/features/script/tools.ts';
@@ -54,6 +55,8 @@ export const simulatedPremises: Premises = {
   isTimeExact: true,
 };
 
+const { promptWritesBurst } = dialogLimits;
+
 /** The time by which the simulator may delay the promises of a peer that stops or starts. */
 const promiseDelayMsMax = 25;
 /** The time in which the health checks that `sailring init` writes take a dead peer out of service. */
@@ -103,6 +106,7 @@ export class SimulatedDeployment implements Deployment {
     const isRemote = plan.instances === 'remote';
     const rules = ruleFile(plan);
     this.plan = plan;
+    Object.assign(dialogLimits, { promptWritesBurst: plan.isBusy ? 0 : promptWritesBurst });
     this.site = new Site({
       seed,
       peers: isRemote ? plan.hostCount : pools.length,
