@@ -42,6 +42,7 @@ export function hostModule(
       Math.floor(random() * 0x1_0000_0000)
         .toString(16)
         .padStart(8, '0');
+    const address = peer.address.slice(0, peer.address.lastIndexOf(':'));
     const host = new EmbeddedApplicationHost({
       instance: name,
       pool: core.config.pool,
@@ -49,6 +50,7 @@ export function hostModule(
       counters,
       sessions,
       durable: core.database && { database: core.database, places: core.sessions! },
+      audio: { address, listenAddress: address, portMin: 22_000, portMax: 25_999 },
       idleMs: idleMsIn(core.config),
       listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,

@@ -35,8 +35,18 @@ export interface ApplicationContext {
   sessions(prefix?: string): AsyncIterable<string>;
   /** The name of the instance that runs this module. */
   readonly instance: string;
-  /** Writes a message to the peer's log at the given level. */
+  /** Where this host may receive audio. `sailring/audio` uses it, and so can a module with its own RTP. */
+  readonly audio: AudioSettings;
+  /** Writes a message to the peer's log at the given level. The line names the call or session of the running code. */
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string): void;
+  /**
+   * Treats an error that the module has caught like one that a handler has thrown: the peer logs and counts it, and
+   * `sailring status` shows it.
+   * @param dialog the call that the line names, in place of that of the running code
+   */
+  report(error: unknown, dialog?: Dialog): void;
+  /** Adds 1 to the metric `sailring_module_events_total` with this `reason`. Only the first 100 reasons get their own series. */
+  count(reason: string): void;
   /**
    * Places an outgoing call by sending an INVITE, and resolves with the final response. If `call` has no body, the peer
    * offers inactive audio until the dialog is bridged to another call with {@link Dialog.connect}.
@@ -53,6 +63,17 @@ export interface ApplicationContext {
    * A REGISTER with the same `uri`, `from`, Route and Contact URIs as an earlier one keeps its Call-ID and gets the next CSeq.
    */
   send(request: OutgoingRequest): Promise<SipAnswer>;
+}
+
+/** The settings of the section `application.audio`, with their defaults for this host. */
+export interface AudioSettings {
+  /** The IP address to which the other parties send their audio. */
+  readonly address: string;
+  /** The IP address to bind. It is the wildcard address if `address` belongs to a NAT in front of this host. */
+  readonly listenAddress: string;
+  /** The first and the last UDP port of the range. */
+  readonly portMin: number;
+  readonly portMax: number;
 }
 
 /** The options of {@link ApplicationContext.fetch}. */
@@ -247,9 +268,9 @@ export interface Session {
   readonly dialogs: readonly Dialog[];
   /**
    * Returns a new copy of the value stored under `name`, or undefined if there is none. Changing the copy does not
-   * change the session: call `set` to store it.
+   * change the session: call `set` to store it. The type parameter is not checked.
    */
-  get(name: string): unknown;
+  get<Value = unknown>(name: string): Value | undefined;
   /**
    * Stores a JSON-serialisable value under `name`. Passing undefined deletes the entry. The call has no effect if
    * another instance has taken over the session, and the client of the running request then gets an error.
@@ -306,6 +327,37 @@ export interface Dialog {
   readonly isCaller: boolean;
   /** The URI of the remote party: the From URI of an incoming dialog, or the To URI of an outgoing one. */
   readonly remoteUri: string;
+  /**
+   * The remote party's present session description: its last offer that was accepted, or its last answer, even one in an ACK
+   * or a PRACK. It survives a failover.
+   */
+  readonly remoteSdp: string | undefined;
+  /** The IP address from which the remote party sends SIP, if it is behind NAT or on a connection. */
+  readonly remoteAddress: string | undefined;
+  /** Aborts with an `AbortError` when the dialog has ended or has left this instance. Release the resources of a call then. */
+  readonly signal: AbortSignal;
+  /** Resolves once no 2xx of this instance awaits its ACK. The result is false if the ACK has not come, or the dialog is over. */
+  acknowledged(): Promise<boolean>;
+  /** Registers a listener that runs after {@link partner} has changed, as long as the dialog is at this instance. */
+  onBridge(listener: () => void): void;
+  /** Returns a new copy of the value that {@link Dialog.set} has stored under `name`. The type parameter is not checked. */
+  get<Value = unknown>(name: string): Value | undefined;
+  /**
+   * Stores a JSON-serialisable value with this dialog, or deletes it if it is undefined. The value is replicated with the
+   * dialog and ends with it, so it needs no database. The call has no effect once {@link signal} has aborted.
+   *
+   * @throws {RangeError} if the values of the dialog together exceed their limit
+   * @throws {TypeError} if the value cannot be serialised as JSON
+   */
+  set(name: string, value: unknown): void;
+  /**
+   * Bridges this call to another answered call of the same session by re-INVITEs (RFC 3725), and resolves with 200 or with the
+   * status of the failure. After a failure both calls stay up. After a success the peer hangs up their former partners.
+   * This call is the `caller` of the bridge.
+   *
+   * @throws {TypeError} if `other` is this dialog, is no call, or belongs to another session
+   */
+  join(other: Dialog, options?: Pick<BridgedCall, 'keep' | 'trusted'>): Promise<SipAnswer>;
   /**
    * Sends an in-dialog request, such as NOTIFY, INFO, REFER or a re-INVITE, and resolves with the final response. The
    * status is 408 if no response arrives in time, and 481 if the dialog has ended or moved to another instance. For

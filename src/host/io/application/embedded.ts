@@ -70,6 +70,7 @@ export interface EmbeddedApplicationHostOptions {
   readonly sessions: SessionStore;
   /** The database of the values and alarms, and the places of its sessions; undefined if they are in `sessions` too. */
   readonly durable?: Durable | undefined;
+  readonly audio: ApplicationContext['audio'];
   /** The setting `application.idleMs`. */
   readonly idleMs?: number | undefined;
   /** Lists the names of the cluster's sessions. */
@@ -242,6 +243,7 @@ export class EmbeddedApplicationHost implements Application {
     };
     const context: ApplicationContext = {
       instance,
+      audio: this.#options.audio,
       log,
       call: (call) => use((calls) => calls.call(call)),
       send: (request) => use((calls) => calls.sendOutside(request)),
