@@ -1,0 +1,265 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Dialog, EmbeddedSipRequest } from '../../index.ts';
+import type {
+  AudioCall,
+  GatherOptions,
+  PlayOptions,
+  RecordOptions,
+  Sound,
+  Stoppable,
+  StreamEnd,
+  StreamOptions,
+  TransferOptions,
+  VoiceApplication,
+} from '../interface.ts';
+import { audioLimits } from '../limits.ts';
+import { frameMs } from '../sound/frame.ts';
+import { AudioEndedError, firstOf, pause, quietAtEnd, unlessAborted } from './abort.ts';
+import type { Channel } from './channel.ts';
+import { gather, keyInInfo } from './gather.ts';
+import { Listeners } from './listeners.ts';
+import { Negotiation, type CallServices } from './negotiation.ts';
+import { Player } from './player.ts';
+import { record } from './recording.ts';
+import { streamToService } from './service-stream.ts';
+import { Steps } from './steps.ts';
+import { storedCallOf, valueNames } from './stored-call.ts';
+import { transfer, type Consult } from './transfer.ts';
+
+/** A channel with the state that ends with it. */
+interface Line {
+  readonly channel: Channel;
+  readonly player: Player;
+  readonly listeners: Listeners;
+  readonly isHeld: () => boolean;
+  streamCount: number;
+  /** Ends the wait of the present `conference`. */
+  leaving?: AbortController;
+}
+
+/** The `Reason` of the BYE after a dialogue has thrown (RFC 3326). */
+const failedReason = ['Reason', 'SIP;cause=500;text="Application error"'] as const;
+
+/** Implements {@link AudioCall} for one dialog at this instance, and runs its dialogue. */
+export class Call implements AudioCall {
+  readonly dialog: Dialog;
+  readonly #services: CallServices & { readonly consult: Consult };
+  readonly #negotiation: Negotiation;
+  #line: Line | undefined;
+  #steps: Steps;
+  #keyListeners: ((key: string) => void)[] = [];
+
+  constructor(
+    services: CallServices & { readonly consult: Consult },
+    dialog: Dialog,
+    channel?: Channel,
+  ) {
+    this.dialog = dialog;
+    this.#services = services;
+    this.#steps = new Steps(services.context, dialog);
+    this.#negotiation = new Negotiation(services, dialog, channel);
+  }
+
+  // --- For the library
+
+  /** Resolves with whether the call has got audio before its end. */
+  async whenReady(): Promise<boolean> {
+    try {
+      await this.#negotiation.whenReady();
+    } catch {
+      return false;
+    }
+    return this.#presentLine() !== undefined;
+  }
+
+  /** Runs the dialogue each time that the call has got audio anew, until it has finished or the call has left. */
+  async converse(talk: VoiceApplication['talk']): Promise<void> {
+    const { dialog } = this;
+    while (await this.whenReady()) {
+      this.#steps = new Steps(this.#services.context, dialog);
+      this.#keyListeners = [];
+      const outcome = await this.#outcomeOf(talk);
+      if (outcome === 'interrupted' || this.#negotiation.channel === undefined) continue;
+      await pause(audioLimits.lingerMs, dialog.signal);
+      if (dialog.partner !== undefined) continue;
+      if (!dialog.signal.aborted)
+        await dialog.end({ headers: outcome === 'failed' ? [failedReason] : [] });
+      return;
+    }
+  }
+
+  async #outcomeOf(talk: VoiceApplication['talk']): Promise<'done' | 'interrupted' | 'failed'> {
+    const line = this.#line;
+    try {
+      await talk(this);
+      return 'done';
+    } catch (error) {
+      if (error instanceof AudioEndedError && line?.channel.signal.aborted === true)
+        return 'interrupted';
+      this.#report(error);
+      return 'failed';
+    }
+  }
+
+  /** Responds to an in-dialog request that concerns the audio or only probes the call. Returns whether it is one. */
+  async take(request: EmbeddedSipRequest): Promise<boolean> {
+    const { method } = request;
+    if (method === 'INVITE' || method === 'UPDATE') {
+      await this.#negotiation.respond(request);
+      return true;
+    }
+    const key = method === 'INFO' ? keyInInfo(request) : undefined;
+    const isProbe = method === 'OPTIONS' || (method === 'INFO' && request.body.length === 0);
+    if (key === undefined && !isProbe) return false;
+    request.respond({ status: 200 });
+    if (key) this.#negotiation.channel?.send({ kind: 'info-key', key });
+    return true;
+  }
+
+  // --- For the module
+
+  get data(): unknown {
+    return storedCallOf(this.dialog)?.data;
+  }
+
+  get isHeld(): boolean {
+    return this.#negotiation.isHeld;
+  }
+
+  get isMuted(): boolean {
+    return this.dialog.get(valueNames.isMuted) === true;
+  }
+
+  set isMuted(isOn: boolean) {
+    this.dialog.set(valueNames.isMuted, isOn ? true : undefined);
+    this.#negotiation.channel?.send({ kind: 'mute', isOn: this.isMuted });
+  }
+
+  play(sound: Sound, options?: PlayOptions): Promise<boolean> {
+    return this.#withLine(({ player }) => player.play(sound, options));
+  }
+
+  clear(): void {
+    this.#line?.player.clear();
+  }
+
+  gather(name: string, options: GatherOptions = {}): Promise<string> {
+    return this.#withLine((line) =>
+      this.#steps.run(stepName(name), (progress) => gather(line, options, progress)),
+    );
+  }
+
+  onKey(listener: (key: string) => void | Promise<void>): void {
+    this.#keyListeners.push(this.#guarded(listener));
+  }
+
+  step<Result>(name: string, work: () => Result | Promise<Result>): Promise<Result> {
+    return quietAtEnd(this.#steps.run(stepName(name), () => work()));
+  }
+
+  wait(durationMs = Infinity, options: Stoppable = {}): Promise<void> {
+    return this.#withLine(async ({ channel }) => {
+      await pause(durationMs, firstOf(channel.signal, options.signal));
+      channel.signal.throwIfAborted();
+    });
+  }
+
+  async *listen(options: Stoppable = {}): AsyncGenerator<Int16Array> {
+    yield* await this.#withLine(({ listeners }) => listeners.listen(options.signal));
+  }
+
+  record(
+    destination: Parameters<AudioCall['record']>[0],
+    options: RecordOptions = {},
+  ): Promise<number> {
+    return this.#withLine((line) => record(line, destination, options));
+  }
+
+  conference(name = '', options: Stoppable = {}): Promise<void> {
+    return this.#withLine(async (line) => {
+      const { channel } = line;
+      line.leaving?.abort();
+      const leaving = (line.leaving = new AbortController());
+      // All members must move together, so a conference never spans sessions.
+      channel.send({ kind: 'conference', name: `${this.dialog.session.key} ${name}` });
+      await unlessAborted(firstOf(channel.signal, leaving.signal, options.signal));
+      if (line.leaving === leaving) channel.send({ kind: 'conference', name: undefined });
+      channel.signal.throwIfAborted();
+    });
+  }
+
+  stream(url: string | URL, options: StreamOptions = {}): Promise<StreamEnd> {
+    const { onMessage = () => undefined } = options;
+    const guarded = { ...options, onMessage: this.#guarded(onMessage) };
+    return this.#withLine(async (line) => {
+      if (line.streamCount >= audioLimits.streamsMax) {
+        this.#services.context.count('audio-stream-limit');
+        throw new RangeError(`A call may have ${audioLimits.streamsMax} streams at a time`);
+      }
+      line.streamCount++;
+      try {
+        return await streamToService(line.channel, this.dialog, url, guarded);
+      } finally {
+        line.streamCount--;
+      }
+    });
+  }
+
+  transfer(options: TransferOptions): Promise<number> {
+    return this.#withLine(async (line) => {
+      const status = await this.#steps.run(`transfer ${options.uri}`, async () => {
+        const result = await transfer(line, this.dialog, this.#services.consult, options);
+        if (result !== 200) line.channel.signal.throwIfAborted();
+        return result;
+      });
+      if (!(await this.whenReady())) throw new AudioEndedError();
+      return status;
+    });
+  }
+
+  #withLine<Result>(operation: (line: Line) => Result | Promise<Result>): Promise<Result> {
+    const run = async (): Promise<Result> => {
+      const line = this.#presentLine();
+      if (line !== undefined) return operation(line);
+      // A module that catches this error in a loop must not stop the event loop.
+      await pause(frameMs, new AbortController().signal);
+      throw new AudioEndedError();
+    };
+    return quietAtEnd(run());
+  }
+
+  #presentLine(): Line | undefined {
+    const { channel } = this.#negotiation;
+    if (channel === undefined) return undefined;
+    if (this.#line?.channel === channel) return this.#line;
+    channel.on('key', ({ key }) => {
+      for (const listener of this.#keyListeners) listener(key);
+    });
+    return (this.#line = {
+      channel,
+      player: new Player(channel),
+      listeners: new Listeners(channel, (reason) => this.#services.context.count(reason)),
+      isHeld: () => this.isHeld,
+      streamCount: 0,
+    });
+  }
+
+  /** Returns a listener that runs in the asynchronous context of its registration, and whose errors are reported. */
+  #guarded<Value>(listener: (value: Value) => unknown): (value: Value) => void {
+    return AsyncLocalStorage.bind((value: Value) => {
+      Promise.try(listener, value).catch((error: unknown) => this.#report(error));
+    });
+  }
+
+  #report(error: unknown): void {
+    const isAbort = error instanceof Error && error.name === 'AbortError';
+    const isExpected = error instanceof AudioEndedError || (isAbort && this.dialog.signal.aborted);
+    if (!isExpected) this.#services.context.report(error, this.dialog);
+  }
+}
+
+/** @throws {TypeError} if the options of `gather` have been passed in place of its name */
+function stepName(name: unknown): string {
+  if (typeof name === 'string') return name;
+  throw new TypeError("The first argument of gather() and step() is a name, such as 'pin'");
+}

@@ -1,0 +1,79 @@
+import type { EmbeddedSipRequest } from '../../index.ts';
+import { keyNames } from '../engine/keypad.ts';
+import type { GatherOptions } from '../interface.ts';
+import { audioLimits } from '../limits.ts';
+import { firstOf, pause } from './abort.ts';
+import type { Channel } from './channel.ts';
+import type { Player } from './player.ts';
+import type { Progress } from './steps.ts';
+
+interface Line {
+  readonly channel: Channel;
+  readonly player: Player;
+  readonly isHeld: () => boolean;
+}
+
+/**
+ * Collects one entry. The keys that are pressed during a move are lost. An entry of a fixed length then stays short, but any
+ * other could be complete and wrong, so its rest is discarded and it begins again.
+ */
+export async function gather(
+  line: Line,
+  options: GatherOptions,
+  progress: Progress,
+): Promise<string> {
+  const { prompt, digits, until = '', signal } = options;
+  if (digits === undefined || until !== '') {
+    if (progress.isResumed)
+      await collect(line, { until, signal, timeoutMs: audioLimits.interruptedEntryMs });
+    return collect(line, options);
+  }
+  const earlier = typeof progress.value === 'string' ? progress.value : '';
+  // A prompt in the middle of an entry would make the caller begin again.
+  const rest = { digits, signal, timeoutMs: options.timeoutMs ?? audioLimits.keyWaitMs };
+  const save = (keys: string): void => progress.save(keys);
+  return collect(line, prompt !== undefined && earlier === '' ? options : rest, earlier, save);
+}
+
+async function collect(
+  { channel, player, isHeld }: Line,
+  options: GatherOptions,
+  earlier = '',
+  changed?: (keys: string) => void,
+): Promise<string> {
+  const { prompt, until = '', timeoutMs = audioLimits.keyWaitMs } = options;
+  const digits = Math.min(options.digits ?? Infinity, audioLimits.keysMax);
+  const complete = new AbortController();
+  const over = firstOf(complete.signal, channel.signal, options.signal);
+  let keys = earlier;
+  let pressed = new AbortController();
+  if (keys.length >= digits) return keys;
+  using _listening = channel.on('key', ({ key }) => {
+    if (over.aborted) return;
+    if (!until.includes(key)) keys += key;
+    changed?.(keys);
+    if (until.includes(key) || keys.length >= digits) complete.abort();
+    // The caller also interrupts the sounds that the prompt has been waiting for.
+    if (prompt !== undefined) player.clear();
+    pressed.abort();
+  });
+  if (prompt !== undefined) await player.play(prompt, { signal: over });
+  while (!over.aborted) {
+    const wasHeld = isHeld();
+    pressed = new AbortController();
+    await pause(timeoutMs, firstOf(over, pressed.signal));
+    if (!pressed.signal.aborted && !wasHeld && !isHeld()) break;
+  }
+  channel.signal.throwIfAborted();
+  return keys;
+}
+
+/** Returns the key of an INFO, an empty string for another telephone event, and undefined for any other content. */
+export function keyInInfo(request: EmbeddedSipRequest): string | undefined {
+  if (!/^application\/dtmf(?:-relay)?\s*(?:;|$)/iu.test(request.header('Content-Type') ?? ''))
+    return undefined;
+  const text = Buffer.from(request.body).toString('latin1', 0, 256).toUpperCase();
+  const [, signal = ''] = /^(?:SIGNAL *= *)?([\d*#A-D]+) *$/mu.exec(text) ?? [];
+  // Some phones send the event code of RFC 4733 in place of the key.
+  return signal.length === 1 ? signal : (keyNames[Number.parseInt(signal, 10)] ?? '');
+}
