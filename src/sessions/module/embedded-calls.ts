@@ -16,8 +16,8 @@ import {
 import { DialogBridge } from './bridge/dialog-bridge.ts';
 import type { Party } from './bridge/identity.ts';
 import { addressOfRecordOf } from './bridge/registered-contacts.ts';
-import { Relay } from './bridge/relay.ts';
-import { originOf } from './messages/sdp-origin.ts';
+import { carriesSdp, Relay } from './bridge/relay.ts';
+import { negotiatesMedia, originOf } from './messages/sdp-origin.ts';
 import {
   CallSupervisor,
   type CallSupervisorOptions,
@@ -51,6 +51,7 @@ import {
   type Field,
 } from './messages/content.ts';
 import { DialogClient } from './dialogs/dialog-client.ts';
+import type { DialogValues } from './dialogs/dialog-values.ts';
 import type { Ending } from './dialogs/ending.ts';
 import {
   acknowledgementOf,
@@ -246,6 +247,14 @@ export class EmbeddedCalls implements DialogActions {
     this.supervisor.watch(dialog);
   }
 
+  storeValues(dialog: StoredDialog, values: DialogValues, name: string): void {
+    this.dialogs.storeValues(dialog, values, name);
+  }
+
+  guard(call: () => unknown): void {
+    this.#options.guard(call);
+  }
+
   /** Ends the calls to and from browsers that have closed their page. */
   pagesClosed(flows: ClosedFlows): void {
     for (const invitation of this.#ringing) {
@@ -322,6 +331,7 @@ export class EmbeddedCalls implements DialogActions {
           isCaller: false,
           sinceMs: this.#options.unixMs(),
           origin: originOf(sent.body),
+          remoteSdp: outcome.remoteSdp,
           ...callee,
           ...(content.body.length > 0 ? {} : { isSilent: true }),
         });
@@ -498,6 +508,7 @@ export class EmbeddedCalls implements DialogActions {
       );
     }
     const content = checkedContent(given);
+    const { partner } = dialog.record;
     const { promise, resolve } = Promise.withResolvers<SipAnswer>();
     const gate = this.gates.gateOf({ key: dialog.session.key });
     const [earlier, passed] = [dialog.sending, this.#passGate(gate)];
@@ -523,30 +534,38 @@ export class EmbeddedCalls implements DialogActions {
       // A request that reports a change must not overtake a response that is still waiting for replication.
       this.dialogs.whenReplicated(dialog.session.key, () => {
         left();
-        this.#sendNow(dialog, method, content, resolve);
+        this.#sendNow(dialog, method, content, partner, resolve);
       });
     });
     return promise;
   }
 
+  /** @param partner the id of the dialog's partner at the time when the module called `send` */
   #sendNow(
     dialog: StoredDialog,
     method: string,
     content: CheckedContent,
+    partner: string | undefined,
     resolve: (answer: SipAnswer) => void,
   ): void {
     const unsent = (status: number): void => resolve(localAnswer(status));
+    const answered = (response: SipMessage | undefined): void => {
+      const isOwnOffer = negotiatesMedia(method) && carriesSdp(content.body);
+      if (isOwnOffer && isSuccess(response)) this.dialogs.negotiated(dialog, { isSilent: false });
+      resolve(answerOf(response));
+    };
     if (method === 'INVITE') {
-      this.client.reinvite(dialog, () => content, {
+      // A re-INVITE that has waited behind a new bridge would take the media away from the new partner.
+      const isWanted = (): boolean => [undefined, partner].includes(dialog.record.partner);
+      this.client.reinvite(dialog, () => (isWanted() ? content : undefined), {
         unsent,
         answered: (response, acknowledge) => {
           if (isSuccess(response)) acknowledge(plainAcknowledgement);
-          resolve(answerOf(response));
+          answered(response);
         },
       });
       return;
     }
-    const answered = (response: SipMessage | undefined): void => resolve(answerOf(response));
     const sendRequest = (): void => {
       if (dialog.isOver) return answered(undefined);
       const complete = this.#withSubscription(dialog, method, content);

@@ -86,6 +86,8 @@ export class IncomingRequest implements EmbeddedSipRequest {
   isFromAuthenticated = false;
   /** Whether a 2xx has been sent, so that the client can no longer be told of a failure. */
   hasSucceeded = false;
+  /** Whether the final response has a body from the module, and not from the peer or from another leg. */
+  hasModuleBody = false;
   /** Called when the request gets its final response or is abandoned. */
   closed: (() => void) | undefined;
   readonly #parts: IncomingRequestParts;
@@ -233,6 +235,7 @@ export class IncomingRequest implements EmbeddedSipRequest {
     const isRegistered = this.method === 'REGISTER' && parts.status >= 200 && parts.status < 300;
     if (isRegistered) this.#parts.actions.registered(this, parts);
     if (this.#state !== 'open') return;
+    if (parts.status >= 200) this.hasModuleBody = (parts.body?.length ?? 0) > 0;
     if (parts.status === 100 || (this.isCancelled && parts.status >= 300)) return this.#send(parts);
     if (parts.status >= 200) return this.whenCommitted(() => this.#send(parts), parts.status < 300);
     this.gate()((outcome) => {

@@ -82,6 +82,13 @@ export const applicationLimits = {
   endedMax: 262_144,
   /** The size of the BYE headers and body that are replicated. After a failover, a larger BYE is resent without them. */
   storedEndingCharactersMax: 4_096,
+  /** The total size of the names and values of `dialog.set` in one dialog, as JSON. Above it, `set` throws. */
+  dialogValueCharactersMax: 8_192,
+  /**
+   * The total size of the remote SDP that is replicated for the calls of one session, so that it leaves room for calls and
+   * values. Above it, the `remoteSdp` of further calls does not survive a failover.
+   */
+  replicatedSdpCharactersMax: 131_072,
   /** The longest time that a message waits for the module's `relaySdp`. After it, the request fails with 500. */
   relaySdpMs: 5_000,
   /**

@@ -50,6 +50,8 @@ export class DialogBridge {
   readonly #result = Promise.withResolvers<CallAnswer>();
   /** The body of the INVITE. */
   #offer: Uint8Array = plainAcknowledgement.body;
+  /** Whether the caller has accepted the callee's SDP. */
+  #hasSwitched = false;
 
   /** @throws {TypeError | RangeError} if an option of `call` is invalid */
   constructor(services: DialogBridgeServices, caller: StoredDialog, call: BridgedCall) {
@@ -142,6 +144,7 @@ export class DialogBridge {
       partner: caller.id,
       side: 'callee',
       origin: originOf(this.#offer),
+      remoteSdp: outcome.remoteSdp,
       ...this.#parties.callee,
     });
     if (callee === undefined) return this.#abandon(outcome, undefined, 503);
@@ -163,6 +166,7 @@ export class DialogBridge {
         answered: (answer, acknowledge) => {
           if (answer === undefined || !isSuccess(answer))
             return this.#abandon(outcome, callee, answer?.status ?? 408);
+          this.#hasSwitched = this.#caller.isSwitching = true;
           acknowledge(plainAcknowledgement);
           if (this.#offer.length > 0) return this.#join(outcome, callee, plainAcknowledgement);
           relay.sdp(answer.body, this.#describe('caller', 'answer', callee, answer), (body) => {
@@ -192,11 +196,19 @@ export class DialogBridge {
     });
     caller.deferredEnd = undefined;
     if (former !== undefined) former.lastPartner = caller;
+    this.#switched();
     dialogs.whenReplicated(caller.session.key, () => {
       outcome.acknowledge(ack);
       if (former !== undefined) void client.hangUp(former, { by: 'module', cause: 'replaced' });
       this.#result.resolve(acceptedAnswer(outcome.response, callee));
     });
+  }
+
+  #switched(): void {
+    const caller = this.#caller;
+    caller.isSwitching = false;
+    caller.bridgeChanged();
+    caller.offerEnded?.();
   }
 
   /** Hangs up a callee that has answered but cannot be bridged. */
@@ -205,6 +217,11 @@ export class DialogBridge {
     outcome.acknowledge(decliningAck(this.#offer, outcome.response, this.#services.origin()));
     if (callee === undefined) client.hangUpUnstored(this.#caller.session.key, outcome);
     else void client.hangUp(callee, { by: 'peer', cause: 'failed' });
+    if (this.#hasSwitched) {
+      if (this.#caller.partner === undefined)
+        this.#services.dialogs.negotiated(this.#caller, { isSilent: true });
+      this.#switched();
+    }
     this.#result.resolve(localAnswer(status));
   }
 }

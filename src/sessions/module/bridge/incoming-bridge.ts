@@ -25,7 +25,12 @@ import { requires, supports, withTag } from '../messages/option-tags.ts';
 import type { OutgoingEarlyDialog } from '../dialogs/outgoing-early-dialog.ts';
 import type { Cross } from '../dialogs/early-dialogs.ts';
 import { originOf } from '../messages/sdp-origin.ts';
-import { legOf, type DialogRecord, type StoredDialog } from '../dialogs/stored-dialog.ts';
+import {
+  legOf,
+  type DialogRecord,
+  type Negotiation,
+  type StoredDialog,
+} from '../dialogs/stored-dialog.ts';
 import { nameOf } from '../dialogs/stored-dialogs.ts';
 import { realmsIn, type Destination } from './challenges.ts';
 import {
@@ -274,7 +279,7 @@ export class IncomingBridge {
     state: DialogState,
     partner: DialogState,
     sent: Uint8Array,
-    own: Pick<DialogRecord, 'begunBy' | 'login' | 'relayedRealms'>,
+    own: Negotiation & Pick<DialogRecord, 'begunBy' | 'login' | 'relayedRealms'>,
   ): StoredDialog | undefined {
     return this.#calls.dialogs.add(this.#request.key, {
       state,
@@ -297,12 +302,14 @@ export class IncomingBridge {
     if (own === undefined) return this.#abandon(outcome, 400);
     const callee = this.#store('callee', state, own, this.#offer, {
       login,
+      remoteSdp: outcome.remoteSdp,
       ...(relayedRealms.length > 0 && { relayedRealms }),
     });
     const caller =
       callee &&
       this.#store('caller', own, state, answer.body ?? plainAcknowledgement.body, {
         begunBy: request.message.cseqNumber,
+        ...this.#calls.early.negotiationOf(request, own),
       });
     if (callee === undefined || caller === undefined) return this.#abandon(outcome, 503, callee);
     request.dialog = caller;

@@ -12,6 +12,7 @@ import type { EmbeddedApplication, RelayedMessage, RelayedSdp, Session } from '.
 import { plainAcknowledgement, type Acknowledgement } from '../dialogs/invitation.ts';
 import { applicationLimits } from '../limits.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
+import { sdpRangeIn } from '../messages/sdp-part.ts';
 import type { StoredDialog } from '../dialogs/stored-dialog.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
 import { fieldsIn, RelayedChallenges, type Destination } from './challenges.ts';
@@ -42,9 +43,6 @@ const essentialFields: ReadonlySet<string> = new Set([
   'replaces',
   'info-package',
 ]);
-
-/** Matches the SDP in a body. In a multipart body, the SDP ends before the next boundary (RFC 2046 section 5.1.1). */
-const sdpPart = /^v=0[^]*?(?=\r\n--|(?![^]))/m;
 
 /**
  * Decides which headers and which SDP cross a bridge, and runs the module's `relayHeaders` and `relaySdp` on them.
@@ -140,9 +138,9 @@ export class Relay {
     const isNegotiation = negotiatesMedia(message.method) && (message.status ?? 0) < 300;
     if (application.relaySdp === undefined || !isNegotiation) return done(body);
     const bytes = Buffer.from(body);
-    const found = sdpPart.exec(bytes.toString('latin1'));
-    if (found === null) return done(body);
-    const [start, end] = [found.index, found.index + found[0].length];
+    const range = sdpRangeIn(bytes.toString('latin1'));
+    if (range === undefined) return done(body);
+    const [start, end] = range;
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const { relaySdpMs } = applicationLimits;
     const stopTimer = after(relaySdpMs, () => {

@@ -21,7 +21,7 @@ export function decliningAck(
   origin: Origin,
 ): Acknowledgement {
   if (sent.length > 0 || body.length === 0) return plainAcknowledgement;
-  return withSdp(Buffer.from(rejectingAnswer(body.toString(), origin)));
+  return { ...withSdp(Buffer.from(rejectingAnswer(body.toString(), origin))), isDeclining: true };
 }
 
 export function isSuccess(response: SipMessage | undefined): boolean {

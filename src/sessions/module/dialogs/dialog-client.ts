@@ -12,6 +12,7 @@ import { storedEnding, type Ending } from './ending.ts';
 import { acknowledgementOf, type Accepted, type Acknowledgement } from './invitation.ts';
 import { applicationLimits } from '../limits.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
+import { sdpIn } from '../messages/sdp-part.ts';
 import { isRefreshMethod, requestFieldsWith } from '../supervision/session-timer.ts';
 import { OfferQueue, type Offer, type OfferQueueOptions } from './offer-queue.ts';
 import { isOffer } from './overlapping-requests.ts';
@@ -113,11 +114,20 @@ export class DialogClient {
       send: (responded) => {
         this.#sendNow(dialog, method, content, {
           ...handlers,
-          answered: (response) => responded(response, () => answered(response)),
+          answered: (response) => {
+            if (response !== undefined && isSuccess(response))
+              this.#negotiated(dialog, sdpIn(response));
+            responded(response, () => answered(response));
+          },
         });
         return true;
       },
     });
+  }
+
+  #negotiated(dialog: StoredDialog, remoteSdp: string | undefined): void {
+    if (remoteSdp !== undefined)
+      this.#options.dialogs.negotiated(dialog, { remoteSdp, answerDueIn: undefined });
   }
 
   #sendNow(
@@ -188,14 +198,20 @@ export class DialogClient {
 
   #inviteNow(dialog: StoredDialog, content: CheckedContent, inviter: InviteHandlers): () => void {
     let ack: Buffer | undefined;
+    let earlySdp: string | undefined;
     dialog.isInviting = true;
     return this.#send(dialog, 'INVITE', content, {
-      ...(inviter.progress === undefined ? {} : { progress: inviter.progress }),
+      progress: (response) => {
+        earlySdp = sdpIn(response) ?? earlySdp;
+        inviter.progress?.(response);
+      },
       answered: (response, sent) => {
         dialog.isInviting = false;
         dialog.owesAck = isSuccess(response);
         this.#applyResponse(dialog, response);
         inviter.answered(response, (acknowledgement) => {
+          if (response !== undefined && acknowledgement.isDeclining !== true)
+            this.#negotiated(dialog, sdpIn(response) ?? earlySdp);
           const { state } = dialog.record;
           ack = this.#options.requests.sendOnce(
             acknowledgementOf(state, sent, acknowledgement),
@@ -306,6 +322,7 @@ export class DialogClient {
     if (leg.ending !== undefined) return false;
     if (leg.record.isKept === true) {
       this.#options.dialogs.change(leg, { partner: undefined, isSilent: true });
+      leg.bridgeChanged();
       return true;
     }
     // A transferor may hang up as soon as its REFER is accepted, while the transfer target still rings (RFC 5589).
@@ -374,6 +391,8 @@ export class DialogClient {
           });
         },
       });
+      // The media session ends with the BYE, whose response can take 32 s (RFC 3261 section 15.1.1).
+      dialog.release();
     });
   }
 

@@ -31,10 +31,11 @@ import {
 } from '../incoming-request.ts';
 import type { Acknowledgement } from './invitation.ts';
 import { OpenTransfers } from './open-transfers.ts';
-import { admitInTurn } from './overlapping-requests.ts';
+import { admitInTurn, isOffer } from './overlapping-requests.ts';
 import { isIntervalTooSmall } from '../supervision/session-timer.ts';
 import { UnknownDialogError } from './unknown-dialogs.ts';
-import type { StoredDialog } from './stored-dialog.ts';
+import type { Negotiation, StoredDialog } from './stored-dialog.ts';
+import { sdpIn } from '../messages/sdp-part.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import type { BridgedCall, CallAnswer, Content, Dialog, Session } from '../interface.ts';
 import {
@@ -96,8 +97,31 @@ export class DialogRequests implements RequestActions {
     const isSilent = method === 'INVITE' && body.length === 0;
     const media = isSilent ? this.#silence(known, request.message) : { headers: [], body };
     const fields = [...headers, ...media.headers];
+    request.hasModuleBody = body.length > 0;
+    if (method === 'INVITE' && request.isOpen) this.#anticipate(known, request);
     request.whenCommitted(() => this.#reanswer(known, request, fields, media.body), false);
     return known;
+  }
+
+  /**
+   * Shows the module the result of a re-INVITE whose 2xx still has to pass the output gate, and undoes that if the 2xx is
+   * not sent. The record is always written, so that the gate also waits for a `dialog.set` later in this step.
+   */
+  #anticipate(dialog: StoredDialog, request: IncomingRequest): void {
+    const { dialogs } = this.#calls;
+    const { isSilent, remoteSdp, answerDueIn } = dialog.record;
+    const { closed } = request;
+    dialog.reinviteAwaitingAck = request.message.cseqNumber;
+    dialogs.change(dialog, negotiationOf(request));
+    request.closed = () => {
+      if (!request.hasSucceeded) {
+        dialogs.negotiated(dialog, { isSilent, remoteSdp, answerDueIn });
+        // The remote party has got past the earlier re-INVITE, so that ACK no longer matters.
+        dialog.reinviteAwaitingAck = undefined;
+        dialog.reportAck();
+      }
+      closed?.();
+    };
   }
 
   #begin(request: IncomingRequest, method: Dialog['method'], answer: Acknowledgement): Dialog {
@@ -120,7 +144,7 @@ export class DialogRequests implements RequestActions {
       sinceMs: this.#unixMs(),
       isSilent,
       ...(method === 'INVITE'
-        ? senderParty(request)
+        ? { ...senderParty(request), ...this.#calls.early.negotiationOf(request, state) }
         : this.#subscription(message, secondsOf(headers))),
     });
     if (dialog === undefined) {
@@ -287,7 +311,9 @@ export class DialogRequests implements RequestActions {
   /** Hangs up a dialog whose 2xx was never acknowledged (RFC 3261 section 13.3.1.4). */
   unacknowledged(dialog: string): void {
     const stored = this.#calls.dialogs.find(noDigest, dialog);
-    if (stored?.isAwaitingAck !== true) return stored?.acknowledge(undefined);
+    if (stored === undefined) return;
+    stored.hasMissedAck = stored.isAwaitingAck || stored.reinviteAwaitingAck !== undefined;
+    if (!stored.isAwaitingAck) return stored.acknowledge(undefined);
     // The hang-up begins first, so that no offer that waits for the ACK is sent.
     void this.#calls.client.end(stored, { by: stored.side, cause: 'timeout' });
     this.#calls.dialogs.acknowledged(stored, undefined);
@@ -319,6 +345,8 @@ export class DialogRequests implements RequestActions {
     }
     const isSilent = dialog.record.isSilent === true || dialog.deferredEnd !== undefined;
     if (!isSilent || (method !== 'INVITE' && method !== 'UPDATE')) return false;
+    // An inactive answer must not replace the SDP that the party may just have accepted (RFC 3261 section 14.2).
+    if (dialog.isInviting && isOffer(request)) return request.answer({ status: 491 });
     const needsSdp = method === 'INVITE' || hasSdp(request.message.body.toString());
     const { headers = [], body } = needsSdp ? this.#silence(dialog, request.message) : {};
     this.#reanswer(dialog, request, headers, body ?? Buffer.alloc(0));
@@ -356,13 +384,26 @@ export class DialogRequests implements RequestActions {
 
   inDialog(request: IncomingRequest, response: ResponseParts): ResponseParts {
     const { status, body } = response;
-    const { dialogs } = this.#calls;
+    const { dialogs, early } = this.#calls;
+    const { message, method } = request;
     const dialog = dialogs.find(noDigest, request.dialog?.id ?? '');
+    if (status >= 200 && status < 300 && negotiatesMedia(method)) {
+      if (dialog === undefined) early.negotiated(dialogNameOf(message), sdpIn(message));
+      else dialogs.negotiated(dialog, negotiationOf(request));
+    }
     if (dialog === undefined) return response;
     if (request.method === 'REFER') dialog.transfers?.responded(response);
     if (body === undefined || status >= 300 || !negotiatesMedia(request.method)) return response;
     return { ...response, body: dialogs.outgoingSdp(dialog, body) };
   }
+}
+
+/** Returns what our 2xx to an in-dialog INVITE, UPDATE or PRACK changes. */
+function negotiationOf({ message, method, hasModuleBody }: IncomingRequest): Negotiation {
+  const remoteSdp = sdpIn(message);
+  const author = hasModuleBody && { isSilent: false };
+  if (remoteSdp !== undefined) return { ...author, remoteSdp, answerDueIn: undefined };
+  return method === 'INVITE' ? { ...author, answerDueIn: message.cseqNumber } : {};
 }
 
 /** A leg whose partner has hung up during `dialog.connect` has no bridge until the new call is answered. */

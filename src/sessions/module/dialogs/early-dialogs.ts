@@ -9,6 +9,7 @@ import {
 import { isSuccess } from './call-answer.ts';
 import type { ClientRequests } from '../client-requests.ts';
 import type { Field } from '../messages/content.ts';
+import { sdpIn } from '../messages/sdp-part.ts';
 import type { DialogClient, ResponseHandlers } from './dialog-client.ts';
 import type { IncomingRequest } from '../incoming-request.ts';
 import type { Side } from '../interface.ts';
@@ -16,6 +17,7 @@ import type { Acknowledgement as Body } from './invitation.ts';
 import type { OutgoingEarlyDialog } from './outgoing-early-dialog.ts';
 import { retryLater } from './overlapping-requests.ts';
 import { ReliableResponses } from './reliable-responses.ts';
+import type { Negotiation } from './stored-dialog.ts';
 import { nameOf, type StoredDialogs } from './stored-dialogs.ts';
 
 export interface EarlyDialogsOptions {
@@ -52,6 +54,8 @@ interface Ringing {
   readonly responses: ReliableResponses;
   /** The ids of the INVITE's early dialogs. */
   readonly ids: Set<string>;
+  /** The caller's SDP from a PRACK or an UPDATE, by the id of its early dialog. */
+  sdps?: Map<string, string>;
 }
 
 /** The two early dialogs of a bridged call that is still ringing. */
@@ -76,8 +80,8 @@ export class EarlyDialogs {
   readonly #ringing = new Map<IncomingRequest, Ringing>();
   /** The INVITEs of incoming early dialogs, by dialog id. */
   readonly #incoming = new Map<string, Ringing>();
-  /** The session keys of outgoing early dialogs, by dialog id. */
-  readonly #outgoing = new Map<string, KeyDigest>();
+  /** The outgoing early dialogs, by dialog id. */
+  readonly #outgoing = new Map<string, OutgoingEarlyDialog>();
   /** The bridges, by the dialog id of each leg. */
   readonly #bridges = new Map<string, EarlyBridge>();
 
@@ -156,7 +160,7 @@ export class EarlyDialogs {
   }
 
   opened(callee: OutgoingEarlyDialog): void {
-    this.#outgoing.set(nameOf(callee.state), callee.key);
+    this.#outgoing.set(nameOf(callee.state), callee);
   }
 
   closed(callee: OutgoingEarlyDialog): void {
@@ -178,7 +182,25 @@ export class EarlyDialogs {
 
   /** Returns the key of the session that has an early dialog. */
   keyOf(id: string): KeyDigest | undefined {
-    return this.#incoming.get(id)?.invite.key ?? this.#outgoing.get(id);
+    return this.#incoming.get(id)?.invite.key ?? this.#outgoing.get(id)?.key;
+  }
+
+  /** Records the SDP that the remote party has negotiated by PRACK or UPDATE. The dialog may have been stored meanwhile. */
+  negotiated(id: string, remoteSdp: string | undefined): void {
+    if (remoteSdp === undefined) return;
+    const { dialogs } = this.#options;
+    const stored = dialogs.find(noDigest, id);
+    const [ringing, callee] = [this.#incoming.get(id), this.#outgoing.get(id)];
+    if (stored !== undefined) dialogs.negotiated(stored, { remoteSdp, answerDueIn: undefined });
+    else if (ringing !== undefined) (ringing.sdps ??= new Map()).set(id, remoteSdp);
+    else if (callee !== undefined) callee.updatedSdp = remoteSdp;
+  }
+
+  /** Returns what the caller has negotiated so far, for the record of the dialog that answers its INVITE. */
+  negotiationOf(invite: IncomingRequest, state: DialogState): Negotiation {
+    const { message } = invite;
+    const remoteSdp = this.#ringing.get(invite)?.sdps?.get(nameOf(state)) ?? sdpIn(message);
+    return remoteSdp === undefined ? { answerDueIn: message.cseqNumber } : { remoteSdp };
   }
 
   /**
@@ -267,8 +289,11 @@ export class EarlyDialogs {
     const relayed = method === 'PRACK' ? 'UPDATE' : method;
     const answered = (response: SipMessage | undefined): void => {
       if (response === undefined) return void request.answer({ status: 408 });
-      if (relayed === 'UPDATE' && isSuccess(response) && message.body.length > 0)
+      if (relayed === 'UPDATE' && isSuccess(response) && message.body.length > 0) {
         bridge.callee.renegotiated();
+        const responder = from === 'caller' ? bridge.callee.state : bridge.caller;
+        this.negotiated(nameOf(responder), sdpIn(response));
+      }
       // A callee without UPDATE cannot take the offer of a PRACK (RFC 6337 section 2.3).
       if (method === 'PRACK' && !isSuccess(response)) return void request.answer({ status: 488 });
       bridge.cross(response, from === 'caller' ? 'callee' : 'caller', 'answer', (content) => {

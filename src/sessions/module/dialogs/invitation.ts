@@ -12,6 +12,7 @@ import {
 import type { ClientRequests, Login, UnsentRequest } from '../client-requests.ts';
 import type { Party } from '../bridge/identity.ts';
 import type { CheckedContent, Field } from '../messages/content.ts';
+import { sdpIn } from '../messages/sdp-part.ts';
 import type { OutgoingCall } from '../interface.ts';
 import { OutgoingEarlyDialog } from './outgoing-early-dialog.ts';
 import { watchSilence, type SilenceTools } from '../supervision/silence-watch.ts';
@@ -20,6 +21,8 @@ import { watchSilence, type SilenceTools } from '../supervision/silence-watch.ts
 export interface Acknowledgement {
   readonly headers: readonly Field[];
   readonly body: Uint8Array;
+  /** True if the answer rejects the offer. */
+  readonly isDeclining?: true;
 }
 
 export const plainAcknowledgement: Acknowledgement = { headers: [], body: Buffer.alloc(0) };
@@ -31,6 +34,8 @@ export type Outcome =
       readonly response: SipMessage;
       readonly dialog: DialogState;
       readonly login: Login | undefined;
+      /** The callee's present SDP, which may come from its early dialog. */
+      readonly remoteSdp: string | undefined;
       /** Sends the ACK. Call it once and promptly, because the callee retransmits the 2xx until then. */
       readonly acknowledge: (acknowledgement: Acknowledgement) => void;
     }
@@ -104,6 +109,8 @@ export class Invitation {
   #stopSilenceWatch: (() => void) | undefined;
   /** The early dialogs, by To tag. */
   readonly #early = new Map<string, OutgoingEarlyDialog>();
+  /** The last SDP in a provisional response, by To tag. Such a response may lack the Contact that an early dialog needs. */
+  #earlySdps: Map<string, string> | undefined;
   /** The credentials that the INVITE carried, which its ACKs must repeat (RFC 3261 section 22.1). */
   #credentials: readonly Field[] = [];
   #login: Login | undefined;
@@ -178,7 +185,11 @@ export class Invitation {
       return options.count('early-response-limit');
     }
     const early = known ?? this.#open(response, options);
-    if (early?.receive(response) !== false) options.progress?.(response, early);
+    if (early?.receive(response) === false) return;
+    const sdp = sdpIn(response);
+    if (sdp !== undefined && (this.#earlySdps?.size ?? 0) < applicationLimits.earlyResponsesMax)
+      (this.#earlySdps ??= new Map()).set(response.toTag ?? '', sdp);
+    options.progress?.(response, early);
   };
 
   /** Creates an early dialog, unless the response lacks a To tag or a Contact. */
@@ -235,6 +246,7 @@ export class Invitation {
         response: early?.completed(response) ?? response,
         dialog: withCalledUser(dialog, sent.to),
         login: this.#login,
+        remoteSdp: early?.updatedSdp ?? sdpIn(response) ?? this.#earlySdps?.get(tag),
         acknowledge,
       });
     }
@@ -249,7 +261,7 @@ export class Invitation {
     for (const dialog of this.#early.values()) early.closed(dialog);
     this.#stopSilenceWatch?.();
     this.#stopSilenceWatch = undefined;
-    this.#ringing = undefined;
+    this.#ringing = this.#earlySdps = undefined;
     this.#cancel = undefined;
     this.#stopClock?.();
     this.#stopClock = undefined;

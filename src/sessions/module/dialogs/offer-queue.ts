@@ -76,7 +76,7 @@ export class OfferQueue {
     } else if (dialog.isOver || dialog.ending !== undefined) this.#giveUp(481);
     else if (isOpen) {
       if (next.offer.isRelayed) this.#giveUp(491);
-    } else if (!dialog.isAckPending && !next.isBackingOff) this.#send(next);
+    } else if (!dialog.isAckPending && !dialog.isSwitching && !next.isBackingOff) this.#send(next);
   }
 
   /** A module may wait for the result of its own offer before it responds to that of the remote party. */

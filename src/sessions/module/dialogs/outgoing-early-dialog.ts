@@ -24,6 +24,8 @@ const noBody: Body = { headers: [], body: Buffer.alloc(0) };
 export class OutgoingEarlyDialog {
   state: DialogState;
   readonly key: KeyDigest;
+  /** The callee's SDP from the last successful UPDATE in either direction, which replaces that of the INVITE's responses. */
+  updatedSdp: string | undefined;
   readonly #requests: ClientRequests;
   readonly #inviteHasOffer: boolean;
   readonly #login: Login;

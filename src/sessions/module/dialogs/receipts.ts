@@ -138,10 +138,15 @@ export class Receipts {
 
   /** Must be called in the step that removes a dialog from its session. */
   owe(dialog: StoredDialog, ending: Ending, atUnixMs: number, held: HeldSession | undefined): void {
-    const { record, lastPartner, lacksReceipt } = dialog;
-    const partner = lastPartner && ([lastPartner.id, lastPartner.record] as const);
+    const { lastPartner, lacksReceipt } = dialog;
+    // A large SDP must not keep the debt from being stored.
+    const recordOf = ({ record }: StoredDialog): DialogRecord => ({
+      ...record,
+      remoteSdp: undefined,
+    });
+    const partner = lastPartner && ([lastPartner.id, recordOf(lastPartner)] as const);
     const debt: StoredDebt = {
-      record,
+      record: recordOf(dialog),
       ending: storedEnding(ending),
       atUnixMs,
       partner,

@@ -8,6 +8,8 @@ import type { Party } from '../bridge/identity.ts';
 import type { Login } from '../client-requests.ts';
 import type { SentOrigin } from '../messages/sdp-origin.ts';
 import type { SessionTimer } from '../supervision/session-timer.ts';
+import { DialogEvents, releasedError } from './dialog-events.ts';
+import { dialogValue, withDialogValue, type DialogValues } from './dialog-values.ts';
 import type { Ending } from './ending.ts';
 import type { OpenTransfers } from './open-transfers.ts';
 import type {
@@ -48,8 +50,16 @@ export interface DialogRecord extends Party {
   readonly refers?: readonly (readonly [sent: number, received: number])[];
   /** The origin of the last SDP that the peer sent in this dialog. */
   readonly origin?: SentOrigin | undefined;
-  /** True if the peer negotiated inactive media for this call, and therefore also answers later offers itself. */
-  readonly isSilent?: boolean;
+  /**
+   * True if neither the module nor a bridged party stands behind our present SDP. The peer then answers later offers
+   * itself, with inactive media.
+   */
+  readonly isSilent?: boolean | undefined;
+  /** The remote party's present SDP. It can contain SRTP keys, and it is left out of a stored record that has no room. */
+  readonly remoteSdp?: string | undefined;
+  /** The CSeq number of an INVITE without an offer, until its ACK has brought the answer. */
+  readonly answerDueIn?: number | undefined;
+  readonly values?: DialogValues | undefined;
   /**
    * In a call without media, the peer's last SDP answer, which its later offers must repeat. It is omitted if the
    * default offer is sufficient.
@@ -71,6 +81,9 @@ export interface DialogRecord extends Party {
   readonly answer?: string;
 }
 
+/** The members of a record that an exchange of offer and answer changes. */
+export type Negotiation = Pick<DialogRecord, 'isSilent' | 'remoteSdp' | 'answerDueIn'>;
+
 /** The operations that a {@link StoredDialog} delegates to the user agent. */
 export interface DialogActions {
   send(dialog: StoredDialog, request: Content & { readonly method: string }): Promise<SipAnswer>;
@@ -82,6 +95,10 @@ export interface DialogActions {
   partnerOf(dialog: StoredDialog): StoredDialog | undefined;
   /** Called when this instance has created or taken over a dialog. */
   supervise(dialog: StoredDialog): void;
+  /** @throws {RangeError} if the values have no room */
+  storeValues(dialog: StoredDialog, values: DialogValues, name: string): void;
+  /** Runs module code, and catches and logs its errors. */
+  guard(call: () => unknown): void;
 }
 
 /** The implementation of {@link Dialog}: the replicated record, plus state that is local to this instance. */
@@ -105,8 +122,13 @@ export class StoredDialog implements Dialog {
   reinviteAwaitingAck: number | undefined;
   /** Called when a response, an ACK or the end of the dialog may have ended the wait of an offer. */
   offerEnded: (() => void) | undefined;
-  /** The re-INVITE and the UPDATE of the remote party that await our final response. */
-  pendingRequests: readonly SipMessage[] = [];
+  /** True from the remote party's 2xx to the offer of a new partner until that bridge is complete or has failed. */
+  isSwitching = false;
+  /** True if the ACK to our last 2xx has never arrived. */
+  hasMissedAck = false;
+  /** The length of the remote SDP in the stored record. */
+  storedSdpCharacters = 0;
+  #pendingRequests: readonly SipMessage[] = [];
   /** Resolves when the module's requests that wait at the output gate have left. Later requests and a hang-up follow them. */
   sending: Promise<void> | undefined;
   /** Undefined until the remote party sends a REFER. */
@@ -125,6 +147,8 @@ export class StoredDialog implements Dialog {
    */
   #acknowledged: ((ack: SipMessage | undefined) => void)[] | undefined;
   readonly #closed: (() => void)[] = [];
+  #events: DialogEvents | undefined;
+  #isReleased = false;
 
   constructor(id: string, session: KeyedSession, record: DialogRecord, actions: DialogActions) {
     this.id = id;
@@ -145,6 +169,18 @@ export class StoredDialog implements Dialog {
     this.#record = record;
   }
 
+  /**
+   * The re-INVITE and the UPDATE of the remote party that await our final response. The field behind it is private, because
+   * their SDP must not be printed with the dialog.
+   */
+  get pendingRequests(): readonly SipMessage[] {
+    return this.#pendingRequests;
+  }
+
+  set pendingRequests(requests: readonly SipMessage[]) {
+    this.#pendingRequests = requests;
+  }
+
   /** The {@link inviteOf} id of the initial request, or an empty string if the module started the dialog. */
   get invite(): string {
     const { state, begunBy } = this.record;
@@ -162,6 +198,16 @@ export class StoredDialog implements Dialog {
   get remoteUri(): string {
     const { remote } = this.record.state;
     return parseNameAddress(remote)?.uri ?? remote;
+  }
+
+  get remoteSdp(): string | undefined {
+    return this.record.remoteSdp;
+  }
+
+  get signal(): AbortSignal {
+    if (this.#isReleased && this.#events?.hasSignal !== true)
+      return AbortSignal.abort(releasedError());
+    return this.#usedEvents().signal;
   }
 
   get callId(): string {
@@ -214,8 +260,56 @@ export class StoredDialog implements Dialog {
     this.#acknowledged = undefined;
     if ((ack?.cseqNumber ?? Infinity) >= (this.reinviteAwaitingAck ?? 0))
       this.reinviteAwaitingAck = undefined;
+    if (ack !== undefined) this.hasMissedAck = false;
     for (const listener of listeners) listener(ack);
+    this.reportAck();
     this.offerEnded?.();
+  }
+
+  async acknowledged(): Promise<boolean> {
+    return this.#ackResult() ?? this.#usedEvents().nextAck();
+  }
+
+  /** Resolves the promises of {@link acknowledged}, unless a 2xx still awaits its ACK. */
+  reportAck(): void {
+    const result = this.#events && this.#ackResult();
+    if (result !== undefined) this.#events?.ackSettled(result);
+  }
+
+  #ackResult(): boolean | undefined {
+    const isEnding = this.ending !== undefined || this.record.isEnding === true;
+    if (this.isOver || this.#isReleased || isEnding) return false;
+    if (this.isAwaitingAck || this.reinviteAwaitingAck !== undefined) return undefined;
+    return !this.hasMissedAck;
+  }
+
+  onBridge(listener: () => void): void {
+    if (!this.#isReleased) this.#usedEvents().onBridge(listener);
+  }
+
+  /** Calls the listeners of {@link onBridge}. */
+  bridgeChanged(): void {
+    this.#events?.bridgeChanged();
+  }
+
+  #usedEvents(): DialogEvents {
+    return (this.#events ??= new DialogEvents((call) => this.#actions.guard(call)));
+  }
+
+  /** Aborts {@link signal}. It runs module code, so the dialog's session must be in a consistent state. */
+  release(): void {
+    if (this.#isReleased) return;
+    this.#isReleased = true;
+    this.#events?.release();
+  }
+
+  get<Value = unknown>(name: string): Value | undefined {
+    return dialogValue(this.record.values, name) as Value | undefined;
+  }
+
+  set(name: string, value: unknown): void {
+    const values = withDialogValue(this.record.values, name, value);
+    if (!this.#isReleased) this.#actions.storeValues(this, values, name);
   }
 
   /** Calls the listener when the dialog ends or moves to another instance. */

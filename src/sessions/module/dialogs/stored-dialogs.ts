@@ -19,8 +19,12 @@ import {
   type DialogActions,
   type DialogRecord,
   type KeyedSession,
+  type Negotiation,
 } from './stored-dialog.ts';
+import { sessionLimits } from '../../replication/limits.ts';
 import { continueOrigin } from '../messages/sdp-origin.ts';
+import { sdpIn } from '../messages/sdp-part.ts';
+import type { DialogValues } from './dialog-values.ts';
 import { dialogEndOf, type Ending } from './ending.ts';
 import type { Dialog, EmbeddedApplication, Session } from '../interface.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -107,6 +111,7 @@ export class StoredDialogs implements SessionOwner {
 
   stop(): void {
     this.#sweepTimer.stop();
+    for (const dialog of this.#dialogs.values()) dialog.release();
   }
 
   /** Lists the dialogs that wait for an ACK, each with the key of its session. */
@@ -279,6 +284,8 @@ export class StoredDialogs implements SessionOwner {
   acknowledged(dialog: StoredDialog, ack: SipMessage | undefined): void {
     const held = dialog.lacksReceipt ? undefined : this.#options.store.find(dialog.session.key);
     held?.set(prefixes.answer + dialog.id, undefined);
+    if (ack !== undefined && ack.cseqNumber === dialog.record.answerDueIn)
+      this.change(dialog, { remoteSdp: sdpIn(ack) ?? dialog.remoteSdp, answerDueIn: undefined });
     dialog.acknowledge(ack);
   }
 
@@ -288,10 +295,7 @@ export class StoredDialogs implements SessionOwner {
     const dialog = this.#create(name, key, record);
     const { store, count } = this.#options;
     const held = store.open(key, useOf(dialog));
-    if (
-      held === undefined ||
-      !hasRoom(() => held.set(prefixes.dialog + name, JSON.stringify(record), useOf(dialog)))
-    ) {
+    if (held === undefined || !this.#write(held, dialog)) {
       count('session-full');
       this.expiry.settle(key);
       return undefined;
@@ -306,10 +310,58 @@ export class StoredDialogs implements SessionOwner {
     dialog.record = { ...dialog.record, ...changes };
     const held = this.#options.store.find(dialog.session.key);
     if (dialog.isOver || held === undefined) return;
-    const text = JSON.stringify(dialog.record);
-    if (!hasRoom(() => held.set(prefixes.dialog + dialog.id, text, useOf(dialog)))) {
-      this.#options.count('session-full');
+    if (!this.#write(held, dialog)) this.#options.count('session-full');
+  }
+
+  /** Stores a dialog's record, without the remote SDP if that has no room. Returns false if the rest has none either. */
+  #write(held: HeldSession, dialog: StoredDialog): boolean {
+    const { id, record } = dialog;
+    const store = (text: string): boolean =>
+      hasRoom(() => held.set(prefixes.dialog + id, text, useOf(dialog)));
+    const text = JSON.stringify(record);
+    if (record.remoteSdp === undefined) return store(text);
+    let sdpCharacters = record.remoteSdp.length;
+    for (const other of this.#dialogsOf(held))
+      if (other !== dialog) sdpCharacters += other.storedSdpCharacters;
+    const isStored =
+      sdpCharacters <= applicationLimits.replicatedSdpCharactersMax &&
+      text.length <= sessionLimits.textCharactersMax &&
+      store(text);
+    dialog.storedSdpCharacters = isStored ? record.remoteSdp.length : 0;
+    if (isStored) return true;
+    this.#options.count('sdp-not-replicated');
+    return store(JSON.stringify({ ...record, remoteSdp: undefined }));
+  }
+
+  /** Records the result of an offer or answer. A repetition of the present SDP causes no write. */
+  negotiated(dialog: StoredDialog, changes: Negotiation): void {
+    const names = Object.keys(changes) as (keyof Negotiation)[];
+    if (names.some((name) => changes[name] !== dialog.record[name])) this.change(dialog, changes);
+  }
+
+  /**
+   * Replaces the module's values in a dialog's record.
+   * @throws {RangeError} if the value `name` has no room
+   */
+  storeValues(dialog: StoredDialog, values: DialogValues, name: string): void {
+    const { store, count } = this.#options;
+    const { dialogValueCharactersMax: charactersMax } = applicationLimits;
+    const { length } = JSON.stringify(values);
+    if (length > charactersMax) {
+      count('dialog-value-limit');
+      throw new RangeError(
+        `Cannot set the dialog value "${name}": the dialog's values would have ${length} characters as JSON; store at most ${charactersMax}, or use session.set`,
+      );
     }
+    const held = store.find(dialog.session.key);
+    const { record } = dialog;
+    dialog.record = { ...record, values };
+    if (dialog.isOver || held === undefined || this.#write(held, dialog)) return;
+    dialog.record = record;
+    count('session-full');
+    throw new RangeError(
+      `Cannot set the dialog value "${name}": the dialog or its session has reached a size limit; store less`,
+    );
   }
 
   /** Returns an offer or answer as it must be sent in a dialog, and stores its origin. */
@@ -348,6 +400,7 @@ export class StoredDialogs implements SessionOwner {
     ) {
       this.#ended.set(id, { key: session.key, atMs: now() });
     }
+    dialog.release();
     this.#reportEnd(dialog, ending, held);
   }
 
@@ -530,6 +583,7 @@ export class StoredDialogs implements SessionOwner {
   #leave(dialog: StoredDialog): void {
     this.#forget(dialog);
     this.#options.callTaken(dialog.record.state.callId);
+    dialog.release();
   }
 
   /** Creates and returns the dialogs of a session that this instance does not have yet. */
@@ -549,6 +603,7 @@ export class StoredDialogs implements SessionOwner {
       if (!entry.startsWith(prefixes.dialog) || this.#dialogs.has(name)) continue;
       const record = JSON.parse(held.get(entry)!) as DialogRecord;
       const dialog = this.#create(name, held.key, skippingNumbers(record));
+      dialog.storedSdpCharacters = record.remoteSdp?.length ?? 0;
       this.#track(dialog);
       if (record.method === 'INVITE') this.#options.callResumed(record.state, record.isCaller);
       this.#answerAgain(held, dialog);
@@ -566,6 +621,7 @@ export class StoredDialogs implements SessionOwner {
   #closed(name: string, key: KeyDigest, record: DialogRecord): StoredDialog {
     const dialog = this.#create(name, key, record);
     dialog.close();
+    dialog.release();
     return dialog;
   }
 
