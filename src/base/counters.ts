@@ -15,7 +15,8 @@ export interface WindowSize {
 
 /**
  * Event counters by name and reason, which the admin server exposes as metrics. To bound the number of series, names
- * are literals in the code, and reasons are literals or member names, never text that a client sent.
+ * are literals in the code, and reasons are literals or member names, never text that a client sent. The reasons
+ * of a module have a limit of their own.
  */
 export class Counters {
   /** Request and response statistics per instance. */

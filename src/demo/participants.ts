@@ -51,7 +51,7 @@ export class Participants {
 
   of(session: Session): readonly Participant[] {
     return session.dialogs.flatMap(({ id, method, remoteUri: uri, isCaller }) => {
-      const arrival = method === 'INVITE' ? (session.get(id) as Arrival | undefined) : undefined;
+      const arrival = method === 'INVITE' ? session.get<Arrival>(id) : undefined;
       return arrival === undefined ? [] : { id, uri, isCaller, ...arrival };
     });
   }
@@ -74,7 +74,7 @@ export class Participants {
   /** Sends a NOTIFY with the current participants to a subscriber. */
   notify(watcher: Dialog): void {
     const { id, session } = watcher;
-    const watch = session.get(id) as Watch | undefined;
+    const watch = session.get<Watch>(id);
     if (watch === undefined) return;
     const version = watch.version + 1;
     session.set(id, { ...watch, version } satisfies Watch);
@@ -114,7 +114,7 @@ export class Participants {
    * joined, the call is hung up immediately.
    */
   #scheduleHangUp(dialog: Dialog): void {
-    const arrival = dialog.session.get(dialog.id) as Arrival | undefined;
+    const arrival = dialog.session.get<Arrival>(dialog.id);
     const endsAt = arrival === undefined ? 0 : Date.parse(arrival.since) + demoLimits.callMsMax;
     const leftMs = Math.max(0, endsAt - this.#world.now());
     this.#cancelEnds.get(dialog.id)?.();

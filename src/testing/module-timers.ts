@@ -5,6 +5,7 @@ import promises from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { timerFired, timerStarted } from '../sessions/module/pending-timers.ts';
 import { originMs, type Clock } from './clock.ts';
+import { driveMonotonicTime } from './monotonic-time.ts';
 import { watchConversations } from './real-work/conversations.ts';
 import { isWaiting } from './real-work/pending.ts';
 import { watchRequests } from './real-work/requests.ts';
@@ -76,8 +77,9 @@ type Callback = (...args: unknown[]) => void;
 let replaced: { readonly clock: Clock; readonly restore: () => void; users: number } | undefined;
 
 /**
- * Makes `setTimeout`, `setInterval`, `setImmediate` and `Date` follow a virtual clock in the whole process, including
- * the functions imported from `node:timers` and `node:timers/promises`. Meanwhile the real work of modules is recorded.
+ * Makes `setTimeout`, `setInterval`, `setImmediate`, `Date` and the monotonic clocks follow a virtual clock in the whole
+ * process, including the functions imported from `node:timers` and `node:timers/promises`. Meanwhile the real work of
+ * modules is recorded.
  * @returns a function that releases the clock; the real timers return when the last user has released it
  */
 export function replaceTimers(clock: Clock): () => void {
@@ -161,11 +163,13 @@ function replaceAll(clock: Clock): () => void {
       return abort.signal;
     },
   });
+  const stopDriving = driveMonotonicTime(clock);
   syncBuiltinESMExports();
   watchRequests();
   const stopWatching = watchConversations();
   return () => {
     stopWatching();
+    stopDriving();
     Object.assign(globalThis, real, { Date: RealDate });
     Object.assign(timers, real);
     Object.assign(promises, { setTimeout: realSleep, setInterval: realTicks });

@@ -21,8 +21,7 @@ async function authenticate(request: Request): Promise<string | undefined> {
   const { session, from } = request;
   const user = await request.authenticate({
     realm: tenantOf(session),
-    password: (name) =>
-      isName(name) ? (session.get(`user:${name}`) as { ha1: string } | undefined) : undefined,
+    password: (name) => (isName(name) ? session.get<{ ha1: string }>(`user:${name}`) : undefined),
   });
   // The host of From goes into the To of a colleague's call, where it must not name a trunk.
   if (user === undefined || (user === from.user && !/\.invalid/i.test(from.host))) return user;
@@ -37,7 +36,7 @@ function bind(request: Request, name: string): boolean {
   const asked = contact?.parameters['expires'] ?? request.header('Expires') ?? '';
   const seconds = Math.min(/^\d+$/.test(asked) ? Number(asked) : Infinity, expiresSecondsMax);
   if (seconds === 0) {
-    const registered = (session.get(name) as Phone | undefined)?.contact;
+    const registered = session.get<Phone>(name)?.contact;
     if (request.header('Contact') === '*' || contact?.uri === registered)
       session.set(name, undefined);
     return true;
@@ -58,14 +57,14 @@ function register(request: Request, user: string): void {
   if (request.to.user !== user) return request.respond({ status: 403 });
   if (request.header('Contact') !== undefined && !bind(request, `phone:${user}`))
     return request.respond({ status: 400, reason: 'Bad Contact' });
-  const phone = request.session.get(`phone:${user}`) as Phone | undefined;
+  const phone = request.session.get<Phone>(`phone:${user}`);
   if (phone === undefined) return request.respond({ status: 200 });
   const seconds = Math.ceil((phone.untilMs - Date.now()) / 1_000);
   request.respond({ status: 200, headers: [['Contact', `<${phone.contact}>;expires=${seconds}`]] });
 }
 
 async function callColleague(request: Request): Promise<void> {
-  const phone = request.session.get(`phone:${request.user}`) as Phone | undefined;
+  const phone = request.session.get<Phone>(`phone:${request.user}`);
   if (phone === undefined) return request.respond({ status: 480 });
   const to = `sip:${request.user}@${request.from.host}`;
   await request.connect({ uri: phone.uri, to, headers: [['Route', phone.path]], ringMs });

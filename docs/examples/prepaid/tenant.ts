@@ -33,8 +33,7 @@ export const tenantOf = (session: Session): string =>
 
 export const creditOf = (session: Session): number => Number(session.get('credit') ?? 0);
 
-export const callOf = (session: Session, id: string) =>
-  session.get(`call:${id}`) as Call | undefined;
+export const callOf = (session: Session, id: string) => session.get<Call>(`call:${id}`);
 
 export const paidUntilMs = (call: Call): number => call.startMs + call.steps * stepMs;
 

@@ -27,8 +27,7 @@ const loginsPerMinuteMax = 10;
 const page = readFileSync(new URL('page.html', import.meta.url), 'utf8');
 
 const stretch = promisify<string, string, number, Buffer>(scrypt);
-const loginOf = (session: Session) =>
-  session.get('login') as { salt: string; hash: string } | undefined;
+const loginOf = (session: Session) => session.get<{ salt: string; hash: string }>('login');
 
 const withPassword = validator('json', (body: { password?: unknown } | null, c) =>
   typeof body?.password === 'string' && body.password.length >= 12

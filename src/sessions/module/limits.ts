@@ -162,6 +162,10 @@ export const applicationLimits = {
   webSocketCloseMs: 3_000,
   /** The part of that time for which the move of a session waits. `onClose` then runs without the client's reply. */
   webSocketLeaveMs: 250,
+  /** The number of reasons of `context.count` that get their own series. Further ones are counted as `reason-limit`. */
+  eventReasonsMax: 100,
+  /** A longer reason of `context.count` is cut to this length. */
+  eventReasonCharactersMax: 64,
   /** Log lines per window for each source of module errors: handlers, the rule plug-in, uncaught errors. Further errors are only counted. */
   errorLogLinesMax: 10,
   /** Length of the window in which `errorLogLinesMax` applies. */

@@ -5,6 +5,7 @@
  * the sockets and child processes from which a module expects a reply. Both record only what a module has begun,
  * so a listening server, a file watcher and the test runner delay nothing.
  */
+import { realNowMs } from '../monotonic-time.ts';
 import { isInProcess, outsideProcesses } from '../simulated-process.ts';
 
 /** The limits in real time. Tests shorten them. */
@@ -39,7 +40,7 @@ let hasTicks = false;
 let wake: (() => void) | undefined;
 
 export function replyDueMs(): number {
-  return performance.now() + realWorkLimits.replyMsMax;
+  return realNowMs() + realWorkLimits.replyMsMax;
 }
 
 /** Records that a module has called `process.nextTick`. */
@@ -89,7 +90,7 @@ export async function settled(abandoned: (name: string) => void): Promise<void> 
       continue;
     }
     if (pending.size === 0) return;
-    endMs ??= performance.now() + realWorkLimits.stepMsMax;
+    endMs ??= realNowMs() + realWorkLimits.stepMsMax;
     if (!removeEnded(endMs, abandoned)) return;
     await nextEvent();
   }
@@ -97,7 +98,7 @@ export async function settled(abandoned: (name: string) => void): Promise<void> 
 
 /** Returns whether any work remains. */
 function removeEnded(endMs: number, abandoned: (name: string) => void): boolean {
-  const nowMs = performance.now();
+  const nowMs = realNowMs();
   for (const [resource, work] of pending) {
     if (work.isOver?.(nowMs) !== true) {
       if (nowMs < Math.min(endMs, work.dueMs ?? endMs)) continue;

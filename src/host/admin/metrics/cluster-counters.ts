@@ -90,8 +90,10 @@ export const clusterCounters: CounterTexts = {
     evicted queue-full recorder-unreachable`,
   misroutes_served: `Forwarded requests that were served here although all known rings assign their routing key to another instance.
     sip http`,
-  module_errors: `Uncaught errors in a peer with an embedded module or a rule plug-in.
-    uncaught-exception unhandled-rejection`,
+  module_errors: `Uncaught errors in a peer with an embedded module or a rule plug-in, and errors that a module has passed to context.report.
+    uncaught-exception unhandled-rejection reported`,
+  module_events: `Events that a module has counted with context.count, by the module's own reasons.
+    reason-limit`,
   module_alarms: `Alarms of a module that were fired, failed, were rejected at the limit or found no handler.
     fired handler-error timeout limit no-handler`,
   module_log_drops: `Errors of a module or a rule plug-in that were not logged.

@@ -40,6 +40,7 @@ import { loadModule } from './load-module.ts';
 import { EmbeddedSip } from '../../../sessions/module/embedded-sip.ts';
 import { lateApplication } from '../../../sessions/module/late-application.ts';
 import { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
+import { ModuleEvents } from '../../../sessions/module/module-events.ts';
 import type {
   ApplicationContext,
   CreateApplication,
@@ -241,10 +242,16 @@ export class EmbeddedApplicationHost implements Application {
       if (this.#isStopped) throw new Error('the application does not run');
       return action((this.#calls ??= this.#createCalls(lateApplication(() => this.#application))));
     };
+    const events = new ModuleEvents(this.#options.counters);
     const context: ApplicationContext = {
       instance,
       audio: this.#options.audio,
       log,
+      report: (error) => {
+        this.#options.counters.count('module_errors', 'reported');
+        this.#errors.report('the application reported an error', error);
+      },
+      count: (reason) => events.count(reason),
       call: (call) => use((calls) => calls.call(call)),
       send: (request) => use((calls) => calls.sendOutside(request)),
       fetch: (...request) => use(() => this.#internalRequests.send(...request)),
