@@ -43,7 +43,9 @@ export function textLine(json: string, hasColours: boolean, keepsLines = false):
   );
   const message = typeof msg === 'string' ? (keepsLines ? indented : inert)(msg) : shown(msg);
   const head = `${paint('dim', shown(time))} ${paint(colour, label.padEnd(5))} ${shown(name)}`;
-  return `${head}: ${message}${pairs.join('')}`;
+  // The fields follow the first line, because they would be overlooked at the end of a stack trace.
+  const [first, ...rest] = message.split('\n');
+  return [`${head}: ${first}${pairs.join('')}`, ...rest].join('\n');
 }
 
 /** Quotes every value that could be mistaken for further fields. */

@@ -76,7 +76,7 @@ export class ModuleCluster implements Cluster {
     this.#carriers = carriers;
     const host = hostModule(
       module,
-      (instance, level, message) => this.#log({ instance, level, message }),
+      (instance, level, message, fields) => this.#log({ instance, level, message, ...fields }),
       (callId, sequence) => this.#defaultProbes.add(`${sequence} ${callId}`),
     );
     this.#cluster = new SimulatedCluster(

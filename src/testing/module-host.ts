@@ -1,6 +1,10 @@
-import { EmbeddedApplicationHost } from '../host/io/application/embedded.ts';
+import {
+  EmbeddedApplicationHost,
+  type EmbeddedApplicationHostOptions,
+} from '../host/io/application/embedded.ts';
 import { idleMsIn } from '../host/core/assembly/sessions.ts';
-import type { ApplicationContext, CreateApplication } from '../sessions/module/interface.ts';
+import { pathRedactor } from '../proxy/http-proxy/issuers/id-rules.ts';
+import type { CreateApplication } from '../sessions/module/interface.ts';
 import type { ReplicatedStore } from '../sessions/replication/index.ts';
 import type { ConfigKeys } from './configs.ts';
 import { replaceTimers } from './module-timers.ts';
@@ -26,7 +30,7 @@ export const moduleConfig = (): ConfigKeys => ({
 /** Returns a factory that runs the module in a simulated peer, inside the production `EmbeddedApplicationHost`. */
 export function hostModule(
   module: CreateApplication,
-  log: (instance: string, ...line: Parameters<ApplicationContext['log']>) => void,
+  log: (instance: string, ...line: Parameters<EmbeddedApplicationHostOptions['log']>) => void,
   defaultProbeSent?: (callId: string, sequence: number) => void,
 ): (peer: SimulatedPeer<HostedModule>) => Hosted<HostedModule> {
   return (peer) => {
@@ -58,7 +62,8 @@ export function hostModule(
       keys: () => core.world.rules.keys,
       http: core.http.memoryContext(),
       outlet: { ...core.outlet, sipResponse: write, sipRequest: write },
-      log: (level, message) => log(name, level, message),
+      log: (...line) => log(name, ...line),
+      redactPath: pathRedactor(core.config.http.sessionIds),
       clock,
       schedule: clock.schedule,
       unixMs: clock.unixMs,

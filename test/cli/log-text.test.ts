@@ -14,6 +14,11 @@ describe('the log as text', () => {
     );
   });
 
+  it('puts the fields before the stack trace of a message', () => {
+    const json = JSON.stringify({ ...event, callId: 'c1', msg: 'failed\n    at sip (a.js:1:1)' });
+    assert.match(textLine(json, false, true), /: failed callId=c1\n {4}at sip \(a\.js:1:1\)$/u);
+  });
+
   it('keeps escape sequences, line ends and bidirectional controls from the terminal', () => {
     const err = { stack: new Error(hostile).stack };
     const json = JSON.stringify({ ...event, [hostile]: [hostile], err, msg: hostile });

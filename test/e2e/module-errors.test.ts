@@ -115,6 +115,12 @@ describe('an error that nothing catches', () => {
     }
     assert.equal(await statusOf(peer, '/'), 200);
     assert.match(log(), /timer failed.*code\.mjs:\d+/);
+    for (const name of ['rejection', 'timer', 'emitter'])
+      assert.match(log(), new RegExp(`"method":"GET","path":"/${name}","msg":.*${name} failed`));
+    await asked(async () => {
+      const { summary } = await (await fetch(`http://${peer.admin}/overview`)).json();
+      return summary.endsWith('module had errors at peer-1 in the last 2 min: 5 uncaught');
+    });
     assert.doesNotMatch(log(), /PromiseRejectionHandledWarning/);
   });
 

@@ -1,9 +1,10 @@
 import type { Logger } from 'pino';
+import { pathRedactor } from '../../proxy/http-proxy/issuers/id-rules.ts';
 import { loadEnvFile, type Config } from '../config/index.ts';
 import type { Application } from '../core/application.ts';
 import type { Core } from '../core/core.ts';
 import { BodyPacer } from '../io/application/body-pacer.ts';
-import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
+import { nameUncaughtErrors, surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
 import { UpstreamApplication } from '../io/application/upstream.ts';
 import { atTurnEnd } from '../io/turn.ts';
 import { peerClock } from './clock.ts';
@@ -44,7 +45,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
     // The end of this turn would come before the next read of the sockets.
     const pacer = new BodyPacer(peerClock.now, (next) => atTurnEnd(() => atTurnEnd(next)));
     replaceSchedulingGlobals(pacer, core.database !== undefined);
-    return new EmbeddedApplicationHost({
+    const host = new EmbeddedApplicationHost({
       instance: core.config.name,
       pool: core.config.pool,
       module,
@@ -58,12 +59,17 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       keys: () => core.world.rules.keys,
       http: core.http.memoryContext(),
       counters,
-      log: (level, message) => moduleLog[level](message),
+      log: (level, message, fields = {}) => {
+        if (moduleLog.isLevelEnabled(level)) moduleLog.child(fields)[level](message);
+      },
+      redactPath: pathRedactor(core.config.http.sessionIds),
       clock: peerClock,
       schedule: peerClock.schedule,
       pacer,
       atTurnEnd,
       replacesGlobals: true,
     });
+    nameUncaughtErrors(() => host.logFields());
+    return host;
   };
 }

@@ -8,6 +8,7 @@ import { gossipCheck } from './checks/gossip.ts';
 import { handshakeCheck } from './checks/handshakes.ts';
 import { hopCheck } from './checks/hops.ts';
 import { judgeInstances, instanceCheck } from './checks/instances.ts';
+import { moduleErrorCheck } from './checks/module-errors.ts';
 import { moduleCheck } from './checks/modules.ts';
 import { noticeCheck } from './checks/notices.ts';
 import { oldReleaseCheck } from './checks/old-releases.ts';
@@ -50,6 +51,7 @@ export const checks: readonly Check[] = [
   settingsCheck,
   seedCheck,
   noticeCheck,
+  moduleErrorCheck,
   lesserRequestCheck,
   oldReleaseCheck,
   moduleCheck,

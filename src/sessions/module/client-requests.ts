@@ -18,6 +18,7 @@ import type { Clock } from '../../base/clock.ts';
 import { Timer } from '../../base/timer.ts';
 import { DigestClient } from './authentication/digest-client.ts';
 import { applicationLimits } from './limits.ts';
+import type { Subject } from './visit.ts';
 import { withLongerInterval } from './supervision/session-timer.ts';
 
 /** A request without the Via sent-by and branch, which identify its transaction and are added when it is sent. */
@@ -61,7 +62,7 @@ export interface ClientRequestsOptions {
   readonly send: (message: Buffer) => void;
   /** The sent-by host of the Via header. It only names the instance and is never resolved. */
   readonly sentBy: string;
-  readonly credentialsOf: (realm: string, uri: string) => Credentials | undefined;
+  readonly credentialsOf: (realm: string, uri: string, subject: Subject) => Credentials | undefined;
   /** Called for a 2xx to an INVITE that matches no client transaction of this instance. */
   readonly unknown: (response: SipMessage) => void;
   /** Calls back once this instance has a session, which may have moved away. */
@@ -319,9 +320,11 @@ export class ClientRequests {
     const { credentialsOf, newToken } = this.#options;
     if (response.status === 422) return withLongerInterval(headers, response);
     if (response.status !== 401 && response.status !== 407) return undefined;
+    const subject = { callId: response.callId, session: { key: request.key } };
     pending.digest ??= new DigestClient(
       (realm) =>
-        request.login?.credentials ?? credentialsOf(realm, request.login?.uri ?? parts.uri),
+        request.login?.credentials ??
+        credentialsOf(realm, request.login?.uri ?? parts.uri, subject),
       newToken,
     );
     return pending.digest.challenged(response, parts) ? headers : undefined;

@@ -161,9 +161,9 @@ export class EmbeddedCalls implements DialogActions {
       newToken,
       warn: options.warn,
       sentBy: `${instance}.invalid`,
-      credentialsOf: (realm, uri) => {
+      credentialsOf: (realm, uri, subject) => {
         let credentials: ReturnType<NonNullable<EmbeddedApplication['credentials']>>;
-        guard(() => (credentials = application.credentials?.(realm, uri)));
+        guard(() => (credentials = application.credentials?.(realm, uri)), subject);
         return credentials;
       },
       // The module may write when the call is answered, and cannot repeat that, so a doubtful copy is checked first.
@@ -401,7 +401,8 @@ export class EmbeddedCalls implements DialogActions {
       after: (delayMs, callback) => this.after(delayMs, callback),
       progress: (response, early) => {
         progress?.(response, early);
-        this.#options.guard(() => call.progress?.(answerOf(response)));
+        const subject = { callId: response.callId, session: { key } };
+        this.#options.guard(() => call.progress?.(answerOf(response)), subject);
       },
     });
   }

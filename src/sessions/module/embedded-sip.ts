@@ -22,7 +22,8 @@ import type { SessionLabel } from './session-entries.ts';
 import { failureResponses, IncomingRequest, instanceFull } from './incoming-request.ts';
 import { applicationLimits } from './limits.ts';
 import type { ModuleErrorLog } from './module-error-log.ts';
-import type { ApplicationContext, EmbeddedApplication } from './interface.ts';
+import { own } from '../../base/own-text.ts';
+import type { EmbeddedApplication } from './interface.ts';
 import type { ClosedFlows } from './supervision/call-supervisor.ts';
 import type { KeyDeriver } from '../../cluster/routing/routing-key.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -41,7 +42,7 @@ export interface EmbeddedSipOptions {
   readonly gates: Gates;
   readonly keys: () => KeyDeriver;
   readonly counters: Counters;
-  readonly log: ApplicationContext['log'];
+  readonly warn: (message: string, visit: Visit | undefined) => void;
   readonly errors: ModuleErrorLog;
   readonly now: () => number;
   readonly schedule: Clock['schedule'];
@@ -193,6 +194,8 @@ export class EmbeddedSip {
 
   #deliver(message: SipMessage, transaction: ServerTransaction | undefined, visit: Visit): void {
     const { application, dialogs, gates, outlet } = this.#options;
+    // A timer keeps the visit, and must not keep the whole message with it.
+    visit.subject = { callId: own(message.callId) };
     const finished = (): void => outlet.running?.ended(message);
     const request: IncomingRequest = new IncomingRequest({
       message,
@@ -258,9 +261,9 @@ export class EmbeddedSip {
   #rejectInterrupted(request: IncomingRequest, instance: string): void {
     const { method, visit } = request;
     this.#count('interrupted');
-    this.#options.log(
-      'warn',
+    this.#options.warn(
       `rejected a retransmitted ${method} with 500, because it was running at ${instance} when that peer failed; read the log of that peer`,
+      visit,
     );
     if (visit.copy?.isLoaded === true) visit.addReceipt?.();
     request.respond({ status: 500, reason: 'Request Interrupted' });
@@ -376,9 +379,9 @@ export class EmbeddedSip {
     this.#count('answer-missing');
     request?.abandon();
     if (request !== undefined) this.#options.calls.early.forget(request);
-    this.#options.log(
-      'warn',
+    this.#options.warn(
       `the application sent no final response to ${request?.method ?? 'a request'}`,
+      request?.visit,
     );
   }
 

@@ -9,7 +9,7 @@ import { delayBy, OpenWrites, type Wait } from './open-writes.ts';
 import { ReplicaConfirmation } from './replica-confirmation.ts';
 import type { SessionLabel } from './session-entries.ts';
 import type { StoredSessions } from './stored-sessions.ts';
-import { Visit, type Failure } from './visit.ts';
+import { Visit, type Failure, type Subject } from './visit.ts';
 
 /*
  * Two gates let a module read and write synchronously, and still tell nobody of a state that could be lost.
@@ -76,9 +76,15 @@ export class Gates {
     return visit;
   }
 
+  /** Works like {@link current}, but gives code outside all handlers no visit. */
+  get running(): Visit | undefined {
+    return this.#context.getStore();
+  }
+
   /** Returns a visit for code that belongs to no request, and must not be taken for part of the code that calls it. */
-  endedVisit(): Visit {
+  endedVisit(subject?: Subject): Visit {
     const visit = new Visit(noDigest, noLabel, 0, this.#options.now);
+    visit.subject = subject;
     visit.end();
     return visit;
   }

@@ -1,9 +1,12 @@
 import type { Counters } from '../../base/counters.ts';
 import { applicationLimits } from './limits.ts';
+import type { Subject, Visit } from './visit.ts';
+
+type Write = (line: string, about: Visit | Subject | undefined) => void;
 
 /** Logs the errors of a module at a limited rate, because a faulty module can fail on every request. */
 export class ModuleErrorLog {
-  readonly #write: (line: string) => void;
+  readonly #write: Write;
   readonly #counters: Counters;
   readonly #nowMs: () => number;
   #windowEndMs = -Infinity;
@@ -12,14 +15,17 @@ export class ModuleErrorLog {
   #skipped = 0;
 
   /** @param nowMs a monotonic clock */
-  constructor(write: (line: string) => void, counters: Counters, nowMs: () => number) {
+  constructor(write: Write, counters: Counters, nowMs: () => number) {
     this.#write = write;
     this.#counters = counters;
     this.#nowMs = nowMs;
   }
 
-  /** @param error any value that the module threw or rejected with */
-  report(summary: string, error: unknown): void {
+  /**
+   * @param error any value that the module threw or rejected with
+   * @param about is needed only outside the asynchronous context of the handler
+   */
+  report(summary: string, error: unknown, about?: Visit | Subject): void {
     const nowMs = this.#nowMs();
     if (nowMs >= this.#windowEndMs) {
       this.#windowEndMs = nowMs + applicationLimits.errorLogWindowMs;
@@ -33,7 +39,7 @@ export class ModuleErrorLog {
     const skipped = this.#skipped === 0 ? '' : ` (${this.#skipped} earlier errors were not logged)`;
     this.#linesInWindow++;
     this.#skipped = 0;
-    this.#write(`${summary}${skipped}: ${errorText(error)}`);
+    this.#write(`${summary}${skipped}: ${errorText(error)}`, about);
   }
 }
 

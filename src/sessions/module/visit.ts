@@ -10,6 +10,14 @@ import type { SessionLabel } from './session-entries.ts';
 /** The reason why the state that a handler has seen or asked for is not available. */
 export type Failure = Exclude<Outcome, 'kept'>;
 
+/** What a handler works on, as the log names it. A dialog and a relayed message have this shape. */
+export interface Subject {
+  readonly callId?: string;
+  /** The default is the session of the visit. */
+  readonly session?: { readonly key: string };
+  readonly http?: { readonly method: string; readonly target: string };
+}
+
 interface Seen {
   readonly confirmation: Confirmation;
   /** The time of the use, or undefined while the handler runs. */
@@ -24,6 +32,7 @@ export class Visit {
   /** The digest of the handler's session. `Gates.move` changes it. */
   key: KeyDigest;
   label: SessionLabel;
+  subject: Subject | undefined;
   /** Keeps the visit's claim to its digest from being collected. */
   claims: Claims | undefined;
   /** The time at which the handler has ended. */

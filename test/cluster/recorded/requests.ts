@@ -104,6 +104,9 @@ const moduleReport: Partial<PeerReport> = {
   failedHandshakes: { 'tls-cipher': 20 },
 };
 
+/** The member of a report about a module's errors. */
+const errorReport: Partial<PeerReport> = { moduleErrors: { thrown: 4, reported: 1, uncaught: 1 } };
+
 /** The members of reports and replication items that concern full instances and takeovers. */
 const roomReport: Partial<PeerReport> = {
   sessionRoom: { fill: { sessions: 0.5, characters: 1.125 }, stranded: 3 },
@@ -196,7 +199,7 @@ export const requests = {
   ],
   'POST /report': [
     ...reports,
-    ...[laterReport, latestReport, moduleReport, roomReport].map((members) => ({
+    ...[laterReport, latestReport, moduleReport, roomReport, errorReport].map((members) => ({
       ...reports[0],
       reply: { ...reports[0]!.reply, ...members },
     })),

@@ -285,6 +285,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Concurrent HTTP requests and WebSockets of a module', `${count(applicationLimits.httpExchangesMax)}, plus ${count(applicationLimits.httpSpareExchanges)} shared`, 'The request gets 503 with Retry-After.', 'application_http{exchange-limit}'],
     ['Alarms of one session', count(applicationLimits.alarmsPerSessionMax), '`setAlarm` throws.', 'module_alarms{limit}'],
     ['Run time of an `alarm` handler', time(applicationLimits.alarmHandlerMs), 'The run counts as failed, and the alarm is repeated.', 'module_alarms{timeout}'],
+    ['Reasons of `context.count` at one instance', `${count(applicationLimits.eventReasonsMax)} of ${count(applicationLimits.eventReasonCharactersMax)} characters`, 'A longer reason is cut, and further reasons share one series.', 'module_events{reason-limit}'],
     ['Open requests of `context.fetch` at one instance', count(applicationLimits.internalRequestsMax), `\`context.fetch\` rejects until ${time(applicationLimits.internalBarMs)} after the waiting requests have left, which ends a loop.`, 'application_http{internal-request-limit}'],
     ['Request body for `context.fetch`', bytes(applicationLimits.internalBodyBytesMax), '`context.fetch` rejects.', 'application_http{internal-body-limit}'],
     ['Wait of `context.fetch` for a response without a `signal`, or for the module to read on', time(applicationLimits.internalResponseMs), 'The status is 504, or the body fails.', 'application_http{internal-timeout}'],

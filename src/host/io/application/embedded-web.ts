@@ -101,7 +101,7 @@ export class EmbeddedWeb {
       failed: (error) => {
         if (error instanceof SessionStoreError) return;
         count('handler-error');
-        errors.report(`the application failed on HTTP ${request.method}`, error);
+        errors.report(`the application failed on HTTP ${request.method}`, error, scope?.visit);
       },
       socketOpened: (socket) => scope && this.sockets.add(scope.socketKey(), socket),
       listenerRuns: (result) => scope && this.#leavingSockets.watch(result, scope.key, now()),
@@ -178,7 +178,7 @@ export class EmbeddedWeb {
   }
 
   #scopeOf(
-    { headers }: RequestHead,
+    { headers, method, target }: RequestHead,
     envelope: HttpEnvelope,
     clientAddress: string,
   ): HttpSessionScope | undefined {
@@ -206,7 +206,8 @@ export class EmbeddedWeb {
             retired: (former) => this.sessionMoved(former),
           };
     const label = brought === undefined ? { name, hash } : cookieLabel(brought.secret, pool);
-    const routing = { key, label, cookie, isInternal, clientAddress };
+    const subject = { http: { method, target } };
+    const routing = { key, label, subject, cookie, isInternal, clientAddress };
     return new HttpSessionScope(routing, this.#options, calls.dialogs);
   }
 

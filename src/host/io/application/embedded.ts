@@ -27,7 +27,7 @@ import { Gates } from '../../../sessions/module/gates.ts';
 import type { SessionAccess } from '../../../sessions/module/session-access.ts';
 import { SessionEditor } from '../../../sessions/module/session-editor.ts';
 import { StoredSessions } from '../../../sessions/module/stored-sessions.ts';
-import type { Visit } from '../../../sessions/module/visit.ts';
+import { Visit, type Subject } from '../../../sessions/module/visit.ts';
 import type { SessionDatabase } from '../../../sessions/store/session-database.ts';
 import { startWaking, type SessionPlaces } from '../../../sessions/store/waker.ts';
 import { serviceRestart } from './embedded-web-socket.ts';
@@ -37,8 +37,10 @@ import { BodyPacer } from './body-pacer.ts';
 import { EmbeddedWeb, type EmbeddedWebOptions, type HttpEnvelope } from './embedded-web.ts';
 import { replaceWebGlobals, useStandardGlobals } from './globals.ts';
 import { loadModule } from './load-module.ts';
+import { logFieldsOf, type LogFields } from './log-fields.ts';
 import { EmbeddedSip } from '../../../sessions/module/embedded-sip.ts';
 import { lateApplication } from '../../../sessions/module/late-application.ts';
+import { misspellingsIn } from '../../../sessions/module/member-names.ts';
 import { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
 import { ModuleEvents } from '../../../sessions/module/module-events.ts';
 import type {
@@ -80,7 +82,9 @@ export interface EmbeddedApplicationHostOptions {
   readonly stamper: Stamper;
   /** The metrics registry in which `application_sip` and `application_http` are counted. */
   readonly counters: Counters;
-  readonly log: ApplicationContext['log'];
+  readonly log: (...line: [...Parameters<ApplicationContext['log']>, fields?: LogFields]) => void;
+  /** Removes session IDs from a path before it is logged. */
+  readonly redactPath?: ((path: string) => string) | undefined;
   /** Calls back after the pending I/O. By default, `schedule` does so. */
   readonly atTurnEnd?: (callback: () => void) => void;
   /** Whether a `fetch` handler may get lazy messages, for which three globals of the process must be replaced. */
@@ -148,7 +152,11 @@ export class EmbeddedApplicationHost implements Application {
     const clock = { schedule, now: () => options.clock.now() };
     const count = (reason: string): void => counters.count('application_http', reason);
     const application = (): EmbeddedApplication | undefined => this.#application;
-    const errors = new ModuleErrorLog((line) => options.log('error', line), counters, clock.now);
+    const errors = new ModuleErrorLog(
+      (line, about) => options.log('error', line, this.logFields(about)),
+      counters,
+      clock.now,
+    );
     const { pacer = new BodyPacer(clock.now, (next) => schedule(clock.now() + 1, next)) } = options;
     this.#options = options;
     this.#errors = errors;
@@ -220,6 +228,18 @@ export class EmbeddedApplicationHost implements Application {
     return this.#web.size;
   }
 
+  /** Returns the fields by which a log line names a call or a session, by default that of the running code. */
+  logFields(about: Visit | Subject | undefined = this.#gates.running): LogFields {
+    const { sessions, redactPath } = this.#options;
+    return logFieldsOf(about, {
+      redactPath,
+      dialogsOf: (key) => {
+        const held = sessions.find(key);
+        return (held && this.#calls?.dialogs.liveDialogs(held)) ?? [];
+      },
+    });
+  }
+
   /**
    * Loads and starts the embedded module. Rejects if it cannot be loaded or fails to create its application.
    *
@@ -246,10 +266,10 @@ export class EmbeddedApplicationHost implements Application {
     const context: ApplicationContext = {
       instance,
       audio: this.#options.audio,
-      log,
-      report: (error) => {
+      log: (level, message) => log(level, message, this.logFields()),
+      report: (error, dialog) => {
         this.#options.counters.count('module_errors', 'reported');
-        this.#errors.report('the application reported an error', error);
+        this.#errors.report('the application reported an error', error, dialog);
       },
       count: (reason) => events.count(reason),
       call: (call) => use((calls) => calls.call(call)),
@@ -285,6 +305,7 @@ export class EmbeddedApplicationHost implements Application {
         'warn',
         'the fetch handler is not a function, so HTTP requests get 404; return { fetch: app.fetch }',
       );
+    for (const warning of misspellingsIn(application)) log('warn', warning);
     const calls = (this.#calls ??= this.#createCalls(application));
     const dialogs = new DialogRequests(calls, unixMs);
     const [stored, gates] = [this.#stored, this.#gates];
@@ -337,7 +358,7 @@ export class EmbeddedApplicationHost implements Application {
       gates,
       keys: this.#options.keys,
       counters,
-      log,
+      warn: (message, visit) => log('warn', message, visit && this.logFields(visit)),
       newTag,
     });
   }
@@ -372,7 +393,7 @@ export class EmbeddedApplicationHost implements Application {
         outlet.legs?.answerResumed(invite);
         this.#sip?.deliver(invite, key);
       },
-      guard: (call, visit) => this.#guard(call, visit),
+      guard: (call, about) => this.#guard(call, about),
       failed: (error) => this.#failed(error),
       warn: (summary, detail) => warnings.report(summary, detail),
       count: (reason) => counters.count('application_sip', reason),
@@ -459,19 +480,20 @@ export class EmbeddedApplicationHost implements Application {
   }
 
   /** Calls into the module as a visit, which then ends. It logs an exception or a rejection instead of passing it on. */
-  #guard(call: () => unknown, visit: Visit = this.#gates.endedVisit()): void {
+  #guard(call: () => unknown, about?: Visit | Subject): void {
+    const visit = about instanceof Visit ? about : this.#gates.endedVisit(about);
     let result: unknown;
     try {
       result = this.#gates.run(visit, call);
     } catch (error) {
-      this.#failed(error);
+      this.#failed(error, visit);
     }
     if (!(result instanceof Promise)) return visit.end();
-    void result.catch((error: unknown) => this.#failed(error)).finally(() => visit.end());
+    void result.catch((error: unknown) => this.#failed(error, visit)).finally(() => visit.end());
   }
 
-  #failed(error: unknown): void {
+  #failed(error: unknown, visit?: Visit): void {
     this.#options.counters.count('application_sip', 'handler-error');
-    this.#errors.report('the application failed', error);
+    this.#errors.report('the application failed', error, visit);
   }
 }

@@ -8,6 +8,7 @@
  * uncaught errors, including Sailring's own. Other peers install no handler, and exit with code 1 on a defect.
  */
 import type { Counters } from '../../../base/counters.ts';
+import type { Log } from '../../../base/log.ts';
 import { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
 
 /**
@@ -16,14 +17,19 @@ import { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
  */
 let target: { readonly counters: Counters; readonly errors: ModuleErrorLog } | undefined;
 
+/** Node calls the handlers in the asynchronous context of the code that has failed. */
+let fieldsOfRunningCode = (): object => ({});
+
+/** Makes the lines of uncaught errors name the call or session in which a module has begun the failed work. */
+export function nameUncaughtErrors(fields: () => object): void {
+  fieldsOfRunningCode = fields;
+}
+
 /**
  * Installs the handlers that log uncaught errors instead of exiting. Call it before user code is loaded. The handlers
  * stay until the process exits, because timers of the user code can run that long.
  */
-export function surviveUncaughtErrors(
-  log: { error(line: string): void },
-  counters: Counters,
-): void {
+export function surviveUncaughtErrors(log: Log<'error'>, counters: Counters): void {
   if (target?.counters === counters) return;
   if (target === undefined) {
     process.on('uncaughtException', (error) => report('uncaught-exception', error));
@@ -32,7 +38,7 @@ export function surviveUncaughtErrors(
     process.on('rejectionHandled', () => undefined);
   }
   const errors = new ModuleErrorLog(
-    (line) => log.error(line),
+    (line) => log.error(fieldsOfRunningCode(), line),
     counters,
     () => performance.now(),
   );

@@ -14,6 +14,7 @@ import { applicationLimits } from '../limits.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import type { StoredDialog } from '../dialogs/stored-dialog.ts';
 import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
+import type { Subject } from '../visit.ts';
 import { fieldsIn, RelayedChallenges, type Destination } from './challenges.ts';
 import { isFromTrustedSource, withPermittedIdentities, type Trust } from './identity.ts';
 import { withTranslatedDialogs } from './transfer.ts';
@@ -25,7 +26,7 @@ export interface RelayOptions {
   readonly application: Pick<EmbeddedApplication, 'relayHeaders' | 'relaySdp'>;
   readonly dialogs: StoredDialogs;
   /** Runs module code, and catches and logs its errors. */
-  readonly guard: (call: () => unknown) => void;
+  readonly guard: (call: () => unknown, subject: Subject) => void;
   readonly count: (reason: string) => void;
   /** Starts a one-shot timer and returns a function that cancels it. */
   readonly after: (delayMs: number, callback: () => void) => () => void;
@@ -127,7 +128,7 @@ export class Relay {
       }
       checkFields(returned, requestFields);
       kept = returned;
-    });
+    }, message);
     return [...kept, ...essential.filter(([name]) => !hasField(kept, canonicalName(name)))];
   }
 
@@ -151,7 +152,7 @@ export class Relay {
     });
     const run = async (): Promise<unknown> =>
       application.relaySdp?.(bytes.toString('utf8', start, end), message);
-    guard(() => void run().then(resolve, reject));
+    guard(() => void run().then(resolve, reject), message);
     guard(async () => {
       let result: Uint8Array | undefined;
       try {
@@ -165,7 +166,7 @@ export class Relay {
         stopTimer();
         done(result);
       }
-    });
+    }, message);
   }
 
   /**
@@ -190,11 +191,14 @@ export class Relay {
   /** Logs an error if the module asks `connect` for a session that the new leg cannot join. */
   checkSession(requested: Session | undefined, own: Session): void {
     if (requested === undefined || requested.key === own.key) return;
-    this.#options.guard(() => {
-      throw new TypeError(
-        'connect() cannot put the new call into another session, because both legs must fail over together; it uses the session of the existing leg. Remove the session option, or write a rule that gives both the same routing key',
-      );
-    });
+    this.#options.guard(
+      () => {
+        throw new TypeError(
+          'connect() cannot put the new call into another session, because both legs must fail over together; it uses the session of the existing leg. Remove the session option, or write a rule that gives both the same routing key',
+        );
+      },
+      { session: own },
+    );
   }
 }
 

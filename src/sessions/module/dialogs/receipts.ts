@@ -196,6 +196,7 @@ export class Receipts {
     )
       return this.#remove(debt);
     const visit = gates.visit(key);
+    visit.subject = dialog;
     const receipts = [endIdOf(dialog), ...(dialog.lacksReceipt ? [answerIdOf(dialog)] : [])];
     this.#pending.add(debt);
     stored.whenChecked(visit, receipts, (found) => {

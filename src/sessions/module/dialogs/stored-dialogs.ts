@@ -28,7 +28,7 @@ import { OldestFirstMap } from '../../../base/oldest-first-map.ts';
 import { endIdOf, Receipts } from './receipts.ts';
 import { readAnswer, writeAnswer } from './stored-answer.ts';
 import { writeLabel } from '../session-label.ts';
-import type { Visit } from '../visit.ts';
+import type { Subject, Visit } from '../visit.ts';
 import { SessionExpiry } from '../session-expiry.ts';
 import { hasValues, readValue } from '../session-values.ts';
 import { SessionView, type SessionParts, type SessionUser } from '../session-view.ts';
@@ -44,7 +44,7 @@ export interface StoredDialogsOptions extends SessionParts {
   readonly application: Pick<EmbeddedApplication, 'ended' | 'refreshed' | 'resumed'>;
   readonly actions: DialogActions;
   /** Runs module code as a visit of its own, ends that visit afterwards, and catches and logs any error. */
-  readonly guard: (call: () => unknown, visit?: Visit) => void;
+  readonly guard: (call: () => unknown, about?: Visit | Subject) => void;
   /** Logs an error of module code. */
   readonly failed: (error: unknown) => void;
   readonly count: (reason: string) => void;
@@ -141,7 +141,7 @@ export class StoredDialogs implements SessionOwner {
     const { store, stored, unixMs } = this.#options;
     const entries = store.hasLeft(key) ? undefined : (stored?.for(key) ?? store).find(key);
     return {
-      get: (name) => readValue(entries, name, unixMs()),
+      get: <Value>(name: string) => readValue(entries, name, unixMs()) as Value | undefined,
       hasValues: () => hasValues(entries, unixMs()),
     };
   }
@@ -329,6 +329,7 @@ export class StoredDialogs implements SessionOwner {
     const { application, guard, gates } = this.#options;
     this.change(subscription, { untilMs });
     const visit = gates.visit(subscription.session.key);
+    visit.subject = subscription;
     gates.whenLoaded(visit, () => guard(() => application.refreshed?.(subscription), visit));
   }
 
@@ -359,7 +360,10 @@ export class StoredDialogs implements SessionOwner {
       return this.#receipts?.owe(dialog, ending, atUnixMs, held);
     const report = (): void => {
       if (application.ended !== undefined)
-        guard(() => application.ended?.(dialog, dialogEndOf(ending, endIdOf(dialog), atUnixMs)));
+        guard(
+          () => application.ended?.(dialog, dialogEndOf(ending, endIdOf(dialog), atUnixMs)),
+          dialog,
+        );
       this.expiry.settle(session.key, true);
     };
     // If the handler is what kills the process, the next primary must not find the dialog and call it again.
@@ -421,7 +425,7 @@ export class StoredDialogs implements SessionOwner {
     const stored = this.#options.stored?.for(held.key);
     if (application.resumed === undefined || !held.isHeld) return;
     const resumed = (): unknown => application.resumed?.(this.session(held.key));
-    if (stored === undefined) return guard(resumed);
+    if (stored === undefined) return guard(resumed, { session: { key: held.key } });
     const visit = gates.visit(held.key);
     const attempt = async (): Promise<void> => {
       try {

@@ -16,7 +16,7 @@ import type { Outcome } from '../../store/round.ts';
 import { SessionStoreError } from '../../store/store-error.ts';
 import type { SessionLabel } from '../session-entries.ts';
 import type { SessionParts } from '../session-view.ts';
-import type { Visit } from '../visit.ts';
+import type { Subject, Visit } from '../visit.ts';
 import { ModuleRequest, type RequestParts, type RequestScope } from './module-request.ts';
 import { plainResponse } from './plain-response.ts';
 
@@ -59,6 +59,7 @@ interface Routing extends Omit<RequestScope, 'session'> {
   /** The digest of the request's routing key, or an empty string if it has none. */
   readonly key: KeyDigest;
   readonly label: SessionLabel;
+  readonly subject: Subject;
   /** Undefined if the request has a routing key. */
   readonly cookie: CookieTerms | undefined;
 }
@@ -75,7 +76,7 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
   readonly #handler: HandlerState = { hadValidCookie: false, hasEnded: false };
 
   constructor(
-    { key, label, cookie, isInternal, clientAddress }: Routing,
+    { key, label, subject, cookie, isInternal, clientAddress }: Routing,
     parts: Pick<SessionParts, 'gates' | 'stored'>,
     dialogs: StoredDialogs,
   ) {
@@ -84,6 +85,7 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
     this.#cookieTerms = cookie;
     this.#parts = parts;
     this.#visit = parts.gates.visit(key, label);
+    this.#visit.subject = subject;
     this.#visit.hasClient = true;
     dialogs.claim(key);
     this.#dialogs = dialogs;
@@ -92,6 +94,10 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
   /** The digest of the request's routing key, or an empty string if it has none yet. */
   get key(): KeyDigest {
     return this.#visit.key;
+  }
+
+  get visit(): Visit {
+    return this.#visit;
   }
 
   get session(): Session {
@@ -125,6 +131,7 @@ export class HttpSessionScope implements ConnectionGates, RequestScope {
   listen(call: () => unknown): Promise<unknown> {
     const { gates } = this.#parts;
     const visit = gates.visit(this.key, this.#visit.label);
+    visit.subject = this.#visit.subject;
     visit.isListener = true;
     return new Promise((resolve) =>
       gates.whenLoaded(visit, () => resolve(new Promise((returned) => returned(call())))),
