@@ -10,3 +10,6 @@ export const defaultPorts = {
   /** The port to which Restcomm servers send HTTP heartbeats by default. */
   heartbeat: 2_610,
 } as const;
+
+/** The default of `application.audio.ports`. It is above Asterisk's range, and below rtpengine's and the ephemeral ports. */
+export const defaultAudioPorts = '22000-25999';

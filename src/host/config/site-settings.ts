@@ -35,6 +35,7 @@ const hostKeys: readonly string[] = [
   'trunks.tls',
   'instances',
   'application.store',
+  'application.audio.address',
 ];
 
 /** The keys that need the site's media engines. */

@@ -5,6 +5,7 @@ import type { Core } from '../core/core.ts';
 import { BodyPacer } from '../io/application/body-pacer.ts';
 import { surviveUncaughtErrors } from '../io/application/uncaught-errors.ts';
 import { UpstreamApplication } from '../io/application/upstream.ts';
+import { audioSettingsOf } from '../io/audio-settings.ts';
 import { atTurnEnd } from '../io/turn.ts';
 import { peerClock } from './clock.ts';
 import type { HttpIo } from './http-io.ts';
@@ -27,9 +28,11 @@ const upstream: ApplicationFactory = ({ core, sipServers, httpServers }) =>
   });
 
 /** Loads the code for the configured kind of application, which a reload cannot change. */
-export async function applicationFactory({ application }: Config): Promise<ApplicationFactory> {
+export async function applicationFactory(config: Config): Promise<ApplicationFactory> {
+  const { application } = config;
   if (application.kind !== 'embedded') return upstream;
   loadEnvFile(application);
+  const audio = await audioSettingsOf(config);
   const { EmbeddedApplicationHost } = await import('../io/application/embedded.ts');
   const { replaceSchedulingGlobals } = await import('../io/application/globals.ts');
   const module =
@@ -51,6 +54,7 @@ export async function applicationFactory({ application }: Config): Promise<Appli
       outlet: core.outlet,
       sessions: core.sessions.store,
       durable: core.database && { database: core.database, places: core.sessions },
+      audio,
       idleMs: application.idleMs,
       listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,

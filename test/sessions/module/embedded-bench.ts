@@ -195,6 +195,7 @@ export class HostBench {
     let tags = 0;
     this.host = new EmbeddedApplicationHost({
       instance: 'a',
+      audio: { address: '127.0.0.1', listenAddress: '127.0.0.1', portMin: 22_000, portMax: 25_999 },
       module,
       counters: this.counters,
       log: (level, message) => this.logs.push(`${level}: ${message}`),

@@ -24,6 +24,7 @@ import {
   type Parsed,
   type Resolved,
 } from '../values.ts';
+import { audio } from './audio.ts';
 import { floatingServerErrors } from './floating.ts';
 import type { HttpConfig } from './http.ts';
 import { issuedNamesOf } from './tls.ts';
@@ -167,6 +168,9 @@ export const application = z
           .describe(
             "Time after which an unused session of a rule's routing key loses its values. By default, values in a database do not expire.",
           ),
+        audio: z
+          .exactOptional(audio)
+          .describe('Where the module receives audio. A module without audio binds no port.'),
       })
       .describe('An embedded application.'),
     z

@@ -308,6 +308,7 @@ describe('Applications without a SIP server', () => {
     const counters = new Counters();
     const embedded: Application = new EmbeddedApplicationHost({
       instance: 'a',
+      audio: { address: '127.0.0.1', listenAddress: '127.0.0.1', portMin: 22_000, portMax: 25_999 },
       module: () => ({}),
       outlet: {
         sipResponse: () => undefined,
