@@ -222,6 +222,60 @@ describe('The firewall openings that sailring init prints', () => {
     });
 });
 
+describe('sailring init and the audio of a module', () => {
+  const line = `${hosts} --public 198.51.100.10`;
+  const moduleWith = (audio: string): string =>
+    `application: { kind: embedded, module: app.mjs, store: memory${audio} }`;
+  const withAddress = (address: string): string =>
+    `application: { audio: { ports: 4000-4999, address: ${address} } }`;
+  const audioOf = (site: Site, host: string): unknown => site.config(host).application.audio;
+
+  it('writes no key unless asked, and names the ports', async () => {
+    const site = new Site();
+    assert.match(await site.init(`${line} --demo`), /to clients: 22000-25999\/udp/u);
+    assert.equal(audioOf(site, 'a'), undefined);
+    const printed = await new Site().init(line, moduleWith(''));
+    assert.match(printed, /to clients, if the module uses audio: 22000-25999\/udp/u);
+    assert.doesNotMatch(await new Site().init(sidecars), /22000/u);
+  });
+
+  it('gives each host its own address, and all the range', async () => {
+    const site = new Site();
+    const settings = withAddress('{ a: 203.0.113.1, b: 203.0.113.2 }');
+    const printed = await site.init(`${line} --demo`, settings);
+    assert.match(printed, /to clients: 4000-4999\/udp/u);
+    assert.doesNotMatch(printed, /warning/u);
+    assert.deepEqual(audioOf(site, 'a'), { address: '203.0.113.1', ports: '4000-4999' });
+    assert.deepEqual(audioOf(site, 'b'), { address: '203.0.113.2', ports: '4000-4999' });
+    assert.match(await site.init('c=192.0.2.13'), /warning: .*does not name c; add its address/u);
+    assert.deepEqual(audioOf(site, 'c'), { ports: '4000-4999' });
+  });
+
+  for (const [address, error] of [
+    ['203.0.113.1', /gives 203\.0\.113\.1 to a, b.*\{ a: ADDRESS, b: ADDRESS \}/u],
+    ["{ a: '2001:db8::1', b: '2001:DB8:0::1' }", /gives 2001:db8::1 to a, b/u],
+    ['{ a: 203.0.113.1, b: b.example.com }', /of b would be invalid.*not the IP address/u],
+  ] as const)
+    it(`rejects the address ${address}`, async () => {
+      assert.match(await new Site().init(`${line} --demo`, withAddress(address)), error);
+    });
+
+  it('takes one address for one host, until a second is added', async () => {
+    const site = new Site();
+    await site.init('a=192.0.2.11 --public 203.0.113.1 --demo', withAddress('203.0.113.1'));
+    assert.deepEqual(audioOf(site, 'a'), { address: '203.0.113.1', ports: '4000-4999' });
+    assert.match(await site.init('b=192.0.2.12'), /gives 203\.0\.113\.1 to a, b/u);
+    await site.init('b=192.0.2.12 --overwrite', withAddress('{ a: 203.0.113.1, b: 203.0.113.2 }'));
+    assert.equal(audioOf(site, 'b').address, '203.0.113.2');
+  });
+
+  it('leaves a variable to each host', async () => {
+    const site = new Site();
+    await site.init(`${line} --demo`, withAddress('{ env: AUDIO_OF_HOST, default: 203.0.113.1 }'));
+    assert.equal(audioOf(site, 'b').address, '203.0.113.1');
+  });
+});
+
 describe('A later run of sailring init', () => {
   it('says that nothing has changed, and repeats no warning about --settings', async () => {
     const site = new Site();

@@ -17,6 +17,7 @@ import { defaultConfigFile, isAbsent } from '../admin-target.ts';
 import { check } from '../commands/check.ts';
 import { cliLimits } from '../limits.ts';
 import type { CliOutput } from '../output.ts';
+import { audioFindings } from './audio-findings.ts';
 import { errorsInto, queryOwnPeer, type OwnPeer } from './cluster.ts';
 import { finding, textOf, verdictOf, type Finding } from './finding.ts';
 import { certificateFinding, dnsFinding, probeFinding } from './network-findings.ts';
@@ -116,7 +117,7 @@ async function siteFindings(settings: Settings, peer: OwnPeer): Promise<Finding[
   const isDown =
     status.body === undefined && ofListeners.every(([first]) => first!.result === 'failed');
   const shown = isDown ? probed.filter((each) => !ofListeners.includes(each)) : probed;
-  return [...ofDns, ...shown.flat()];
+  return [...ofDns, ...shown.flat(), ...(await audioFindings(settings, resolved))];
 }
 
 /** Clients do not have the hosts file of this machine, so it counts only for a name that DNS does not know. */

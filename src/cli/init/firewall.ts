@@ -1,6 +1,7 @@
 import { canonicalHost, isLoopback, parseHostPort } from '../../host/config/address.ts';
 import { dnsNamesOf, processConfig, type Config } from '../../host/config/index.ts';
 import { processLimits } from '../../host/config/limits.ts';
+import { audioPortsOf } from '../../host/config/sections/audio.ts';
 import { listenAddresses, type ListeningSocket } from '../../host/config/sockets.ts';
 import { enginePorts } from './engine-files.ts';
 import { type SetUp, floatingAddresses } from './set-up.ts';
@@ -39,7 +40,7 @@ export function hostOpenings(host: ResolvedHost, setUp: SetUp): string[] {
   const lines = [...Map.groupBy(openings, ({ source }) => source)].map(
     ([source, group]) => `to ${sources[source]}: ${portList(group)}`,
   );
-  return [...lines, ...workerNote(host.config), ...mediaNote(host)];
+  return [...lines, ...workerNote(host.config), ...mediaNote(host), ...audioNote(host)];
 }
 
 /** Returns the ports at which the peers of a host reach servers on other machines, with one line for each server. */
@@ -130,11 +131,23 @@ function workerNote(config: Config): string[] {
 
 /** Only the SIP server's own configuration has its RTP ports. */
 function mediaNote(host: ResolvedHost): string[] {
-  const { application, media } = host.config;
+  const { application } = host.config;
   const sip = application.kind === 'upstream' ? application.sip : undefined;
   if (sip === undefined || !(isLoopback(sip.host) || isAt(host, sip.host))) return [];
-  const isAnchored = (media?.engines.length ?? 0) > 0;
+  return [`to ${mediaSenders(host.config)}: the RTP ports of your SIP server`];
+}
+
+/** The module's files are not known here, so it is unknown whether it has audio. */
+function audioNote({ config }: ResolvedHost): string[] {
+  const { application, sip } = config;
+  if (application.kind !== 'embedded' || sip.listeners.length === 0) return [];
+  const { portMin, portMax } = audioPortsOf(application.audio);
+  const isCertain = application.audio !== undefined || application.module === 'demo';
   return [
-    `to ${isAnchored ? 'rtpengine on every host' : 'clients'}: the RTP ports of your SIP server`,
+    `to ${mediaSenders(config)}${isCertain ? '' : ', if the module uses audio'}: ${portMin}-${portMax}/udp, at the host's own address`,
   ];
+}
+
+function mediaSenders({ media }: Config): string {
+  return (media?.engines.length ?? 0) > 0 ? 'rtpengine on every host' : 'clients';
 }

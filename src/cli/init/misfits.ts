@@ -10,6 +10,7 @@ import { clientPorts } from './front-end-files.ts';
 import { isNameTaken, localLogs } from './linked-logs.ts';
 import { dataDirLine, hostFiles } from './peer-yaml.ts';
 import { floatingAddresses, isRemote } from './set-up.ts';
+import { audioAddressKey, lacksAudioAddress } from './settings-audio.ts';
 import { isStandIn, unitFolders, type ResolvedHost, type Site } from './site.ts';
 import { isHidden, isInside, writtenFolders } from './unit.ts';
 
@@ -54,6 +55,8 @@ export function gaps(host: ResolvedHost, site: Site, folder: string): string[] {
     admin.token !== undefined &&
       (admin.readToken === undefined || isStandIn(admin.readToken)) &&
       'has no admin.readToken that init can read, so Prometheus will get 401; set that key, and write its value to sailring-token',
+    lacksAudioAddress(site.inputs.settings, host) &&
+      `has the default address for audio, because ${audioAddressKey} in the settings does not name ${host.name}; add its address there`,
     publicPortGap(host, site),
     directReturnGap(host, site),
   ].filter((text) => text !== false);

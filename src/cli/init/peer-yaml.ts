@@ -17,6 +17,7 @@ import {
   sharedInternal,
   withoutLength,
 } from './set-up.ts';
+import { withAudioAddress } from './settings-audio.ts';
 import { type Ports, portsOf } from './settings-ports.ts';
 import { withSettings } from './yaml-edits.ts';
 
@@ -77,7 +78,8 @@ export function peerYaml(
   const yaml = lines.map(({ text }) => `${text}\n`).join('');
   if (inputs.settings === undefined) return yaml;
   const changed = withAppliedSettings(yaml, inputs.settings, host, setUp);
-  return withSettings(changed, inputs.settings, setUp.hosts);
+  const merged = withSettings(changed, inputs.settings, setUp.hosts);
+  return withAudioAddress(merged, inputs.settings, host, setUp.hosts);
 }
 
 /** The systemd unit makes the configuration's folder read-only, and names a writable one in `STATE_DIRECTORY`. */

@@ -11,6 +11,7 @@ import {
 import { plainJsonSchema } from '../../host/config/schema.ts';
 import { ExpandedValues } from '../../host/config/value-forms.ts';
 import { applicableKeys } from './applied-settings.ts';
+import { audioAddressKey } from './settings-audio.ts';
 
 /**
  * Returns the warnings about a `--settings` file: the keys whose values did not reach a host's configuration, and the
@@ -30,7 +31,7 @@ export function settingsWarnings(
   if (!content.ok) return [content.problem];
   const paths = configurations.flatMap((text) => keysNotIn(content.value, parse(text)));
   const byName = new Map(paths.map((path) => [formatPath(path), path]));
-  for (const key of applied) byName.delete(key);
+  for (const key of [...applied, audioAddressKey]) byName.delete(key);
   const ignored = source.problems([...byName].map(([name, path]) => valueError(path, name, '')));
   // A file that was copied from a host has many generated keys, so they share one warning.
   const names = ignored.map(({ message }) => message).join(', ');

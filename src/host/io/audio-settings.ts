@@ -64,6 +64,11 @@ export function advertisedHost(listener: SipListenerConfig, { sip }: Config): st
   return canonicalHost(parseHostPort(advertised)?.host ?? listener.address);
 }
 
+/** Returns the host name or address by which the other peers know this host. It may be the wildcard address. */
+export function gossipHost({ gossip }: Config): string {
+  return canonicalHost(parseHostPort(gossip.advertise ?? '')?.host ?? gossip.listen.address);
+}
+
 async function defaultAddress(config: Config, network: HostNetwork): Promise<string> {
   const { sip, gossip } = config;
   const listeners = callerListeners(config);
@@ -93,7 +98,7 @@ async function defaultAddress(config: Config, network: HostNetwork): Promise<str
   const exposed = own.find((host) => isForInternet && isPublic(host) && isIP(host) === family);
   if (exposed !== undefined) return exposed;
 
-  const member = parseHostPort(gossip.advertise ?? '')?.host ?? gossip.listen.address;
+  const member = gossipHost(config);
   const resolved = isIP(member) === 0 ? ((await network.resolve(member)) ?? '') : member;
   return (
     [canonicalHost(resolved)].find(isUsable) ??

@@ -83,6 +83,7 @@ it('sailring doctor judges real peers', async (t) => {
     assert.deepEqual({ exitCode, problems }, { exitCode: 0, problems: '' });
     assert.equal(lines.filter((line) => line.endsWith('OPTIONS from this host got 200')).length, 7);
     assert.equal(lines.filter((line) => line.startsWith('ok certificate')).length, 4);
+    assert.ok(lines.includes('ok audio: 127.0.0.1, UDP ports 22000-25999'));
     assert.equal((await doctor()).problems, '', 'the probes have caused no problem');
   });
 
