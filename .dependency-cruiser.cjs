@@ -159,7 +159,20 @@ module.exports = {
         ],
       },
     ),
-    only('demo-uses-the-public-interface', folders('demo'), [folders('demo'), '^src/index\\.ts$']),
+    only('demo-uses-the-public-interface', folders('demo'), [
+      folders('demo'),
+      '^src/(audio/)?index\\.ts$',
+    ]),
+    only('audio-uses-the-public-interface', folders('audio'), [
+      folders('audio'),
+      '^src/index\\.ts$',
+    ]),
+    // A peer loads the library only with a module that imports it.
+    forbid(
+      'the-core-loads-no-audio',
+      { path: '^src/', pathNot: folders('audio', 'demo', 'testing') },
+      { path: folders('audio') },
+    ),
     // Users copy the examples, so these must import the package by its name, which `tsconfig.json` maps to the source.
     forbid(
       'examples-use-the-public-interface',

@@ -153,6 +153,8 @@ const planted: readonly (readonly [rule: string, from: string, to: string])[] = 
   ['admin-uses-interfaces-from-peer', 'src/host/admin/planted.ts', 'src/host/io/link/target.ts'],
   ['cli-opens-no-peer-sockets', 'src/cli/planted.ts', 'src/host/io/gossip/target.ts'],
   ['demo-uses-the-public-interface', 'src/demo/planted.ts', 'src/sessions/module/interface.ts'],
+  ['audio-uses-the-public-interface', 'src/audio/planted.ts', 'src/base/target.ts'],
+  ['the-core-loads-no-audio', 'src/cli/speaks.ts', 'src/audio/target.ts'],
   ['examples-use-the-public-interface', 'examples/planted.ts', 'src/index.ts'],
   ['examples-use-the-public-interface', 'docs/examples/planted.mjs', 'src/base/target.ts'],
   ['no-unresolved', 'docs/examples/reaches-in.mjs', 'sailring/dist/base/target.js'],
@@ -219,7 +221,7 @@ describe('The import rules', () => {
 
   it('know every folder of the source', () => {
     const folders = readdirSync(join(root, 'src')).filter((name) => !name.endsWith('.ts'));
-    assert.deepEqual(folders.toSorted(), [...layers, 'demo'].toSorted());
+    assert.deepEqual(folders.toSorted(), [...layers, 'audio', 'demo'].toSorted());
   });
 
   it('every rule has a planted violation', () => {

@@ -1,7 +1,7 @@
 import type { ApplicationContext, CallAnswer, Dialog, EmbeddedSipRequest } from '../index.ts';
 import { Call } from './call/call.ts';
 import type { Channel } from './call/channel.ts';
-import { descriptionFor, offerOf } from './call/negotiation.ts';
+import { descriptionFor, isUsable, offerOf, rejectOffer } from './call/negotiation.ts';
 import { signallingOf, storedCallOf, valueNames, type StoredCall } from './call/stored-call.ts';
 import type { Consult } from './call/transfer.ts';
 import { Channels } from './channels.ts';
@@ -30,13 +30,15 @@ export class Calls implements Audio {
     this.#talk = talk;
   }
 
+  readonly canAnswer: Audio['canAnswer'] = (request) => isUsable(offerOf(request, this.context));
+
   readonly answer: Audio['answer'] = async (request, { data, headers = [] } = {}) => {
     if (request.method !== 'INVITE' || request.dialog !== undefined)
       throw new TypeError(
         `answer() needs an initial INVITE; use respond() for this ${request.method}`,
       );
     const offer = offerOf(request, this.context);
-    if (offer === 'rejected') return undefined;
+    if (!isUsable(offer)) return rejectOffer(request, this.context);
     const channel = await this.channels.open();
     if (channel === undefined) return void request.respond({ status: 503 });
     try {

@@ -37,6 +37,8 @@ export interface CallOptions {
 
 /** Gives calls audio. {@link VoiceApplication.talk} runs for each of them. */
 export interface Audio {
+  /** Returns whether an INVITE offers G.711 over plain RTP, or leaves the offer to the module. */
+  canAnswer(request: EmbeddedSipRequest): boolean;
   /**
    * Answers an initial INVITE, and resolves with its dialog. The result is undefined if the caller has cancelled, if the
    * offer has no G.711 over plain RTP (488), or if no port is free (503).

@@ -1,8 +1,8 @@
+import { withAudio, type Audio, type AudioCall, type VoiceApplication } from '../audio/index.ts';
 import type {
   ApplicationContext,
   CreateApplication,
   Dialog,
-  EmbeddedApplication,
   EmbeddedHttpRequest,
   EmbeddedHttpResponse,
   EmbeddedSipRequest,
@@ -27,27 +27,30 @@ const supported: ReadonlySet<string> = new Set(['100rel', 'path']);
 const eventPackage = 'conference';
 
 /**
- * The demo application: conferences that SIP callers join and web visitors watch. It carries no media.
+ * The demo application: conferences that SIP callers join and web visitors watch.
  *
  * The demo shows SIP and HTTP requests with the same routing key, the conference name, reaching the same instance. Each
  * conference is one session, whose dialogs are the participants and subscribers, so a conference survives the failure
  * of its instance. Registrations, visitor counts and calls that are still ringing are not replicated.
  *
- * The demo imports only the public module interface, so it also serves as an example for module authors.
+ * The demo imports only the package's public interfaces, so it also serves as an example for module authors.
  */
-export const createApplication: CreateApplication = (context) =>
-  createConference(context, realWorld);
+export const createApplication: CreateApplication = withAudio((context, audio) =>
+  createConference(context, audio, realWorld),
+);
 
 /** Creates the demo application with an injected clock, timers and id generator. */
 export function createConference(
   context: ApplicationContext,
+  audio: Audio,
   world: DemoWorld,
-): EmbeddedApplication {
-  return new Conference(context, world);
+): VoiceApplication {
+  return new Conference(context, audio, world);
 }
 
-class Conference implements EmbeddedApplication {
+class Conference implements VoiceApplication {
   readonly sipHeaders: readonly (readonly [name: string, value: string])[];
+  readonly #audio: Audio;
   readonly #world: DemoWorld;
   readonly #ringing: RingingCalls;
   readonly #openPages: OpenPages;
@@ -57,14 +60,16 @@ class Conference implements EmbeddedApplication {
   readonly #website: Website;
   #cancelSweep: (() => void) | undefined;
 
-  constructor(context: ApplicationContext, world: DemoWorld) {
+  constructor(context: ApplicationContext, audio: Audio, world: DemoWorld) {
     this.sipHeaders = [['X-Served-By', context.instance]];
+    this.#audio = audio;
     this.#world = world;
     this.#ringing = new RingingCalls(world, this.#reply);
     this.#openPages = new OpenPages(world);
     this.#participants = new Participants(world, context.instance, this.#openPages);
     this.#website = new Website({
       context,
+      audio,
       world,
       participants: this.#participants,
       visitors: this.#visitors,
@@ -85,6 +90,10 @@ class Conference implements EmbeddedApplication {
       if (request.toTag === undefined || isKnown) await this.#serve(request);
       else this.#reply(request, { status: 481 });
     }
+  }
+
+  async talk(call: AudioCall): Promise<void> {
+    await call.conference();
   }
 
   async http(request: EmbeddedHttpRequest): Promise<EmbeddedHttpResponse> {
@@ -153,8 +162,18 @@ class Conference implements EmbeddedApplication {
     } else if (request.user === 'busy') {
       this.#reply(request, { status: 486 });
     } else if (await this.#ringing.ring(request)) {
-      this.#participants.join(request.accept(), request.callId, request.header('From') ?? '');
+      const dialog = await this.#answer(request);
+      if (dialog) this.#participants.join(dialog, request.callId, request.header('From') ?? '');
     }
+  }
+
+  /**
+   * A phone that insists on encryption or another codec takes part without sound. So does SIPp's built-in caller, which has
+   * no audio, and would ignore the re-INVITE after a failover.
+   */
+  async #answer(request: EmbeddedSipRequest): Promise<Dialog | undefined> {
+    const hasSound = request.from.user !== 'sipp' && this.#audio.canAnswer(request);
+    return hasSound ? this.#audio.answer(request) : request.accept();
   }
 
   #subscribe(request: EmbeddedSipRequest): void {

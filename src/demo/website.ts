@@ -1,3 +1,4 @@
+import type { Audio } from '../audio/index.ts';
 import type {
   ApplicationContext,
   EmbeddedHttpRequest,
@@ -51,6 +52,7 @@ interface Problem {
 
 export interface WebsiteParts {
   readonly context: ApplicationContext;
+  readonly audio: Audio;
   readonly world: DemoWorld;
   readonly participants: Participants;
   readonly visitors: Visitors;
@@ -202,8 +204,8 @@ export class Website {
         status: 403,
         text: 'The demo can call only sip: URIs at 127.0.0.1 or [::1] whose user begins with a letter',
       };
-    const { context, participants } = this.#parts;
-    const answer = await context.call({ uri, session, signal, ringMs: demoLimits.phoneRingMs });
+    const { audio, participants } = this.#parts;
+    const answer = await audio.call({ uri, session, signal, ringMs: demoLimits.phoneRingMs });
     if (answer.dialog === undefined)
       return { status: 502, text: `The call failed with SIP status ${answer.status}` };
     const from = answer.header('To') ?? `<${uri}>`;

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import type { Audio } from '../../src/audio/index.ts';
 import { createConference } from '../../src/demo/conference.ts';
 import type { SipMessage } from '../../src/protocol/sip/index.ts';
 import type { SipRequestParts } from '../sessions/module/embedded-bench.ts';
@@ -9,7 +10,9 @@ export async function conference(): Promise<FarEnd> {
   let ids = 0;
   const end: FarEnd = new FarEnd((context) => {
     end.context = context;
-    return createConference(context, {
+    // These tests have no audio thread, so every caller joins without sound.
+    const audio = { canAnswer: () => false, call: context.call } as unknown as Audio;
+    return createConference(context, audio, {
       now: () => end.bench.time.now(),
       schedule: (delayMs, callback) =>
         end.bench.time.schedule(end.bench.time.now() + delayMs, callback),

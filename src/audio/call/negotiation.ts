@@ -17,20 +17,24 @@ const noAudio: Pick<Content, 'headers'> = {
   headers: [['Reason', 'SIP;cause=488;text="No audio"']],
 };
 
-/** Returns the offer of a request. Responds with 488, and returns `rejected`, if the library cannot use it. */
 export function offerOf(
   request: EmbeddedSipRequest,
   context: ApplicationContext,
-): RemoteDescription | 'rejected' | undefined {
+): RemoteDescription | undefined {
   const text = Buffer.from(request.body).toString();
-  if (!hasSdp(text)) return undefined;
-  const offer = readDescription(text, context.audio);
-  if (offer.media !== undefined) return offer;
+  return hasSdp(text) ? readDescription(text, context.audio) : undefined;
+}
+
+/** Whether the library can respond to a request with this offer, or without one. */
+export function isUsable(offer: RemoteDescription | undefined): boolean {
+  return offer === undefined || offer.media !== undefined;
+}
+
+export function rejectOffer(request: EmbeddedSipRequest, context: ApplicationContext): undefined {
   context.count('audio-offer-rejected');
   const family = context.audio.address.includes(':') ? 'IPv6' : 'IPv4';
   const warning = `305 sailring "Only G.711 over plain RTP and ${family} is supported"`;
   request.respond({ status: 488, headers: [['Warning', warning]] });
-  return 'rejected';
 }
 
 /** Returns the answer to an offer, or else an offer that follows the description `present`. */
@@ -93,7 +97,7 @@ export class Negotiation {
   async respond(request: EmbeddedSipRequest): Promise<void> {
     const { context } = this.#services;
     const offer = offerOf(request, context);
-    if (offer === 'rejected') return;
+    if (!isUsable(offer)) return rejectOffer(request, context);
     if (offer === undefined && request.method === 'UPDATE') return void request.accept();
     const channel = await this.#open();
     if (channel === undefined)
