@@ -65,7 +65,8 @@ function otherMembersOf(application: object, excluded: readonly string[]): Prope
   for (const name of namesOf(application).filter((it) => !excluded.includes(it))) {
     const get = (): unknown => Reflect.get(application, name);
     const value = get();
-    members[name] = typeof value === 'function' ? { value: value.bind(application) } : { get };
+    members[name] =
+      typeof value === 'function' ? { value: value.bind(application) as unknown } : { get };
   }
   return members;
 }

@@ -38,9 +38,15 @@ export class Calls implements Audio {
         `answer() needs an initial INVITE; use respond() for this ${request.method}`,
       );
     const offer = offerOf(request, this.context);
-    if (!isUsable(offer)) return rejectOffer(request, this.context);
+    if (!isUsable(offer)) {
+      rejectOffer(request, this.context);
+      return undefined;
+    }
     const channel = await this.channels.open();
-    if (channel === undefined) return void request.respond({ status: 503 });
+    if (channel === undefined) {
+      request.respond({ status: 503 });
+      return undefined;
+    }
     try {
       const own = descriptionFor(this.context, channel, offer);
       const dialog = request.accept({ ...own, headers: [...headers, ...own.headers] });

@@ -43,11 +43,19 @@ const bind: EngineWorld['bind'] = (port, received) => {
 
 const connect: EngineWorld['connect'] = (url, headers, listener) => {
   const { streamConnectMs, streamMessageBytesMax, streamSilenceMs } = audioLimits;
-  const socket = new WebSocket(url, {
-    headers,
-    maxPayload: streamMessageBytesMax,
-    perMessageDeflate: false,
-  });
+  let socket: WebSocket;
+  try {
+    socket = new WebSocket(url, {
+      headers,
+      maxPayload: streamMessageBytesMax,
+      perMessageDeflate: false,
+    });
+  } catch (error) {
+    // An invalid header must not end the thread, which would interrupt every call.
+    const outcome = { code: abnormalClosure, reason: '', failure: (error as Error).message };
+    setImmediate(() => listener.closed(outcome));
+    return { send: ignore, close: ignore };
+  }
   let failure: string | undefined;
   let openPings = 0;
   let timer = setTimeout(() => {

@@ -15,7 +15,7 @@ export function firstOf(...signals: (AbortSignal | undefined)[]): AbortSignal {
 /** Settles as `work` does, or resolves with undefined as soon as the signal has aborted. */
 export async function unlessAborted<Result>(
   signal: AbortSignal,
-  work: Promise<Result> = new Promise(() => undefined),
+  work = new Promise<Result>(() => undefined),
 ): Promise<Result | undefined> {
   const { promise, resolve } = Promise.withResolvers<undefined>();
   const aborted = (): void => resolve(undefined);

@@ -30,7 +30,7 @@ export function isUsable(offer: RemoteDescription | undefined): boolean {
   return offer === undefined || offer.media !== undefined;
 }
 
-export function rejectOffer(request: EmbeddedSipRequest, context: ApplicationContext): undefined {
+export function rejectOffer(request: EmbeddedSipRequest, context: ApplicationContext): void {
   context.count('audio-offer-rejected');
   const family = context.audio.address.includes(':') ? 'IPv6' : 'IPv4';
   const warning = `305 sailring "Only G.711 over plain RTP and ${family} is supported"`;
@@ -126,7 +126,8 @@ export class Negotiation {
   }
 
   #use(channel: Channel): Channel | undefined {
-    if (!this.#needsAudio || channel.signal.aborted) return void channel.close();
+    if (!this.#needsAudio) channel.close();
+    if (channel.signal.aborted) return undefined;
     channel.send({ kind: 'mute', isOn: this.#dialog.get(valueNames.isMuted) === true });
     channel.signal.addEventListener('abort', () => {
       this.#channel = this.#media = undefined;

@@ -46,15 +46,14 @@ function mediaOf(
   keyType: number | undefined,
   family: number,
 ): RemoteMedia | undefined {
-  const { type, port, protocol } = section;
-  const isPort = Number.isInteger(port) && port > 0 && port <= 0xff_ff;
-  if (type !== 'audio' || !isPort || !isPlainRtp(protocol)) return undefined;
+  const { port } = section;
   const payloadType = typesOf(section).find((it) => codecIn(section, it) !== undefined);
-  const address = canonicalAddress((section.connection ?? session.connection)?.ip ?? '');
+  if (!isPlainAudio(section) || payloadType === undefined) return undefined;
+  const { connection, direction = 'sendrecv' } = { ...session, ...section };
+  const address = canonicalAddress(connection?.ip ?? '');
   // This address is the old way to hold a call (RFC 3264 section 8.4).
-  const isHeld = address === '0.0.0.0' || address === '::';
-  if (payloadType === undefined || (isIP(address) !== family && !isHeld)) return undefined;
-  const direction = section.direction ?? session.direction ?? 'sendrecv';
+  const isHeld = ['0.0.0.0', '::'].includes(address);
+  if (isIP(address) !== family && !isHeld) return undefined;
   return {
     address,
     port,
@@ -63,7 +62,7 @@ function mediaOf(
     // An answer may choose its own number, and its author then sends that of the offer (RFC 3264 section 6.1).
     keyTypes: [keyType ?? defaultKeyType, defaultKeyType].filter((it) => it !== payloadType),
     sends: direction.startsWith('send'),
-    receives: !isHeld && (direction === 'sendrecv' || direction === 'recvonly'),
+    receives: !isHeld && direction.includes('recv'),
   };
 }
 
@@ -75,13 +74,22 @@ export function canonicalAddress(text: string): string {
     : new SocketAddress({ address: text, family: family === 6 ? 'ipv6' : 'ipv4' }).address;
 }
 
+function isPlainAudio({ type, port, protocol }: MediaDescription): boolean {
+  const isPort = Number.isInteger(port) && port > 0 && port <= 0xff_ff;
+  return type === 'audio' && isPort && isPlainRtp(protocol);
+}
+
 function isPlainRtp(protocol: string | undefined): boolean {
   return /^RTP\/AVPF?$/iu.test(protocol ?? '');
 }
 
+/** Whatever its types say, the parser returns each field that looks like a number as one. */
+function textOf(field: string | number): string {
+  return String(field);
+}
+
 function typesOf({ payloads = '' }: MediaDescription): number[] {
-  // The parser returns a single type as a number.
-  const types = String(payloads as string | number).match(/\d+/gu) ?? [];
+  const types = textOf(payloads).match(/\d+/gu) ?? [];
   return types.map(Number).filter((type) => type < 128);
 }
 
@@ -89,9 +97,7 @@ function typesOf({ payloads = '' }: MediaDescription): number[] {
 function nameOf({ rtp }: MediaDescription, payloadType: number): string | undefined {
   const entry = rtp.find(({ payload }) => payload === payloadType);
   if (entry === undefined) return codecOf(payloadType);
-  return (entry.rate ?? sampleRate) === sampleRate
-    ? String(entry.codec as unknown).toUpperCase()
-    : undefined;
+  return (entry.rate ?? sampleRate) === sampleRate ? textOf(entry.codec).toUpperCase() : undefined;
 }
 
 function codecIn(section: MediaDescription, payloadType: number): Codec | undefined {
@@ -147,7 +153,7 @@ function rejected(section: MediaDescription): string[] {
     protocol = 'RTP/AVP',
     payloads = 0,
   } = section as Partial<MediaDescription>;
-  return [`m=${type} 0 ${protocol} ${String(payloads).split(' ')[0]}`, ...midOf(section)];
+  return [`m=${type} 0 ${protocol} ${textOf(payloads).split(' ')[0]}`, ...midOf(section)];
 }
 
 function midOf(section: MediaDescription | undefined): string[] {

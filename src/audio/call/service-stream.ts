@@ -1,5 +1,4 @@
 import { hash } from 'node:crypto';
-import { validateHeaderName, validateHeaderValue } from 'node:http';
 import type { Dialog } from '../../index.ts';
 import type { StreamRequest } from '../engine/messages.ts';
 import type { StreamEnd, StreamOptions } from '../interface.ts';
@@ -29,7 +28,6 @@ export async function streamToService(
   throw new Error(`The stream to ${new URL(request.url).origin} has failed: ${failure}`);
 }
 
-/** Checks all that `ws` would throw for, because an exception in the audio thread would interrupt every call. */
 function requestOf(
   { id }: Dialog,
   url: string | URL,
@@ -40,10 +38,6 @@ function requestOf(
     throw new TypeError(
       'The URL of a stream must begin with ws:// or wss://, and have no fragment',
     );
-  for (const [name, value] of Object.entries(headers)) {
-    validateHeaderName(name);
-    validateHeaderValue(name, value);
-  }
   return {
     url: parsed.href,
     headers: textsOf(headers),

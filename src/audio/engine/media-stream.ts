@@ -106,14 +106,8 @@ export class MediaStream {
   #receive(text: string): void {
     if (this.#state !== 'open') return;
     const message = parsed(text);
-    const [payload, name] = [message?.media?.payload, message?.mark?.name];
-    if (message?.event === 'media' && typeof payload === 'string')
-      this.queue.add(g711.PCMU.decode(Buffer.from(payload, 'base64')));
-    else if (message?.event === 'mark' && typeof name === 'string') this.#mark(name);
-    else if (message?.event === 'clear') this.queue.clear();
-    else if (message === undefined || message.event === 'media' || message.event === 'mark')
+    if (message === undefined || !this.#apply(message, text))
       this.#listener.count('stream-bad-message');
-    else this.#listener.message(text);
     const { streamQueueMsMax, streamQueueItemsMax } = audioLimits;
     const { sampleCount, itemCount } = this.queue;
     if (sampleCount <= streamQueueMsMax * samplesPerMs && itemCount <= streamQueueItemsMax) return;
@@ -124,9 +118,18 @@ export class MediaStream {
     );
   }
 
-  #mark(name: string): void {
-    if (name.length > audioLimits.markCharactersMax) this.#listener.count('stream-bad-message');
-    else this.queue.mark(() => this.#send('mark', { name }));
+  /** Returns whether the message is valid. */
+  #apply({ event, media, mark }: ServiceMessage, text: string): boolean {
+    if (event === 'media') {
+      if (typeof media?.payload !== 'string') return false;
+      this.queue.add(g711.PCMU.decode(Buffer.from(media.payload, 'base64')));
+    } else if (event === 'mark') {
+      const name = mark?.name;
+      if (typeof name !== 'string' || name.length > audioLimits.markCharactersMax) return false;
+      this.queue.mark(() => this.#send('mark', { name }));
+    } else if (event === 'clear') this.queue.clear();
+    else this.#listener.message(text);
+    return true;
   }
 }
 

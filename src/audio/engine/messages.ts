@@ -36,8 +36,7 @@ export interface StreamRequest {
 }
 
 /** Sounds, marks and streams have numbers that are unique in their channel. */
-export type Command =
-  | { readonly kind: 'open' | 'close' }
+export type SessionCommand =
   | { readonly kind: 'negotiated'; readonly media: RemoteMedia; readonly signalling: Signalling }
   | { readonly kind: 'play'; readonly sound: number; readonly samples: Int16Array }
   | { readonly kind: 'mark'; readonly sound: number; readonly mark: number }
@@ -47,6 +46,8 @@ export type Command =
   | { readonly kind: 'conference'; readonly name: string | undefined }
   | { readonly kind: 'stream'; readonly stream: number; readonly request: StreamRequest }
   | { readonly kind: 'stop-stream'; readonly stream: number };
+
+export type Command = { readonly kind: 'open' } | { readonly kind: 'close' } | SessionCommand;
 
 /** The end of a WebSocket. It has a `failure` if the connection was never open, or has exceeded a limit. */
 export interface StreamOutcome {

@@ -26,6 +26,9 @@ special.addSubnet('ff00::', 8, 'ipv6');
 
 const wellKnownPortMax = 1_023;
 
+/** Whether the address in the SDP is known to be the party's own, and if not, whether it may be tried. */
+type Standing = 'confirmed' | 'unconfirmed' | 'barred';
+
 interface Source extends Endpoint {
   ssrc: number;
   sequence: number;
@@ -56,8 +59,7 @@ export class RemoteParty {
   #addresses: readonly string[] = [];
   #source: Source | undefined;
   #candidate: Source | undefined;
-  /** Whether the address in the SDP is known to be the party's own, and if not, whether it may be tried. */
-  #standing: 'confirmed' | 'unconfirmed' | 'barred' = 'barred';
+  #standing: Standing = 'barred';
   #unconfirmedLeftMs: number = audioLimits.unconfirmedMsMax;
 
   /** Whether a packet has ever been admitted. */
@@ -65,7 +67,7 @@ export class RemoteParty {
 
   negotiate(media: RemoteMedia, signalling: Signalling, nowMs: number): void {
     const before = this.#media;
-    const { address, port } = media;
+    const { address } = media;
     this.#media = media;
     this.#addresses = [address, ...signalling.addresses, ...signalling.reported];
     // A phone may begin a new stream after a hold, and its NAT may have closed the old port meanwhile.
@@ -75,11 +77,7 @@ export class RemoteParty {
     this.#sinceMs = nowMs;
     this.#source = this.#candidate = undefined;
     const wasConfirmed = this.#standing === 'confirmed' && before?.address === address;
-    const isSpecial = special.check(address, isIPv6(address) ? 'ipv6' : 'ipv4');
-    if (port <= wellKnownPortMax) this.#standing = 'barred';
-    else if (wasConfirmed || signalling.isTrusted || signalling.addresses.includes(address))
-      this.#standing = 'confirmed';
-    else this.#standing = isSpecial ? 'barred' : 'unconfirmed';
+    this.#standing = standingOf(media, signalling, wasConfirmed);
   }
 
   /** Whether packets from an IP address are worth parsing. */
@@ -132,6 +130,17 @@ export class RemoteParty {
       previous?.ssrc === ssrc && ((previous.sequence + 1) & 0xff_ff) === heard.sequence;
     return isNext && isAt(previous, heard);
   }
+}
+
+function standingOf(
+  { address, port }: Endpoint,
+  signalling: Signalling,
+  wasConfirmed: boolean,
+): Standing {
+  if (port <= wellKnownPortMax) return 'barred';
+  if (wasConfirmed || signalling.isTrusted || signalling.addresses.includes(address))
+    return 'confirmed';
+  return special.check(address, isIPv6(address) ? 'ipv6' : 'ipv4') ? 'barred' : 'unconfirmed';
 }
 
 function isAt(one: Endpoint | undefined, other: Endpoint): boolean {

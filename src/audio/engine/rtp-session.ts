@@ -3,7 +3,7 @@ import { codecOf, g711 } from '../sound/g711.ts';
 import { JitterBuffer } from './jitter-buffer.ts';
 import { Keypad } from './keypad.ts';
 import { MediaStream } from './media-stream.ts';
-import type { Command, Endpoint, RemoteMedia, Report, StreamRequest } from './messages.ts';
+import type { Endpoint, RemoteMedia, Report, SessionCommand, StreamRequest } from './messages.ts';
 import { PlayQueue } from './play-queue.ts';
 import { RemoteParty, type UnconfirmedPackets } from './remote-party.ts';
 import { readPacket, writePacket } from './rtp.ts';
@@ -71,7 +71,7 @@ export class RtpSession {
     for (const stream of this.#streams.values()) stream.stop();
   }
 
-  handle(command: Command): void {
+  handle(command: SessionCommand): void {
     const nowMs = this.#world.now();
     switch (command.kind) {
       case 'negotiated':
