@@ -97,11 +97,16 @@ export class Negotiation {
   async respond(request: EmbeddedSipRequest): Promise<void> {
     const { context } = this.#services;
     const offer = offerOf(request, context);
-    if (!isUsable(offer)) return rejectOffer(request, context);
+    if (!isUsable(offer)) {
+      rejectOffer(request, context);
+      return;
+    }
     if (offer === undefined && request.method === 'UPDATE') return void request.accept();
     const channel = await this.#open();
-    if (channel === undefined)
-      return request.respond({ status: 500, headers: [['Retry-After', '2']] });
+    if (channel === undefined) {
+      request.respond({ status: 500, headers: [['Retry-After', '2']] });
+      return;
+    }
     request.accept(descriptionFor(context, channel, offer, this.#dialog.remoteSdp));
     // Until the first ACK has come, the party's address may be forged.
     if (offer !== undefined && this.channel !== undefined) this.#apply(channel, offer.media);
