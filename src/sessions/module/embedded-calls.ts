@@ -2,6 +2,7 @@ import { noDigest, type KeyDigest } from '../../base/key-digest.ts';
 import { applicationLimits } from './limits.ts';
 import { transactionLimits } from '../../protocol/sip/limits.ts';
 import { digestOf } from '../../cluster/routing/routing-key.ts';
+import type { Stamper } from '../../cluster/routing/stamp.ts';
 import { sessionParameter } from '../../proxy/sip-proxy/module-flow.ts';
 import type { SessionStore } from '../replication/store.ts';
 import {
@@ -14,6 +15,7 @@ import {
   type SipMessage,
 } from '../../protocol/sip/index.ts';
 import { DialogBridge } from './bridge/dialog-bridge.ts';
+import { DialogJoin, inactiveAck, resumeJoin } from './bridge/dialog-join.ts';
 import type { Party } from './bridge/identity.ts';
 import { addressOfRecordOf } from './bridge/registered-contacts.ts';
 import { carriesSdp, Relay } from './bridge/relay.ts';
@@ -60,18 +62,31 @@ import {
   type Acknowledgement,
   type CallOut,
 } from './dialogs/invitation.ts';
-import type { DialogActions, KeyedSession, StoredDialog } from './dialogs/stored-dialog.ts';
+import { remoteAddressOf } from './dialogs/remote-address.ts';
+import {
+  StoredDialog,
+  type DialogActions,
+  type JoinOptions,
+  type KeyedSession,
+} from './dialogs/stored-dialog.ts';
 import { nameOf, StoredDialogs, type StoredDialogsOptions } from './dialogs/stored-dialogs.ts';
 import type {
   BridgedCall,
   CallAnswer,
   Content,
+  Dialog,
   EmbeddedApplication,
   OutgoingCall,
   OutgoingRequest,
   SipAnswer,
 } from './interface.ts';
-import { silentOffer, type Origin } from './supervision/silent-media.ts';
+import {
+  hasSdp,
+  negotiatedMedia,
+  silentAnswer,
+  silentOffer,
+  type Origin,
+} from './supervision/silent-media.ts';
 import { unverifiedHeader } from '../../proxy/sip-proxy/rewrite/trusted-headers.ts';
 import { defaultPool } from '../../base/pool.ts';
 import { digestInPool, digestOfCall } from '../../protocol/ring/index.ts';
@@ -83,6 +98,8 @@ export interface EmbeddedCallsOptions extends Omit<StoredDialogsOptions, 'store'
   /** The pool of this instance, in which the sessions of its outgoing calls are replicated. */
   readonly pool?: string | undefined;
   readonly sessions: SessionStore;
+  /** Verifies the routes that a callee returns. */
+  readonly stamper: Stamper;
   /** Passes a request of the module to the proxy for forwarding. */
   readonly send: (message: Buffer) => void;
   /** Returns the time since which the proxy has waited for the last target of an INVITE, if it has its transaction. */
@@ -496,6 +513,22 @@ export class EmbeddedCalls implements DialogActions {
     return { id, version: this.#options.unixMs() };
   }
 
+  /** Returns the peer's own SDP for a dialog: an inactive answer to the SDP in `body`, or else an inactive offer. */
+  silence(dialog: StoredDialog, body: Buffer): Buffer {
+    const { record } = dialog;
+    const origin = this.origin(record.sinceMs);
+    const offer = body.toString();
+    if (!hasSdp(offer)) return Buffer.from(silentOffer(origin, record.media));
+    const answer = silentAnswer(offer, origin);
+    const media = negotiatedMedia(answer);
+    if (media !== record.media) this.dialogs.change(dialog, { media });
+    return Buffer.from(answer);
+  }
+
+  remoteAddressOf({ record }: StoredDialog): string | undefined {
+    return remoteAddressOf(record, this.#options.stamper);
+  }
+
   // --- In-dialog requests
 
   async send(
@@ -612,6 +645,24 @@ export class EmbeddedCalls implements DialogActions {
     return new DialogBridge(this, dialog, call).start();
   }
 
+  async join(dialog: StoredDialog, other: Dialog, options: JoinOptions): Promise<SipAnswer> {
+    const { key } = dialog.session;
+    if (!(other instanceof StoredDialog) || other.method !== 'INVITE' || dialog.method !== 'INVITE')
+      throw new TypeError('join() needs two calls; pass the dialog of accept() or call()');
+    if (other.id === dialog.id)
+      throw new TypeError('join() cannot bridge a call to itself; pass the dialog of another call');
+    if (other.session.key !== key)
+      throw new TypeError(
+        'join() needs two calls of one session, because both must fail over together; pass session to call(), or write a rule that gives both the same routing key',
+      );
+    const join = new DialogJoin(this, dialog, other, options);
+    return join.start(this.gates.gateOf({ key, isOfCall: true }));
+  }
+
+  joinInterrupted(dialog: StoredDialog): void {
+    resumeJoin(this, dialog);
+  }
+
   /** Acknowledges a 2xx that carried an offer on the leg `to`, with the SDP answer from the ACK on the leg `from`. */
   acknowledgeLateOffer(
     from: StoredDialog,
@@ -652,6 +703,8 @@ export class EmbeddedCalls implements DialogActions {
     }
     const { state, answer = '' } = stored.record;
     if (answer !== '') return acknowledge(state, withSdp(Buffer.from(answer, 'base64')));
+    if (stored.record.joiningAs === 'callee' && carriesSdp(response.body))
+      return acknowledge(state, inactiveAck(this, stored, response));
     // The 2xx may carry an offer whose SDP answer is still to arrive in the caller's ACK.
     const caller = this.client.partnerOf(stored);
     if (caller === undefined) acknowledge(state, plainAcknowledgement);

@@ -204,7 +204,7 @@ export interface DialogEnd {
    * - `timeout`: an in-dialog request got 408 or no response, or a 2xx got no ACK.
    * - `lost`: the remote party responded 481, or the other leg was missing after a failover.
    * - `expired`: the subscription or the session timer was not refreshed.
-   * - `replaced`: {@link Dialog.connect} bridged the other leg to a new call.
+   * - `replaced`: {@link Dialog.connect} or {@link Dialog.join} bridged the other leg to another call.
    * - `failed`: the bridge could not be completed, for example because `relaySdp` failed.
    */
   readonly cause: 'hangup' | 'timeout' | 'lost' | 'expired' | 'replaced' | 'failed';
@@ -329,16 +329,26 @@ export interface Dialog {
   readonly remoteUri: string;
   /**
    * The remote party's present session description: its last offer that was accepted, or its last answer, even one in an ACK
-   * or a PRACK. It survives a failover.
+   * or a PRACK. It survives a failover, unless it exceeds a size limit. It can contain SRTP keys, so do not log it.
    */
   readonly remoteSdp: string | undefined;
-  /** The IP address from which the remote party sends SIP, if it is behind NAT or on a connection. */
+  /**
+   * The IP address from which the remote party sent SIP when the call began, if it is behind NAT or has called on a
+   * connection. It is undefined for a callee that is reached on its own connection.
+   */
   readonly remoteAddress: string | undefined;
-  /** Aborts with an `AbortError` when the dialog has ended or has left this instance. Release the resources of a call then. */
+  /**
+   * Aborts with an `AbortError` when the dialog ends or leaves this instance, or the peer stops. If the peer hangs up, it
+   * aborts as the BYE leaves. Release the resources of a call then.
+   */
   readonly signal: AbortSignal;
-  /** Resolves once no 2xx of this instance awaits its ACK. The result is false if the ACK has not come, or the dialog is over. */
+  /** Resolves once no 2xx of this instance awaits its ACK. The result is false if the ACK has not come, or the dialog is ending. */
   acknowledged(): Promise<boolean>;
-  /** Registers a listener that runs after {@link partner} has changed, as long as the dialog is at this instance. */
+  /**
+   * Registers a listener that runs after {@link partner} has changed, as long as the dialog is at this instance. It also runs
+   * if a {@link connect} or {@link join} has failed after it had replaced the SDP of this call. Whenever it finds no partner,
+   * your SDP is no longer in force, so offer it again by re-INVITE.
+   */
   onBridge(listener: () => void): void;
   /** Returns a new copy of the value that {@link Dialog.set} has stored under `name`. The type parameter is not checked. */
   get<Value = unknown>(name: string): Value | undefined;
@@ -353,7 +363,7 @@ export interface Dialog {
   /**
    * Bridges this call to another answered call of the same session by re-INVITEs (RFC 3725), and resolves with 200 or with the
    * status of the failure. After a failure both calls stay up. After a success the peer hangs up their former partners.
-   * This call is the `caller` of the bridge.
+   * This call is the `caller` of the bridge. The status is 487 if either call has ended, and 491 if either is in another join.
    *
    * @throws {TypeError} if `other` is this dialog, is no call, or belongs to another session
    */
@@ -363,7 +373,8 @@ export interface Dialog {
    * status is 408 if no response arrives in time, and 481 if the dialog has ended or moved to another instance. For
    * ACK, BYE and CANCEL the promise rejects with a `TypeError`: use {@link Dialog.end} to hang up.
    *
-   * A re-INVITE or an UPDATE with SDP waits until the previous offer is acknowledged, and is repeated after 491.
+   * A re-INVITE or an UPDATE with SDP waits until the previous offer is acknowledged, and is repeated after 491. If the
+   * dialog gets a new partner meanwhile, the re-INVITE is not sent, and its status is 487.
    */
   send(request: Content & { readonly method: string }): Promise<SipAnswer>;
   /**

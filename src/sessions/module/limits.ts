@@ -89,6 +89,10 @@ export const applicationLimits = {
    * values. Above it, the `remoteSdp` of further calls does not survive a failover.
    */
   replicatedSdpCharactersMax: 131_072,
+  /** The time in which `dialog.join` needs the answer to the other call's offer. That party hangs up after 32 s without an ACK. */
+  joinAnswerMs: 20_000,
+  /** The time after a takeover in which the 2xx responses of an interrupted `dialog.join` arrive. They are repeated at least every 4 s. */
+  joinRecoveryMs: 5_000,
   /** The longest time that a message waits for the module's `relaySdp`. After it, the request fails with 500. */
   relaySdpMs: 5_000,
   /**

@@ -28,7 +28,7 @@ export const sipCounters: CounterTexts = {
     ${tcpErrors}`,
   application_sip: `SIP messages that an embedded application did not receive or failed to handle.
     ack-missing answer-missing handler-error interrupted not-a-request retransmission merged-request transaction-limit
-    sdp-timeout early-response-limit ringing-copy-limit own-dialog-limit session-full
+    sdp-timeout sdp-not-replicated dialog-value-limit join-timeout early-response-limit ringing-copy-limit own-dialog-limit session-full
     bye-failed bye-timeout transfer-timeout page-closed call-vanished callee-silent prack-missing retry-limit registration-limit glare-limit offer-limit offer-timeout
     credentials-wrong nonce-stale transaction-evicted cancel-unknown ack-absorbed unanswerable ${badMessages}`,
   media_commands: `Commands to media engines, including health checks, by result.

@@ -1,35 +1,22 @@
-import type { SipMessage } from '../../../protocol/sip/index.ts';
-import {
-  acceptedAnswer,
-  decliningAck,
-  isSuccess,
-  localAnswer,
-  rejectionOf,
-  withSdp,
-} from '../dialogs/call-answer.ts';
+import { acceptedAnswer, decliningAck, localAnswer, rejectionOf } from '../dialogs/call-answer.ts';
 import { checkedContent, hasField, type CheckedContent } from '../messages/content.ts';
-import type { DialogClient } from '../dialogs/dialog-client.ts';
-import type { BridgedCall, CallAnswer, RelayedSdp, Side } from '../interface.ts';
+import type { BridgedCall, CallAnswer, Side } from '../interface.ts';
 import {
   plainAcknowledgement,
   type Accepted,
-  type Acknowledgement,
   type CallOut,
   type Invitation,
 } from '../dialogs/invitation.ts';
 import { originOf } from '../messages/sdp-origin.ts';
 import type { Origin } from '../supervision/silent-media.ts';
-import { legOf, type StoredDialog } from '../dialogs/stored-dialog.ts';
+import type { StoredDialog } from '../dialogs/stored-dialog.ts';
 import type { Gates } from '../gates.ts';
-import type { StoredDialogs } from '../dialogs/stored-dialogs.ts';
+import { restoreMedia, type JoinServices } from './dialog-join.ts';
 import { partiesOf, privacyField, shownCaller, type Party } from './identity.ts';
-import type { Relay } from './relay.ts';
+import { Pairing, sdpOfBridge, stopConnecting } from './pairing.ts';
 
 /** The parts of the user agent that a {@link DialogBridge} uses. */
-export interface DialogBridgeServices {
-  readonly dialogs: StoredDialogs;
-  readonly client: DialogClient;
-  readonly relay: Relay;
+export interface DialogBridgeServices extends JoinServices {
   readonly gates: Gates;
   invite(call: CallOut): Invitation;
   calleeOf(uri: string, content: CheckedContent): Party;
@@ -39,7 +26,7 @@ export interface DialogBridgeServices {
 
 /**
  * One `dialog.connect`: third-party call control. The INVITE normally has no body, so the callee makes the offer in its
- * 2xx. A re-INVITE carries that offer to the existing dialog, and the ACK returns the answer (RFC 3725 section 4.4).
+ * 2xx. A {@link Pairing} takes that offer to the existing dialog.
  */
 export class DialogBridge {
   readonly #services: DialogBridgeServices;
@@ -50,8 +37,6 @@ export class DialogBridge {
   readonly #result = Promise.withResolvers<CallAnswer>();
   /** The body of the INVITE. */
   #offer: Uint8Array = plainAcknowledgement.body;
-  /** Whether the caller has accepted the callee's SDP. */
-  #hasSwitched = false;
 
   /** @throws {TypeError | RangeError} if an option of `call` is invalid */
   constructor(services: DialogBridgeServices, caller: StoredDialog, call: BridgedCall) {
@@ -73,7 +58,7 @@ export class DialogBridge {
     relay.checkSession(this.#call.session, caller.session);
     caller.connecting++;
     const gate = gates.gateOf({ key: caller.session.key, isOfCall: true });
-    relay.sdp(content.body, this.#describe('caller', 'offer'), (body) => {
+    relay.sdp(content.body, sdpOfBridge(caller, 'caller', 'offer'), (body) => {
       if (body === undefined) return this.#result.resolve(localAnswer(caller.isOver ? 487 : 500));
       gate((outcome) => {
         if (caller.isOver || outcome !== 'kept')
@@ -88,28 +73,8 @@ export class DialogBridge {
     try {
       return await this.#result.promise;
     } finally {
-      caller.connecting--;
-      const { deferredEnd, connecting } = caller;
-      if (deferredEnd !== undefined && connecting === 0) void client.hangUp(caller, deferredEnd);
+      stopConnecting(client, caller);
     }
-  }
-
-  #describe(
-    from: Side,
-    type: RelayedSdp['type'],
-    callee?: StoredDialog,
-    response?: SipMessage,
-  ): RelayedSdp {
-    const { callId, session } = this.#caller;
-    return {
-      method: 'INVITE',
-      status: response?.status,
-      from,
-      type,
-      callId,
-      calleeId: callee?.id,
-      session,
-    };
   }
 
   #invite(content: CheckedContent): void {
@@ -133,7 +98,7 @@ export class DialogBridge {
   }
 
   #answered(outcome: Accepted): void {
-    const [caller, { dialogs, relay }] = [this.#caller, this.#services];
+    const [caller, { dialogs }] = [this.#caller, this.#services];
     const { response } = outcome;
     const callee = dialogs.add(caller.session.key, {
       state: outcome.dialog,
@@ -148,67 +113,20 @@ export class DialogBridge {
       ...this.#parties.callee,
     });
     if (callee === undefined) return this.#abandon(outcome, undefined, 503);
-    const type = this.#offer.length > 0 ? 'answer' : 'offer';
-    relay.sdp(response.body, this.#describe('callee', type, callee, response), (body) => {
-      if (body === undefined) this.#abandon(outcome, callee, 500);
-      else if (caller.isOver || caller.ending !== undefined) this.#abandon(outcome, callee, 487);
-      else this.#reinvite(outcome, callee, body);
-    });
-  }
-
-  #reinvite(outcome: Accepted, callee: StoredDialog, offer: Uint8Array): void {
-    const { client, relay, dialogs } = this.#services;
-    client.reinvite(
-      this.#caller,
-      () => (callee.isOver ? undefined : { ...withSdp(offer, outcome.response), routes: [] }),
-      {
-        unsent: (status) => this.#abandon(outcome, callee, status === 481 ? 487 : status),
-        answered: (answer, acknowledge) => {
-          if (answer === undefined || !isSuccess(answer))
-            return this.#abandon(outcome, callee, answer?.status ?? 408);
-          this.#hasSwitched = this.#caller.isSwitching = true;
-          acknowledge(plainAcknowledgement);
-          if (this.#offer.length > 0) return this.#join(outcome, callee, plainAcknowledgement);
-          relay.sdp(answer.body, this.#describe('caller', 'answer', callee, answer), (body) => {
-            if (body === undefined) this.#abandon(outcome, callee, 500);
-            else this.#join(outcome, callee, withSdp(dialogs.outgoingSdp(callee, body), answer));
-          });
-        },
+    new Pairing(this.#services, {
+      ...this.#call,
+      caller,
+      callee,
+      response,
+      parties: this.#parties,
+      type: this.#offer.length > 0 ? 'answer' : 'offer',
+      paired: (ack) => {
+        outcome.acknowledge(ack);
+        this.#result.resolve(acceptedAnswer(response, callee));
       },
-    );
-  }
-
-  #join(outcome: Accepted, callee: StoredDialog, ack: Acknowledgement): void {
-    const [caller, { dialogs, client }] = [this.#caller, this.#services];
-    const isEnding = [caller, callee].some((leg) => leg.isOver || leg.ending !== undefined);
-    if (isEnding) return this.#abandon(outcome, callee, 487);
-    const former = client.partnerOf(caller);
-    const answer = Buffer.from(ack.body).toString('base64');
-    dialogs.change(callee, {
-      ...legOf('callee', caller.id, this.#call),
-      ...(answer === '' ? {} : { answer }),
-    });
-    dialogs.change(caller, {
-      ...this.#parties.caller,
-      ...legOf('caller', callee.id, this.#call),
-      isSilent: false,
-      pendingEnd: undefined,
-    });
-    caller.deferredEnd = undefined;
-    if (former !== undefined) former.lastPartner = caller;
-    this.#switched();
-    dialogs.whenReplicated(caller.session.key, () => {
-      outcome.acknowledge(ack);
-      if (former !== undefined) void client.hangUp(former, { by: 'module', cause: 'replaced' });
-      this.#result.resolve(acceptedAnswer(outcome.response, callee));
-    });
-  }
-
-  #switched(): void {
-    const caller = this.#caller;
-    caller.isSwitching = false;
-    caller.bridgeChanged();
-    caller.offerEnded?.();
+      failed: (status) => this.#abandon(outcome, callee, status),
+      stranded: () => void restoreMedia(this.#services, caller),
+    }).start();
   }
 
   /** Hangs up a callee that has answered but cannot be bridged. */
@@ -217,11 +135,6 @@ export class DialogBridge {
     outcome.acknowledge(decliningAck(this.#offer, outcome.response, this.#services.origin()));
     if (callee === undefined) client.hangUpUnstored(this.#caller.session.key, outcome);
     else void client.hangUp(callee, { by: 'peer', cause: 'failed' });
-    if (this.#hasSwitched) {
-      if (this.#caller.partner === undefined)
-        this.#services.dialogs.negotiated(this.#caller, { isSilent: true });
-      this.#switched();
-    }
     this.#result.resolve(localAnswer(status));
   }
 }

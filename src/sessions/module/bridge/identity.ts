@@ -64,7 +64,7 @@ export function isFromTrustedSource(request: SipMessage): boolean {
  * @throws {TypeError} if `trusted` names no party
  */
 export function partiesOf(
-  { trusted }: BridgedCall,
+  { trusted }: Pick<BridgedCall, 'trusted'>,
   caller: Party,
   callee: Party,
 ): Record<Side, Party> {

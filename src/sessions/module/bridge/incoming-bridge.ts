@@ -31,6 +31,7 @@ import {
   type Negotiation,
   type StoredDialog,
 } from '../dialogs/stored-dialog.ts';
+import { connectionOf } from '../dialogs/remote-address.ts';
 import { nameOf } from '../dialogs/stored-dialogs.ts';
 import { realmsIn, type Destination } from './challenges.ts';
 import {
@@ -279,7 +280,7 @@ export class IncomingBridge {
     state: DialogState,
     partner: DialogState,
     sent: Uint8Array,
-    own: Negotiation & Pick<DialogRecord, 'begunBy' | 'login' | 'relayedRealms'>,
+    own: Negotiation & Pick<DialogRecord, 'begunBy' | 'connectedFrom' | 'login' | 'relayedRealms'>,
   ): StoredDialog | undefined {
     return this.#calls.dialogs.add(this.#request.key, {
       state,
@@ -309,6 +310,7 @@ export class IncomingBridge {
       callee &&
       this.#store('caller', own, state, answer.body ?? plainAcknowledgement.body, {
         begunBy: request.message.cseqNumber,
+        ...connectionOf(request.message),
         ...this.#calls.early.negotiationOf(request, own),
       });
     if (callee === undefined || caller === undefined) return this.#abandon(outcome, 503, callee);

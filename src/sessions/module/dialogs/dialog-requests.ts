@@ -31,6 +31,7 @@ import {
 } from '../incoming-request.ts';
 import type { Acknowledgement } from './invitation.ts';
 import { OpenTransfers } from './open-transfers.ts';
+import { connectionOf } from './remote-address.ts';
 import { admitInTurn, isOffer } from './overlapping-requests.ts';
 import { isIntervalTooSmall } from '../supervision/session-timer.ts';
 import { UnknownDialogError } from './unknown-dialogs.ts';
@@ -38,13 +39,7 @@ import type { Negotiation, StoredDialog } from './stored-dialog.ts';
 import { sdpIn } from '../messages/sdp-part.ts';
 import { negotiatesMedia } from '../messages/sdp-origin.ts';
 import type { BridgedCall, CallAnswer, Content, Dialog, Session } from '../interface.ts';
-import {
-  hasSdp,
-  negotiatedMedia,
-  sdpField,
-  silentAnswer,
-  silentOffer,
-} from '../supervision/silent-media.ts';
+import { hasSdp, sdpField } from '../supervision/silent-media.ts';
 
 /**
  * The result of {@link DialogRequests.take}. `handled`: the peer has dealt with the request. `for-module`: the module's
@@ -144,7 +139,11 @@ export class DialogRequests implements RequestActions {
       sinceMs: this.#unixMs(),
       isSilent,
       ...(method === 'INVITE'
-        ? { ...senderParty(request), ...this.#calls.early.negotiationOf(request, state) }
+        ? {
+            ...senderParty(request),
+            ...connectionOf(message),
+            ...this.#calls.early.negotiationOf(request, state),
+          }
         : this.#subscription(message, secondsOf(headers))),
     });
     if (dialog === undefined) {
@@ -185,16 +184,7 @@ export class DialogRequests implements RequestActions {
     dialog: StoredDialog,
     { body }: SipMessage,
   ): { readonly headers: readonly Field[]; readonly body: Buffer } {
-    const { record } = dialog;
-    const origin = this.#calls.origin(record.sinceMs);
-    const offer = body.toString();
-    if (!hasSdp(offer)) {
-      return { headers: [sdpField], body: Buffer.from(silentOffer(origin, record.media)) };
-    }
-    const answer = silentAnswer(offer, origin);
-    const media = negotiatedMedia(answer);
-    if (media !== record.media) this.#calls.dialogs.change(dialog, { media });
-    return { headers: [sdpField], body: Buffer.from(answer) };
+    return { headers: [sdpField], body: this.#calls.silence(dialog, body) };
   }
 
   async connect(request: IncomingRequest, call: BridgedCall): Promise<CallAnswer> {

@@ -68,7 +68,7 @@ export class OfferQueue {
   advance(): void {
     const dialog = this.#dialog;
     const isRemoteOpen = dialog.pendingRequests.some(isOffer);
-    const isOpen = isRemoteOpen || this.#isSending || dialog.isInviting;
+    const isOpen = isRemoteOpen || this.#isSending || dialog.isInviting || dialog.isSwitching;
     const [next] = this.#waiting;
     this.#limitWait(isRemoteOpen && next !== undefined);
     if (next === undefined) {
@@ -76,7 +76,7 @@ export class OfferQueue {
     } else if (dialog.isOver || dialog.ending !== undefined) this.#giveUp(481);
     else if (isOpen) {
       if (next.offer.isRelayed) this.#giveUp(491);
-    } else if (!dialog.isAckPending && !dialog.isSwitching && !next.isBackingOff) this.#send(next);
+    } else if (!dialog.isAckPending && !next.isBackingOff) this.#send(next);
   }
 
   /** A module may wait for the result of its own offer before it responds to that of the remote party. */

@@ -29,6 +29,10 @@ export function admitInTurn(dialog: StoredDialog, request: IncomingRequest): boo
     request.answer(retryLater(message));
     return false;
   }
+  if (dialog.isSwitching && isOffer(message)) {
+    request.answer({ status: 491 });
+    return false;
+  }
   dialog.pendingRequests = [...dialog.pendingRequests, message];
   request.closed = () => {
     dialog.pendingRequests = dialog.pendingRequests.filter((other) => other !== message);

@@ -78,16 +78,26 @@ export interface DialogRecord extends Party {
   /** For a subscription, the time in Unix ms at which it expires unless it is refreshed. */
   readonly untilMs?: number;
   /** The SDP answer that our ACK carried, in base64, so that a new primary can resend a lost ACK. */
-  readonly answer?: string;
+  readonly answer?: string | undefined;
+  /** The leg that this dialog is to become, while a `dialog.join` is under way. */
+  readonly joiningAs?: Side | undefined;
+  /** The IP address of a caller on a connection. */
+  readonly connectedFrom?: string;
 }
 
 /** The members of a record that an exchange of offer and answer changes. */
 export type Negotiation = Pick<DialogRecord, 'isSilent' | 'remoteSdp' | 'answerDueIn'>;
 
+export type JoinOptions = Pick<BridgedCall, 'keep' | 'trusted'>;
+
 /** The operations that a {@link StoredDialog} delegates to the user agent. */
 export interface DialogActions {
   send(dialog: StoredDialog, request: Content & { readonly method: string }): Promise<SipAnswer>;
   connect(dialog: StoredDialog, call: BridgedCall): Promise<CallAnswer>;
+  join(dialog: StoredDialog, other: Dialog, options: JoinOptions): Promise<SipAnswer>;
+  /** Called when this instance has taken over a dialog in the middle of a join. */
+  joinInterrupted(dialog: StoredDialog): void;
+  remoteAddressOf(dialog: StoredDialog): string | undefined;
   /** Ends a dialog at the module's request. */
   end(dialog: StoredDialog, content: Pick<Content, 'headers'>): Promise<void>;
   /** Ends a dialog, and the other leg of its bridge unless that leg is kept. */
@@ -122,8 +132,10 @@ export class StoredDialog implements Dialog {
   reinviteAwaitingAck: number | undefined;
   /** Called when a response, an ACK or the end of the dialog may have ended the wait of an offer. */
   offerEnded: (() => void) | undefined;
-  /** True from the remote party's 2xx to the offer of a new partner until that bridge is complete or has failed. */
+  /** True from the remote party's 2xx with the SDP for a new bridge until that is complete or has failed. No other offer passes meanwhile. */
   isSwitching = false;
+  /** True while this instance runs a `dialog.join` with this dialog on either side. */
+  isJoining = false;
   /** True if the ACK to our last 2xx has never arrived. */
   hasMissedAck = false;
   /** The length of the remote SDP in the stored record. */
@@ -137,7 +149,7 @@ export class StoredDialog implements Dialog {
   ending: Promise<void> | undefined;
   /** The other leg at the time when this dialog began to end, for the module's `ended` handler. */
   lastPartner: StoredDialog | undefined;
-  /** The number of calls from {@link connect} that are not yet bridged to this dialog and have not failed. */
+  /** The number of calls from {@link connect} or {@link join} that are not yet bridged to this dialog and have not failed. */
   connecting = 0;
   /** The end of the other leg, if it came while `connecting` was above 0. It applies if those calls fail. */
   deferredEnd: Ending | undefined;
@@ -204,6 +216,10 @@ export class StoredDialog implements Dialog {
     return this.record.remoteSdp;
   }
 
+  get remoteAddress(): string | undefined {
+    return this.#actions.remoteAddressOf(this);
+  }
+
   get signal(): AbortSignal {
     if (this.#isReleased && this.#events?.hasSignal !== true)
       return AbortSignal.abort(releasedError());
@@ -238,6 +254,11 @@ export class StoredDialog implements Dialog {
 
   ackSent(): void {
     this.owesAck = false;
+    this.offerEnded?.();
+  }
+
+  switched(): void {
+    this.isSwitching = false;
     this.offerEnded?.();
   }
 
@@ -331,6 +352,10 @@ export class StoredDialog implements Dialog {
     return this.#actions.connect(this, call);
   }
 
+  async join(other: Dialog, options: JoinOptions = {}): Promise<SipAnswer> {
+    return this.#actions.join(this, other, options);
+  }
+
   async end(content: Pick<Content, 'headers'> = {}): Promise<void> {
     await this.#actions.end(this, content);
   }
@@ -340,7 +365,7 @@ export class StoredDialog implements Dialog {
 export function legOf(
   side: Side,
   partner: string,
-  { keep }: BridgedCall,
+  { keep }: Pick<BridgedCall, 'keep'>,
 ): Pick<DialogRecord, 'side' | 'partner' | 'isKept'> {
   return { side, partner, isKept: keep === side || keep === 'both' };
 }

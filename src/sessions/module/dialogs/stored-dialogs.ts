@@ -121,7 +121,7 @@ export class StoredDialogs implements SessionOwner {
     }
   }
 
-  /** Lists the keys of the sessions in which a `dialog.connect` is under way. */
+  /** Lists the keys of the sessions in which a `dialog.connect` or `dialog.join` is under way. */
   *bridging(): Generator<KeyDigest> {
     for (const { connecting, session } of this.#dialogs.values())
       if (connecting > 0) yield session.key;
@@ -609,6 +609,8 @@ export class StoredDialogs implements SessionOwner {
       this.#answerAgain(held, dialog);
       loaded.push(dialog);
     }
+    for (const dialog of loaded)
+      if (dialog.record.joiningAs !== undefined) this.#options.actions.joinInterrupted(dialog);
     this.#sweepLater();
     return loaded;
   }
