@@ -148,6 +148,8 @@ module.exports = {
           '^src/host/io/((sprayer|dns|rules)/|sip/listener-names\\.ts$)',
           // `doctor` matches the names of a certificate as a peer does, and recognises a peer's placeholder.
           '^src/host/io/(sip-server-identity|self-signed)\\.ts$',
+          // `doctor` shows the address that a peer would choose for audio.
+          '^src/host/io/audio-settings\\.ts$',
           '^src/host/io/node-internals/(non-blocking|tick-shape)\\.ts$',
           // `doctor` and offline commands open a session store, and `cluster` keeps one in the user's state folder.
           '^src/host/io/(store/open-store|state/state-home)\\.ts$',

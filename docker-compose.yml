@@ -76,24 +76,49 @@ services:
     ports: ['5060:5060/udp', '5060:5060/tcp', '8080:8080/tcp']
     networks: { cluster: { ipv4_address: 172.28.0.10 } }
 
+  # Audio bypasses the sprayer, so each peer publishes its own AUDIO_PORTS, with two ports for each call.
+  # The ranges are small, because Docker starts a process for each port. Set SAILRING_AUDIO_ADDRESS to the host's address.
   peer-1:
     <<: *peer
-    environment: { <<: *environment, PEER_NAME: peer-1, PEER_ADDRESS: 172.28.0.11 }
+    environment:
+      <<: *environment
+      PEER_NAME: peer-1
+      PEER_ADDRESS: 172.28.0.11
+      AUDIO_ADDRESS: ${SAILRING_AUDIO_ADDRESS:-172.28.0.11}
+      AUDIO_PORTS: 22000-22039
     networks: { cluster: { ipv4_address: 172.28.0.11 } }
     # The dashboard is published on the host's loopback only.
-    ports: ['127.0.0.1:7948:7948']
+    ports: ['127.0.0.1:7948:7948', '22000-22039:22000-22039/udp']
   peer-2:
     <<: *peer
-    environment: { <<: *environment, PEER_NAME: peer-2, PEER_ADDRESS: 172.28.0.12 }
+    environment:
+      <<: *environment
+      PEER_NAME: peer-2
+      PEER_ADDRESS: 172.28.0.12
+      AUDIO_ADDRESS: ${SAILRING_AUDIO_ADDRESS:-172.28.0.12}
+      AUDIO_PORTS: 22040-22079
     networks: { cluster: { ipv4_address: 172.28.0.12 } }
+    ports: ['22040-22079:22040-22079/udp']
   peer-3:
     <<: *peer
-    environment: { <<: *environment, PEER_NAME: peer-3, PEER_ADDRESS: 172.28.0.13 }
+    environment:
+      <<: *environment
+      PEER_NAME: peer-3
+      PEER_ADDRESS: 172.28.0.13
+      AUDIO_ADDRESS: ${SAILRING_AUDIO_ADDRESS:-172.28.0.13}
+      AUDIO_PORTS: 22080-22119
     networks: { cluster: { ipv4_address: 172.28.0.13 } }
+    ports: ['22080-22119:22080-22119/udp']
   # peer-4:
   #   <<: *peer
-  #   environment: { <<: *environment, PEER_NAME: peer-4, PEER_ADDRESS: 172.28.0.14 }
+  #   environment:
+  #     <<: *environment
+  #     PEER_NAME: peer-4
+  #     PEER_ADDRESS: 172.28.0.14
+  #     AUDIO_ADDRESS: ${SAILRING_AUDIO_ADDRESS:-172.28.0.14}
+  #     AUDIO_PORTS: 22120-22159
   #   networks: { cluster: { ipv4_address: 172.28.0.14 } }
+  #   ports: ['22120-22159:22120-22159/udp']
 
   sipp:
     profiles: [sipp]

@@ -48,6 +48,7 @@ rules:
 application:
   kind: embedded
   module: demo
+  audio: { address: { env: AUDIO_ADDRESS }, ports: { env: AUDIO_PORTS } }
 
 # An idle peer waits this long before it exits. The default of 32 s would delay every `docker compose down`.
 drainQuietMs: 4s

@@ -25,6 +25,7 @@ data:
         - { transport: tcp, address: { env: POD_IP } }
     http: { listeners: [{ address: { env: POD_IP } }] }
     rules: { file: rules.xml }
+    # A module receives audio at POD_IP. examples/kubernetes has two ways to let callers reach it.
     application: { kind: embedded, module: demo }
     dataDir: /data
     admin:

@@ -8,6 +8,8 @@ import { promisify } from 'node:util';
 import { parse, parseAllDocuments } from 'yaml';
 import { configDefaults } from './host/config/defaults.ts';
 import { formatProblem, parseConfig } from '../src/host/config/index.ts';
+import { audioPortsOf } from '../src/host/config/sections/audio.ts';
+import { audioSettingsOf } from '../src/host/io/audio-settings.ts';
 import { planOf, type Plan } from './suites.ts';
 import { requireNamespaces } from './support/namespaces.ts';
 import { findTool, nginxStreamModule, requireTool } from './support/tools.ts';
@@ -88,7 +90,27 @@ describe('the composition', () => {
       published.filter((port) => port.includes('7948')),
       ['127.0.0.1:7948:7948'],
     );
-    assert.deepEqual(services['peer-1']?.ports, ['127.0.0.1:7948:7948']);
+    assert.equal(services['peer-1']?.ports?.[0], '127.0.0.1:7948:7948');
+  });
+
+  it('publishes the audio ports of each peer unchanged, and no port twice', async () => {
+    const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+    const text = read('docker-compose.yml')
+      .replace(/# peer-4:\n(?: +#.*\n)+/u, (lines) => lines.replaceAll('# ', ''))
+      .replaceAll(/\$\{\w+:-([^}]*)\}/gu, '$1');
+    const { services } = parse(text, { merge: true }) as { services: Record<string, Service> };
+    let lastPort = 0;
+    for (const name of ['peer-1', 'peer-2', 'peer-3', 'peer-4']) {
+      const { environment: env = {}, networks, ports } = services[name]!;
+      const world = { hostname: 'container', env, readFile: () => Buffer.from('x'.repeat(32)) };
+      const parsed = parseConfig(read('deploy/compose-peer.yaml'), 'peer.yaml', world);
+      assert.ok(parsed.ok);
+      const { address, portMin, portMax } = await audioSettingsOf(parsed.config);
+      assert.equal(address, networks['cluster']?.ipv4_address);
+      assert.equal(ports?.at(-1), `${portMin}-${portMax}:${portMin}-${portMax}/udp`);
+      assert.ok(portMin > lastPort);
+      lastPort = portMax;
+    }
   });
 
   it('has a sprayer that nginx accepts', async (t) => {
@@ -113,7 +135,7 @@ describe('the composition', () => {
 describe('the other ways to deploy', () => {
   const read = (name: string): string => readFileSync(join(root, 'deploy', name), 'utf8');
 
-  it('have a manifest whose pods get a configuration that peers accept, and time to drain', () => {
+  it('have a manifest whose pods get a configuration that peers accept, and time to drain', async () => {
     const documents = parseAllDocuments(read('kubernetes.yaml')).map(
       (document) => document.toJS() as Manifest,
     );
@@ -135,6 +157,8 @@ describe('the other ways to deploy', () => {
     assert.equal(documents[2]?.metadata.name, spec.serviceName);
     const [dns] = parsed.config.gossip.discovery.dns;
     assert.equal(dns?.name, spec.serviceName);
+    const node = { addresses: () => [{ address: '203.0.113.1', internal: false }] };
+    assert.equal((await audioSettingsOf(parsed.config, node)).address, env.POD_IP);
   });
 
   it('have a NetworkPolicy that opens only SIP and HTTP to every source', () => {
@@ -148,6 +172,18 @@ describe('the other ways to deploy', () => {
       open.map(({ port }) => port),
       [5060, 5060, 8080],
     );
+  });
+
+  it('have a NetworkPolicy and a service that allow the default ports for audio', () => {
+    const { portMin, portMax } = audioPortsOf(undefined);
+    const { spec } = parse(read('../examples/kubernetes/audio-policy.yaml'));
+    const ports = [{ port: portMin, endPort: portMax, protocol: 'UDP' }];
+    assert.deepEqual(spec.ingress, [{ ports }]);
+    const unit = read('sailring.service');
+    assert.ok(Number(/^LimitNOFILE=(\d+)$/mu.exec(unit)?.[1]) > 2 * (portMax - portMin));
+    // The default address needs netlink to list the interfaces.
+    assert.match(unit, /^RestrictAddressFamilies=AF_INET AF_INET6 .*AF_NETLINK/mu);
+    assert.doesNotMatch(unit, /^(?:TasksMax|LimitNPROC|SocketBindDeny|IPAddressDeny)=/mu);
   });
 
   it('have a service that waits for longer than a drain', () => {

@@ -2,12 +2,13 @@ import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { parseAllDocuments } from 'yaml';
+import { temporaryTree } from '../../support/file-tree.ts';
 import { freeSipPorts } from '../../support/free-port.ts';
 import { optionalTool, requireTool } from '../../support/tools.ts';
 import { asked } from '../../support/waiting.ts';
@@ -81,6 +82,18 @@ describe('The Kustomize base with the example overlay', () => {
       assert.equal(content, shipped(`examples/kubernetes/${name}`));
     // The peer and both servers have a memory limit.
     assert.equal(text.match(/limits:\s+memory:/gu)?.length, 3);
+  });
+
+  it('renders the host network and the policy for audio once their lines are uncommented', async (t) => {
+    if (!optionalTool('kubectl', t)) return;
+    const folder = temporaryTree(t, {});
+    for (const name of ['deploy', 'examples/kubernetes'])
+      cpSync(join(repository, name), join(folder, name), { recursive: true });
+    const file = 'examples/kubernetes/kustomization.yaml';
+    writeFileSync(join(folder, file), shipped(file).replaceAll('# - ', '- '));
+    const text = await kubectlWith([])('kustomize', join(folder, 'examples/kubernetes'));
+    assert.match(text, /dnsPolicy: ClusterFirstWithHostNet\n.*hostNetwork: true/su);
+    assert.match(text, /name: sailring-audio\n +namespace: telephony/u);
   });
 
   it('is accepted by an API server under the restricted Pod Security Standard', async (t) => {

@@ -513,7 +513,7 @@ const faults: readonly (readonly [name: string, text: string, line: string])[] =
   [
     'a key of another kind of application',
     'sip: { listeners: [{ transport: udp }] }\napplication: { kind: embedded, module: demo, http: {} }',
-    'peer.yaml:2:46: error: unknown key "http" in application; valid keys here: kind, module, envFile, store, idleMs',
+    'peer.yaml:2:46: error: unknown key "http" in application; valid keys here: kind, module, envFile, store, idleMs, audio',
   ],
   [
     'a key that resembles nothing',
