@@ -176,7 +176,9 @@ describe('the other ways to deploy', () => {
 
   it('have a NetworkPolicy and a service that allow the default ports for audio', () => {
     const { portMin, portMax } = audioPortsOf(undefined);
-    const { spec } = parse(read('../examples/kubernetes/audio-policy.yaml'));
+    const { spec } = parse(read('../examples/kubernetes/audio-policy.yaml')) as {
+      spec: { ingress: unknown };
+    };
     const ports = [{ port: portMin, endPort: portMax, protocol: 'UDP' }];
     assert.deepEqual(spec.ingress, [{ ports }]);
     const unit = read('sailring.service');

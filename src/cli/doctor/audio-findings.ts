@@ -15,6 +15,7 @@ import {
   callerListeners,
   floatingHosts,
   gossipHost,
+  publicHost,
   type HostNetwork,
 } from '../../host/io/audio-settings.ts';
 import { scopeOf } from '../../proxy/sip-proxy/flows/hidden-client.ts';
@@ -27,16 +28,16 @@ const addressRemedy =
   'set application.audio.address to the address at which callers reach this host';
 
 type Problem = readonly [text: string, remedy: string];
+/** The addresses of the public names. */
+type Resolved = ReadonlyMap<string, readonly string[]>;
 
 /**
  * Shows where a module receives audio. Many modules have no audio, so a problem is a warning only if the file has
  * `application.audio` or the module imports the library.
- *
- * @param resolved the addresses of the public names
  */
 export async function audioFindings(
   settings: Settings,
-  resolved: ReadonlyMap<string, readonly string[]>,
+  resolved: Resolved,
   network?: HostNetwork,
 ): Promise<Finding[]> {
   const { application } = settings;
@@ -72,19 +73,9 @@ function configOf(settings: Settings): Config {
   return { ...(settings as Config), sip: { ...settings.sip, listeners } };
 }
 
-function addressProblem(
-  address: string,
-  config: Config,
-  resolved: ReadonlyMap<string, readonly string[]>,
-): Problem | undefined {
-  const addressesOf = (host: string): readonly string[] =>
-    isIP(host) === 0 ? (resolved.get(host) ?? []) : [canonicalHost(host)];
-  const shared = addressesOf(parseHostPort(config.sip.publicAddress ?? '')?.host ?? '');
-  // A name with several addresses may list each host's own.
-  const isOfCluster = shared.length === 1 && shared[0] === address && hasOtherHosts(config);
-  if (floatingHosts(config).includes(address) || (isOfCluster && address !== gossipHost(config)))
+function addressProblem(address: string, config: Config, resolved: Resolved): Problem | undefined {
+  if (isShared(address, config, resolved))
     return ['the hosts share this address, so audio can reach the wrong one', addressRemedy];
-
   // Only the engines need to reach a module whose calls they anchor.
   const engines = (config.media?.engines ?? []).map((it) => parseHostPort(it.address)?.host ?? '');
   const listeners = callerListeners(config);
@@ -92,10 +83,22 @@ function addressProblem(
   if (isLoopback(address) && (direct.length > 0 || !engines.every(isLoopback)))
     return ['SIP comes from other hosts, which cannot send audio to loopback', addressRemedy];
   const exposed = direct
-    .flatMap((listener) => addressesOf(advertisedHost(listener, config)))
+    .flatMap((listener) => addressesOf(advertisedHost(listener, config), resolved))
     .find((host) => scopeOf(host) === 'public');
   if (scopeOf(address) !== 'private' || exposed === undefined) return undefined;
   return [`callers that send SIP to ${exposed} may not reach this private address`, addressRemedy];
+}
+
+function addressesOf(host: string, resolved: Resolved): readonly string[] {
+  return isIP(host) === 0 ? (resolved.get(host) ?? []) : [host];
+}
+
+/** A name with several addresses may list each host's own, and the sprayer may run on this host. */
+function isShared(address: string, config: Config, resolved: Resolved): boolean {
+  if (floatingHosts(config).includes(address)) return true;
+  const [first, ...others] = addressesOf(publicHost(config), resolved);
+  const isOfCluster = first === address && others.length === 0 && hasOtherHosts(config);
+  return isOfCluster && address !== gossipHost(config);
 }
 
 function hasOtherHosts(config: Config): boolean {

@@ -55,11 +55,17 @@ export function gaps(host: ResolvedHost, site: Site, folder: string): string[] {
     admin.token !== undefined &&
       (admin.readToken === undefined || isStandIn(admin.readToken)) &&
       'has no admin.readToken that init can read, so Prometheus will get 401; set that key, and write its value to sailring-token',
-    lacksAudioAddress(site.inputs.settings, host) &&
-      `has the default address for audio, because ${audioAddressKey} in the settings does not name ${host.name}; add its address there`,
+    audioGap(host, site),
     publicPortGap(host, site),
     directReturnGap(host, site),
   ].filter((text) => text !== false);
+}
+
+function audioGap(host: ResolvedHost, { inputs }: Site): string | false {
+  return (
+    lacksAudioAddress(inputs.settings, host) &&
+    `has the default address for audio, because ${audioAddressKey} in the settings does not name ${host.name}; add its address there`
+  );
 }
 
 function publicPortGap({ config: { sip } }: ResolvedHost, { setUp }: Site): string | false {

@@ -69,44 +69,52 @@ export function gossipHost({ gossip }: Config): string {
   return canonicalHost(parseHostPort(gossip.advertise ?? '')?.host ?? gossip.listen.address);
 }
 
+/** Returns the host of `sip.publicAddress`, or the empty text. */
+export function publicHost({ sip }: Config): string {
+  return canonicalHost(parseHostPort(sip.publicAddress ?? '')?.host ?? '');
+}
+
 async function defaultAddress(config: Config, network: HostNetwork): Promise<string> {
-  const { sip, gossip } = config;
   const listeners = callerListeners(config);
-  const loopback = sip.listeners.find(({ address }) => isLoopback(address))?.address ?? '127.0.0.1';
-  // Peers that gossip on loopback are all on this host.
-  const isOnlyHost = isLoopback(gossip.listen.address);
-  if (isOnlyHost && listeners.length === 0) return loopback;
+  const local = config.sip.listeners.find(({ address }) => isLoopback(address));
+  const loopback = local?.address ?? '127.0.0.1';
+  if (isOnlyHost(config) && listeners.length === 0) return loopback;
 
   const floating = floatingHosts(config);
   const isUsable = (host: string): boolean =>
     isIP(host) !== 0 && !isWildcard(host) && !isLoopback(host) && !floating.includes(host);
-  const publicHost = canonicalHost(parseHostPort(sip.publicAddress ?? '')?.host ?? '');
-  const isUnshared = (host: string): boolean => isUsable(host) && host !== publicHost;
-
-  // The public address of the only host is its own or that of its NAT, unless the settings show a proxy in front.
-  const direct = isOnlyHost && floating.length === 0 && !listeners.some(isProxied) ? listeners : [];
-  const named =
-    direct.map((listener) => advertisedHost(listener, config)).find(isUsable) ??
-    listeners.map(({ address }) => canonicalHost(address)).find(isUnshared);
-  if (named !== undefined) return named;
-
+  const isUnshared = (host: string): boolean => isUsable(host) && host !== publicHost(config);
+  const bound = listeners.map(({ address }) => canonicalHost(address));
   const own = ownAddresses(network, listeners).filter(isUnshared);
+  const ofFamily = own.filter((host) => isIP(host) === (isIP(publicHost(config)) || 4));
   // Gossip often has a private network to itself, which callers from the internet cannot reach.
   const isPublic = (host: string): boolean => scopeOf(host) === 'public';
   const isForInternet = listeners.some((listener) => isPublic(advertisedHost(listener, config)));
-  const family = isIP(publicHost) || 4;
-  const exposed = own.find((host) => isForInternet && isPublic(host) && isIP(host) === family);
-  if (exposed !== undefined) return exposed;
+  const preferred = [
+    ...namesOfOnlyHost(config),
+    ...bound.filter(isUnshared),
+    ...(isForInternet ? ofFamily.filter(isPublic) : []),
+  ].find(isUsable);
+  if (preferred !== undefined) return preferred;
+  const member = await gossipAddress(config, network);
+  return [member, ...ofFamily, ...own, ...bound].find(isUsable) ?? loopback;
+}
 
-  const member = gossipHost(config);
-  const resolved = isIP(member) === 0 ? ((await network.resolve(member)) ?? '') : member;
-  return (
-    [canonicalHost(resolved)].find(isUsable) ??
-    own.find((host) => isIP(host) === family) ??
-    own[0] ??
-    listeners.map(({ address }) => canonicalHost(address)).find(isUsable) ??
-    loopback
-  );
+/** Peers that gossip on loopback are all on this host. */
+function isOnlyHost({ gossip }: Config): boolean {
+  return isLoopback(gossip.listen.address);
+}
+
+/** The public address of the only host is its own or that of its NAT, unless the settings show a proxy in front. */
+function namesOfOnlyHost(config: Config): string[] {
+  const listeners = callerListeners(config);
+  const hasFront = floatingHosts(config).length > 0 || listeners.some(isProxied);
+  return isOnlyHost(config) && !hasFront ? listeners.map((it) => advertisedHost(it, config)) : [];
+}
+
+async function gossipAddress(config: Config, network: HostNetwork): Promise<string> {
+  const host = gossipHost(config);
+  return isIP(host) === 0 ? canonicalHost((await network.resolve(host)) ?? '') : host;
 }
 
 function isProxied({ proxyProtocol, advertisedTransport }: SipListenerConfig): boolean {

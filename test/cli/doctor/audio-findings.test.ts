@@ -7,7 +7,7 @@ import { temporaryTree } from '../../support/file-tree.ts';
 
 const network = {
   addresses: () => [{ address: '10.0.0.1', internal: false }],
-  resolve: async () => undefined,
+  resolve: () => Promise.resolve(undefined),
 };
 const resolved = new Map([
   ['sip.example.com', ['203.0.113.5']],

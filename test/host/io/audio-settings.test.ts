@@ -29,7 +29,7 @@ const host = (...addresses: string[]) => ({
       address: it.replace('lo ', ''),
       internal: it.startsWith('lo '),
     })),
-  resolve: async (name: string) => (name === 'a.example.com' ? '198.51.100.9' : undefined),
+  resolve: (name: string) => Promise.resolve(name === 'a.example.com' ? '198.51.100.9' : undefined),
 });
 const sip = (address: string, more: object = {}, listener: object = {}) => ({
   sip: { listeners: [{ transport: 'tcp', address, ...listener }], ...more },
