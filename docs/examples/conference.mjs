@@ -1,9 +1,10 @@
 /**
- * A conference whose audio is mixed by the media server at MIXER. Subscribers and WebSockets receive the participant list,
+ * A conference with sound. Subscribers and WebSockets receive the participant list,
  * and `POST /?ConferenceName=42&kick=ID` hangs up on a participant. The rules in `dcr-examples/conference.xml` route the
  * calls, subscriptions and web requests of one conference to the same session. Neither the calls nor the page have a login.
  */
-const { MIXER = '127.0.0.1:5090' } = process.env;
+import { withAudio } from 'sailring/audio';
+
 const json = ['Content-Type', 'application/json'];
 
 function callers({ dialogs }) {
@@ -22,18 +23,13 @@ function tell(session) {
     void watcher.send({ method: 'NOTIFY', headers, body: list(session) });
 }
 
-/** A mixer may ignore other characters, and so take the names of two sessions for one room. */
-const isRoom = (name = '') => /^\+?[\w-]{1,64}$/.test(name);
-
-/** @type {import('sailring').CreateApplication} */
-export const createApplication = () => ({
+export const createApplication = withAudio((context, audio) => ({
   async sip(request) {
     const { method, session } = request;
     if (method === 'ACK') return;
-    if (!isRoom(session.name)) return request.respond({ status: 404 });
+    if (session.name === undefined) return request.respond({ status: 404 });
     if (method === 'INVITE') {
-      // The session names the room. The Request-URI may name another one, whose list would lack this caller.
-      await request.connect({ uri: `sip:${session.name}@${MIXER}` });
+      await audio.answer(request);
     } else if (method === 'SUBSCRIBE') {
       request.accept();
     } else {
@@ -41,14 +37,9 @@ export const createApplication = () => ({
     }
     tell(session);
   },
-  // A transfer would make the mixer call any number that the caller names.
-  intercept(request) {
-    if (request.method === 'REFER' && request.dialog.isCaller) request.respond({ status: 403 });
-  },
+  talk: (call) => call.conference(),
   refreshed: ({ session }) => tell(session),
   ended: ({ session }) => tell(session),
-  // The module has no timers to restart. Having this handler lets a drain hand the sessions over.
-  resumed() {},
   async http(request) {
     const { method, session, isWebSocket } = request;
     const { host, searchParams } = new URL(request.url);
@@ -63,4 +54,4 @@ export const createApplication = () => ({
         ?.end();
     return { status: 200, headers: [json], body: `${list(session)}\n` };
   },
-});
+}));

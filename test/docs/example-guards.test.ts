@@ -34,26 +34,12 @@ describe('The examples', () => {
     assert.equal(ann.calls.length, 0);
   });
 
-  it("the conference dials only its session's room, and serves no foreign page", async () => {
+  it('the conference takes only calls to a room, and serves no foreign page', async () => {
     const { cluster, dial } = await start('conference', 'dcr-examples/conference.xml');
-    const mixer = cluster.phone('sip:7@127.0.0.1:5090');
-    const call = await dial('sip:42@example.com', [['ConferenceName', '7']]);
-    assert.deepEqual([call.status, mixer.calls.length], [200, 1]);
-    assert.match(mixer.calls[0]!.invite.header('To')!, /^<sip:7@/u);
-    assert.equal((await call.send(refer)).status, 403);
+    assert.equal((await dial('sip:7@example.com')).status, 200);
     assert.equal((await dial('sip:lobby@example.com')).status, 404);
-    assert.equal((await dial('sip:7@example.com', [['ConferenceName', '7;x']])).status, 404);
     const page = await cluster.fetch('/?ConferenceName=7', { method: 'POST', ...foreign });
     assert.equal(page.status, 403);
-  });
-
-  it("the survey copies no host of its caller's To, and relays no transfer", async () => {
-    const { cluster, dial } = await start('survey');
-    const agent = cluster.phone('sip:agent@127.0.0.1:5091');
-    const call = await dial('sip:100@example.com', [['To', '<sip:100@acme.trunk.invalid>']]);
-    assert.equal(agent.calls[0]!.invite.header('To'), '<sip:100@127.0.0.1:5091>');
-    assert.equal(agent.calls[0]!.invite.header('X-Sailring-Unverified'), undefined);
-    assert.equal((await call.send(refer)).status, 403);
   });
 
   it("the voicemail relays no caller's transfer", async () => {

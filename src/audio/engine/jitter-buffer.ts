@@ -27,8 +27,9 @@ export class JitterBuffer {
   #depthMin = Infinity;
   #frames = 0;
 
-  put(ssrc: number, timestamp: number, samples: Int16Array): void {
-    if (samples.length > capacity) return;
+  /** Returns false if audio was dropped for lack of room. */
+  put(ssrc: number, timestamp: number, samples: Int16Array): boolean {
+    if (samples.length > capacity) return false;
     let offset = (timestamp - this.#timestamp) | 0;
     const isNewStream = ssrc !== this.#ssrc || Math.abs(offset) > 2 * capacity;
     // A sender that suppresses silence has skipped the time for which the buffer has already waited.
@@ -42,9 +43,10 @@ export class JitterBuffer {
     const excess = Math.max(0, offset + samples.length - capacity);
     if (excess > 0) this.#advance(excess);
     offset -= excess;
-    if (offset + samples.length <= 0) return;
+    if (offset + samples.length <= 0) return true;
     this.#samples.set(offset < 0 ? samples.subarray(-offset) : samples, Math.max(0, offset));
     this.#depth = Math.max(this.#depth, offset + samples.length);
+    return excess === 0;
   }
 
   /** Writes the next frame. */

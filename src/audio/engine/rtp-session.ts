@@ -156,7 +156,8 @@ export class RtpSession {
     const nowMs = this.#world.now();
     if (!this.#party.admits(from, ssrc, sequence, nowMs) || !media.sends) return;
     if (isKey) this.#keypad.event(ssrc, timestamp, payload, nowMs);
-    else if (codec !== undefined) this.#jitter.put(ssrc, timestamp, g711[codec].decode(payload));
+    else if (codec && !this.#jitter.put(ssrc, timestamp, g711[codec].decode(payload)))
+      this.#count('jitter-full');
   }
 
   #pressed(key: string): void {
@@ -170,6 +171,7 @@ export class RtpSession {
       count: (reason) => this.#count(reason),
       ended: (outcome) => {
         this.#streams.delete(stream);
+        if (outcome.failure !== undefined) this.#count('stream-failed');
         this.#report({ kind: 'stream-ended', stream, outcome });
       },
     });

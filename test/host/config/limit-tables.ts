@@ -7,6 +7,7 @@ import {
 } from '../../../src/cluster/affinity/limits.ts';
 import { admissionQueueLimits, windowLimits } from '../../../src/proxy/overload/limits.ts';
 import { accountLimits } from '../../../src/proxy/sip-proxy/trunks/account/limits.ts';
+import { audioLimits } from '../../../src/audio/limits.ts';
 import { keyLimits } from '../../../src/base/limits.ts';
 import { tableLimits } from '../../../src/cluster/tables/limits.ts';
 import { callQueryLimits, dialogLimits, probeLimits } from '../../../src/cluster/calls/limits.ts';
@@ -318,6 +319,23 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['One session value', `${count(sessionLimits.textCharactersMax)} characters as JSON`, 'The value is rejected.'],
     ['`proxy-keep` values of one session', `${count(sessionLimits.fieldCharactersMax)} characters`, 'The new value is not stored.', 'sessions{field-full}'],
     ['Crashes of the primaries of one session', `${sessionLimits.crashesMax} in a row, each within ${time(sessionLimits.crashesMs)}, or one within ${time(sessionLimits.trialMs)} of a takeover`, 'Its alarms and `resumed` are [postponed](guarantees.md#a-session-that-crashes-its-peers).', 'sessions{postponed}'],
+  ],
+  audio: [
+    ['Calls with audio on one host', 'Half the number of ports', 'A new call gets 503.', 'application.audio.ports module_events{audio-no-port}'],
+    ['Session description', bytes(audioLimits.sdpBytesMax), 'The offer gets 488.', 'module_events{audio-offer-rejected}'],
+    ['Re-INVITEs that move the audio of a call', `${count(audioLimits.offerAttemptsMax)}, with pauses of ${time(audioLimits.offerPauseMs)}`, 'The call is hung up.', 'module_events{audio-move-failed}'],
+    ['Audio to an address from which nothing has come', `${time(audioLimits.unconfirmedMsMax)} for each call, from ${count(audioLimits.unconfirmedPerAddressMax)} calls at a time, and ${count(audioLimits.unconfirmedMax)} calls to all such addresses`, 'No more is sent until RTP or RTCP comes from there.', 'module_events{audio-unconfirmed-address}'],
+    ['Audio in the jitter buffer', time(audioLimits.jitterMsMax), 'The oldest audio is dropped.', 'module_events{audio-jitter-full}'],
+    ['Lateness of the audio thread', time(audioLimits.catchUpMsMax), 'The thread skips the time instead of sending a burst.', 'module_events{audio-thread-late}'],
+    ['WAV file', `${count(audioLimits.sampleRateMin)} to ${count(audioLimits.sampleRateMax)} Hz, and ${bytes(audioLimits.wavHeaderBytesMax)} before the samples`, '`play` rejects.'],
+    ['Keys in one entry', count(audioLimits.keysMax), '`gather` returns.'],
+    ['Audio that waits for the reader of `listen` or the destination of `record`', time(audioLimits.unreadMsMax), 'The operation rejects, after it has delivered that audio.', 'module_events{audio-unread}'],
+    ['Streams of one call', count(audioLimits.streamsMax), '`stream` rejects.', 'module_events{audio-stream-limit}'],
+    ['Handshake of a stream', time(audioLimits.streamConnectMs), '`stream` rejects.', 'module_events{audio-stream-failed}'],
+    ['Message from a service', bytes(audioLimits.streamMessageBytesMax), '`stream` rejects.', 'module_events{audio-stream-failed}'],
+    ['Audio that a service has sent in advance', `${time(audioLimits.streamQueueMsMax)}, and ${count(audioLimits.streamQueueItemsMax)} messages`, '`stream` rejects.', 'module_events{audio-stream-queue-full}'],
+    ['Name of a mark', `${count(audioLimits.markCharactersMax)} characters`, 'The message is ignored.', 'module_events{audio-stream-bad-message}'],
+    ['Silence of a service that answers no ping', time(audioLimits.streamSilenceMs), '`stream` resolves with the code 1006.', 'module_events{audio-stream-silent}'],
   ],
   cluster: [
     ['Names in `tls.acme`', count(acmeLimits.namesMax), 'The file is rejected.'],

@@ -432,17 +432,26 @@ describe('The hooks of a bridge', () => {
   });
 });
 
-describe('The survey example', () => {
-  const load = async (): Promise<CreateApplication> => {
-    const file = new URL('../../../docs/examples/survey.mjs', import.meta.url);
-    return ((await import(file.href)) as { createApplication: CreateApplication })
-      .createApplication;
-  };
+describe('A module that connects a kept caller to a survey', () => {
+  const surveying: CreateApplication = () => ({
+    async sip(request) {
+      await request.connect({ uri: 'sip:agent@127.0.0.1:5091', keep: 'caller' });
+    },
+    async intercept(request) {
+      if (!Buffer.from(request.body).includes('#')) return;
+      request.respond({ status: 200 });
+      await request.dialog!.partner?.end();
+    },
+    ended({ partner }) {
+      if (partner?.isCaller && partner.partner === undefined)
+        void partner.connect({ uri: 'sip:survey@127.0.0.1:5092' });
+    },
+  });
 
   it('keeps the caller after a failover, and connects it again with the same SDP origin', async () => {
-    const first = await FarEnd.with(await load());
+    const first = await FarEnd.with(surveying);
     const { invite } = await established(first);
-    const end = await first.failOver(await load());
+    const end = await first.failOver(surveying);
     await end.sendBack(invite, 'BYE');
     const survey = end.request('INVITE');
     await end.answer(survey, 200, { body: sdp('survey', 9, 5000) });
@@ -455,7 +464,7 @@ describe('The survey example', () => {
   });
 
   it('relays digits, and hangs up both legs on #', async () => {
-    const end = await FarEnd.with(await load());
+    const end = await FarEnd.with(surveying);
     const { invite } = await established(end);
     await end.sendBack(invite, 'INFO', { body: 'Signal=1' });
     end.request('INFO');
