@@ -32,9 +32,7 @@ export class JitterBuffer {
     if (samples.length > capacity) return false;
     let offset = (timestamp - this.#timestamp) | 0;
     const isNewStream = ssrc !== this.#ssrc || Math.abs(offset) > 2 * capacity;
-    // A sender that suppresses silence has skipped the time for which the buffer has already waited.
-    const hasPaused = this.#depth === 0 && this.#waited > 0 && offset > frameSamples;
-    if (isNewStream || hasPaused) {
+    if (isNewStream || this.#hasSkipped(offset)) {
       this.#ssrc = ssrc;
       this.#isFilling = this.#depth === 0;
       offset = this.#depth;
@@ -68,6 +66,15 @@ export class JitterBuffer {
     if (this.#depthMin > spareSamples) this.#advance(frameSamples);
     this.#frames = 0;
     this.#depthMin = Infinity;
+  }
+
+  /**
+   * A sender that suppresses silence skips the time for which the buffer has already waited. Some senders also set their
+   * clock back, which is told from a late packet by the longer wait.
+   */
+  #hasSkipped(offset: number): boolean {
+    if (this.#depth > 0) return false;
+    return offset < 0 ? this.#waited > spareSamples : offset > frameSamples && this.#waited > 0;
   }
 
   #advance(count: number): void {
