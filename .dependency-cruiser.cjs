@@ -19,7 +19,7 @@ const pure = layers.slice(0, layers.indexOf('host'));
 /** For each folder below `host/io/`: the protocols and the other `io/` folders that it may import. */
 const adapters = {
   accept: [],
-  application: ['protocol/sip', 'protocol/http', 'host/io/upstream-http'],
+  application: ['protocol/sip', 'protocol/http', 'protocol/ring', 'host/io/upstream-http'],
   discovery: ['protocol/gossip', 'protocol/ring', 'host/io/dns'],
   dns: ['protocol/dcr'],
   gossip: ['protocol/gossip', 'host/io/accept'],

@@ -118,7 +118,8 @@ describe('an error that nothing catches', () => {
     for (const name of ['rejection', 'timer', 'emitter'])
       assert.match(log(), new RegExp(`"method":"GET","path":"/${name}","msg":.*${name} failed`));
     await asked(async () => {
-      const { summary } = await (await fetch(`http://${peer.admin}/overview`)).json();
+      const response = await fetch(`http://${peer.admin}/overview`);
+      const { summary } = (await response.json()) as { summary: string };
       return summary.endsWith('module had errors at peer-1 in the last 2 min: 5 uncaught');
     });
     assert.doesNotMatch(log(), /PromiseRejectionHandledWarning/);

@@ -32,17 +32,19 @@ describe('a log line of a module', () => {
   for (const store of ['memory', undefined] as const)
     it(`names the call and the session, with the store ${store ?? 'in a database'}`, async (t) => {
       let keyDigest: string | undefined;
-      const module: CreateApplication = ({ log, report }) => ({
+      const module: CreateApplication = (context) => ({
         async sip(request) {
           if (request.method === 'INFO') await Promise.resolve('sip').then(fail);
           if (request.method !== 'INVITE') return;
           keyDigest = request.session.key;
           request.accept();
           request.session.setAlarm('reminder', Date.now() + 100);
-          setTimeout(() => report(new Error('fault in a timer')), 50);
-          log('info', 'fault in the menu');
+          setTimeout(() => context.report(new Error('fault in a timer')), 50);
+          context.log('info', 'fault in the menu');
         },
-        alarm: (_session, _name, { failures }) => void (failures === 0 && fail('alarm')),
+        alarm(_session, _name, { failures }) {
+          if (failures === 0) fail('alarm');
+        },
         resumed: () => fail('resumed'),
         ended: () => fail('ended'),
       });
@@ -62,12 +64,12 @@ describe('a log line of a module', () => {
     });
 
   it('names the call in the handlers of a bridge', async (t) => {
-    const { cluster, phone, fieldsOf } = await start(t, ({ log }) => ({
+    const { cluster, phone, fieldsOf } = await start(t, (context) => ({
       async sip(request) {
         await request.connect({ uri: 'sip:bob@192.0.2.61', progress: () => fail('progress') });
       },
       intercept: () => fail('intercept'),
-      relayHeaders: (headers) => (log('info', 'fault in relayHeaders'), headers),
+      relayHeaders: (headers) => (context.log('info', 'fault in relayHeaders'), headers),
     }));
     const bob = cluster.phone('sip:bob@192.0.2.61');
     const call = phone.call('sip:bob@example.com', offer);
@@ -80,9 +82,11 @@ describe('a log line of a module', () => {
 
   it('names the call in relaySdp and credentials', async (t) => {
     const { cluster, phone, fieldsOf } = await start(t, () => ({
-      sip: async (request) => void (await request.connect({ uri: 'sip:bob@192.0.2.61' })),
+      async sip(request) {
+        await request.connect({ uri: 'sip:bob@192.0.2.61' });
+      },
       credentials: () => fail('credentials'),
-      relaySdp: async (text) => (text === sdp ? fail('relaySdp') : text),
+      relaySdp: (text) => (text === sdp ? Promise.resolve('relaySdp').then(fail) : text),
     }));
     const bob = cluster.phone('sip:bob@192.0.2.61');
     bob.whenCalled = {
@@ -98,16 +102,16 @@ describe('a log line of a module', () => {
 
   it('names the dialog that report gets, and no call if an alarm has several', async (t) => {
     let first: Dialog | undefined;
-    const module: CreateApplication = ({ report, log }) => ({
+    const module: CreateApplication = (context) => ({
       sip(request) {
         if (request.method !== 'INVITE') return;
         const dialog = request.accept();
         if ((first ??= dialog) === dialog) return;
-        report(new Error('fault in the mixer'), first);
-        report(new Error('fault in the argument'), 7 as never);
+        context.report(new Error('fault in the mixer'), first);
+        context.report(new Error('fault in the argument'), 7 as never);
         request.session.setAlarm('reminder', Date.now() + 100);
       },
-      alarm: () => log('warn', 'fault in alarm'),
+      alarm: () => context.log('warn', 'fault in alarm'),
     });
     const { cluster, phone, fieldsOf } = await start(t, module, { rules });
     for (let calls = 0; calls < 2; calls++) {
@@ -139,12 +143,12 @@ describe('a log line of a module', () => {
   });
 
   it('names the request that has opened a WebSocket', async (t) => {
-    const { cluster, fieldsOf } = await start(t, ({ log }) => ({
+    const { cluster, fieldsOf } = await start(t, (context) => ({
       http: () => ({
         status: 101,
         webSocket: (socket) =>
           socket.onMessage(() => {
-            log('info', 'fault in a message');
+            context.log('info', 'fault in a message');
             fail('a listener');
           }),
       }),
@@ -155,7 +159,10 @@ describe('a log line of a module', () => {
   });
 
   it('names nothing outside the handlers', async (t) => {
-    const { fieldsOf } = await start(t, ({ log }) => (log('info', 'fault in the start'), {}));
+    const { fieldsOf } = await start(
+      t,
+      (context) => (context.log('info', 'fault in the start'), {}),
+    );
     assert.deepEqual(fieldsOf('the start'), {});
   });
 });

@@ -22,9 +22,9 @@ describe('the monotonic clocks of a simulated module', () => {
     const fetch = (): Response =>
       Response.json([Date.now(), msOf(hrtime((since ??= hrtime()))), ...readings()]);
     const cluster = await simulate(() => ({ fetch }), { peers: 1 });
-    const before = await (await cluster.fetch('/')).json();
+    const before = (await (await cluster.fetch('/')).json()) as number[];
     await cluster.run(60_500);
-    const after = await (await cluster.fetch('/')).json();
+    const after = (await (await cluster.fetch('/')).json()) as number[];
     const [dateMs, ...others] = after.map((ms, at) => ms - before[at]);
     for (const ms of others) assert.ok(Math.abs(ms - dateMs) < 1.01, `${ms} and ${dateMs}`);
   });
@@ -32,7 +32,7 @@ describe('the monotonic clocks of a simulated module', () => {
   it('do not run backwards between two runs, or from one cluster to the next', async () => {
     const seen = [readings()];
     for (let round = 0; round < 2; round++) {
-      const resumed = Promise.withResolvers<void>();
+      const resumed: PromiseWithResolvers<void> = Promise.withResolvers();
       const cluster = await simulate(
         () => {
           seen.push(readings());

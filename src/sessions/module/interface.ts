@@ -268,9 +268,12 @@ export interface Session {
   readonly dialogs: readonly Dialog[];
   /**
    * Returns a new copy of the value stored under `name`, or undefined if there is none. Changing the copy does not
-   * change the session: call `set` to store it. The type parameter is not checked.
+   * change the session: call `set` to store it.
    */
-  get<Value = unknown>(name: string): Value | undefined;
+  get(name: string): unknown;
+  /** Returns the same copy as the given type, which is not checked. */
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The parameter saves the caller an assertion.
+  get<Value>(name: string): Value | undefined;
   /**
    * Stores a JSON-serialisable value under `name`. Passing undefined deletes the entry. The call has no effect if
    * another instance has taken over the session, and the client of the running request then gets an error.

@@ -24,11 +24,21 @@ const kinds: Readonly<Record<Name, Kind>> = {
 /** One other letter turns a name of this length into an ordinary word, as in `step` and `skip`. */
 const shortNameCharactersMax = 4;
 
+/** Returns the warnings about members of an application that will not have the effect that their author expects. */
+export function mistakesIn(application: EmbeddedApplication): string[] {
+  const warnings = misspellingsIn(application);
+  if (application.http === undefined && typeof application.fetch === 'object')
+    warnings.push(
+      'the fetch handler is not a function, so HTTP requests get 404; return { fetch: app.fetch }',
+    );
+  return warnings;
+}
+
 /**
  * Returns a warning for each member of an application that resembles a handler or a setting which the application lacks.
  * All handlers are optional, so neither the compiler nor the peer would otherwise notice the mistake.
  */
-export function misspellingsIn(application: EmbeddedApplication): string[] {
+function misspellingsIn(application: EmbeddedApplication): string[] {
   return Array.from(membersOf(application)).flatMap(([name, kind]) => {
     const known = (Object.keys(kinds) as Name[]).filter((it) => kinds[it] === kind);
     const meant = suggest(name, known) as Name | undefined;

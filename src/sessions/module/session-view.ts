@@ -96,8 +96,8 @@ export class SessionView implements Session {
     return store.hasLeft(this.key) ? [] : sockets.of(this.key);
   }
 
-  get<Value = unknown>(name: string): Value | undefined {
-    return readValue(this.#readable(), name, this.#parts.unixMs()) as Value | undefined;
+  get(name: string): unknown {
+    return readValue(this.#readable(), name, this.#parts.unixMs());
   }
 
   list(prefix = ''): string[] {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { misspellingsIn } from '../../../src/sessions/module/member-names.ts';
+import type { EmbeddedSipRequest } from '../../../src/sessions/module/interface.ts';
+import { mistakesIn } from '../../../src/sessions/module/member-names.ts';
 import { FarEnd, words } from './far-end.ts';
 
 const handler = (): void => undefined;
@@ -10,16 +11,18 @@ describe('a misspelt member of an application', () => {
   it('gets a warning that names the right one', () => {
     const meant = { resume: 'resumed', ende: 'ended', Sip: 'sip', alarms: 'alarm', htpp: 'http' };
     for (const [name, right] of Object.entries(meant))
-      assert.match(misspellingsIn(withHandlers(name)).join(), RegExp(`"${name}".*to "${right}"$`));
-    assert.match(misspellingsIn({ probeInterval: 1 } as never).join(), /"probeIntervalMs"/);
+      assert.match(mistakesIn(withHandlers(name)).join(), RegExp(`"${name}".*to "${right}"$`));
+    assert.match(mistakesIn({ probeInterval: 1 } as never).join(), /"probeIntervalMs"/);
   });
 
   it('is found in a base class, and the module still starts', async () => {
     class Base {
-      resume(): void {}
+      resume(): void {
+        assert.fail('the peer has called a misspelt handler');
+      }
     }
     class Application extends Base {
-      sip(request): void {
+      sip(request: EmbeddedSipRequest): void {
         request.respond({ status: 200 });
       }
 
@@ -39,6 +42,6 @@ describe('a misspelt member of an application', () => {
       withHandlers('refresh', 'refreshed', 'resume', 'resumed', 'alarms', 'alarm'),
       { alarms: new Map(), resume: true },
     ])
-      assert.deepEqual(misspellingsIn(application), []);
+      assert.deepEqual(mistakesIn(application), []);
   });
 });

@@ -40,7 +40,7 @@ import { loadModule } from './load-module.ts';
 import { logFieldsOf, type LogFields } from './log-fields.ts';
 import { EmbeddedSip } from '../../../sessions/module/embedded-sip.ts';
 import { lateApplication } from '../../../sessions/module/late-application.ts';
-import { misspellingsIn } from '../../../sessions/module/member-names.ts';
+import { mistakesIn } from '../../../sessions/module/member-names.ts';
 import { ModuleErrorLog } from '../../../sessions/module/module-error-log.ts';
 import { ModuleEvents } from '../../../sessions/module/module-events.ts';
 import type {
@@ -300,12 +300,7 @@ export class EmbeddedApplicationHost implements Application {
     const { newTag = randomToken, unixMs = Date.now } = this.#options;
     if (this.#isStopped) return this.#guard(() => application.stop?.());
     this.#application = application;
-    if (application.http === undefined && typeof application.fetch === 'object')
-      log(
-        'warn',
-        'the fetch handler is not a function, so HTTP requests get 404; return { fetch: app.fetch }',
-      );
-    for (const warning of misspellingsIn(application)) log('warn', warning);
+    for (const warning of mistakesIn(application)) log('warn', warning);
     const calls = (this.#calls ??= this.#createCalls(application));
     const dialogs = new DialogRequests(calls, unixMs);
     const [stored, gates] = [this.#stored, this.#gates];

@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
+import { isKeyDigest } from '../../../protocol/ring/index.ts';
 import { clipped } from '../../../observability/diagnostics/logs/line.ts';
 import { shownPath } from '../../../observability/diagnostics/trace/http-trace-buffer.ts';
 import type { Dialog } from '../../../sessions/module/interface.ts';
@@ -25,22 +26,21 @@ export function logFieldsOf(
   sources: LogFieldSources,
 ): LogFields {
   const { callId, session, http } = (about instanceof Visit ? about.subject : about) ?? {};
-  const key = session?.key ?? (about instanceof Visit ? about.key : '');
-  const hasKey = typeof key === 'string' && key !== '';
-  const call =
-    callId ?? (hasKey && !http ? onlyCallOf(sources.dialogsOf(key as KeyDigest)) : undefined);
-  return {
-    ...(typeof call === 'string' && { callId: clipped(call) }),
-    ...(hasKey && { keyDigest: clipped(key) }),
-    ...(http && {
-      method: clipped(http.method),
-      path: clipped(shownPath(http.target, sources.redactPath)),
-    }),
-  };
+  const key = session?.key ?? (about instanceof Visit ? about.key : undefined);
+  const fields = fieldOf('keyDigest', key);
+  if (http === undefined)
+    return { ...fieldOf('callId', callId ?? onlyCallOf(key, sources)), ...fields };
+  const path = shownPath(http.target, sources.redactPath);
+  return { ...fields, ...fieldOf('method', http.method), ...fieldOf('path', path) };
+}
+
+function fieldOf(name: keyof LogFields, value: unknown): LogFields {
+  return typeof value === 'string' && value !== '' ? { [name]: clipped(value) } : {};
 }
 
 /** `alarm` and `resumed` get only a session. If that has one call or one bridge, the Call-ID is what an operator searches for. */
-function onlyCallOf(dialogs: readonly Dialog[]): string | undefined {
-  const [first, ...others] = dialogs.filter(({ method }) => method === 'INVITE');
+function onlyCallOf(key: unknown, { dialogsOf }: LogFieldSources): string | undefined {
+  if (typeof key !== 'string' || !isKeyDigest(key)) return undefined;
+  const [first, ...others] = dialogsOf(key).filter(({ method }) => method === 'INVITE');
   return others.every((other) => other === first!.partner) ? first?.callId : undefined;
 }

@@ -141,7 +141,7 @@ export class StoredDialogs implements SessionOwner {
     const { store, stored, unixMs } = this.#options;
     const entries = store.hasLeft(key) ? undefined : (stored?.for(key) ?? store).find(key);
     return {
-      get: <Value>(name: string) => readValue(entries, name, unixMs()) as Value | undefined,
+      get: (name: string) => readValue(entries, name, unixMs()),
       hasValues: () => hasValues(entries, unixMs()),
     };
   }

@@ -111,8 +111,8 @@ export class CookieSession implements KeyedSession {
     return this.#checked().webSockets;
   }
 
-  get<Value = unknown>(name: string): Value | undefined {
-    return this.#checked().get<Value>(name);
+  get(name: string): unknown {
+    return this.#checked().get(name);
   }
 
   list(prefix?: string): string[] {

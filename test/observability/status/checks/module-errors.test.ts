@@ -26,10 +26,10 @@ describe("the check of a module's errors", () => {
     second.counters.count('application_http', 'handler-error');
     third.counters.count('module_alarms', 'handler-error');
     third.counters.count('module_errors', 'reported');
-    const [{ severity, text, advice }] = problemsOf(...peers);
+    const { severity, text, advice = '' } = problemsOf(...peers).at(0)!;
     assert.equal(severity, 'warning');
     assert.match(text, /errors at p2(,| and) p3 in the last 2 min: 4 thrown, 1 reported$/);
-    assert.match(advice!, /"the application failed" and "the application reported"/);
+    assert.match(advice, /"the application failed" and "the application reported"/);
     for (const { recorder } of peers) recorder.sample!(overviewLimits.longWindowMs + 1);
     assert.deepEqual(problemsOf(...peers), []);
   });
