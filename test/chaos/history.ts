@@ -37,6 +37,8 @@ export interface History {
     readonly hasResumed: boolean;
     /** If this is set, only web requests begin after this time, and no call lasts. Any drain can then end under load. */
     readonly sipUntilMs?: number;
+    /** Whether a transfer uses `context.call` and `dialog.join` in place of `dialog.connect`. */
+    readonly hasJoins?: boolean;
     /** Whether two web clients without a routing key append to the lists of their cookies. */
     readonly hasVisitors?: boolean;
     /** Whether some routing keys share their digest. The row must have a named pool. */

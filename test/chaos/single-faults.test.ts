@@ -6,6 +6,7 @@ import {
   nameOfFault,
   singleFaultHistory,
   singleFaults,
+  withJoins,
   withoutWorker,
 } from './embedded/histories.ts';
 import {
@@ -138,6 +139,9 @@ describe('one fault loses no write and no call of an embedded module', () => {
     singleFaultHistory(4800113), // The write of a resumed primary's alarm loses against a request at its successor.
     singleFaultHistory(5300134), // A former primary replies to a `drop` order with an outdated entry, and stays a replica.
     ...rareSeeds.map(singleFaultHistory).map(withoutWorker),
+    ...seedsBySuite({ full: 6, release: 2 * lineCount })
+      .map(singleFaultHistory)
+      .map(withJoins),
   ]) {
     it(`${nameOfFault(history.faults[0]!)}, ${describeSite(history)}`, async () => {
       const outcome = await outcomeOf(history);

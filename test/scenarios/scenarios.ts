@@ -348,6 +348,35 @@ scenario('transfer', async (rig) => {
     await transfer(rig, transferee);
 });
 
+// The invariants of anchored media expect one call between two parties, so `test/sim/joined-calls.test.ts` covers that case.
+scenario(
+  'join',
+  async (rig) => {
+    for (let count = 0; count < several / 2; count++) {
+      const room = rig.inside();
+      const placed = [rig.dial(rig.caller(), room), rig.dial(rig.caller(), room)];
+      const [one, other] = (await rig.establish(placed)) as [Conversation, Conversation];
+      const join: { status?: number } = {};
+      one.callee.join!(other.callee, (status) => (join.status = status));
+      await rig.until('the calls are joined', () => join.status === 200);
+      const joined = { ...one, callee: other.caller };
+      await untilAudio(rig, [joined], spreadMs);
+      for (const side of ['caller', 'callee'] as const) {
+        await rig.pass(50);
+        await rig.finish('a re-INVITE', [rig.sendInDialog(joined[side], 'INVITE')], 200);
+      }
+      await untilAudio(rig, [joined], 0);
+      await rig.hangUp([joined], count % 2 === 0 ? 'caller' : 'callee');
+    }
+  },
+  { hasSdp: true },
+).without(
+  { instances: 'sidecar' },
+  { instances: 'remote' },
+  { key: 'none' },
+  { media: 'anchored' },
+);
+
 scenario('registration', async (rig) => {
   for (let count = 0; count < several / 2; count++) {
     const binding = await rig.register();

@@ -62,6 +62,10 @@ export function withoutWorker(history: History): History {
   return { ...history, row: rowWithGuests(history.row, false), module };
 }
 
+export function withJoins(history: History): History {
+  return { ...history, module: { ...history.module!, hasJoins: true } };
+}
+
 export function singleFaultHistory(seed: number): History {
   const dice = new Dice(seed, 'history');
   const [kind, msMin, msMax] = singleFaults[seed % singleFaults.length]!;

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type {
   AlarmRun,
+  CallAnswer,
   CreateApplication,
   Dialog,
   EmbeddedApplication,
@@ -78,7 +79,7 @@ interface WebResponse {
 /** Returns a module that keeps a list for each routing key, and bridges calls. */
 export function ledger(
   journal: Entry[],
-  { hasResumed, worker }: NonNullable<History['module']>,
+  { hasResumed, hasJoins, worker }: NonNullable<History['module']>,
   unixMsAt: (instance: string) => number,
 ): CreateApplication {
   return (context) => {
@@ -156,6 +157,25 @@ export function ledger(
       return { status: 200 };
     }
 
+    async function join(caller: Dialog, uri: string): Promise<CallAnswer> {
+      const { session, signal } = caller;
+      caller.set('callee', uri);
+      const answer = await context.call({ uri, session, signal });
+      if (answer.dialog === undefined) return answer;
+      const result = await caller.join(answer.dialog);
+      if (result.status === 200) return answer;
+      void answer.dialog.end();
+      return { ...result, dialog: undefined };
+    }
+
+    /** Hangs up the other call of a join that a failover has interrupted. */
+    function endUnjoined(ended: Dialog): void {
+      const calleeOf = (leg: Dialog): unknown => (leg.isCaller ? leg.get('callee') : leg.remoteUri);
+      if (ended.partner !== undefined || calleeOf(ended) === undefined) return;
+      for (const leg of ended.session.dialogs)
+        if (leg.isCaller !== ended.isCaller && calleeOf(leg) === calleeOf(ended)) void leg.end();
+    }
+
     async function connect(
       request: EmbeddedSipRequest,
       { id, action, beforeMs, callee }: Order,
@@ -165,7 +185,9 @@ export function ledger(
       if (beforeMs > 0) await sleep(beforeMs);
       const accepted = action === 'transfer' ? request.accept() : undefined;
       began(accepted);
-      const { dialog, status } = await (accepted ?? request).connect({ uri: callee! });
+      const { dialog, status } = await (hasJoins && accepted
+        ? join(accepted, callee!)
+        : (accepted ?? request).connect({ uri: callee! }));
       note({ event: 'connected', id, session: request.session.key, details: String(status) });
       began(dialog);
       if (accepted === undefined) began(dialog?.partner);
@@ -185,8 +207,10 @@ export function ledger(
       },
       ...(worker?.handler === 'fetch' ? asFetchHandler(http) : { http }),
       ...(worker?.hasAlarms && { alarm }),
-      ended: ({ id }, end) =>
-        note({ event: 'ended', leg: id, details: `${end.cause} by ${end.by}` }),
+      ended(dialog, end) {
+        note({ event: 'ended', leg: dialog.id, details: `${end.cause} by ${end.by}` });
+        if (hasJoins) endUnjoined(dialog);
+      },
       ...(hasResumed && {
         resumed: (session) =>
           note({

@@ -161,6 +161,11 @@ export class ModuleAgent implements Agent {
         if (dialog.state === 'ended') return;
         leg.agent.#peer.run(() => void leg.handle.end({ headers: this.#pairs() }));
       },
+      join: (other, responded) =>
+        leg.agent.#peer.run(() => {
+          const otherLeg = this.#legs.values().find((it) => it.dialog === other)!;
+          void leg.handle.join(otherLeg.handle).then(({ status }) => responded(status));
+        }),
       send: (method, lines, responded) =>
         leg.agent.#peer.run(() => {
           const headers = this.#pairs(lines);

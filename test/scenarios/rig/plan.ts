@@ -38,6 +38,8 @@ export interface Plan extends Premises {
   module?: CreateApplication;
   /** Whether simulated embedded instances keep their values in a database. */
   hasDatabase?: boolean;
+  /** Whether the simulated user agents send SDP in every row. */
+  hasSdp?: boolean;
   /** If this is set, the simulated servers imitate FreeSWITCH, and call from this port. */
   callingPort?: number;
   /** If this is set, only `trunks` of `config` applies. */

@@ -115,7 +115,7 @@ export class SimulatedDeployment implements Deployment {
       hasDatabase: plan.hasDatabase === true,
       isLoopback: plan.isLoopback,
       engines: plan.engineCount,
-      hasSdp: plan.lostCalls !== 'ignore' || plan.module !== undefined,
+      hasSdp: plan.lostCalls !== 'ignore' || plan.module !== undefined || plan.hasSdp === true,
       workers: plan.workers,
       serverTransport: plan.serverTransport ?? 'UDP',
       ...sharedAddressesOf(plan),

@@ -15,7 +15,12 @@ async function start(application?: EmbeddedApplication) {
   const bob = await calls.establish('bob', ports.bob!);
   const cat = await calls.establish('cat', ports.cat!);
   /** Plays the messages of a successful join. */
-  async function exchange(caller: string, callee: string, before: string[] = [], after: string[] = []) {
+  async function exchange(
+    caller: string,
+    callee: string,
+    before: string[] = [],
+    after: string[] = [],
+  ) {
     await calls.respond([...before, `INVITE ${callee}`], 200, ports[callee]);
     await calls.respond([`INVITE ${caller} ${ports[callee]}`], 200, ports[caller]);
     return calls.expect(`ACK ${caller}`, `ACK ${callee} ${ports[caller]}`, ...after);
@@ -85,15 +90,18 @@ describe('dialog.join', () => {
 
   it('lets only one of two joins go on, and repeats its offers after 491', async () => {
     const { calls, end, ann, bob, cat } = await start();
+    const backOff = async (): Promise<void> => {
+      for (let ms = 0; ms < 2_000 && end.bench.sent.length < 2; ms += 100) await end.advance(100);
+    };
     const first = ann.dialog.join(bob.dialog);
     assert.equal((await bob.dialog.join(ann.dialog)).status, 491);
     assert.equal((await cat.dialog.join(bob.dialog)).status, 491);
     await calls.respond(['INVITE bob'], 491);
-    await end.advance(2_000);
+    await backOff();
     await calls.respond(['ACK bob', 'INVITE bob'], 200, 5000);
     assert.deepEqual(words(await bob.send('UPDATE', { body: sdp(1) })), ['491']);
     await calls.respond(['INVITE ann 5000'], 491);
-    await end.advance(2_000);
+    await backOff();
     await calls.respond(['ACK ann', 'INVITE ann 5000'], 200, 4000);
     assert.equal((await first).status, 200);
   });
@@ -109,7 +117,10 @@ describe('dialog.join', () => {
 });
 
 describe('A join that fails', () => {
-  for (const [status, expected] of [[403, 403], [200, 488]] as const)
+  for (const [status, expected] of [
+    [403, 403],
+    [200, 488],
+  ] as const)
     it(`changes nothing if the other call responds with ${status} and no offer`, async () => {
       const { calls, ann, bob } = await start();
       const result = ann.dialog.join(bob.dialog);
@@ -172,7 +183,7 @@ describe('A join that fails', () => {
           await settled();
         }
         assert.equal((await result).status, 487);
-        assert.deepEqual(ann.dialog.session.dialogs.includes(other.dialog), true);
+        assert.ok(ann.dialog.session.dialogs.includes(other.dialog));
         const toOther = words(sent.filter(({ callId }) => callId === other.dialog.callId));
         assert.deepEqual(toOther, other.partners.length > 0 ? ['INVITE', 'ACK'] : []);
         assert.equal(other.dialog.partner, undefined);

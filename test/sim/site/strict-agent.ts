@@ -95,6 +95,8 @@ export interface Dialog {
   localSdp?: string | undefined;
   remoteSdp?: string;
   hangUp(): void;
+  /** Bridges the call to another one of its session. Only a module can do that. */
+  join?(other: Dialog, responded: Responded): void;
   /** Sends an in-dialog request other than BYE, and acknowledges the 2xx to a re-INVITE. */
   send(method: string, headers: readonly string[], responded: Responded): void;
 }
@@ -491,6 +493,7 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
       );
       if (invite?.status !== 200) return;
       invite.isAcknowledged = true;
+      if (invite.request.body === '' && ack.body !== '') known!.dialog.remoteSdp = ack.body;
       if (known!.dialog.state === 'unacknowledged') known!.dialog.state = 'established';
     }
   }

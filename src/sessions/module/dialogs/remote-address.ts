@@ -20,7 +20,7 @@ export function remoteAddressOf(
   stamper: Stamper,
 ): string | undefined {
   const { user = '', parameters = '' } = readRouteUri(state.routes[0] ?? '') ?? {};
-  if (isCaller) return connectedFrom ?? readAddress(user.split('~')[2] ?? '')?.address;
+  if (isCaller) return connectedFrom ?? readAddress(/!([^~]+)~/.exec(user)?.[1] ?? '')?.address;
   const { callId, remoteTag: tag } = state;
   const token = readFlowToken(user, callId, stamper);
   if (token === undefined) return readFarEnd(parameters, { callId, tag }, stamper)?.source?.address;

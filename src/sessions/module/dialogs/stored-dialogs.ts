@@ -295,7 +295,8 @@ export class StoredDialogs implements SessionOwner {
     const dialog = this.#create(name, key, record);
     const { store, count } = this.#options;
     const held = store.open(key, useOf(dialog));
-    if (held === undefined || !this.#write(held, dialog)) {
+    const write = (): boolean => held !== undefined && this.#write(held, dialog);
+    if (!write() && !(held !== undefined && this.#dropSdps(held) && write())) {
       count('session-full');
       this.expiry.settle(key);
       return undefined;
@@ -315,22 +316,31 @@ export class StoredDialogs implements SessionOwner {
 
   /** Stores a dialog's record, without the remote SDP if that has no room. Returns false if the rest has none either. */
   #write(held: HeldSession, dialog: StoredDialog): boolean {
-    const { id, record } = dialog;
-    const store = (text: string): boolean =>
-      hasRoom(() => held.set(prefixes.dialog + id, text, useOf(dialog)));
+    const { record } = dialog;
     const text = JSON.stringify(record);
-    if (record.remoteSdp === undefined) return store(text);
+    if (record.remoteSdp === undefined) return storeRecord(held, dialog, text);
     let sdpCharacters = record.remoteSdp.length;
     for (const other of this.#dialogsOf(held))
       if (other !== dialog) sdpCharacters += other.storedSdpCharacters;
     const isStored =
       sdpCharacters <= applicationLimits.replicatedSdpCharactersMax &&
       text.length <= sessionLimits.textCharactersMax &&
-      store(text);
-    dialog.storedSdpCharacters = isStored ? record.remoteSdp.length : 0;
-    if (isStored) return true;
+      storeRecord(held, dialog, text);
+    if (isStored) dialog.storedSdpCharacters = record.remoteSdp.length;
+    return isStored || this.#writeWithoutSdp(held, dialog);
+  }
+
+  #writeWithoutSdp(held: HeldSession, dialog: StoredDialog): boolean {
     this.#options.count('sdp-not-replicated');
-    return store(JSON.stringify({ ...record, remoteSdp: undefined }));
+    dialog.storedSdpCharacters = 0;
+    return storeRecord(held, dialog, JSON.stringify({ ...dialog.record, remoteSdp: undefined }));
+  }
+
+  /** Makes room for a new dialog, which matters more than the replicated SDP of the others. Returns false if there is none. */
+  #dropSdps(held: HeldSession): boolean {
+    const dialogs = this.#dialogsOf(held).filter((it) => it.storedSdpCharacters > 0);
+    for (const dialog of dialogs) this.#writeWithoutSdp(held, dialog);
+    return dialogs.length > 0;
   }
 
   /** Records the result of an offer or answer. A repetition of the present SDP causes no write. */
@@ -675,6 +685,10 @@ export class StoredDialogs implements SessionOwner {
 
 export function nameOf({ callId, localTag, remoteTag }: DialogState): string {
   return dialogName(callId, localTag, remoteTag);
+}
+
+function storeRecord(held: HeldSession, dialog: StoredDialog, text: string): boolean {
+  return hasRoom(() => held.set(prefixes.dialog + dialog.id, text, useOf(dialog)));
 }
 
 /** A subscription is no call, so a full instance rejects a new one. */
