@@ -123,7 +123,7 @@ export class Carriers {
   }
 
   #create(key: string, trunk: Trunk, gateways: readonly string[]): void {
-    const { clock, network, random } = this.#environment!;
+    const { clock, network, audio, random } = this.#environment!;
     const port = firstPort + this.#carriers.size;
     const source = this.#sourceOf(trunk, gateways);
     const address = `${source}:${port}`;
@@ -152,7 +152,7 @@ export class Carriers {
     };
     const domain = trunk.domain ?? gateways[0] ?? formatHostPort(source, port);
     const uri = `sip:${trunk.name}@${domain}`;
-    const phone = new SimulatedPhone(uri, this.#time, create, this.#isDefaultProbe);
+    const phone = new SimulatedPhone(uri, this.#time, create, this.#isDefaultProbe, audio);
     phone.credentials = asText(trunk.accept);
     this.#carriers.set(key, { phone, host: host! });
   }

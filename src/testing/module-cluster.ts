@@ -19,6 +19,7 @@ import type {
   ClusterOptions,
   LogLine,
   Phone,
+  WebSocketHandler,
 } from './interface.ts';
 import { hostModule, type HostedModule } from './module-host.ts';
 import { SimulatedPhone, type ProbeFilter } from './phone.ts';
@@ -159,7 +160,7 @@ export class ModuleCluster implements Cluster {
   phone(uri: string): Phone {
     const { host, port = '5060' } = parseUri(uri) ?? {};
     if (host === undefined) throw new TypeError(`${uri} is not a valid SIP URI for a phone`);
-    const { network } = this.#cluster;
+    const { network, audio } = this.#cluster;
     const address = `${host}:${port}`;
     network.attachDistributor(address, (_from, bytes) => {
       const [, called = ''] = bytes.toString('latin1', 0, 1_024).split(' ', 2);
@@ -175,7 +176,7 @@ export class ModuleCluster implements Cluster {
       this.#agents.set(`${userOf(uri)} ${address}`, agent);
       return agent;
     };
-    return new SimulatedPhone(uri, this.#time, create, this.#isDefaultProbe);
+    return new SimulatedPhone(uri, this.#time, create, this.#isDefaultProbe, audio);
   }
 
   trunk(name: string, gateway?: string): Phone {
@@ -188,6 +189,10 @@ export class ModuleCluster implements Cluster {
 
   async webSocket(path: string, request?: Pick<RequestInit, 'headers'>): Promise<BrowserSocket> {
     return this.#browser.webSocket(path, request);
+  }
+
+  webSocketServer(url: string | URL, handler: WebSocketHandler): void {
+    this.#cluster.audio.servers.add(url, handler);
   }
 
   browser({ address }: { readonly address?: string } = {}): Browser {

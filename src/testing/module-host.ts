@@ -2,10 +2,12 @@ import {
   EmbeddedApplicationHost,
   type EmbeddedApplicationHostOptions,
 } from '../host/io/application/embedded.ts';
+import { audioPortsOf } from '../host/config/sections/audio.ts';
 import { idleMsIn } from '../host/core/assembly/sessions.ts';
 import { pathRedactor } from '../proxy/http-proxy/issuers/id-rules.ts';
 import type { CreateApplication } from '../sessions/module/interface.ts';
 import type { ReplicatedStore } from '../sessions/replication/index.ts';
+import { simulateEngines } from './audio/engines.ts';
 import type { ConfigKeys } from './configs.ts';
 import { replaceTimers } from './module-timers.ts';
 import type { Hosted, SimulatedPeer } from './peer.ts';
@@ -47,6 +49,9 @@ export function hostModule(
         .toString(16)
         .padStart(8, '0');
     const address = peer.address.slice(0, peer.address.lastIndexOf(':'));
+    const { application } = core.config;
+    const ports = audioPortsOf(application.kind === 'embedded' ? application.audio : undefined);
+    const stopEngines = simulateEngines(peer, peer.environment.audio);
     const host = new EmbeddedApplicationHost({
       instance: name,
       pool: core.config.pool,
@@ -54,7 +59,7 @@ export function hostModule(
       counters,
       sessions,
       durable: core.database && { database: core.database, places: core.sessions! },
-      audio: { address, listenAddress: address, portMin: 22_000, portMax: 25_999 },
+      audio: { address, listenAddress: address, ...ports },
       idleMs: idleMsIn(core.config),
       listSessions: (prefix) => core.catalog!.names(prefix),
       stamper: core.stamper,
@@ -87,6 +92,7 @@ export function hostModule(
       stop: (isSudden) => {
         web.close();
         if (!isSudden) void host.stop();
+        stopEngines();
       },
     };
   };

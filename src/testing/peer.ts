@@ -15,6 +15,7 @@ import { KeyDeriver } from '../cluster/routing/routing-key.ts';
 import { buildResponse, parseSipMessage, type TransactionMemory } from '../protocol/sip/index.ts';
 import type { ListenerNames } from '../proxy/sip-proxy/arrival.ts';
 import { isApplicationFlow } from '../proxy/sip-proxy/flows/flow-id.ts';
+import type { AudioNetwork } from './audio/network.ts';
 import { originMs, type Clock } from './clock.ts';
 import type { SimulatedDatabase } from './database.ts';
 import type { LinkEnd, SimulatedLinks } from './links.ts';
@@ -29,6 +30,7 @@ export interface Environment {
   readonly clock: Clock;
   readonly trace: Trace;
   readonly network: Network;
+  readonly audio: AudioNetwork;
   readonly links: SimulatedLinks;
   readonly membership: SimulatedMembership;
   readonly random: () => number;

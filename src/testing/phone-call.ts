@@ -1,10 +1,21 @@
 /** Implements the public `Call` of `sailring/testing` for both ends of a call. */
 import type { Content } from '../sessions/module/interface.ts';
 import type { SipMessage } from '../protocol/sip/index.ts';
+import type { Sound } from '../audio/interface.ts';
+import { Handset } from './audio/handset.ts';
+import type { PhoneRtp } from './audio/phone-rtp.ts';
 import type { Dialog } from './call-agent.ts';
 import type { OutgoingCall } from './call.ts';
 import type { IncomingCall } from './incoming-call.ts';
-import type { Call, PhoneRequest, PhoneResponse, ReceivedResponse } from './interface.ts';
+import type {
+  Call,
+  HearOptions,
+  PhoneRequest,
+  PhoneResponse,
+  ReceivedResponse,
+  SayOptions,
+  WholeSound,
+} from './interface.ts';
 import {
   finalResponse,
   receivedResponse,
@@ -20,6 +31,10 @@ import type { VirtualTime } from './virtual-time.ts';
 export interface Line {
   readonly agent: UserAgent;
   readonly time: VirtualTime;
+  /** The SDP of a call without RTP. */
+  readonly fixedSdp: string;
+  /** Returns undefined if the module does not use the audio library. */
+  rtpOf(callId: string): PhoneRtp | undefined;
   requestsOf(callId: string): readonly SipMessage[];
   /** Lets a silent phone send its responses to this request. */
   stopIgnoring(request: SipMessage): void;
@@ -32,11 +47,19 @@ abstract class PhoneCall<End extends OutgoingCall | IncomingCall> {
   readonly callId: string;
   protected readonly line: Line;
   protected readonly end: End;
+  readonly #handset: Handset;
 
   constructor(line: Line, end: End) {
     this.callId = end.callId;
     this.line = line;
     this.end = end;
+    this.#handset = new Handset({
+      time: line.time,
+      call: this,
+      rtp: () => line.rtpOf(end.callId),
+      isOver: () => line.agent.isOver(end.callId),
+      nowMs: line.agent.options.clock.now,
+    });
   }
 
   abstract readonly response: ReceivedResponse | undefined;
@@ -71,6 +94,47 @@ abstract class PhoneCall<End extends OutgoingCall | IncomingCall> {
     if (isHangUp) this.end.state = 'ending';
     const response = await finalResponse(time, (answered) => agent.sendIn(dialog, parts, answered));
     if (isHangUp) this.end.state = 'ended';
+    return response;
+  }
+
+  get heard(): Int16Array {
+    return this.#handset.heard;
+  }
+
+  async press(keys: string, { via = 'rtp' }: Parameters<Call['press']>[1] = {}): Promise<void> {
+    await this.#handset.press(keys, via);
+  }
+
+  async say(sound: Sound, options: SayOptions = {}): Promise<void> {
+    await this.#handset.say(sound, options);
+  }
+
+  async hear(sound: WholeSound, options: HearOptions = {}): Promise<void> {
+    await this.#handset.hear(sound, options);
+  }
+
+  hasHeard(...args: Parameters<Call['hasHeard']>): boolean {
+    return this.#handset.hasHeard(...args);
+  }
+
+  async hold(): Promise<ReceivedResponse> {
+    return this.#offer(true);
+  }
+
+  async resume(): Promise<ReceivedResponse> {
+    return this.#offer(false);
+  }
+
+  async #offer(isHolding: boolean): Promise<ReceivedResponse> {
+    const sdp = this.line.rtpOf(this.callId)?.sdp;
+    if (sdp === undefined) {
+      const body = this.line.fixedSdp + (isHolding ? 'a=sendonly\r\n' : '');
+      return this.send({ method: 'INVITE', body });
+    }
+    const wasHolding = sdp.isHolding;
+    sdp.isHolding = isHolding;
+    const response = await this.send({ method: 'INVITE' });
+    if (response.status >= 300) sdp.isHolding = wasHolding;
     return response;
   }
 }

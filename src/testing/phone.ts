@@ -1,5 +1,7 @@
 import type { Content } from '../sessions/module/interface.ts';
 import { parseUri, type ResponseParts, type SipMessage } from '../protocol/sip/index.ts';
+import type { AudioNetwork } from './audio/network.ts';
+import { PhoneRtp } from './audio/phone-rtp.ts';
 import { withDefaults, type Field } from './header-line.ts';
 import type { Behaviour } from './incoming-call.ts';
 import type { Call, Phone, ReceivedResponse } from './interface.ts';
@@ -11,7 +13,7 @@ import type { VirtualTime } from './virtual-time.ts';
 /** The time that a phone takes to send the response in `whenCalled`. */
 const responseDelayMs = 20;
 
-/** The SDP that all simulated phones send. */
+/** The SDP that all simulated phones send, unless the module uses the audio library. */
 export const phoneMedia: string = [
   'v=0',
   'o=- 1 1 IN IP4 198.51.100.1',
@@ -37,17 +39,27 @@ export class SimulatedPhone implements Phone {
   /** The branches of the requests that the phone ignores. */
   readonly #ignored = new Set<string>();
   readonly #calls = new WeakMap<object, Call>();
+  readonly #audio: AudioNetwork | undefined;
+  /** The RTP ports by Call-ID. */
+  readonly #ports = new Map<string, PhoneRtp>();
 
   constructor(
     uri: string,
     time: VirtualTime,
     create: (options: Partial<UserAgentOptions>) => UserAgent,
     isDefaultProbe: ProbeFilter = () => false,
+    audio?: AudioNetwork,
   ) {
     this.uri = uri;
+    this.#audio = audio;
     const agent = create({
       uri,
-      media: phoneMedia,
+      media: (callId, received) => this.#rtpOf(callId)?.sdp.describe(received) ?? phoneMedia,
+      tap: (message, isSent) => {
+        const { callId, cseqMethod } = message;
+        const rtp = cseqMethod === 'INVITE' ? this.#rtpOf(callId) : this.#ports.get(callId);
+        rtp?.follow(message, isSent);
+      },
       behaviour: (request) => this.#behaviour(request),
       reply: (request) => this.#reply(request),
       observe: (request) => this.#observe(request),
@@ -60,6 +72,8 @@ export class SimulatedPhone implements Phone {
     this.#line = {
       agent,
       time,
+      fixedSdp: phoneMedia,
+      rtpOf: (callId) => this.#rtpOf(callId),
       requestsOf: (callId) => [...this.#received.values()].filter((each) => each.callId === callId),
       stopIgnoring: (request) => this.#ignored.delete(branchOf(request)),
     };
@@ -105,6 +119,16 @@ export class SimulatedPhone implements Phone {
 
   unplug(): void {
     this.#line.agent.stop();
+  }
+
+  #rtpOf(callId: string): PhoneRtp | undefined {
+    const audio = this.#audio;
+    if (audio?.isUsed !== true) return undefined;
+    return this.#ports.getOrInsertComputed(callId, () => {
+      const { agent } = this.#line;
+      const host = agent.options.address.replace(/:\d+$/u, '');
+      return new PhoneRtp(audio, host, () => agent.isOver(callId));
+    });
   }
 
   #observe(request: SipMessage): void {

@@ -6,6 +6,7 @@ import { peerLimits } from '../host/core/limits.ts';
 import type { Rules } from '../protocol/dcr/index.ts';
 import { TransactionMemory } from '../protocol/sip/index.ts';
 import { seededRandom } from './seeded-random.ts';
+import { AudioNetwork } from './audio/network.ts';
 import { Clock } from './clock.ts';
 import { configsOf, publicAddress, type ConfigKeys } from './configs.ts';
 import { SimulatedDatabase } from './database.ts';
@@ -69,6 +70,7 @@ export class SimulatedCluster<Application> {
   readonly trace: Trace = new Trace(() => this.clock.nowMs);
   readonly random: () => number;
   readonly network: Network;
+  readonly audio: AudioNetwork;
   readonly database: SimulatedDatabase | undefined;
   readonly peers: Map<string, SimulatedPeer<Application>> = new Map<
     string,
@@ -94,6 +96,7 @@ export class SimulatedCluster<Application> {
     const { clock, trace } = this;
     const random = (this.random = seededRandom(options.seed));
     this.network = new Network({ clock, trace, random, weather: options.weather ?? fairWeather });
+    this.audio = new AudioNetwork(clock, options.seed);
     this.#links = new SimulatedLinks({ clock, trace, random });
     this.#links.isDirectoryDown = options.isDirectoryDown ?? false;
     this.#membership = new SimulatedMembership({
@@ -111,6 +114,7 @@ export class SimulatedCluster<Application> {
       random,
       clocksAheadMs: new Map(),
       network: this.network,
+      audio: this.audio,
       links: this.#links,
       membership: this.#membership,
       countsRequests: options.countsRequests,

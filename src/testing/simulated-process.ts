@@ -8,6 +8,10 @@ export function isInProcess(): boolean {
   return running.getStore() !== undefined;
 }
 
+export function currentProcess(): SimulatedProcess | undefined {
+  return running.getStore();
+}
+
 export function outsideProcesses(action: () => void): void {
   running.exit(action);
 }

@@ -39,8 +39,13 @@ export interface UserAgentOptions {
   readonly address: string;
   /** The URI in its From header. Default: its name at example.com. */
   readonly uri?: string;
-  /** The SDP body that the user agent sends in offers and answers. By default its messages have no body. */
-  readonly media?: string;
+  /**
+   * The SDP body that the user agent sends in offers and answers, or the function that writes it for a call and for the body
+   * to which it responds. By default its messages have no body.
+   */
+  readonly media?: string | ((callId: string, received?: Uint8Array) => string);
+  /** Called for each message that is sent or received, including retransmissions. */
+  readonly tap?: (message: SipMessage, isSent: boolean) => void;
   /** Chooses the reaction to an out-of-dialog request. By default the user part of the Request-URI selects it. */
   readonly behaviour?: (request: SipMessage) => Behaviour;
   /** Returns a response that replaces the default one, for any request but an initial INVITE, an ACK and a CANCEL. */
@@ -132,6 +137,7 @@ export class UserAgent implements Host, CallAgent {
    * creates the dialog.
    */
   readonly #subscriptions = new Set<string>();
+  readonly #requests = new WeakMap<ServerTransaction, SipMessage>();
   readonly #callIdOf = new Map<ServerTransaction, string>();
   /** The latest INVITE that this user agent has sent, by Call-ID. */
   readonly #invites = new Map<string, ClientTransaction>();
@@ -252,11 +258,22 @@ export class UserAgent implements Host, CallAgent {
 
   /** Builds the ACK for a 2xx. If the 2xx carries the offer, the ACK carries the answer (RFC 3261 section 13.2.1). */
   acknowledgement(dialog: DialogState, invite: RequestParts, response: SipMessage): RequestParts {
-    const { media } = this.options;
     const { parts } = requestIn({ ...dialog, sequence: response.cseqNumber }, 'ACK');
     const isOffered = !invite.body?.length && response.body.length > 0;
-    if (!isOffered || media === undefined) return this.addressed(parts);
-    return this.addressed({ ...parts, headers: [sdpField], body: Buffer.from(media) });
+    const body = isOffered ? this.#sdpOf(dialog.callId, response.body) : undefined;
+    return this.addressed(body === undefined ? parts : { ...parts, headers: [sdpField], body });
+  }
+
+  #sdpOf(callId: string, received?: Uint8Array): Buffer | undefined {
+    const { media } = this.options;
+    if (media === undefined) return undefined;
+    return Buffer.from(typeof media === 'string' ? media : media(callId, received));
+  }
+
+  /** Returns whether a call has ended for this user agent, as caller or as callee. */
+  isOver(callId: string): boolean {
+    const { state = 'calling' } = this.#calls.get(callId) ?? this.incoming.get(callId) ?? {};
+    return this.#isStopped || !['calling', 'ringing', 'established'].includes(state);
   }
 
   /** Answers a ringing call. */
@@ -284,6 +301,7 @@ export class UserAgent implements Host, CallAgent {
     const parsed = parseSipMessage(bytes);
     if (!parsed.ok) throw new Error(`${this.options.name} got no SIP message: ${parsed.fault}`);
     const { message } = parsed;
+    this.options.tap?.(message, false);
     if (message.isRequest) {
       this.options.observe?.(message);
       return this.#handle({ kind: 'request', message });
@@ -356,14 +374,14 @@ export class UserAgent implements Host, CallAgent {
    * `parts` has none. From and To in `parts.headers` replace the addresses of an out-of-dialog request.
    */
   addressed(parts: Omit<RequestParts, 'sentBy' | 'branch'>): RequestParts {
-    const { media } = this.options;
     const { headers = [] } = parts;
     const own: Field[] = contactMethods.has(parts.method) ? [['Contact', this.contact]] : [];
-    const isOffer = parts.method === 'INVITE' && media !== undefined && parts.body === undefined;
-    if (isOffer) own.push(sdpField);
+    const isOffer = parts.method === 'INVITE' && parts.body === undefined;
+    const body = isOffer ? this.#sdpOf(parts.callId) : undefined;
+    if (body !== undefined) own.push(sdpField);
     return {
       ...parts,
-      ...(isOffer ? { body: Buffer.from(media) } : {}),
+      ...(body && { body }),
       ...addressesOf(parts),
       sentBy: `${this.options.address};rport`,
       branch: this.newName('z9hG4bK'),
@@ -425,7 +443,10 @@ export class UserAgent implements Host, CallAgent {
   }
 
   #sendRequest(bytes: Buffer, to: string): void {
-    if (!this.#isStopped) this.options.sendRequest(bytes, to);
+    if (this.#isStopped) return;
+    const parsed = this.options.tap && parseSipMessage(bytes);
+    if (parsed?.ok === true) this.options.tap?.(parsed.message, true);
+    this.options.sendRequest(bytes, to);
   }
 
   // --- server
@@ -460,6 +481,7 @@ export class UserAgent implements Host, CallAgent {
     const parsed = parseSipMessage(bytes);
     if (!parsed.ok) throw new Error(`${this.options.name} wrote no SIP message: ${parsed.fault}`);
     if (this.options.discards?.(parsed.message) === true) return;
+    this.options.tap?.(parsed.message, true);
     this.options.sendResponse(bytes, viaAddressOf(parsed.message));
   }
 
@@ -480,6 +502,7 @@ export class UserAgent implements Host, CallAgent {
 
   #onRequest(request: SipMessage, transaction: ServerTransaction | undefined): void {
     if (transaction === undefined) return; // An ACK has no transaction.
+    this.#requests.set(transaction, request);
     const { method, callId, toTag } = request;
     const isUnlisted = this.options.isUnlisted?.(request) === true;
     if (method !== 'INVITE' && method !== 'BYE' && !isUnlisted) this.received.push(request);
@@ -557,14 +580,15 @@ export class UserAgent implements Host, CallAgent {
    */
   respond(transaction: ServerTransaction, parts: ResponseParts, isOfCall = false): void {
     if (!transaction.isUnanswered || this.#isStopped) return;
-    const { media } = this.options;
-    const isAnswer = isOfCall && parts.status >= 200 && media !== undefined && !parts.body;
+    const request = this.#requests.get(transaction)!;
+    const isAnswer = isOfCall && parts.status >= 200 && !parts.body;
+    const body = isAnswer ? this.#sdpOf(request.callId, request.body) : undefined;
     const own: Field[] = isOfCall ? [['Contact', this.contact]] : [];
-    if (isAnswer) own.push(sdpField);
+    if (body !== undefined) own.push(sdpField);
     const response = {
       ...parts,
       headers: withDefaults(own, parts.headers),
-      ...(isAnswer ? { body: Buffer.from(media) } : {}),
+      ...(body && { body }),
     };
     this.#handle({ kind: 'respond', transaction, response });
   }
