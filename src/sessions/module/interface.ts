@@ -481,7 +481,7 @@ export interface EmbeddedSipRequest {
   /**
    * Responds to an INVITE or SUBSCRIBE with 200 and returns the dialog. From then on the peer stores the dialog and
    * responds to BYE, CANCEL and subscription refreshes itself. If `answer` has no body, an INVITE is answered with
-   * inactive audio.
+   * inactive audio. In a dialog, you can also accept an UPDATE.
    *
    * @throws {TypeError} if the request has another method
    * @throws {RangeError} if a session limit leaves no room for the dialog; the peer has then responded with 503

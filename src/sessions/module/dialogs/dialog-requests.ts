@@ -74,8 +74,12 @@ export class DialogRequests implements RequestActions {
 
   accept(request: IncomingRequest, answer: Content): Dialog {
     const { method, key } = request;
-    if (method !== 'INVITE' && method !== 'SUBSCRIBE') {
-      throw new TypeError(`accept() needs an INVITE or SUBSCRIBE; use respond() for ${method}`);
+    const known = request.dialog && this.#calls.dialogs.find(key, request.dialog.id);
+    const isUpdate = method === 'UPDATE' && known !== undefined;
+    if (method !== 'INVITE' && method !== 'SUBSCRIBE' && !isUpdate) {
+      throw new TypeError(
+        `accept() needs an INVITE, a SUBSCRIBE, or an UPDATE in a dialog; use respond() for ${method}`,
+      );
     }
     request.checkOpen();
     if (request.isDialogUnknown) {
@@ -87,9 +91,17 @@ export class DialogRequests implements RequestActions {
     const { headers = [] } = answer;
     checkFields(headers, responseFields);
     const body = checkedBody(answer.body);
-    const known = request.dialog && this.#calls.dialogs.find(key, request.dialog.id);
-    if (known === undefined) return this.#begin(request, method, { headers, body });
-    const isSilent = method === 'INVITE' && body.length === 0;
+    if (known !== undefined) return this.#acceptIn(known, request, { headers, body });
+    return this.#begin(request, method as Dialog['method'], { headers, body });
+  }
+
+  #acceptIn(
+    known: StoredDialog,
+    request: IncomingRequest,
+    { headers, body }: Acknowledgement,
+  ): Dialog {
+    const { method } = request;
+    const isSilent = isOffer(request) && body.length === 0;
     const media = isSilent ? this.#silence(known, request.message) : { headers: [], body };
     const fields = [...headers, ...media.headers];
     request.hasModuleBody = body.length > 0;

@@ -1,0 +1,217 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { tone, type AudioCall, type TransferOptions } from '../../src/audio/index.ts';
+import { audioLimits } from '../../src/audio/limits.ts';
+import { voiceSite } from './voice-site.ts';
+
+const [low, middle, high] = [tone(400, 600), tone(900, 600), tone(1_700, 600)];
+const looping = async (call: AudioCall) => void (await call.play(low, { loop: true }));
+
+type Site = Awaited<ReturnType<typeof voiceSite>>;
+
+async function crash({ cluster }: Site): Promise<void> {
+  const holder = cluster.holderOf('line');
+  cluster.kill(holder);
+  await cluster.run(3_500);
+}
+
+describe('The audio of a call', () => {
+  for (const store of ['database', 'memory'] as const)
+    for (const fault of ['kill', 'drain', 'standStill'] as const)
+      it(`has one sender after ${fault}, and none after the BYE, with ${store}`, async () => {
+        const { dial, cluster, streams } = await voiceSite(looping, { store });
+        const call = await dial();
+        cluster[fault](cluster.holderOf(call), 6_000);
+        await cluster.run(12_000);
+        assert.deepEqual([call.hasHeard(low, { lastMs: 1_000 }), await streams()], [true, 1]);
+        assert.ok(call.requests.some(({ method }) => method === 'INVITE'));
+        await call.hangUp();
+        assert.equal(await streams(), 0);
+      });
+
+  it('moves while the database is down, and during a hold', async () => {
+    const site = await voiceSite(looping);
+    const call = await site.dial();
+    await call.hold();
+    site.cluster.stopDatabase();
+    await crash(site);
+    await site.cluster.run(5_000);
+    assert.equal(await site.streams(), 0);
+    await call.resume();
+    await site.cluster.run(1_500);
+    assert.equal(call.hasHeard(low, { lastMs: 1_400 }), true);
+  });
+
+  it('is offered again after a rejection, and the call ends if the party never accepts', async (t) => {
+    t.mock.method(console, 'error', () => undefined);
+    for (const rejections of [2, Infinity]) {
+      const site = await voiceSite(looping);
+      const phone = site.cluster.phone('sip:ann@192.0.2.1');
+      let offers = 0;
+      phone.whenRequested = ({ method }) =>
+        method === 'INVITE' && ++offers <= rejections ? { status: 488 } : undefined;
+      const call = phone.call('sip:line@example.com');
+      await site.cluster.run(200);
+      await crash(site);
+      await site.cluster.run(40_000);
+      assert.deepEqual(
+        [offers, call.state, site.count('audio-move-failed')],
+        rejections === 2 ? [3, 'established', 0] : [audioLimits.offerAttemptsMax, 'ended', 1],
+      );
+    }
+  });
+});
+
+describe('After a move', () => {
+  it('finished steps are not repeated, and a loop never gets the result of an earlier round', async () => {
+    const done: string[] = [];
+    const site = await voiceSite(async (call) => {
+      await call.step('greeting', () => done.push('greeting'));
+      for (;;) {
+        const choice = await call.gather('menu', { digits: 1, timeoutMs: 60_000 });
+        await call.wait(1_000);
+        const account = await call.gather('account', { digits: 2, timeoutMs: 60_000 });
+        done.push(`${choice} ${account}`);
+      }
+    });
+    const call = await site.dial();
+    await call.press('1');
+    await site.cluster.run(1_000);
+    await call.press('23');
+    await call.press('4');
+    await crash(site);
+    await site.cluster.run(1_000);
+    await call.press('56');
+    assert.deepEqual(done, ['greeting', '1 23', '4 56']);
+  });
+
+  it('an entry of any length begins again, so that a lost key cannot change it', async () => {
+    const amounts: string[] = [];
+    const site = await voiceSite(async (call) => {
+      amounts.push(await call.gather('amount', { prompt: middle, until: '#' }));
+    });
+    const call = await site.dial();
+    await call.hear(middle);
+    await call.press('12');
+    site.cluster.kill(site.cluster.holderOf(call));
+    await call.press('3');
+    await site.cluster.run(3_300);
+    await call.press('4#');
+    await call.hear(middle);
+    await call.press('1234#');
+    assert.deepEqual(amounts, ['1234']);
+  });
+
+  it('a step that was too large to store runs again, and the others do not', async (t) => {
+    t.mock.method(console, 'error', () => undefined);
+    const runs: string[] = [];
+    const site = await voiceSite(async (call) => {
+      for (const [name, size] of [
+        ['large', 20_000],
+        ['small', 1],
+      ] as const)
+        await call.step(name, () => (runs.push(name), 'x'.repeat(size)));
+      await call.wait();
+    });
+    const call = await site.dial();
+    await crash(site);
+    assert.deepEqual([runs, call.state], [['large', 'small', 'large'], 'established']);
+    assert.match(site.errors()[0]!.message, /Cannot store the step "large"/u);
+  });
+});
+
+describe('A transfer', () => {
+  async function transferring(options: Partial<TransferOptions>) {
+    const statuses: number[] = [];
+    const site = await voiceSite(async (call) => {
+      statuses.push(await call.transfer({ uri: 'sip:desk@192.0.2.2', music: low, ...options }));
+      await call.play(high, { loop: true });
+    });
+    return { ...site, statuses };
+  }
+  const asking: TransferOptions['introduce'] = async (person) =>
+    (await person.gather('accept', { prompt: middle, digits: 1, timeoutMs: 20_000 })) === '1';
+
+  for (const [kind, options] of [
+    ['blind', {}],
+    ['warm', { introduce: () => true }],
+  ] as const)
+    for (const isMoved of [false, true])
+      it(`that is ${kind} takes the peer out of the audio, and a kept caller returns${isMoved ? ' after a crash' : ''}`, async () => {
+        const site = await transferring({ ...options, keep: 'caller' });
+        const call = await site.dial();
+        if (isMoved) await crash(site);
+        await site.cluster.run(500);
+        const [desk] = site.desk.calls;
+        await desk!.say(middle);
+        await call.hear(tone(900, 400));
+        assert.deepEqual([await site.streams(), site.statuses], [0, []]);
+        await desk!.hangUp();
+        await call.hear(high);
+        assert.deepEqual(
+          [site.statuses, site.desk.calls.length, site.cluster.logs],
+          [[200], 1, []],
+        );
+      });
+
+  it('plays music until it fails, and then the dialogue goes on', async () => {
+    const { dial, desk, statuses } = await transferring({ ringMs: 3_000 });
+    desk.whenCalled = 'ring';
+    const call = await dial();
+    await call.hear(low);
+    await call.hear(high);
+    assert.deepEqual([statuses, call.hasHeard(low, { lastMs: 600 })], [[408], false]);
+  });
+
+  for (const refusal of ['a key', 'a hang-up'])
+    it(`is declined by ${refusal} of the person`, async () => {
+      const { dial, desk, statuses, streams } = await transferring({ introduce: asking });
+      const call = await dial();
+      const person = desk.calls[0]!;
+      await person.hear(middle);
+      await (refusal === 'a key' ? person.press('2') : person.hangUp());
+      await call.hear(high);
+      assert.deepEqual([statuses, person.state, await streams()], [[603], 'ended', 1]);
+    });
+
+  for (const whenCalled of ['ring', 'answer'] as const)
+    it(`releases the person's phone, which is set to ${whenCalled}, if the caller hangs up`, async () => {
+      const { dial, desk, cluster, streams, statuses } = await transferring({ introduce: asking });
+      desk.whenCalled = whenCalled;
+      await (await dial()).hangUp();
+      await cluster.run(500);
+      assert.match(desk.calls[0]!.state, /^(?:ended|refused)$/u);
+      assert.deepEqual([await streams(), statuses, cluster.logs], [0, [], []]);
+    });
+
+  it('calls the person again after a crash during the introduction', async () => {
+    const site = await transferring({ introduce: asking });
+    const call = await site.dial();
+    await crash(site);
+    assert.deepEqual(
+      site.desk.calls.map(({ state }) => state),
+      ['ended', 'established'],
+    );
+    const person = site.desk.calls[1]!;
+    await person.press('1');
+    await site.cluster.run(200);
+    await call.say(high);
+    await person.hear(tone(1_700, 400));
+  });
+});
+
+it('A parked call is picked up with join, and its dialogue runs again when it is left alone', async () => {
+  const { dial, streams } = await voiceSite(async (call) => {
+    const parked = call.dialog.session.dialogs.find((it) => it !== call.dialog);
+    if (parked === undefined) await looping(call);
+    else await parked.join(call.dialog, { keep: 'caller' });
+  });
+  const parked = await dial();
+  await parked.hear(low);
+  const agent = await dial();
+  await agent.say(middle);
+  await parked.hear(tone(900, 400));
+  assert.equal(await streams(), 0);
+  await agent.hangUp();
+  await parked.hear(low);
+});
