@@ -701,6 +701,14 @@ export class EmbeddedCalls implements DialogActions {
       acknowledge(dialog, plainAcknowledgement);
       return this.#requests.hangUp(key, { dialog });
     }
+    this.#acknowledgeStored(stored, response, acknowledge);
+  }
+
+  #acknowledgeStored(
+    stored: StoredDialog,
+    response: SipMessage,
+    acknowledge: (dialog: DialogState, content: Acknowledgement) => void,
+  ): void {
     const { state, answer = '' } = stored.record;
     if (answer !== '') return acknowledge(state, withSdp(Buffer.from(answer, 'base64')));
     if (stored.record.joiningAs === 'callee' && carriesSdp(response.body))

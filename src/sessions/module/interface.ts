@@ -351,6 +351,7 @@ export interface Dialog {
    */
   onBridge(listener: () => void): void;
   /** Returns a new copy of the value that {@link Dialog.set} has stored under `name`. The type parameter is not checked. */
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The parameter saves the caller an assertion.
   get<Value = unknown>(name: string): Value | undefined;
   /**
    * Stores a JSON-serialisable value with this dialog, or deletes it if it is undefined. The value is replicated with the

@@ -27,7 +27,7 @@ export interface Party {
   /** The partners that the listener of `onBridge` has seen. */
   readonly partners: (Dialog | undefined)[];
   /** Sends the phone's next request. An ACK belongs to the request before it. */
-  send(method: string, parts?: SipRequestParts, to?: FarEnd): Promise<SipMessage[]>;
+  readonly send: (method: string, parts?: SipRequestParts, to?: FarEnd) => Promise<SipMessage[]>;
 }
 
 /** A module that leaves its requests to the test. All its calls are in one session. */

@@ -274,8 +274,12 @@ describe('The values of a dialog', () => {
     const { dialog } = await calls.establish('ann', 4000);
     const half = 'x'.repeat(applicationLimits.dialogValueCharactersMax / 2);
     dialog.set('a', half);
-    assert.throws(() => dialog.set('b', half), RangeError);
-    assert.throws(() => dialog.set('b', () => 1), TypeError);
+    assert.throws(() => {
+      dialog.set('b', half);
+    }, RangeError);
+    assert.throws(() => {
+      dialog.set('b', () => 1);
+    }, TypeError);
     assert.deepEqual([dialog.get('b'), calls.count('dialog-value-limit')], [undefined, 1]);
   });
 });

@@ -170,7 +170,8 @@ export async function restoreMedia(services: JoinServices, leg: StoredDialog): P
   const partner = services.client.partnerOf(leg);
   if (partner === undefined) {
     services.dialogs.negotiated(leg, { isSilent: true });
-    return leg.bridgeChanged();
+    leg.bridgeChanged();
+    return;
   }
   const [caller, callee] = leg.side === 'caller' ? [leg, partner] : [partner, leg];
   const kept = [caller, callee].filter(({ record }) => record.isKept === true);

@@ -44,7 +44,10 @@ export class DialogEvents {
     const abort = this.#abort;
     this.#bridgeListeners.length = 0;
     this.ackSettled(false);
-    if (abort !== undefined) this.#guard(() => abort.abort(releasedError()));
+    if (abort === undefined) return;
+    this.#guard(() => {
+      abort.abort(releasedError());
+    });
   }
 }
 

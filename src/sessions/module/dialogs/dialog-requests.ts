@@ -335,9 +335,13 @@ export class DialogRequests implements RequestActions {
     }
     const isSilent = dialog.record.isSilent === true || dialog.deferredEnd !== undefined;
     if (!isSilent || (method !== 'INVITE' && method !== 'UPDATE')) return false;
+    return this.#answerSilently(dialog, request);
+  }
+
+  #answerSilently(dialog: StoredDialog, request: IncomingRequest): boolean {
     // An inactive answer must not replace the SDP that the party may just have accepted (RFC 3261 section 14.2).
     if (dialog.isInviting && isOffer(request)) return request.answer({ status: 491 });
-    const needsSdp = method === 'INVITE' || hasSdp(request.message.body.toString());
+    const needsSdp = request.method === 'INVITE' || hasSdp(request.message.body.toString());
     const { headers = [], body } = needsSdp ? this.#silence(dialog, request.message) : {};
     this.#reanswer(dialog, request, headers, body ?? Buffer.alloc(0));
     return true;
@@ -374,17 +378,21 @@ export class DialogRequests implements RequestActions {
 
   inDialog(request: IncomingRequest, response: ResponseParts): ResponseParts {
     const { status, body } = response;
-    const { dialogs, early } = this.#calls;
-    const { message, method } = request;
+    const { dialogs } = this.#calls;
     const dialog = dialogs.find(noDigest, request.dialog?.id ?? '');
-    if (status >= 200 && status < 300 && negotiatesMedia(method)) {
-      if (dialog === undefined) early.negotiated(dialogNameOf(message), sdpIn(message));
-      else dialogs.negotiated(dialog, negotiationOf(request));
-    }
+    if (status >= 200 && status < 300) this.#accepted(request, dialog);
     if (dialog === undefined) return response;
     if (request.method === 'REFER') dialog.transfers?.responded(response);
     if (body === undefined || status >= 300 || !negotiatesMedia(request.method)) return response;
     return { ...response, body: dialogs.outgoingSdp(dialog, body) };
+  }
+
+  /** @param dialog undefined for a request in an early dialog */
+  #accepted(request: IncomingRequest, dialog: StoredDialog | undefined): void {
+    const { message, method } = request;
+    if (!negotiatesMedia(method)) return;
+    if (dialog === undefined) this.#calls.early.negotiated(dialogNameOf(message), sdpIn(message));
+    else this.#calls.dialogs.negotiated(dialog, negotiationOf(request));
   }
 }
 

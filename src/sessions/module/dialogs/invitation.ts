@@ -180,17 +180,29 @@ export class Invitation {
     this.#stopSilenceWatch?.();
     this.#stopSilenceWatch = undefined;
     if (options === undefined || response.status === 100) return;
+    this.#ring(response, options);
+  };
+
+  #ring(response: SipMessage, options: InvitationOptions): void {
     const known = this.#early.get(response.toTag ?? '');
     if (known === undefined && this.#early.size >= applicationLimits.earlyResponsesMax) {
       return options.count('early-response-limit');
     }
     const early = known ?? this.#open(response, options);
     if (early?.receive(response) === false) return;
+    this.#rememberSdp(response);
+    options.progress?.(response, early);
+  }
+
+  #rememberSdp(response: SipMessage): void {
     const sdp = sdpIn(response);
     if (sdp !== undefined && (this.#earlySdps?.size ?? 0) < applicationLimits.earlyResponsesMax)
       (this.#earlySdps ??= new Map()).set(response.toTag ?? '', sdp);
-    options.progress?.(response, early);
-  };
+  }
+
+  #remoteSdp(response: SipMessage, tag: string): string | undefined {
+    return this.#early.get(tag)?.updatedSdp ?? sdpIn(response) ?? this.#earlySdps?.get(tag);
+  }
 
   /** Creates an early dialog, unless the response lacks a To tag or a Contact. */
   #open(
@@ -246,7 +258,7 @@ export class Invitation {
         response: early?.completed(response) ?? response,
         dialog: withCalledUser(dialog, sent.to),
         login: this.#login,
-        remoteSdp: early?.updatedSdp ?? sdpIn(response) ?? this.#earlySdps?.get(tag),
+        remoteSdp: this.#remoteSdp(response, tag),
         acknowledge,
       });
     }

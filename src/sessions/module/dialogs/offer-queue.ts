@@ -68,7 +68,7 @@ export class OfferQueue {
   advance(): void {
     const dialog = this.#dialog;
     const isRemoteOpen = dialog.pendingRequests.some(isOffer);
-    const isOpen = isRemoteOpen || this.#isSending || dialog.isInviting || dialog.isSwitching;
+    const isOpen = isRemoteOpen || this.#isOwnOpen();
     const [next] = this.#waiting;
     this.#limitWait(isRemoteOpen && next !== undefined);
     if (next === undefined) {
@@ -77,6 +77,10 @@ export class OfferQueue {
     else if (isOpen) {
       if (next.offer.isRelayed) this.#giveUp(491);
     } else if (!dialog.isAckPending && !next.isBackingOff) this.#send(next);
+  }
+
+  #isOwnOpen(): boolean {
+    return this.#isSending || this.#dialog.isInviting || this.#dialog.isSwitching;
   }
 
   /** A module may wait for the result of its own offer before it responds to that of the remote party. */

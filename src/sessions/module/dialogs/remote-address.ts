@@ -1,5 +1,10 @@
 import type { Stamper } from '../../../cluster/routing/stamp.ts';
-import { readRouteUri, type SipMessage } from '../../../protocol/sip/index.ts';
+import {
+  readRouteUri,
+  type DialogState,
+  type RouteUri,
+  type SipMessage,
+} from '../../../protocol/sip/index.ts';
 import { readFarEnd } from '../../../proxy/sip-proxy/flows/far-end.ts';
 import { readAddress, readFlowToken } from '../../../proxy/sip-proxy/flows/flow-token.ts';
 import { readSource } from '../../../proxy/sip-proxy/rewrite/source-parameter.ts';
@@ -19,9 +24,17 @@ export function remoteAddressOf(
   { state, isCaller, connectedFrom }: DialogRecord,
   stamper: Stamper,
 ): string | undefined {
-  const { user = '', parameters = '' } = readRouteUri(state.routes[0] ?? '') ?? {};
-  if (isCaller) return connectedFrom ?? readAddress(/!([^~]+)~/.exec(user)?.[1] ?? '')?.address;
-  const { callId, remoteTag: tag } = state;
+  const route = readRouteUri(state.routes[0] ?? '');
+  if (connectedFrom !== undefined || route === undefined) return connectedFrom;
+  if (!isCaller) return signedAddressIn(route, state, stamper);
+  return readAddress(/!([^~]+)~/.exec(route.user)?.[1] ?? '')?.address;
+}
+
+function signedAddressIn(
+  { user, parameters }: RouteUri,
+  { callId, remoteTag: tag }: DialogState,
+  stamper: Stamper,
+): string | undefined {
   const token = readFlowToken(user, callId, stamper);
   if (token === undefined) return readFarEnd(parameters, { callId, tag }, stamper)?.source?.address;
   // The token of a Path is valid in every call, so it may be that of another phone.

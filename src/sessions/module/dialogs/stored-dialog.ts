@@ -324,6 +324,7 @@ export class StoredDialog implements Dialog {
     this.#events?.release();
   }
 
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The parameter saves the caller an assertion.
   get<Value = unknown>(name: string): Value | undefined {
     return dialogValue(this.record.values, name) as Value | undefined;
   }

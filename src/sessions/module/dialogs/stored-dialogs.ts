@@ -612,17 +612,21 @@ export class StoredDialogs implements SessionOwner {
       }
       if (!entry.startsWith(prefixes.dialog) || this.#dialogs.has(name)) continue;
       const record = JSON.parse(held.get(entry)!) as DialogRecord;
-      const dialog = this.#create(name, held.key, skippingNumbers(record));
-      dialog.storedSdpCharacters = record.remoteSdp?.length ?? 0;
-      this.#track(dialog);
-      if (record.method === 'INVITE') this.#options.callResumed(record.state, record.isCaller);
-      this.#answerAgain(held, dialog);
-      loaded.push(dialog);
+      loaded.push(this.#takeOver(held, name, record));
     }
-    for (const dialog of loaded)
-      if (dialog.record.joiningAs !== undefined) this.#options.actions.joinInterrupted(dialog);
+    for (const dialog of loaded.filter(({ record }) => record.joiningAs !== undefined))
+      this.#options.actions.joinInterrupted(dialog);
     this.#sweepLater();
     return loaded;
+  }
+
+  #takeOver(held: HeldSession, name: string, record: DialogRecord): StoredDialog {
+    const dialog = this.#create(name, held.key, skippingNumbers(record));
+    dialog.storedSdpCharacters = record.remoteSdp?.length ?? 0;
+    this.#track(dialog);
+    if (record.method === 'INVITE') this.#options.callResumed(record.state, record.isCaller);
+    this.#answerAgain(held, dialog);
+    return dialog;
   }
 
   #create(name: string, key: KeyDigest, record: DialogRecord): StoredDialog {
