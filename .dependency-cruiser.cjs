@@ -153,8 +153,8 @@ module.exports = {
           '^src/host/io/node-internals/(non-blocking|tick-shape)\\.ts$',
           // `doctor` and offline commands open a session store, and `cluster` keeps one in the user's state folder.
           '^src/host/io/(store/open-store|state/state-home)\\.ts$',
-          // `start` shows where a module has failed, and `cluster` watches its files.
-          '^src/host/io/application/(load-module|module-version)\\.ts$',
+          // `check` loads a module as a peer does, `start` shows where it has failed, and `cluster` watches its files.
+          '^src/host/io/application/(audio-library|load-module|module-version)\\.ts$',
           // The log files and `dataDir` report a full disk in the same way.
           '^src/host/io/write-failure\\.ts$',
           '/limits\\.ts$',

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
+import '../support/package-names.ts';
 
 const urlOf = (path: string): URL => new URL(`../../${path}`, import.meta.url);
 const foreign = { headers: { Origin: 'https://evil.example' } };

@@ -15,8 +15,8 @@ export async function buildBundle(): Promise<string> {
   const folder = mkdtempSync(join(root, 'node_modules/.cache/bundle-'));
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
   await build({
-    entryPoints: ['main', 'audio/worker', 'host/io/store/sqlite-worker'].map((name) =>
-      join(root, `src/${name}.ts`),
+    entryPoints: ['main', 'audio/index', 'audio/worker', 'host/io/store/sqlite-worker'].map(
+      (name) => join(root, `src/${name}.ts`),
     ),
     bundle: true,
     splitting: true,

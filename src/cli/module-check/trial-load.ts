@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
+import { audioLibraryOption } from '../../host/io/application/audio-library.ts';
 import { cliLimits } from '../limits.ts';
 import { confinedImport, type TopLevelOutcome } from './confined-import.ts';
 import type { ModuleKind } from './module-kinds.ts';
@@ -103,7 +104,14 @@ function runNode(
     const option = word.startsWith('-') ? word : (all[at - 1] ?? '');
     return loaderOption.test(option);
   });
-  const args = [...inherited, ...options, '--input-type=module', '--eval', script];
+  const args = [
+    ...inherited,
+    audioLibraryOption(),
+    ...options,
+    '--input-type=module',
+    '--eval',
+    script,
+  ];
   const child = spawn(process.execPath, args, {
     stdio: [0, 1, 2, 3].map((each) => (each === descriptor ? 'pipe' : 'ignore')),
     env: { ...process.env, FORCE_COLOR: '0' },

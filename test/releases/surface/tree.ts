@@ -7,6 +7,7 @@ import ts from 'typescript';
 /** The source files that declare the types of each entry point of the package. */
 export const typeEntries = {
   sailring: 'src/index.ts',
+  'sailring/audio': 'src/audio/index.ts',
   'sailring/testing': 'src/testing/interface.ts',
 };
 

@@ -92,8 +92,10 @@ export const clusterCounters: CounterTexts = {
     sip http`,
   module_errors: `Uncaught errors in a peer with an embedded module or a rule plug-in, and errors that a module has passed to context.report.
     uncaught-exception unhandled-rejection reported`,
-  module_events: `Events that a module has counted with context.count, by the module's own reasons.
-    reason-limit`,
+  module_events: `Events that a module has counted with context.count, by the module's own reasons. Those of sailring/audio begin with audio.
+    reason-limit audio-no-port audio-offer-rejected audio-answer-rejected audio-move-failed audio-nothing-received
+    audio-foreign-packets audio-unconfirmed-address audio-jitter-full audio-thread-late audio-unread audio-stream-limit
+    audio-stream-failed audio-stream-broken audio-stream-silent audio-stream-queue-full audio-stream-bad-message`,
   module_alarms: `Alarms of a module that were fired, failed, were rejected at the limit or found no handler.
     fired handler-error timeout limit no-handler`,
   module_log_drops: `Errors of a module or a rule plug-in that were not logged.

@@ -369,6 +369,7 @@ export class EmbeddedApplicationHost implements Application {
       now: () => clock.now(),
       instance,
       pool: this.#options.pool,
+      stamper: this.#options.stamper,
       sessions,
       stored: this.#stored,
       gates: this.#gates,

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { CreateApplication } from '../../../sessions/module/interface.ts';
+import { provideAudioLibrary } from './audio-library.ts';
 
 /** An error that a module's own code has caused during its start. `cause` is what that code has thrown. */
 export class ModuleFailure extends Error {
@@ -29,6 +30,7 @@ export async function importUserCode(subject: string, path: string, url: URL): P
 /** Imports an application module, and returns its `createApplication`. */
 export async function loadModule(path: string): Promise<CreateApplication> {
   const subject = `The application module ${path}`;
+  provideAudioLibrary();
   const loaded = await importUserCode(subject, path, pathToFileURL(resolve(path)));
   const create: unknown = Reflect.get(loaded, 'createApplication');
   if (typeof create !== 'function')
