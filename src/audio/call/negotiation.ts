@@ -63,13 +63,15 @@ export class Negotiation {
   /** What the party has last said for `#channel`. It is undefined until the first exchange is complete. */
   #media: RemoteMedia | undefined;
   #ready: PromiseWithResolvers<void> = Promise.withResolvers();
+  /** Whether the party may lack the SDP of `#channel`. An exchange that the party begins settles that too. */
+  #owesOffer = false;
   #isOffering = false;
 
   /** @param channel the channel that the call's first offer or answer has named */
   constructor(services: CallServices, dialog: Dialog, channel?: Channel) {
     this.#services = services;
     this.#dialog = dialog;
-    dialog.signal.addEventListener('abort', () => this.#channel?.close());
+    dialog.signal.addEventListener('abort', () => this.#follow());
     dialog.onBridge(() => this.#follow());
     if (channel === undefined) this.#follow();
     else if (this.#use(channel) !== undefined) void this.#applyAfterAck(channel);
@@ -118,7 +120,8 @@ export class Negotiation {
   }
 
   #follow(): void {
-    if (!this.#needsAudio) this.#channel?.close();
+    this.#owesOffer = this.#needsAudio;
+    if (!this.#owesOffer) this.#channel?.close();
     else if (!this.#isOffering) void this.#offer();
   }
 
@@ -146,15 +149,12 @@ export class Negotiation {
     const [{ context }, dialog] = [this.#services, this.#dialog];
     this.#isOffering = true;
     let failure = '';
-    for (let attempt = 0; attempt < audioLimits.offerAttemptsMax; attempt++) {
-      if (attempt > 0) await pause(audioLimits.offerPauseMs, dialog.signal);
-      // The party may have sent an offer of its own meanwhile.
-      const isNeeded = this.#needsAudio && (attempt === 0 || this.channel === undefined);
-      failure = isNeeded ? await this.#offerOnce() : '';
-      if (failure === '' || !this.#needsAudio) break;
+    for (let attempt = 1; this.#owesOffer && attempt <= audioLimits.offerAttemptsMax; attempt++) {
+      failure = await this.#offerOnce();
+      if (failure !== '') await pause(audioLimits.offerPauseMs, dialog.signal);
     }
     this.#isOffering = false;
-    if (failure === '' || !this.#needsAudio) return;
+    if (!this.#owesOffer) return;
     context.count('audio-move-failed');
     context.report(
       new Error(`Cannot give the call audio, because ${failure}; it is hung up`),
@@ -187,6 +187,7 @@ export class Negotiation {
   #apply(channel: Channel, media: RemoteMedia | undefined): void {
     const [{ context }, dialog] = [this.#services, this.#dialog];
     if (channel !== this.#channel) return;
+    this.#owesOffer = false;
     if (media === undefined) {
       context.count('audio-answer-rejected');
       context.log(

@@ -268,8 +268,8 @@ export class EmbeddedCalls implements DialogActions {
     this.dialogs.storeValues(dialog, values, name);
   }
 
-  guard(call: () => unknown): void {
-    this.#options.guard(call);
+  guard(call: () => unknown, dialog: Dialog): void {
+    this.#options.guard(call, dialog);
   }
 
   /** Ends the calls to and from browsers that have closed their page. */

@@ -108,7 +108,7 @@ export interface DialogActions {
   /** @throws {RangeError} if the values have no room */
   storeValues(dialog: StoredDialog, values: DialogValues, name: string): void;
   /** Runs module code, and catches and logs its errors. */
-  guard(call: () => unknown): void;
+  guard(call: () => unknown, dialog: Dialog): void;
 }
 
 /** The implementation of {@link Dialog}: the replicated record, plus state that is local to this instance. */
@@ -314,7 +314,7 @@ export class StoredDialog implements Dialog {
   }
 
   #usedEvents(): DialogEvents {
-    return (this.#events ??= new DialogEvents((call) => this.#actions.guard(call)));
+    return (this.#events ??= new DialogEvents((call) => this.#actions.guard(call, this)));
   }
 
   /** Aborts {@link signal}. It runs module code, so the dialog's session must be in a consistent state. */
