@@ -1,6 +1,6 @@
 import { keyNames } from '../../audio/engine/keypad.ts';
 import type { Sound } from '../../audio/interface.ts';
-import { frameMs, samplesPerMs } from '../../audio/sound/frame.ts';
+import { frameMs, frameSamples, samplesPerMs } from '../../audio/sound/frame.ts';
 import type { Call, HearOptions, SayOptions, WholeSound } from '../interface.ts';
 import { responseMsMax } from '../phone-messages.ts';
 import type { VirtualTime } from '../virtual-time.ts';
@@ -139,7 +139,8 @@ export class Handset {
 function summaryOf(received: Int16Array, from: number): string {
   if (received.length === 0) return 'It has received no RTP';
   const since = from === 0 ? 'So far' : 'Since the previous match';
-  const [rest, frameSamples] = [received.subarray(from), frameMs * samplesPerMs];
+  // A match can end up to two frames before its sound does.
+  const rest = received.subarray(from === 0 ? 0 : from + 2 * frameSamples);
   let audibleMs = 0;
   for (let at = 0; at < rest.length; at += frameSamples)
     if (rest.subarray(at, at + frameSamples).some(isAudible)) audibleMs += frameMs;

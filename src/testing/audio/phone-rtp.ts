@@ -82,7 +82,8 @@ export class PhoneRtp {
   /** Replaces the present sound. */
   say(samples: Int16Array, loop: boolean): Output {
     if (this.#speech !== undefined) this.#speech.isOver = true;
-    return (this.#speech = { samples, loop, ticks: 0, isOver: samples.length === 0 });
+    this.#speech = { samples, loop, ticks: 0, isOver: samples.length === 0 };
+    return this.#speech;
   }
 
   press(key: string): Output {

@@ -35,7 +35,9 @@ export function samplesIn(sound: WholeSound, givenRate?: number): Int16Array {
 
 /** Reads a stream to its end. */
 export async function samplesInStream(sound: Sound, givenRate?: number): Promise<Int16Array> {
-  return joined(await Array.fromAsync(samplesOf(sound, givenRate)));
+  const chunks: Int16Array[] = [];
+  for await (const chunk of samplesOf(sound, givenRate)) chunks.push(chunk);
+  return joined(chunks);
 }
 
 function resampled(samples: Int16Array, rate: number): Int16Array {
