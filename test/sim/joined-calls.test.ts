@@ -41,14 +41,8 @@ describe('A join whose primary is killed', () => {
     it(`at each step leaves both calls up, and can be repeated, seed ${seed}`, async () => {
       const steps = new Set<string>();
       for (let delayMs = 0, isDone = false; !isDone; delayMs += seed === 1 ? 3 : 12) {
-        const cluster = await simulate(joining, {
-          seed,
-          rules,
-          timing: seed === 1 ? 'steady' : 'erratic',
-        });
-        const [ann, bob] = ['ann@192.0.2.1', 'bob@192.0.2.2'].map((it) =>
-          cluster.phone(`sip:${it}`).call(room),
-        ) as [Call, Call];
+        const cluster = await simulate(joining, { seed, rules, timing: seed === 1 ? 'steady' : 'erratic' });
+        const [ann, bob] = ['ann@192.0.2.1', 'bob@192.0.2.2'].map((it) => cluster.phone(`sip:${it}`).call(room)) as [Call, Call];
         await cluster.run(1_000);
         await ann.send({ method: 'INFO' });
         await cluster.run(90 + delayMs);
@@ -63,23 +57,13 @@ describe('A join whose primary is killed', () => {
         const offerless = [ann, bob].flatMap(({ requests }) =>
           requests
             .filter(({ method, body }) => method === 'INVITE' && body.length === 0)
-            .map((invite) =>
-              requests.find(
-                (it) => it.header('CSeq') === invite.header('CSeq')!.replace('INVITE', 'ACK'),
-              ),
-            ),
+            .map((invite) => requests.find((it) => it.header('CSeq') === invite.header('CSeq')!.replace('INVITE', 'ACK'))),
         );
-        assert.ok(
-          offerless.every((ack) => ack !== undefined && ack.body.length > 0),
-          label,
-        );
+        assert.ok(offerless.every((ack) => ack !== undefined && ack.body.length > 0), label);
         await ann.hangUp();
         await cluster.run(1_000);
         assert.equal(bob.state, 'ended', label);
-        assert.deepEqual(
-          cluster.logs.filter(({ level }) => level === 'error'),
-          [],
-        );
+        assert.deepEqual(cluster.logs.filter(({ level }) => level === 'error'), []);
       }
       assert.ok(steps.size >= 4, [...steps].join('\n'));
     });
@@ -112,10 +96,7 @@ describe('A dialog in a cluster', () => {
         cluster.kill(cluster.holderOf(call));
         await cluster.run(10_000);
         assert.equal(dialogs.length, invites + 1);
-        assert.deepEqual(
-          [dialogs.at(-1)!.get('invites'), dialogs.at(-1)!.remoteSdp],
-          [invites, sdp(4000)],
-        );
+        assert.deepEqual([dialogs.at(-1)!.get('invites'), dialogs.at(-1)!.remoteSdp], [invites, sdp(4000)]);
       });
 
   it('survives a drain with an SDP that is too long for its record, and aborts its signal', async () => {

@@ -36,7 +36,7 @@ const loudestTolerance: Tolerance = { ...blockTolerance, mixedLikeness: 0.25 };
 /** Errors average out over the whole sound, while a similar vowel can pass for a few blocks. */
 const wholeTolerance: Tolerance = {
   aloneLikeness: 0.95,
-  mixedLikeness: 0.25,
+  mixedLikeness: 0.2,
   gainErrorMax: 0.1,
   chanceLikeness: 0.05,
 };

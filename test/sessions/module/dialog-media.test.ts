@@ -44,10 +44,7 @@ describe('Who answers a hold', () => {
     it(`is the module once its offer in ${method} has been accepted`, async () => {
       const calls = await AnsweredCalls.with();
       const ann = await calls.establish('ann', 4000, '');
-      for (const [status, answerer] of [
-        [488, 'peer'],
-        [200, 'module'],
-      ] as const) {
+      for (const [status, answerer] of [[488, 'peer'], [200, 'module']] as const) {
         void ann.dialog.send({ method, ...own });
         await calls.end.answer(calls.end.requests().at(-1)!, status, { body: sdp(4000) });
         assert.equal(await answererOf(calls, ann), answerer);
@@ -112,10 +109,7 @@ describe('dialog.remoteSdp', () => {
     const calls = await AnsweredCalls.with();
     const { dialog, send } = await calls.establish('ann', 4000);
     const ports = [portOf(dialog.remoteSdp)];
-    for (const [method, status, port] of [
-      ['INVITE', 488, 1],
-      ['UPDATE', 200, 4002],
-    ] as const) {
+    for (const [method, status, port] of [['INVITE', 488, 1], ['UPDATE', 200, 4002]] as const) {
       await send(method, { body: sdp(port) });
       calls.incoming.pop()!.respond({ status, ...own });
       ports.push(portOf(dialog.remoteSdp));
@@ -161,11 +155,7 @@ describe('dialog.remoteSdp', () => {
     await end.answer(invite, 200);
     const dialog = (await placed).dialog!;
     const ports = [portOf(dialog.remoteSdp)];
-    for (const [method, status, port] of [
-      ['INVITE', 200, 5002],
-      ['UPDATE', 200, 5004],
-      ['INVITE', 488, 1],
-    ] as const) {
+    for (const [method, status, port] of [['INVITE', 200, 5002], ['UPDATE', 200, 5004], ['INVITE', 488, 1]] as const) {
       const sent = dialog.send({ method, ...own }).then(() => ports.push(portOf(dialog.remoteSdp)));
       await end.answer(end.requests().at(-1)!, status, { body: sdp(port) });
       await sent;
@@ -284,8 +274,7 @@ describe('The address of a callee', () => {
   const stamper = new Stamper([{ id: 'k1', secret: Buffer.alloc(16) }]);
   const flow = 'u0!198.51.100.7!5070';
   const source = { transport: 'UDP', address: '198.51.100.7', port: 5070 } as const;
-  const farEnd = (tag: string): string =>
-    farEndParameter({ source }, { callId: 'c', tag }, stamper);
+  const farEnd = (tag: string): string => farEndParameter({ source }, { callId: 'c', tag }, stamper);
   const token = dialogToken('a', flow, 'c', stamper);
   const cases: Record<string, [route: string, isTrusted: boolean]> = {
     'the token of its call': [`${token}@x;lr`, true],

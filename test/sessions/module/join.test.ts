@@ -15,12 +15,7 @@ async function start(application?: EmbeddedApplication) {
   const bob = await calls.establish('bob', ports.bob!);
   const cat = await calls.establish('cat', ports.cat!);
   /** Plays the messages of a successful join. */
-  async function exchange(
-    caller: string,
-    callee: string,
-    before: string[] = [],
-    after: string[] = [],
-  ) {
+  async function exchange(caller: string, callee: string, before: string[] = [], after: string[] = []) {
     await calls.respond([...before, `INVITE ${callee}`], 200, ports[callee]);
     await calls.respond([`INVITE ${caller} ${ports[callee]}`], 200, ports[caller]);
     return calls.expect(`ACK ${caller}`, `ACK ${callee} ${ports[caller]}`, ...after);
@@ -114,10 +109,7 @@ describe('dialog.join', () => {
 });
 
 describe('A join that fails', () => {
-  for (const [status, expected] of [
-    [403, 403],
-    [200, 488],
-  ] as const)
+  for (const [status, expected] of [[403, 403], [200, 488]] as const)
     it(`changes nothing if the other call responds with ${status} and no offer`, async () => {
       const { calls, ann, bob } = await start();
       const result = ann.dialog.join(bob.dialog);
