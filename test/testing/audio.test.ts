@@ -9,21 +9,28 @@ import { wavHeader } from '../../src/audio/sound/wav.ts';
 import type { AudioPacket } from '../../src/testing/audio/network.ts';
 import { simulate } from '../../src/testing/index.ts';
 import type { ClusterOptions } from '../../src/testing/interface.ts';
-import type { ModuleCluster } from '../../src/testing/module-cluster.ts';
+import { ModuleCluster } from '../../src/testing/module-cluster.ts';
 import { phoneMedia } from '../../src/testing/phone.ts';
 
 const [low, middle, high] = [tone(400, 300), tone(700, 300), tone(1_100, 300)];
 const textOf = ({ body }: { body: Uint8Array }) => Buffer.from(body).toString();
+const eventOf = (text: string | Uint8Array) =>
+  (JSON.parse(String(text)) as { event: string }).event;
 
-const hum: VoiceApplication['talk'] = async (call) => void (await call.play(low, { loop: true }));
-const echo: VoiceApplication['talk'] = async (call) => void (await call.play(call.listen()));
+const hum: VoiceApplication['talk'] = async (call) => {
+  await call.play(low, { loop: true });
+};
+const echo: VoiceApplication['talk'] = async (call) => {
+  await call.play(call.listen());
+};
 
 /** Starts a module with this dialogue, and calls it. */
-async function site(talk: VoiceApplication['talk'], options?: ClusterOptions, body?: string) {
-  const cluster = (await simulate(
+async function site(talk: VoiceApplication['talk'], options: ClusterOptions = {}, body?: string) {
+  const cluster = new ModuleCluster(
     withAudio(() => ({ talk })),
     options,
-  )) as ModuleCluster;
+  );
+  await cluster.started();
   const packets: AudioPacket[] = [];
   const network = cluster.simulation.audio;
   network.filter = (packet) => void packets.push(packet);
@@ -59,7 +66,9 @@ describe('a simulated phone with audio', () => {
     });
 
   it('rejects keys that do not exist, and keys after the end of the call', async () => {
-    const { call } = await site(async (it) => void (await it.gather('key', { digits: 1 })));
+    const { call } = await site(async (it) => {
+      await it.gather('key', { digits: 1 });
+    });
     await assert.rejects(call.press('1x'), /Cannot press 1x/);
     await assert.rejects(call.press('1234'), /Cannot press [23]: the call has ended/);
   });
@@ -279,7 +288,7 @@ describe('a simulated WebSocket server', () => {
       seen.push(request.url.search, request.headers.get('authorization'));
       socket.onClose((code) => void seen.push(code));
       socket.onMessage((text) => {
-        const { event } = JSON.parse(text as string);
+        const event = eventOf(text);
         if (event === 'media') socket.send(text);
         if (event === 'dtmf') socket.close(4_000, 'done');
       });
@@ -295,21 +304,25 @@ describe('a simulated WebSocket server', () => {
     const errors: string[] = [];
     const { cluster } = await site(async (it) => {
       for (const other of [`${url}/2?token=1`, 'wss://speech.test:8443/calls'])
-        await it.stream(other).catch((error: Error) => errors.push(error.message));
+        await it.stream(other).catch((error: unknown) => errors.push(String(error)));
     });
     cluster.webSocketServer(url, () => assert.fail('connected'));
     await cluster.run(1_000);
     assert.equal(errors.length, 2);
     assert.match(errors[0]!, /refused.*webSocketServer\('wss:\/\/speech.test\/calls\/2'/);
-    assert.throws(() => cluster.webSocketServer('/calls', () => undefined), /needs a URL/);
+    assert.throws(() => {
+      cluster.webSocketServer('/calls', () => undefined);
+    }, /needs a URL/);
   });
 
   it('sees 1006 when the peer is killed, and the last message before 1000 at a hang-up', async () => {
     const ends: string[] = [];
-    const { cluster, call } = await site(async (it) => void (await it.stream(url)));
+    const { cluster, call } = await site(async (it) => {
+      await it.stream(url);
+    });
     cluster.webSocketServer(url, (socket) => {
       let event = '';
-      socket.onMessage((text) => void ({ event } = JSON.parse(text as string)));
+      socket.onMessage((text) => void (event = eventOf(text)));
       socket.onClose((code) => void ends.push(`${event} ${code}`));
     });
     await cluster.run(500);
@@ -321,8 +334,10 @@ describe('a simulated WebSocket server', () => {
   });
 
   it('fails the test if its handler rejects', async () => {
-    const { cluster } = await site(async (it) => void (await it.stream(url)));
-    cluster.webSocketServer(url, async () => assert.fail('the wrong token'));
+    const { cluster } = await site(async (it) => {
+      await it.stream(url);
+    });
+    cluster.webSocketServer(url, () => Promise.reject(new Error('the wrong token')));
     await assert.rejects(cluster.run(1_000), /the wrong token/);
   });
 });

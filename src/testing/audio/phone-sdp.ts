@@ -64,12 +64,16 @@ export class PhoneSdp {
     const exchange = this.#exchanges.getOrInsert(name, first);
     if (exchange.isOwnOffer === isSent || exchange.isComplete) return;
     exchange.isComplete = isRequest || status >= 200;
-    const [own, remote] = isSent ? [description, exchange.offer] : [exchange.offer, description];
+    this.#agree(exchange, description);
+  }
+
+  #agree({ offer, isOwnOffer }: Exchange, answer: RemoteDescription): void {
+    const [own, remote] = isOwnOffer ? [offer, answer] : [answer, offer];
     this.#remote = remote;
     const maySend = own.media?.sends === true && remote.media?.receives === true;
-    this.agreement = description.media && {
-      codec: description.media.codec,
-      payloadType: description.media.payloadType,
+    this.agreement = answer.media && {
+      codec: answer.media.codec,
+      payloadType: answer.media.payloadType,
       destination: maySend ? remote.media : undefined,
       keyType: own.keyType && remote.keyType,
     };
