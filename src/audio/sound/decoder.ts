@@ -17,12 +17,15 @@ const sliceLength = 8_000;
  * @throws {Error} if the sound cannot be read or has an unsupported format
  */
 export async function* samplesOf(sound: Sound, givenRate?: number): AsyncGenerator<Int16Array> {
-  const name = typeof sound === 'string' || sound instanceof URL ? String(sound) : 'the sound';
-  const decoder = new SoundDecoder(name, givenRate);
+  const decoder = new SoundDecoder(nameOf(sound), givenRate);
   for await (const chunk of chunksOf(sound))
     for (let at = 0; at < chunk.length; at += sliceLength)
       yield decoder.push(chunk.subarray(at, at + sliceLength));
   yield decoder.end();
+}
+
+export function nameOf(sound: Sound): string {
+  return typeof sound === 'string' || sound instanceof URL ? String(sound) : 'the sound';
 }
 
 function chunksOf(sound: Sound): Iterable<Chunk> | AsyncIterable<Chunk> {
@@ -38,7 +41,7 @@ function chunksOf(sound: Sound): Iterable<Chunk> | AsyncIterable<Chunk> {
 }
 
 /** Converts the chunks of one sound. */
-class SoundDecoder {
+export class SoundDecoder {
   readonly #name: string;
   readonly #givenRate: number | undefined;
   /** The bytes of a WAV file whose header is not complete yet. */

@@ -1,11 +1,12 @@
 import { keyNames } from '../../audio/engine/keypad.ts';
 import type { Sound } from '../../audio/interface.ts';
+import { nameOf } from '../../audio/sound/decoder.ts';
 import { frameMs, frameSamples, samplesPerMs } from '../../audio/sound/frame.ts';
 import type { Call, HearOptions, SayOptions, WholeSound } from '../interface.ts';
 import { responseMsMax } from '../phone-messages.ts';
 import type { VirtualTime } from '../virtual-time.ts';
 import type { PhoneRtp } from './phone-rtp.ts';
-import { isWhole, nameOf, samplesIn, samplesInStream } from './samples.ts';
+import { isWhole, samplesIn, samplesInStream } from './samples.ts';
 import { isAudible, SoundSearch } from './sound-search.ts';
 
 /** The time for which `hear` waits by default, beyond the length of the sound. */
