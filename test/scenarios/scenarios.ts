@@ -16,6 +16,7 @@ import type { Plan } from './rig/plan.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
 import { SimulatedDeployment } from './rig/simulated-deployment.ts';
 import { barredPrefix, barredStatus, ficklePrefix } from './rig/site-script.ts';
+import { playVoice, talk } from './voice.ts';
 
 /**
  * A scenario drives the parties of a site, and states only the expectations that are its own. The invariants are
@@ -1244,3 +1245,8 @@ scenario('room-drain', async (rig) => {
   rig.expect(seconds >= 10, `the rooms were closed within ${seconds} s instead of over 20 s`);
   rig.figures.set('the seconds over which rooms were closed', { value: seconds, tolerance: 8 });
 }).without(...sipOnly);
+
+scenario('voice', playVoice, { hasSdp: true, talk }).without(
+  { instances: 'sidecar' },
+  { instances: 'remote' },
+);

@@ -1,3 +1,4 @@
+import { withAudio, type Audio, type VoiceApplication } from '../../../src/audio/index.ts';
 import type * as embedded from '../../../src/sessions/module/interface.ts';
 import type { SimulatedPeer } from '../../../src/testing/peer.ts';
 import { sdpAt } from '../../sim/site/sdp.ts';
@@ -42,6 +43,7 @@ export class ModuleAgent implements Agent {
   readonly #hasSdp: boolean;
   #mediaPort = 10_000;
   #context: embedded.ApplicationContext | undefined;
+  #audio: Audio | undefined;
 
   constructor(
     peer: SimulatedPeer<unknown>,
@@ -80,6 +82,14 @@ export class ModuleAgent implements Agent {
     };
   };
 
+  /** Returns the same module, in which the audio library answers and places the calls. */
+  withAudio(talk: VoiceApplication['talk']): embedded.CreateApplication {
+    return withAudio(async (context, audio) => {
+      this.#audio = audio;
+      return { ...(await this.module(context)), talk };
+    });
+  }
+
   /** Must be called for each message that the peer delivers to the module. */
   delivered(bytes: Buffer): void {
     const message = new TextMessage(bytes);
@@ -111,7 +121,7 @@ export class ModuleAgent implements Agent {
       progress,
     };
     this.#peer.run(() => {
-      void this.#context!.call(outgoing).then(({ status, dialog }) => {
+      void (this.#audio ?? this.#context!).call(outgoing).then(({ status, dialog }) => {
         Object.assign(call, { status, callId: dialog?.callId ?? '' });
         if (dialog !== undefined) call.dialogs.set(dialog.id, this.#dialogOf(dialog));
         call.onFinal?.();
@@ -224,10 +234,13 @@ export class ModuleAgent implements Agent {
       });
     }
     request.respond({ status: 180 });
-    if (ringMs !== undefined)
-      this.#after(ringMs, () =>
-        this.received.push(this.#dialogOf(request.accept(this.#withSdp()))),
-      );
+    const answered = (handle?: embedded.Dialog): void =>
+      handle && void this.received.push(this.#dialogOf(handle));
+    if (ringMs === undefined) return;
+    this.#after(ringMs, () => {
+      if (this.#audio === undefined) answered(request.accept(this.#withSdp()));
+      else void this.#audio.answer(request).then(answered);
+    });
   }
 }
 

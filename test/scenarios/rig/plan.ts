@@ -1,3 +1,4 @@
+import type { VoiceApplication } from '../../../src/audio/index.ts';
 import type { LostCallMode } from '../../../src/base/lost-calls.ts';
 import type { CreateApplication } from '../../../src/sessions/module/interface.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
@@ -38,6 +39,8 @@ export interface Plan extends Premises {
   module?: CreateApplication;
   /** Whether simulated embedded instances keep their values in a database. */
   hasDatabase?: boolean;
+  /** The dialogue of each call of the default module, which then uses `sailring/audio`. It needs `hasSdp`. */
+  talk?: VoiceApplication['talk'];
   /** Whether the simulated user agents send SDP in every row. */
   hasSdp?: boolean;
   /** If this is set, the simulated servers imitate FreeSWITCH, and call from this port. */

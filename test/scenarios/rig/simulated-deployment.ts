@@ -464,7 +464,8 @@ export class SimulatedDeployment implements Deployment {
     }
     const agent = new ModuleAgent(peer, this.#legs, () => this.observer, this.plan.engineCount > 0);
     this.#modules.set(peer.name, agent);
-    return hostModule(this.plan.module ?? agent.module, (instance, level, text) => {
+    const { talk, module = talk ? agent.withAudio(talk) : agent.module } = this.plan;
+    return hostModule(module, (instance, level, text) => {
       if (level === 'error') this.#moduleErrors.push(`${instance}: ${text}`);
     })(peer as SimulatedPeer<HostedModule>);
   }

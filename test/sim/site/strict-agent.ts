@@ -98,7 +98,7 @@ export interface Dialog {
   /** Bridges the call to another one of its session. Only a module can do that. */
   join?(other: Dialog, responded: Responded): void;
   /** Sends an in-dialog request other than BYE, and acknowledges the 2xx to a re-INVITE. */
-  send(method: string, headers: readonly string[], responded: Responded): void;
+  send(method: string, headers: readonly string[], responded: Responded, body?: string): void;
 }
 
 export interface Call {
@@ -403,10 +403,10 @@ export class StrictAgent extends SimulatedProcess implements Endpoint {
   #createDialog(callId: string, bye: Request): Dialog {
     const { transactions } = this;
     let nextCseq = bye.cseq;
-    const send: Dialog['send'] = (method, further, responded) => {
+    const send: Dialog['send'] = (method, further, responded, body = '') => {
       const contact = method === 'BYE' ? [] : [this.#contactAt(bye.source)];
       const headers = [...bye.headers, ...contact, ...further];
-      const request = { ...bye, method, cseq: nextCseq++, headers, sdp: dialog.localSdp };
+      const request = { ...bye, method, cseq: nextCseq++, headers, body, sdp: dialog.localSdp };
       transactions.request(request, transactions.newBranch(), (status, response) => {
         if (method === 'INVITE' && status >= 200 && status < 300) {
           dialog.remoteSdp = response!.body;

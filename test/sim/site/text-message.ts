@@ -112,7 +112,8 @@ export function destinationOf(uri: string): [SipTransport, string] {
 }
 
 export function serialize(lines: readonly string[], sdp = ''): Buffer {
-  const type = sdp && 'Content-Type: application/sdp\r\n';
+  const hasType = lines.some((line) => line.startsWith('Content-Type:'));
+  const type = sdp === '' || hasType ? '' : 'Content-Type: application/sdp\r\n';
   return Buffer.from(
     `${lines.join('\r\n')}\r\n${type}Content-Length: ${sdp.length}\r\n\r\n${sdp}`,
     'latin1',
