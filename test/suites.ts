@@ -14,7 +14,7 @@ const longComputations = [
   'index',
   'host/features/acme/year-of-faults',
   'bench/growth',
-  'chaos/{chaos,database,installed,known-defects,scorecard,single-faults}',
+  'chaos/{chaos,database,installed,known-defects,scorecard,single-faults,voice}',
   'cluster/recorded/complete',
   'hops/digest',
   'protocol/dcr/released-pairs',
@@ -135,7 +135,7 @@ const sharedProcesses = [
  */
 const sharedSimulations = [
   'chaos/chaos',
-  '{chaos/{database,installed,scorecard,single-faults},scenarios/*}',
+  '{chaos/{database,installed,scorecard,single-faults,voice},scenarios/*}',
   'sim/[a-h]*',
   'sim/[i-z]*',
   'sim/overload/*',

@@ -1249,4 +1249,6 @@ scenario('room-drain', async (rig) => {
 scenario('voice', playVoice, { hasSdp: true, talk }).without(
   { instances: 'sidecar' },
   { instances: 'remote' },
+  // A browser offers SRTP, which needs a media engine.
+  { transport: 'ws', media: 'direct' },
 );

@@ -55,6 +55,8 @@ export async function playVoice(rig: Rig): Promise<void> {
     await expectRtp(rig, `after the drain of ${server.name}`, parties);
   }
 
+  // The registration leaves a draining peer.
+  await rig.untilRegistered();
   await press(pin[1]!);
   await rig.until('the PIN has ended the calls', () => parties.every((it) => it.state === 'ended'));
   await expectRtp(rig, 'after the BYE', []);
@@ -81,7 +83,11 @@ async function expectRtp(rig: Rig, when: string, parties: readonly Dialog[]): Pr
     return false;
   };
   let [found, expected] = ['', ''];
-  for (let waitedMs = 0; waitedMs === 0 || (found !== expected && waitedMs < changeMs); waitedMs += 100) {
+  for (
+    let waitedMs = 0;
+    waitedMs === 0 || (found !== expected && waitedMs < changeMs);
+    waitedMs += 100
+  ) {
     streams.clear();
     await rig.pass(100);
     const wanted = parties.map(({ localSdp, remoteSdp }) => {

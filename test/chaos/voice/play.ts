@@ -72,6 +72,8 @@ export async function playVoice(history: VoiceHistory): Promise<VoiceOutcome> {
   const left = (): string[] => leftovers(parties, wiretap, service);
   for (let waitedMs = 0; waitedMs < releaseMsMax && left().length > 0; waitedMs += 500)
     await cluster.run(500);
+  for (const leg of parties.legs.filter(isUp))
+    if (await isLost(leg)) await leg.call.hangUp().then(() => lost.add(leg.call));
   violations.push(...left(), ...mistakes(cluster, parties, wiretap, service));
 
   const callIds = violations.join().matchAll(/<(\S+)>/gu);
@@ -117,8 +119,7 @@ async function recovery(
       (leg.role === 'muted' && !hasSpeaker) ||
       wiretap.at(leg.endpoint).soundAtMs > sinceOf(leg) + stableMs / 2;
     const silent = legs.filter(
-      (leg) =>
-        sinceOf(leg) > Math.min(clock.nowMs - stableMs, calmAtMs + limitMs) || !hears(leg),
+      (leg) => sinceOf(leg) > Math.min(clock.nowMs - stableMs, calmAtMs + limitMs) || !hears(leg),
     );
     if (silent.length === 0 || clock.nowMs > calmAtMs + limitMs + silenceMsMax)
       return {
@@ -157,5 +158,6 @@ function* mistakes(
   for (const { level, instance, message, callId } of cluster.logs)
     if (level === 'error') yield `error-logged: ${instance} <${callId}> ${message}`;
   for (const { name, defects } of cluster.simulation.peers.values())
-    for (const defect of defects) if (defect instanceof Error) yield `error-logged: ${name} ${defect.stack}`;
+    for (const defect of defects)
+      if (defect instanceof Error) yield `error-logged: ${name} ${defect.stack}`;
 }

@@ -68,7 +68,12 @@ async function transferOften(
 ): Promise<void> {
   const music = soundOf('music');
   for (;;) {
-    await call.transfer({ uri: deskOf(role), music, keep: 'caller', ...(introduce && { introduce }) });
+    await call.transfer({
+      uri: deskOf(role),
+      music,
+      keep: 'caller',
+      ...(introduce && { introduce }),
+    });
     await call.play(soundOf('music', 500));
   }
 }

@@ -11,7 +11,10 @@ for (const seed of seeds) {
   const { violations, faults, figures, trace } = await playVoice(history);
   const { recoveryMs, ...counts } = figures;
   const kinds = new Set(violations.map((line) => `seeds with ${line.split(':')[0]}`));
-  for (const [name, count] of [...Object.entries(counts), ...kinds.keys().map((it) => [it, 1] as const)])
+  for (const [name, count] of [
+    ...Object.entries(counts),
+    ...kinds.keys().map((it) => [it, 1] as const),
+  ])
     totals[name] = (totals[name] ?? 0) + count;
   const longest = `longest recovery in ms after ${faults.length} faults`;
   totals[longest] = Math.max(totals[longest] ?? 0, recoveryMs!);

@@ -263,7 +263,12 @@ export class Rig {
     return pending;
   }
 
-  sendInDialog(dialog: Dialog, method: string, headers: readonly string[] = [], body?: string): Pending {
+  sendInDialog(
+    dialog: Dialog,
+    method: string,
+    headers: readonly string[] = [],
+    body?: string,
+  ): Pending {
     const pending: Pending = {};
     dialog.send(method, headers, finalOf(pending), body);
     return pending;
