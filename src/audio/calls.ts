@@ -93,7 +93,9 @@ export class Calls implements Audio {
     if (channel === undefined) return noPort;
     try {
       const { body } = descriptionFor(this.context, channel, undefined);
-      const answer = await this.context.call({ ...call, body });
+      // Without this value, a new primary would leave the call silent.
+      const values = { [valueNames.call]: stored };
+      const answer = await this.context.call({ ...call, body, values });
       if (answer.dialog === undefined) channel.close();
       else this.#begin(answer.dialog, stored, channel);
       return answer;

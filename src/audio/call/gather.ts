@@ -61,8 +61,11 @@ async function collect(
   while (!over.aborted) {
     const wasHeld = isHeld();
     pressed = new AbortController();
+    const dueMs = performance.now() + timeoutMs;
     await pause(timeoutMs, firstOf(over, pressed.signal));
-    if (!pressed.signal.aborted && !wasHeld && !isHeld()) break;
+    // After a stall, timers run before the keys that have been waiting.
+    const wasStalled = performance.now() - dueMs > audioLimits.catchUpMsMax;
+    if (!pressed.signal.aborted && !wasHeld && !isHeld() && !wasStalled) break;
   }
   channel.signal.throwIfAborted();
   return keys;

@@ -71,12 +71,12 @@ import {
 } from './dialogs/stored-dialog.ts';
 import { nameOf, StoredDialogs, type StoredDialogsOptions } from './dialogs/stored-dialogs.ts';
 import type {
+  ApplicationContext,
   BridgedCall,
   CallAnswer,
   Content,
   Dialog,
   EmbeddedApplication,
-  OutgoingCall,
   OutgoingRequest,
   SipAnswer,
 } from './interface.ts';
@@ -315,7 +315,7 @@ export class EmbeddedCalls implements DialogActions {
     };
   }
 
-  async call(given: OutgoingCall): Promise<CallAnswer> {
+  async call(given: Parameters<ApplicationContext['call']>[0]): Promise<CallAnswer> {
     // The module may reuse its object while this call waits.
     const call = { ...given };
     const content = checkedContent(call);
@@ -357,6 +357,8 @@ export class EmbeddedCalls implements DialogActions {
           this.client.hangUpUnstored(key, outcome);
           return resolve(localAnswer(503));
         }
+        for (const [name, value] of Object.entries(call.values ?? {}))
+          this.guard(() => dialog.set(name, value), dialog);
         this.dialogs.label(key, { name: call.session?.name });
         this.dialogs.whenReplicated(key, () => {
           acknowledge(plainAcknowledgement);
@@ -703,6 +705,8 @@ export class EmbeddedCalls implements DialogActions {
       return this.#requests.hangUp(key, { dialog });
     }
     this.#acknowledgeStored(stored, response, acknowledge);
+    // A primary beyond a partition has sent this INVITE. It never gets the response, so it cannot serve the call.
+    if (sequence > stored.record.state.sequence) this.dialogs.overtaken(stored);
   }
 
   #acknowledgeStored(

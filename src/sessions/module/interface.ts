@@ -54,7 +54,12 @@ export interface ApplicationContext {
    * A rejected or unanswered call also resolves, with its status and without a `dialog`. The promise rejects only for
    * invalid arguments, such as a malformed URI or a header that the peer writes itself.
    */
-  call(call: OutgoingCall): Promise<CallAnswer>;
+  call(
+    call: OutgoingCall & {
+      /** The first values of the dialog, as for {@link Dialog.set}. They are replicated before the ACK leaves. */
+      readonly values?: Readonly<Record<string, unknown>>;
+    },
+  ): Promise<CallAnswer>;
   /**
    * Sends an out-of-dialog request, such as MESSAGE, REGISTER or OPTIONS, and resolves with the final response. The
    * status is 408 if no response arrives in time. For INVITE, ACK, BYE and CANCEL the promise rejects with a
@@ -680,7 +685,8 @@ export interface EmbeddedApplication {
   refreshed?(subscription: Dialog): void;
   /**
    * Called when this instance has taken over a session from an instance that failed, drained or stopped. The session's dialogs,
-   * values and alarms are restored, but timers are not: start them again here.
+   * values and alarms are restored, but timers are not: start them again here. It also runs after a partition, if a
+   * dialog with values has come from the other side or has had its media moved there.
    *
    * A drain hands sessions over only if the instance has had an alarm or the module has this handler, even an empty one. Otherwise the draining instance
    * keeps its sessions, so that their timers still run, until it is disabled.

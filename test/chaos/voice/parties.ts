@@ -1,3 +1,4 @@
+import { transactionLimits } from '../../../src/protocol/sip/limits.ts';
 import type { Call, Phone } from '../../../src/testing/interface.ts';
 import type { ModuleCluster } from '../../../src/testing/module-cluster.ts';
 import { deskOf, soundOf } from './service.ts';
@@ -86,16 +87,25 @@ export class Parties {
   async #answer(role: string): Promise<void> {
     const desk = { role: `${role} desk`, ...this.#phone(deskOf(role)) };
     const hangUpAtMs = new Map<Call, number>();
+    const byes: Promise<unknown>[] = [];
     this.#desks.push(desk);
     while (!this.isOver) {
       for (const call of desk.phone.calls.filter(({ state }) => state === 'established')) {
         const nowMs = this.#cluster.now();
         if (!hangUpAtMs.has(call)) await call.say(soundOf('speech'), { loop: true });
         const dueMs = hangUpAtMs.getOrInsertComputed(call, () => nowMs + 5_000 * this.#random());
-        if (nowMs >= dueMs && !this.isCalm) void call.hangUp();
+        // A callee hangs up if its answer is never acknowledged (RFC 3261 section 13.3.1.4).
+        const isAcknowledged = call.requests.some(({ method }) => method === 'ACK');
+        if (
+          this.isCalm
+            ? !isAcknowledged && nowMs >= dueMs + transactionLimits.timeoutMs
+            : nowMs >= dueMs
+        )
+          byes.push(call.hangUp());
       }
       await this.#cluster.run(100);
     }
+    await Promise.all(byes);
   }
 
   #phone(uri: string): { phone: Phone; host: string } {

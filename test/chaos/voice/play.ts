@@ -69,6 +69,8 @@ export async function playVoice(history: VoiceHistory): Promise<VoiceOutcome> {
 
   const ending = parties.legs.filter((it) => parties.callers.includes(it) || lost.has(it.call));
   await Promise.all([acting, ...ending.filter(isOpen).map(({ call }) => call.hangUp())]);
+  // An answer may have crossed a CANCEL.
+  await Promise.all(parties.callers.filter(isUp).map(({ call }) => call.hangUp()));
   const left = (): string[] => leftovers(parties, wiretap, service);
   for (let waitedMs = 0; waitedMs < releaseMsMax && left().length > 0; waitedMs += 500)
     await cluster.run(500);

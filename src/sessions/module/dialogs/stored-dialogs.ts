@@ -22,7 +22,7 @@ import {
   type Negotiation,
 } from './stored-dialog.ts';
 import { sessionLimits } from '../../replication/limits.ts';
-import { continueOrigin } from '../messages/sdp-origin.ts';
+import { continueOrigin, skippingVersions } from '../messages/sdp-origin.ts';
 import { sdpIn } from '../messages/sdp-part.ts';
 import type { DialogValues } from './dialog-values.ts';
 import { dialogEndOf, type Ending } from './ending.ts';
@@ -39,10 +39,10 @@ import { SessionView, type SessionParts, type SessionUser } from '../session-vie
 import { Timer } from '../../../base/timer.ts';
 
 /**
- * The name prefixes of session entries: dialogs, unacknowledged 2xx responses and recently ended dialogs.
- * `session-entries.ts` has those of the module's values and alarms, and `receipts.ts` that of its debts.
+ * The name prefixes of session entries: dialogs, unacknowledged 2xx responses, recently ended dialogs, and the
+ * takeovers of media. `session-entries.ts` has those of the module's values and alarms, and `receipts.ts` that of its debts.
  */
-const prefixes = { dialog: 'd:', answer: 'a:', ended: 'x:' } as const;
+const prefixes = { dialog: 'd:', answer: 'a:', ended: 'x:', takeover: 'o:' } as const;
 
 export interface StoredDialogsOptions extends SessionParts {
   readonly application: Pick<EmbeddedApplication, 'ended' | 'refreshed' | 'resumed'>;
@@ -380,7 +380,21 @@ export class StoredDialogs implements SessionOwner {
     const last = dialog.record.origin;
     const { body, origin } = continueOrigin(last, fromModule);
     if (origin?.line !== last?.line) this.change(dialog, { origin });
+    if (dialog.isInherited && hasState(dialog)) this.#recordTakeover(dialog);
     return body;
+  }
+
+  /**
+   * Records that this instance has redirected the media of a dialog. A former primary that still runs may overwrite the
+   * dialog's record, so only a separate entry reaches that primary in every merge.
+   */
+  #recordTakeover(dialog: StoredDialog): void {
+    const { store, unixMs } = this.#options;
+    const held = dialog.isOver ? undefined : store.find(dialog.session.key);
+    const text = String(unixMs());
+    dialog.isInherited = false;
+    if (held && hasRoom(() => held.set(prefixes.takeover + dialog.id, text, useOf(dialog))))
+      dialog.takeover = text;
   }
 
   /**
@@ -404,6 +418,7 @@ export class StoredDialogs implements SessionOwner {
     const held = store.find(session.key);
     held?.set(prefixes.dialog + id, undefined);
     held?.set(prefixes.answer + id, undefined);
+    if (dialog.takeover !== undefined) held?.set(prefixes.takeover + id, undefined);
     if (held !== undefined) trimEnded(held);
     if (
       held !== undefined &&
@@ -505,7 +520,23 @@ export class StoredDialogs implements SessionOwner {
   }
 
   merged(held: HeldSession): void {
-    const added = this.#load(held);
+    const isOutdated = this.#dialogsOf(held).some(
+      ({ id, takeover }) => (held.get(prefixes.takeover + id) ?? takeover) !== takeover,
+    );
+    this.#adopt(held, isOutdated);
+  }
+
+  /** Begins the dialogs of a session again, because another primary has redirected the media of this one. */
+  overtaken(dialog: StoredDialog): void {
+    const held = hasState(dialog) ? this.#options.store.find(dialog.session.key) : undefined;
+    if (held !== undefined) this.#adopt(held, true);
+  }
+
+  #adopt(held: HeldSession, isOutdated: boolean): void {
+    // The calls of a session share their bridges and their media, so all of them begin again.
+    if (isOutdated) for (const dialog of this.#dialogsOf(held)) this.#leave(dialog);
+    const added = this.#load(held, isOutdated);
+    if (added.some(hasState)) this.#options.store.whenSafe(held, () => this.#resume(held));
     if (!this.#options.store.isPostponed(held)) this.#receipts?.adopt(held);
     for (const dialog of this.#dialogsOf(held)) {
       // The dialog ended at another instance that also acted as the primary, and that instance has already called the
@@ -600,8 +631,11 @@ export class StoredDialogs implements SessionOwner {
     dialog.release();
   }
 
-  /** Creates and returns the dialogs of a session that this instance does not have yet. */
-  #load(held: HeldSession): readonly StoredDialog[] {
+  /**
+   * Creates and returns the dialogs of a session that this instance does not have yet.
+   * @param isOutdated whether another primary may have sent requests and SDP that the records lack
+   */
+  #load(held: HeldSession, isOutdated = false): readonly StoredDialog[] {
     this.expiry.merged(held);
     const stored = this.#options.stored?.for(held.key);
     const copy = stored?.moved(held.key);
@@ -614,9 +648,12 @@ export class StoredDialogs implements SessionOwner {
       if (entry.startsWith(prefixes.ended)) {
         this.#ended.set(name, { key: held.key, atMs: this.#options.now() });
       }
+      // Another primary may have taken over a dialog that has ended here.
+      if (entry.startsWith(prefixes.takeover) && held.get(prefixes.dialog + name) === undefined)
+        held.set(entry, undefined);
       if (!entry.startsWith(prefixes.dialog) || this.#dialogs.has(name)) continue;
       const record = JSON.parse(held.get(entry)!) as DialogRecord;
-      loaded.push(this.#takeOver(held, name, record));
+      loaded.push(this.#takeOver(held, name, isOutdated ? overtaking(record) : record));
     }
     for (const dialog of loaded.filter(({ record }) => record.joiningAs !== undefined))
       this.#options.actions.joinInterrupted(dialog);
@@ -627,6 +664,8 @@ export class StoredDialogs implements SessionOwner {
   #takeOver(held: HeldSession, name: string, record: DialogRecord): StoredDialog {
     const dialog = this.#create(name, held.key, skippingNumbers(record));
     dialog.storedSdpCharacters = record.remoteSdp?.length ?? 0;
+    dialog.isInherited = true;
+    dialog.takeover = held.get(prefixes.takeover + name);
     this.#track(dialog);
     if (record.method === 'INVITE') this.#options.callResumed(record.state, record.isCaller);
     this.#answerAgain(held, dialog);
@@ -712,6 +751,20 @@ function trimEnded(held: HeldSession): void {
     if (excess-- <= 0) return;
     held.set(name, undefined);
   }
+}
+
+/** A module that keeps values in a dialog serves that call itself, and needs `resumed` to go on with it. */
+function hasState({ record }: StoredDialog): boolean {
+  return record.values !== undefined;
+}
+
+/** Passes the numbers of another primary, which has skipped some itself. A bridge then negotiates again, as after a join. */
+function overtaking(record: DialogRecord): DialogRecord {
+  return {
+    ...skippingNumbers(record),
+    origin: record.origin && skippingVersions(record.origin, applicationLimits.sequencesSkipped),
+    ...(record.partner !== undefined && record.side === 'caller' && { joiningAs: 'caller' }),
+  };
 }
 
 /** Advances the local CSeq, because the failed primary may have sent requests that were not replicated. */

@@ -45,6 +45,12 @@ export function continueOrigin(
   return { body: Buffer.from(rewritten, 'latin1'), origin: { line, digest } };
 }
 
+/** Returns an origin whose version lies beyond those that another primary may have sent. */
+export function skippingVersions({ line, digest }: SentOrigin, count: number): SentOrigin {
+  const skip = (version: string): string => String(BigInt(version) + BigInt(count));
+  return { line: line.replace(/(?<=^\S+ \S+ )\d+/u, skip), digest };
+}
+
 function isSuccessor(current: RegExpExecArray, previous: RegExpExecArray): boolean {
   const isSameSession = current[1] === previous[1] && current[3] === previous[3];
   return isSameSession && BigInt(current[2]!) > BigInt(previous[2]!);
