@@ -25,6 +25,7 @@ describe('After a partition', () => {
         await cluster.run(5_000);
         await call.press('7');
         assert.deepEqual([keys, await streams(), cluster.logs], ['7', 1, []]);
+        assert.ok(call.requests.length < 20, 'the two sides have flooded the phone with offers');
         await call.hangUp();
         await cluster.run(60_000);
         assert.throws(() => cluster.holderOf(call), /No instance/u);
@@ -78,4 +79,24 @@ it('A placed call has its audio after a crash that follows its ACK at once', asy
   await cluster.fetch('/dial');
   await cluster.run(6_000);
   assert.equal(desk.calls[0]!.hasHeard(prompt, { lastMs: 1_400 }), true);
+});
+
+it("A late answer to the offer of a move does not undo the party's later offer", async () => {
+  const { dial, cluster, streams } = await voiceSite((call) => call.wait());
+  const call = await dial();
+  await call.hold();
+  const { network } = cluster.simulation;
+  const send = network.send.bind(network);
+  let isLost = false;
+  // The phone's first answer, which still has the hold, is lost.
+  network.send = (from, to, bytes, name) => {
+    const isAnswer = /^SIP\/2\.0 200[^]*a=sendonly/u.test(bytes.toString());
+    if (isAnswer && !isLost) isLost = true;
+    else send(from, to, bytes, name);
+  };
+  cluster.drain(cluster.holderOf(call));
+  while (!isLost) await cluster.run(20);
+  assert.equal((await call.resume()).status, 200);
+  await cluster.run(5_000);
+  assert.equal(await streams(), 1);
 });

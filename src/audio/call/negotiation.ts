@@ -66,6 +66,8 @@ export class Negotiation {
   /** Whether the party may lack the SDP of `#channel`. An exchange that the party begins settles that too. */
   #owesOffer = false;
   #isOffering = false;
+  /** The number of exchanges that the party has begun. */
+  #acceptedCount = 0;
 
   /** @param channel the channel that the call's first offer or answer has named */
   constructor(services: CallServices, dialog: Dialog, channel?: Channel) {
@@ -110,6 +112,7 @@ export class Negotiation {
       return;
     }
     request.accept(descriptionFor(context, channel, offer, this.#dialog.remoteSdp));
+    this.#acceptedCount++;
     // Until the first ACK has come, the party's address may be forged.
     if (offer !== undefined && this.channel !== undefined) this.#apply(channel, offer.media);
     else void this.#applyAfterAck(channel);
@@ -169,9 +172,12 @@ export class Negotiation {
     const channel = await this.#open();
     if (channel === undefined) return 'no port is free';
     const content = descriptionFor(this.#services.context, channel, undefined, dialog.remoteSdp);
+    const acceptedBefore = this.#acceptedCount;
     const { status } = await dialog.send({ method: 'INVITE', ...content });
     if (status >= 300) return `the re-INVITE got ${status}`;
-    this.#apply(channel, this.#presentMedia());
+    // If the party has made an offer meanwhile, this answer may be a retransmission from before that offer.
+    if (this.#acceptedCount !== acceptedBefore) this.#owesOffer = this.#needsAudio;
+    else this.#apply(channel, this.#presentMedia());
     return channel.signal.aborted ? 'its port was closed' : '';
   }
 

@@ -51,6 +51,8 @@ export const applicationLimits = {
   orphansMax: 4_096,
   /** The time for which a leg from another primary may lack its partner after a merge, because that primary may be completing the bridge. */
   mergedLegMs: 1_000,
+  /** The wait before a primary takes a call's media back from another one. It keeps the two sides of a partition from flooding the party with re-INVITEs. */
+  overtakenMs: 2_000,
   /**
    * The CSeq numbers that an instance skips when it takes over a dialog, because the previous primary may have used
    * some.

@@ -385,7 +385,7 @@ export class StoredDialogs implements SessionOwner {
   }
 
   /**
-   * Records that this instance has redirected the media of a dialog. A former primary that still runs may overwrite the
+   * Records that a new primary has redirected the media of a dialog. A former primary that still runs may overwrite the
    * dialog's record, so only a separate entry reaches that primary in every merge.
    */
   #recordTakeover(dialog: StoredDialog): void {
@@ -528,8 +528,14 @@ export class StoredDialogs implements SessionOwner {
 
   /** Begins the dialogs of a session again, because another primary has redirected the media of this one. */
   overtaken(dialog: StoredDialog): void {
-    const held = hasState(dialog) ? this.#options.store.find(dialog.session.key) : undefined;
-    if (held !== undefined) this.#adopt(held, true);
+    if (!hasState(dialog)) return;
+    const { store, now, schedule } = this.#options;
+    // If the other primary wins a merge before the timer fires, this entry makes it begin again.
+    this.#recordTakeover(dialog);
+    schedule(now() + applicationLimits.overtakenMs, () => {
+      const held = dialog.isOver ? undefined : store.find(dialog.session.key);
+      if (held !== undefined) this.#adopt(held, true);
+    });
   }
 
   #adopt(held: HeldSession, isOutdated: boolean): void {
