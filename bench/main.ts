@@ -1,5 +1,6 @@
 /** The command `npm run bench`. internals/measuring.md describes the method. */
 import { parseArgs } from 'node:util';
+import { runAudio } from './audio.ts';
 import { selectFigures } from './instructions/figures.ts';
 import { runInstructions } from './instructions/instructions.ts';
 import { runInterfaces } from './interfaces/interfaces.ts';
@@ -8,11 +9,12 @@ import { findProgram } from './processes.ts';
 import { machineLine } from './report.ts';
 
 const usage = `Usage: npm run bench -- interfaces [ROUNDS] [--only TEXT] [--seconds N] [--warm-up N] [--checkout DIR] [--install] [--system-calls] [--markdown]
+       npm run bench -- audio [ROUNDS] [--seconds N] [--markdown]
        npm run bench -- membership [ROUNDS] [--seconds N] [--markdown]
        npm run bench -- instructions [--only TEXT] [--checkout DIR] [--record] [--markdown]
-  ROUNDS       interfaces: rounds, each with every subject in turn; 3. membership: crashes, and leaves; 20
+  ROUNDS       interfaces and audio: rounds, each with every subject in turn; 3. membership: crashes, and leaves; 20
   --only TEXT  only the rows or subjects whose name contains TEXT (may be given again)
-  --seconds N  interfaces: the length of a run at saturation; 2. membership: the time for which idle peers are measured; 30
+  --seconds N  interfaces: the length of a run at saturation; 2. audio: the length of a run; 10. membership: the time for which idle peers are measured; 30
   --warm-up N  the longest warm-up of one peer, in seconds; 15
   --install    first install workerd, @hono/node-server and ioredis into bench/build/tools
   --system-calls  also count system calls and wake-ups; needs perf and root
@@ -25,6 +27,7 @@ The subjects of instructions are ${selectFigures([])
 
 const optionsOf: Readonly<Record<string, readonly string[]>> = {
   interfaces: ['only', 'seconds', 'warm-up', 'checkout', 'install', 'system-calls', 'markdown'],
+  audio: ['seconds', 'markdown'],
   membership: ['seconds', 'markdown'],
   instructions: ['only', 'checkout', 'record', 'markdown'],
 };
@@ -47,7 +50,7 @@ const { values, positionals, tokens } = parseArgs({
 const [what = '', roundsText] = positionals;
 const isMembership = what === 'membership';
 const rounds = Number(roundsText ?? (isMembership ? 20 : 3));
-const seconds = Number(values.seconds ?? (isMembership ? 30 : 2));
+const seconds = Number(values.seconds ?? { membership: 30, audio: 10 }[what] ?? 2);
 const warmUpSeconds = Number(values['warm-up'] ?? 15);
 const isUsable =
   Object.hasOwn(optionsOf, what) &&
@@ -68,6 +71,7 @@ const progress = (line: string): void => {
 
 async function run(): Promise<{ text: string; exitCode: number; versions?: readonly string[] }> {
   if (what === 'instructions') return runInstructions(values, progress);
+  if (what === 'audio') return runAudio(rounds, Math.round(seconds * 1_000), progress);
   if (isMembership) {
     const figures = await measureMembership(rounds, seconds, progress);
     return { text: membershipReport(figures), exitCode: 0 };

@@ -17,24 +17,27 @@ const packetsPerCall = 5;
 /** Kamailio keeps a completed transaction for 5 s (`wt_timer`), so its table has its steady size only after that. */
 export const transactionTableFillMs = 5_000;
 
-const loadProgram = join(build, 'sip-load');
 const identities = join(build, 'identities.txt');
-let isPrepared = false;
+let preparedLoad: string | undefined;
 
-/** Compiles the load program and writes the list of dialogs. */
-function prepareLoad(): void {
-  if (isPrepared) return;
+/** Compiles a program of the folder `load` unless it is up to date, and returns its path. */
+export function compiledLoad(name: string): string {
   mkdirSync(build, { recursive: true });
   const compiler = findProgram('gcc');
   if (compiler === undefined) {
     throw new Error('the load program needs gcc (Debian packages gcc and libc6-dev)');
   }
-  const source = join(here, 'load', 'sip-load.c');
-  const isFresh =
-    existsSync(loadProgram) && statSync(loadProgram).mtimeMs >= statSync(source).mtimeMs;
-  if (!isFresh) execFileSync(compiler, ['-O2', '-Wall', '-Wextra', '-o', loadProgram, source]);
+  const [source, program] = [join(here, 'load', `${name}.c`), join(build, name)];
+  const isFresh = existsSync(program) && statSync(program).mtimeMs >= statSync(source).mtimeMs;
+  if (!isFresh) execFileSync(compiler, ['-O2', '-Wall', '-Wextra', '-o', program, source]);
+  return program;
+}
+
+/** Compiles the load program, writes the list of dialogs, and returns the program's path. */
+function prepareLoad(): string {
+  const program = compiledLoad('sip-load');
   writeFileSync(identities, dialogIdentities());
-  isPrepared = true;
+  return program;
 }
 
 /** The load program, which also plays the callees. */
@@ -45,7 +48,7 @@ export interface Caller {
 }
 
 export async function startCaller(ports: SipPorts): Promise<Caller> {
-  prepareLoad();
+  const loadProgram = (preparedLoad ??= prepareLoad());
   const plan = join(build, `plan-${ports.subject}.txt`);
   const options = {
     target: ports.subject,
