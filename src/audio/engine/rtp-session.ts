@@ -34,6 +34,8 @@ export class RtpSession {
   readonly #firstTimestamp: number;
   #sockets: readonly [rtp: UdpSocket, rtcp: UdpSocket] | undefined;
   #media: RemoteMedia | undefined;
+  /** The functions of the codec in `#media`. Its name is a copy from another thread, and V8 deoptimises each lookup by such a string. */
+  #law = g711.PCMU;
   #sequence: number;
   #sentTick = -Infinity;
   #isListening = false;
@@ -76,6 +78,7 @@ export class RtpSession {
     switch (command.kind) {
       case 'negotiated':
         this.#media = command.media;
+        this.#law = g711[command.media.codec];
         return this.#party.negotiate(command.media, command.signalling, nowMs);
       case 'play':
         return this.#sounds.add(command.samples, command.sound);
@@ -131,7 +134,7 @@ export class RtpSession {
       sequence: this.#sequence++,
       timestamp: this.#firstTimestamp + tick * frameSamples,
       ssrc: this.#ssrc,
-      payload: g711[media.codec].encode(mixed),
+      payload: this.#law.encode(mixed),
     });
     this.#sockets?.[0].send(packet, destination);
     this.#sentTick = tick;
@@ -150,13 +153,14 @@ export class RtpSession {
     const packet = readPacket(bytes);
     if (packet === undefined) return;
     const { payloadType, ssrc, sequence, timestamp, payload } = packet;
-    const codec = payloadType === media.payloadType ? media.codec : codecOf(payloadType);
+    const codec = codecOf(payloadType);
+    const law = payloadType === media.payloadType ? this.#law : codec && g711[codec];
     const isKey = media.keyTypes.includes(payloadType);
-    if (codec === undefined && !isKey && payloadType !== comfortNoise) return;
+    if (law === undefined && !isKey && payloadType !== comfortNoise) return;
     const nowMs = this.#world.now();
     if (!this.#party.admits(from, ssrc, sequence, nowMs) || !media.sends) return;
     if (isKey) this.#keypad.event(ssrc, timestamp, payload, nowMs);
-    else if (codec && !this.#jitter.put(ssrc, timestamp, g711[codec].decode(payload)))
+    else if (law && !this.#jitter.put(ssrc, timestamp, law.decode(payload)))
       this.#count('jitter-full');
   }
 
