@@ -46,11 +46,18 @@ async function startPeerRows(): Promise<Row[]> {
   const sound = join(temporaryFolder(), 'tone.wav');
   writeFileSync(sound, toneFile(440, 5));
   const service = join(import.meta.dirname, 'subjects', 'echo-service.ts');
-  await startProgram(process.execPath, [service, String(ports.origins[0])], undefined).line('ready');
+  await startProgram(process.execPath, [service, String(ports.origins[0])], undefined).line(
+    'ready',
+  );
   const own = sipPorts(0);
   const file = sipPeer('peer-0', 0, own, 0);
   const module = join(import.meta.dirname, 'peers', 'audio.mjs');
-  const application = { kind: 'embedded', module, store: 'memory', audio: { ports: '22000-24999' } };
+  const application = {
+    kind: 'embedded',
+    module,
+    store: 'memory',
+    audio: { ports: '22000-24999' },
+  };
   const [peer] = await startPeers([
     {
       ...file,

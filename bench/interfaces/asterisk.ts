@@ -24,7 +24,10 @@ export const asteriskVersion = (): string =>
  * Starts an Asterisk that bridges each call for `bridge` to the second callee, and plays the WAV file `sound` to each call for
  * `file`. Its files appear as `/tmp` in the tree.
  */
-export async function startAsterisk({ subject, callees }: SipPorts, sound?: Buffer): Promise<Started> {
+export async function startAsterisk(
+  { subject, callees }: SipPorts,
+  sound?: Buffer,
+): Promise<Started> {
   const folders = ['etc', 'varlib', 'db', 'spool', 'run', 'log', 'cache'];
   const pjsip = readFileSync(join(import.meta.dirname, '..', 'peers', 'pjsip.conf'), 'utf8');
   const files = {
