@@ -22,7 +22,7 @@ export function withAudio(create: CreateVoiceApplication): CreateApplication {
       resolve(application);
       return Object.defineProperties(
         handlersFor(application, calls),
-        otherMembersOf(application, ['sip', 'resumed', 'stop']),
+        otherMembersOf(application, ['sip', 'resumed', 'ended', 'stop']),
       );
     } catch (error) {
       calls.channels.stop();
@@ -34,7 +34,13 @@ export function withAudio(create: CreateVoiceApplication): CreateApplication {
 function handlersFor(application: VoiceApplication, calls: Calls): EmbeddedApplication {
   const pass = (request: EmbeddedSipRequest): void | Promise<void> =>
     application.sip === undefined ? answerAll(request, calls) : application.sip(request);
+  const ended: EmbeddedApplication['ended'] = (dialog, ...end) => {
+    const run = (): unknown => application.ended?.(dialog, ...end);
+    // The handler may upload a recording, which must be complete by then.
+    return calls.whenRecorded(dialog)?.then(run) ?? run();
+  };
   return {
+    ...(application.ended && { ended }),
     async sip(request) {
       if (request.dialog === undefined || !(await calls.intercept(request))) await pass(request);
     },

@@ -83,6 +83,10 @@ export class Calls implements Audio {
     return (await person.whenReady()) ? { status, person } : { status: 488 };
   };
 
+  whenRecorded(dialog: Dialog): Promise<unknown> | undefined {
+    return this.#calls.get(dialog)?.whenRecorded();
+  }
+
   /** Responds to a request that the library handles itself, and resolves with whether it is one. */
   async intercept(request: EmbeddedSipRequest): Promise<boolean> {
     return (await (request.dialog && this.of(request.dialog))?.take(request)) === true;

@@ -76,8 +76,8 @@ export interface PlayOptions extends Stoppable {
 }
 
 export interface GatherOptions extends Stoppable {
-  /** The sound to play first. The first key interrupts it. */
-  readonly prompt?: Sound;
+  /** The sound or sounds to play first. The first key interrupts them. */
+  readonly prompt?: Sound | readonly Sound[];
   /** The number of keys after which the entry is complete. */
   readonly digits?: number;
   /** The keys that complete the entry and are not part of it, such as `#`. */
@@ -141,8 +141,8 @@ export interface AudioCall {
   /** Registers a listener for keys, which are `0` to `9`, `*`, `#` and `A` to `D`. It lasts until `talk` runs again. */
   onKey(listener: (key: string) => void | Promise<void>): void;
   /**
-   * Runs `work`, and stores its result as JSON with the call. When `talk` runs again, the step returns that result at once.
-   * A name that recurs, as in a loop, runs again, and the call forgets the steps since its last use.
+   * Runs `work`, and stores its result as JSON with the call. When `talk` runs again, the steps return their results at once,
+   * in their order, and the sounds before them are skipped. That ends at the first step whose name or preceding sounds differ.
    *
    * A move can interrupt `work` or lose its result, so it must be safe to repeat.
    */
@@ -153,7 +153,7 @@ export interface AudioCall {
   listen(options?: Stoppable): AsyncIterable<Int16Array>;
   /**
    * Writes what the party says as a WAV file, closes the destination, and resolves with the length in ms. It also resolves
-   * if the party hangs up. A path must name a new file.
+   * if the party hangs up, but rejects after a move. A path must name a new file.
    */
   record(
     destination: string | URL | NodeJS.WritableStream | WritableStream<Uint8Array>,

@@ -34,6 +34,12 @@ export const audioLimits = {
   keyWaitMs: 5_000,
   /** The pause that ends the rest of an entry that a move has interrupted. */
   interruptedEntryMs: 2_000,
+  /** The longest pause after a digit that no `gather` has taken, if it is to count for the next one. */
+  typeAheadMs: 1_500,
+  /** The number of sounds and pauses between two steps that a replay skips. */
+  skippedMax: 100,
+  /** The audio that a call must have sent before it counts as one that has received nothing. */
+  unheardMsMin: 3_000,
   /** The number of keys after which `gather` returns, whatever its options are. */
   keysMax: 128,
   /** The default length of a recording. */

@@ -150,6 +150,23 @@ describe('gather', () => {
     assert.deepEqual(entries, ['1']);
   });
 
+  it('keeps the beginning of an entry that the caller has typed during a sound, but no earlier key', async () => {
+    const entries: string[] = [];
+    const { dial, cluster } = await voiceSite(async (call) => {
+      await call.play(tone(400, 3_000));
+      for (const name of ['pin', 'next'])
+        entries.push(await call.gather(name, { prompt: [middle, high], until: '#' }));
+    });
+    const call = await dial();
+    await call.press('9');
+    await cluster.run(2_200);
+    await call.press('4711#');
+    await call.hear(middle);
+    await call.hear(high);
+    await call.press('5#');
+    assert.deepEqual(entries, ['4711', '5']);
+  });
+
   it('returns at its limit of keys', async () => {
     const { call, entries } = await gathering({ until: '#' });
     await call.press('5'.repeat(audioLimits.keysMax + 1), { via: 'info' });
@@ -158,7 +175,9 @@ describe('gather', () => {
 });
 
 describe('An offer', () => {
-  const looping = async (call: AudioCall) => void (await call.play(low, { loop: true }));
+  const looping = async (call: AudioCall) => {
+    await call.play(low, { loop: true });
+  };
 
   it('without G.711 over plain RTP gets 488, and leaves a running call as it is', async () => {
     const { dial, count, cluster } = await voiceSite(looping);
@@ -207,7 +226,9 @@ describe('An offer', () => {
   it('whose answer has no usable audio ends the call', async () => {
     const { dial, desk, count, cluster } = await voiceSite({
       create: (_, audio) => ({
-        sip: async () => void (await audio.call({ uri: desk.uri })),
+        sip: async () => {
+          await audio.call({ uri: desk.uri });
+        },
         talk: looping,
       }),
     });
@@ -313,16 +334,13 @@ describe('A stream', () => {
 
   it('is closed when its call moves, and is opened again with the same callSid', async () => {
     const events: string[] = [];
-    const { dial, cluster } = await voiceSite(
-      async (call) => void (await call.stream('wss://speech.test/')),
-    );
+    const { dial, cluster } = await voiceSite(async (call) => {
+      await call.stream('wss://speech.test/');
+    });
     cluster.webSocketServer('wss://speech.test/', (socket) =>
       socket.onMessage((text) => {
-        const { event, start, stop } = JSON.parse(String(text)) as Record<
-          string,
-          { callSid: string }
-        >;
-        if (start ?? stop) events.push(`${event as never} ${(start ?? stop)!.callSid}`);
+        const { start, stop } = JSON.parse(String(text)) as Record<string, { callSid: string }>;
+        if (start ?? stop) events.push(`${start ? 'start' : 'stop'} ${(start ?? stop)!.callSid}`);
       }),
     );
     const call = await dial();

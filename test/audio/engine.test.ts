@@ -33,6 +33,7 @@ describe('The engine', () => {
       );
     assert.deepEqual([tonesIn(call.played()), tonesIn(call.played(45))], [[500], []]);
     assert.equal(call.reports('played').length, 1);
+    bench.run(audioLimits.unheardMsMin);
     call.send({ kind: 'close' });
     bench.run(40);
     assert.deepEqual(
@@ -98,7 +99,7 @@ describe('The engine', () => {
     assert.ok(levelAt(call.played(), 1_000) > 7_500);
   });
 
-  it('survives any packet', () => {
+  it('survives any packet', async () => {
     const bench = new EngineBench();
     const call = bench.call(phone);
     const head = fc.tuple(fc.integer({ min: 128, max: 191 }), fc.constantFrom(0, 8, 13, 101, 200));
@@ -112,7 +113,7 @@ describe('The engine', () => {
         assert.equal(call.packets().length, count + 1);
       },
     );
-    fc.assert(property, { seed: 1, numRuns: 1_000 });
+    await fc.assert(property, { seed: 1, numRuns: 1_000 });
   });
 });
 
@@ -290,7 +291,7 @@ describe('A stream to a service', () => {
   const request = { url: 'ws://speech.test/', headers: {}, parameters: { a: 'b' }, callSid: 'CA1' };
   const mediaOf = (samples: Int16Array) => ({
     event: 'media',
-    media: { payload: g711.PCMU.encode(samples).toBase64() },
+    media: { payload: Buffer.from(g711.PCMU.encode(samples)).toString('base64') },
   });
 
   function streaming() {

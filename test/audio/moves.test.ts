@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { tone, type AudioCall, type TransferOptions } from '../../src/audio/index.ts';
 import { audioLimits } from '../../src/audio/limits.ts';
 import { voiceSite } from './voice-site.ts';
 
 const [low, middle, high] = [tone(400, 600), tone(900, 600), tone(1_700, 600)];
-const looping = async (call: AudioCall) => void (await call.play(low, { loop: true }));
+const looping = async (call: AudioCall) => {
+  await call.play(low, { loop: true });
+};
 
 type Site = Awaited<ReturnType<typeof voiceSite>>;
 
@@ -63,7 +68,7 @@ describe('The audio of a call', () => {
 });
 
 describe('After a move', () => {
-  it('finished steps are not repeated, and a loop never gets the result of an earlier round', async () => {
+  it('finished steps are not repeated, and each round of a loop gets its own results', async () => {
     const done: string[] = [];
     const site = await voiceSite(async (call) => {
       await call.step('greeting', () => done.push('greeting'));
@@ -71,7 +76,7 @@ describe('After a move', () => {
         const choice = await call.gather('menu', { digits: 1, timeoutMs: 60_000 });
         await call.wait(1_000);
         const account = await call.gather('account', { digits: 2, timeoutMs: 60_000 });
-        done.push(`${choice} ${account}`);
+        await call.step('charge', () => done.push(`${choice} ${account}`));
       }
     });
     const call = await site.dial();
@@ -83,6 +88,87 @@ describe('After a move', () => {
     await site.cluster.run(1_000);
     await call.press('56');
     assert.deepEqual(done, ['greeting', '1 23', '4 56']);
+  });
+
+  it('the sounds before finished steps are skipped, and a loop goes on in its round', async () => {
+    const site = await voiceSite(async (call) => {
+      await call.play(low);
+      for (let round = 0; round < 3; round++)
+        await call.gather('pin', { prompt: middle, digits: 1 });
+      await call.play(high);
+    });
+    const call = await site.dial();
+    await call.hear(middle);
+    await call.press('12');
+    await crash(site);
+    await call.hear(middle);
+    assert.equal(call.hasHeard(low, { lastMs: 2_000 }), false);
+    await call.press('3');
+    await call.hear(high);
+  });
+
+  for (const delayMs of [100, 1_000])
+    it(`a key is not applied to another item of a list that has changed, ${delayMs} ms later`, async () => {
+      const deleted: number[] = [];
+      const site = await voiceSite(async (call) => {
+        for (const hertz of [400, 900, 1_700].filter((it) => !deleted.includes(it))) {
+          await call.play(tone(hertz, 600));
+          if ((await call.gather('options', { digits: 1 })) === '7') deleted.push(hertz);
+        }
+      });
+      const call = await site.dial();
+      await call.hear(low);
+      await call.press('7');
+      await site.cluster.run(delayMs);
+      await crash(site);
+      await site.cluster.run(500);
+      assert.deepEqual([deleted, call.hasHeard(middle, { lastMs: 1_500 })], [[400], true]);
+    });
+
+  it('a loop that waits for an event ends the replay', async () => {
+    let [rounds, isOpen] = [0, true];
+    const site = await voiceSite(async (call) => {
+      for (; !isOpen; rounds++) await call.wait(1_000);
+      await call.gather('first', { digits: 1, timeoutMs: 60_000 });
+    });
+    await site.dial();
+    isOpen = false;
+    await crash(site);
+    assert.equal(rounds, audioLimits.skippedMax);
+  });
+
+  it('a recording has rejected at the former peer, and the dialogue records again', async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), 'sailring-recording-'));
+    t.after(() => {
+      rmSync(folder, { recursive: true });
+    });
+    const [events, files] = [[] as string[], [] as string[]];
+    const sizesOf = (file: string): number[] => {
+      const bytes = readFileSync(file);
+      return [bytes.readUInt32LE(40), bytes.length - 44];
+    };
+    const site = await voiceSite({
+      create: () => ({
+        async talk(call) {
+          files.push(join(folder, `${files.length}.wav`));
+          events.push(`recorded ${16 * (await call.record(files.at(-1)!))}`);
+        },
+        ended: () => void events.push(`ended ${sizesOf(files.at(-1)!)[0]}`),
+      }),
+    });
+    const call = await site.dial();
+    await site.cluster.run(1_000);
+    site.cluster.drain(site.cluster.holderOf(call));
+    await site.cluster.run(10_000);
+    await crash(site);
+    await call.hangUp();
+    await site.cluster.run(100);
+    const sizes = files.map(sizesOf);
+    const [lastBytes] = sizes.at(-1)!;
+    assert.ok(
+      sizes.length >= 3 && sizes[0]![0]! > 0 && sizes.every(([stated, real]) => stated === real),
+    );
+    assert.deepEqual(events.toSorted(), [`ended ${lastBytes}`, `recorded ${lastBytes}`]);
   });
 
   it('an entry of any length begins again, so that a lost key cannot change it', async () => {
@@ -102,21 +188,24 @@ describe('After a move', () => {
     assert.deepEqual(amounts, ['1234']);
   });
 
-  it('a step that was too large to store runs again, and the others do not', async (t) => {
-    t.mock.method(console, 'error', () => undefined);
+  it('the steps from one that had no room run again', async () => {
     const runs: string[] = [];
     const site = await voiceSite(async (call) => {
       for (const [name, size] of [
-        ['large', 20_000],
         ['small', 1],
+        ['large', 20_000],
+        ['later', 1],
       ] as const)
         await call.step(name, () => (runs.push(name), 'x'.repeat(size)));
       await call.wait();
     });
     const call = await site.dial();
+    assert.equal(site.count('audio-steps-full'), 1);
     await crash(site);
-    assert.deepEqual([runs, call.state], [['large', 'small', 'large'], 'established']);
-    assert.match(site.errors()[0]!.message, /Cannot store the step "large"/u);
+    assert.deepEqual(
+      [runs, call.state],
+      [['small', 'large', 'later', 'large', 'later'], 'established'],
+    );
   });
 });
 

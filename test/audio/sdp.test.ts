@@ -90,7 +90,7 @@ describe('The answer', () => {
       assert.equal(answer(sdp(...lines)), undefined, lines[0]);
   });
 
-  it('is well-formed for any offer', () => {
+  it('is well-formed for any offer', async () => {
     const word = fc.constantFrom(
       '',
       '0',
@@ -120,6 +120,6 @@ describe('The answer', () => {
       for (const each of [...(answer(offer) ?? []), ...later]) assert.match(each, /^[am]=.*$/u);
       assert.equal(later.filter((it) => it.startsWith('m=audio 22000 ')).length, 1);
     });
-    fc.assert(property, { seed: 1, numRuns: 2_000 });
+    await fc.assert(property, { seed: 1, numRuns: 2_000 });
   });
 });

@@ -3,14 +3,11 @@ import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
 import type { Sound } from '../../src/audio/index.ts';
 import { audioLimits } from '../../src/audio/limits.ts';
-import { samplesOf } from '../../src/audio/sound/decoder.ts';
 import { g711 } from '../../src/audio/sound/g711.ts';
 import { tone } from '../../src/audio/sound/tone.ts';
 import { wavHeader } from '../../src/audio/sound/wav.ts';
-import { joined, levelAt } from './signal.ts';
-
-const decoded = async (sound: Sound, rate?: number): Promise<Int16Array> =>
-  joined(await Array.fromAsync(samplesOf(sound, rate)));
+import { samplesInStream as decoded } from '../../src/testing/audio/samples.ts';
+import { levelAt } from './signal.ts';
 
 const sine = (hertz: number, rate: number): number[] =>
   Array.from({ length: rate / 4 }, (_, at) => 8_000 * Math.sin((2 * Math.PI * hertz * at) / rate));
@@ -28,8 +25,8 @@ const writers: Record<string, (bytes: Buffer, value: number, at: number) => unkn
   '1/32': (bytes, value, at) => bytes.writeInt32LE(value * 65_536, at),
   '3/32': (bytes, value, at) => bytes.writeFloatLE(value / 32_768, at),
   '3/64': (bytes, value, at) => bytes.writeDoubleLE(value / 32_768, at),
-  '6/8': (bytes, value, at) => bytes.set(g711.PCMA.encode(Int16Array.of(value)), at),
-  '7/8': (bytes, value, at) => bytes.set(g711.PCMU.encode(Int16Array.of(value)), at),
+  '6/8': (bytes, value, at) => (bytes[at] = g711.PCMA.encode(Int16Array.of(value))[0]!),
+  '7/8': (bytes, value, at) => (bytes[at] = g711.PCMU.encode(Int16Array.of(value))[0]!),
   '2/8': () => undefined,
 };
 
@@ -78,7 +75,7 @@ describe('A WAV file is played', () => {
   it('alike however a stream cuts it', async () => {
     const bytes = wav({ kind: '1/24', rate: 16_000, channels: 2 });
     const whole = await decoded(bytes);
-    const property = fc.asyncProperty(fc.integer({ min: 7, max: 3_000 }), async (size) => {
+    const property = fc.property(fc.integer({ min: 7, max: 3_000 }), async (size) => {
       const parts = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) =>
         bytes.subarray(at * size, (at + 1) * size),
       );
@@ -127,7 +124,7 @@ describe('A sound that cannot be played', () => {
 
   it('never fails in another way', async () => {
     const edits = fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 4 });
-    const property = fc.asyncProperty(edits, async (changes) => {
+    const property = fc.property(edits, async (changes) => {
       const bytes = wav().subarray(0, 300);
       for (const [at, value] of changes) bytes[at] = value;
       await decoded(bytes).catch((error: unknown) => assert.match(String(error), /Cannot play/u));

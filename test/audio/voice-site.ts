@@ -1,13 +1,14 @@
 import { readPacket } from '../../src/audio/engine/rtp.ts';
-import { withAudio, type Audio, type VoiceApplication } from '../../src/audio/index.ts';
-import type { ApplicationContext } from '../../src/index.ts';
-import { simulate } from '../../src/testing/index.ts';
+import {
+  withAudio,
+  type CreateVoiceApplication,
+  type VoiceApplication,
+} from '../../src/audio/index.ts';
+import '../../src/testing/index.ts';
 import type { ClusterOptions } from '../../src/testing/interface.ts';
-import type { ModuleCluster } from '../../src/testing/module-cluster.ts';
+import { ModuleCluster } from '../../src/testing/module-cluster.ts';
 
-type Handlers =
-  | VoiceApplication['talk']
-  | { create(context: ApplicationContext, audio: Audio): VoiceApplication };
+type Handlers = VoiceApplication['talk'] | { create: CreateVoiceApplication };
 
 const userRule = '<header name="To" return="request.to.uri.user"><exist/></header>';
 
@@ -15,7 +16,8 @@ const userRule = '<header name="To" return="request.to.uri.user"><exist/></heade
 export async function voiceSite(handlers: Handlers, options: ClusterOptions = {}) {
   const create = typeof handlers === 'function' ? () => ({ talk: handlers }) : handlers.create;
   const rules = `<user-centric-rules><sip-rules>${userRule}</sip-rules></user-centric-rules>`;
-  const cluster = (await simulate(withAudio(create), { rules, ...options })) as ModuleCluster;
+  const cluster = new ModuleCluster(withAudio(create), { rules, ...options });
+  await cluster.started();
   let callers = 0;
   return {
     cluster,
@@ -38,8 +40,10 @@ export async function voiceSite(handlers: Handlers, options: ClusterOptions = {}
       const { audio, peers } = cluster.simulation;
       const hosts = Array.from(peers.values(), ({ address }) => address.split(':')[0]);
       const sources = new Set<number>();
-      audio.filter = ({ from, bytes }) =>
-        void (hosts.includes(from.address) && sources.add(readPacket(bytes)!.ssrc));
+      audio.filter = ({ from, bytes }) => {
+        if (hosts.includes(from.address)) sources.add(readPacket(bytes)!.ssrc);
+        return true;
+      };
       await cluster.run(100);
       audio.filter = undefined;
       return sources.size;

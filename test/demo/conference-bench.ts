@@ -11,7 +11,7 @@ export async function conference(): Promise<FarEnd> {
   const end: FarEnd = new FarEnd((context) => {
     end.context = context;
     // These tests have no audio thread, so every caller joins without sound.
-    const audio = { canAnswer: () => false, call: context.call } as unknown as Audio;
+    const audio = { canAnswer: () => false, call: context.call.bind(context) } as unknown as Audio;
     return createConference(context, audio, {
       now: () => end.bench.time.now(),
       schedule: (delayMs, callback) =>

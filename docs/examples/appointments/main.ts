@@ -47,7 +47,9 @@ export const createApplication = withAudio((context) => ({
     const reason = await call.step('reason', () => askForReason(call, report));
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const time = await call.gather('time', { prompt: prompt('time'), digits: 4 });
-      const outcome = isTime(time) ? await book(context, call.dialog, time, reason) : 'invalid';
+      const outcome = await call.step('booking', () =>
+        isTime(time) ? book(context, call.dialog, time, reason) : ('invalid' as const),
+      );
       if (outcome === 'failed') break;
       await call.play(prompt(outcome));
       if (outcome === 'booked') return;

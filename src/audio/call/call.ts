@@ -16,13 +16,13 @@ import { audioLimits } from '../limits.ts';
 import { frameMs } from '../sound/frame.ts';
 import { AudioEndedError, firstOf, pause, quietAtEnd, unlessAborted } from './abort.ts';
 import type { Channel } from './channel.ts';
-import { gather, keyInInfo } from './gather.ts';
+import { gather, keyInInfo, promptsOf, TypeAhead } from './gather.ts';
 import { Listeners } from './listeners.ts';
 import { Negotiation, type CallServices } from './negotiation.ts';
 import { Player } from './player.ts';
 import { record } from './recording.ts';
 import { streamToService } from './service-stream.ts';
-import { Steps } from './steps.ts';
+import { courseOf, outsideCourse, runDialogue } from './steps.ts';
 import { storedCallOf, valueNames } from './stored-call.ts';
 import { transfer, type Consult } from './transfer.ts';
 
@@ -31,6 +31,7 @@ interface Line {
   readonly channel: Channel;
   readonly player: Player;
   readonly listeners: Listeners;
+  readonly typeAhead: TypeAhead;
   readonly isHeld: () => boolean;
   streamCount: number;
   /** Ends the wait of the present `conference`. */
@@ -46,7 +47,7 @@ export class Call implements AudioCall {
   readonly #services: CallServices & { readonly consult: Consult };
   readonly #negotiation: Negotiation;
   #line: Line | undefined;
-  #steps: Steps;
+  readonly #recordings = new Set<Promise<unknown>>();
   #keyListeners: ((key: string) => void)[] = [];
 
   constructor(
@@ -56,7 +57,6 @@ export class Call implements AudioCall {
   ) {
     this.dialog = dialog;
     this.#services = services;
-    this.#steps = new Steps(services.context, dialog);
     this.#negotiation = new Negotiation(services, dialog, channel);
   }
 
@@ -76,7 +76,6 @@ export class Call implements AudioCall {
   async converse(talk: VoiceApplication['talk']): Promise<void> {
     const { dialog } = this;
     while (await this.whenReady()) {
-      this.#steps = new Steps(this.#services.context, dialog);
       this.#keyListeners = [];
       const outcome = await this.#outcomeOf(talk);
       if (outcome === 'interrupted' || this.#negotiation.channel === undefined) continue;
@@ -91,7 +90,7 @@ export class Call implements AudioCall {
   async #outcomeOf(talk: VoiceApplication['talk']): Promise<'done' | 'interrupted' | 'failed'> {
     const line = this.#line;
     try {
-      await talk(this);
+      await runDialogue(this.#services.context, this.dialog, () => talk(this));
       return 'done';
     } catch (error) {
       if (error instanceof AudioEndedError && line?.channel.signal.aborted === true)
@@ -116,6 +115,11 @@ export class Call implements AudioCall {
     return true;
   }
 
+  /** Resolves when the running recordings are written. It returns no promise if there are none. */
+  whenRecorded(): Promise<unknown> | undefined {
+    return this.#recordings.size === 0 ? undefined : Promise.allSettled(this.#recordings);
+  }
+
   // --- For the module
 
   get data(): unknown {
@@ -135,8 +139,14 @@ export class Call implements AudioCall {
     this.#negotiation.channel?.send({ kind: 'mute', isOn: this.isMuted });
   }
 
-  play(sound: Sound, options?: PlayOptions): Promise<boolean> {
-    return this.#withLine(({ player }) => player.play(sound, options));
+  play(sound: Sound, options: PlayOptions = {}): Promise<boolean> {
+    return this.#withLine(async ({ player }) => {
+      const play = (): Promise<boolean> => player.play(sound, options);
+      if (options.loop === true) return play();
+      const course = courseOf(this.dialog);
+      course.add(sound);
+      return course.skips(play) || play();
+    });
   }
 
   clear(): void {
@@ -144,9 +154,11 @@ export class Call implements AudioCall {
   }
 
   gather(name: string, options: GatherOptions = {}): Promise<string> {
-    return this.#withLine((line) =>
-      this.#steps.run(stepName(name), (progress) => gather(line, options, progress)),
-    );
+    return this.#withLine((line) => {
+      const course = courseOf(this.dialog);
+      for (const sound of promptsOf(options)) course.add(sound);
+      return course.step(stepName(name), (progress) => gather(line, options, progress));
+    });
   }
 
   onKey(listener: (key: string) => void | Promise<void>): void {
@@ -154,29 +166,46 @@ export class Call implements AudioCall {
   }
 
   step<Result>(name: string, work: () => Result | Promise<Result>): Promise<Result> {
-    return quietAtEnd(this.#steps.run(stepName(name), () => work()));
+    return quietAtEnd(courseOf(this.dialog).step(stepName(name), () => work()));
   }
 
   wait(durationMs = Infinity, options: Stoppable = {}): Promise<void> {
     return this.#withLine(async ({ channel }) => {
+      if (durationMs < Infinity && courseOf(this.dialog).skips()) return;
       await pause(durationMs, firstOf(channel.signal, options.signal));
       channel.signal.throwIfAborted();
     });
   }
 
   async *listen(options: Stoppable = {}): AsyncGenerator<Int16Array> {
-    yield* await this.#withLine(({ listeners }) => listeners.listen(options.signal));
+    const course = courseOf(this.dialog);
+    await course.playSkipped();
+    try {
+      yield* await this.#withLine(({ listeners }) => listeners.listen(options.signal));
+    } finally {
+      course.endReplay();
+    }
   }
 
   record(
     destination: Parameters<AudioCall['record']>[0],
     options: RecordOptions = {},
   ): Promise<number> {
-    return this.#withLine((line) => record(line, destination, options));
+    const recording = this.#withParty(async (line) => {
+      const lengthMs = await record(line, destination, options);
+      line.typeAhead.take();
+      // The dialogue goes on at another instance, so it must not go on here too.
+      if (hasMoved(this.dialog)) throw new AudioEndedError();
+      return lengthMs;
+    });
+    const over = (): boolean => this.#recordings.delete(written);
+    const written: Promise<unknown> = recording.then(over, over);
+    this.#recordings.add(written);
+    return quietAtEnd(recording);
   }
 
   conference(name = '', options: Stoppable = {}): Promise<void> {
-    return this.#withLine(async (line) => {
+    return this.#withParty(async (line) => {
       const { channel } = line;
       line.leaving?.abort();
       const leaving = (line.leaving = new AbortController());
@@ -191,7 +220,7 @@ export class Call implements AudioCall {
   stream(url: string | URL, options: StreamOptions = {}): Promise<StreamEnd> {
     const { onMessage = () => undefined } = options;
     const guarded = { ...options, onMessage: this.#guarded(onMessage) };
-    return this.#withLine(async (line) => {
+    return this.#withParty(async (line) => {
       if (line.streamCount >= audioLimits.streamsMax) {
         this.#services.context.count('audio-stream-limit');
         throw new RangeError(`A call may have ${audioLimits.streamsMax} streams at a time`);
@@ -207,13 +236,24 @@ export class Call implements AudioCall {
 
   transfer(options: TransferOptions): Promise<number> {
     return this.#withLine(async (line) => {
-      const status = await this.#steps.run(`transfer ${options.uri}`, async () => {
+      const status = await courseOf(this.dialog).step(`transfer ${options.uri}`, async () => {
         const result = await transfer(line, this.dialog, this.#services.consult, options);
         if (result !== 200) line.channel.signal.throwIfAborted();
         return result;
       });
       if (!(await this.whenReady())) throw new AudioEndedError();
       return status;
+    });
+  }
+
+  /** Runs an operation in which the party speaks, and which a replay therefore cannot skip. */
+  #withParty<Result>(operation: (line: Line) => Promise<Result>): Promise<Result> {
+    return this.#withLine(async (line) => {
+      const course = courseOf(this.dialog);
+      await course.playSkipped();
+      const result = await operation(line);
+      course.endReplay();
+      return result;
     });
   }
 
@@ -239,6 +279,7 @@ export class Call implements AudioCall {
       channel,
       player: new Player(channel),
       listeners: new Listeners(channel, (reason) => this.#services.context.count(reason)),
+      typeAhead: new TypeAhead(channel),
       isHeld: () => this.isHeld,
       streamCount: 0,
     });
@@ -247,7 +288,9 @@ export class Call implements AudioCall {
   /** Returns a listener that runs in the asynchronous context of its registration, and whose errors are reported. */
   #guarded<Value>(listener: (value: Value) => unknown): (value: Value) => void {
     return AsyncLocalStorage.bind((value: Value) => {
-      Promise.try(listener, value).catch((error: unknown) => this.#report(error));
+      outsideCourse(() => Promise.try(listener, value)).catch((error: unknown) =>
+        this.#report(error),
+      );
     });
   }
 
@@ -262,4 +305,8 @@ export class Call implements AudioCall {
 function stepName(name: unknown): string {
   if (typeof name === 'string') return name;
   throw new TypeError("The first argument of gather() and step() is a name, such as 'pin'");
+}
+
+function hasMoved({ signal }: Dialog): boolean {
+  return signal.aborted && (signal.reason as Error).cause === 'moved';
 }

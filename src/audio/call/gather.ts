@@ -1,6 +1,6 @@
 import type { EmbeddedSipRequest } from '../../index.ts';
 import { keyNames } from '../engine/keypad.ts';
-import type { GatherOptions } from '../interface.ts';
+import type { GatherOptions, Sound } from '../interface.ts';
 import { audioLimits } from '../limits.ts';
 import { firstOf, pause } from './abort.ts';
 import type { Channel } from './channel.ts';
@@ -10,7 +10,32 @@ import type { Progress } from './steps.ts';
 interface Line {
   readonly channel: Channel;
   readonly player: Player;
+  readonly typeAhead: TypeAhead;
   readonly isHeld: () => boolean;
+}
+
+/** Remembers the digits that the caller is just typing, so that an entry that has begun during a sound keeps its beginning. */
+export class TypeAhead {
+  #digits = '';
+  #pressedAtMs = -Infinity;
+
+  constructor(channel: Channel) {
+    channel.on('key', ({ key }) => {
+      this.#digits = /\d/u.test(key) ? (this.take() + key).slice(-audioLimits.keysMax) : '';
+      this.#pressedAtMs = performance.now();
+    });
+  }
+
+  take(): string {
+    const isRecent = performance.now() - this.#pressedAtMs <= audioLimits.typeAheadMs;
+    const digits = isRecent ? this.#digits : '';
+    this.#digits = '';
+    return digits;
+  }
+}
+
+export function promptsOf({ prompt = [] }: GatherOptions): readonly Sound[] {
+  return [prompt].flat();
 }
 
 /**
@@ -22,26 +47,28 @@ export async function gather(
   options: GatherOptions,
   progress: Progress,
 ): Promise<string> {
-  const { prompt, digits, until = '', signal } = options;
-  if (digits === undefined || until !== '') {
-    if (progress.isResumed)
-      await collect(line, { until, signal, timeoutMs: audioLimits.interruptedEntryMs });
+  const { digits, until = '', signal } = options;
+  const isFixed = digits !== undefined && until === '';
+  if (progress.isResumed && !isFixed) {
+    await collect(line, { until, signal, timeoutMs: audioLimits.interruptedEntryMs });
     return collect(line, options);
   }
-  const earlier = typeof progress.value === 'string' ? progress.value : '';
+  const stored = typeof progress.value === 'string' ? progress.value : '';
+  // A single key may have been meant to skip a sound.
+  const earlier = (stored + (digits === 1 ? '' : line.typeAhead.take())).slice(0, digits);
+  const save = isFixed ? (keys: string): void => progress.save(keys) : undefined;
   // A prompt in the middle of an entry would make the caller begin again.
-  const rest = { digits, signal, timeoutMs: options.timeoutMs ?? audioLimits.keyWaitMs };
-  const save = (keys: string): void => progress.save(keys);
-  return collect(line, prompt !== undefined && earlier === '' ? options : rest, earlier, save);
+  return collect(line, earlier === '' ? options : { ...options, prompt: [] }, earlier, save);
 }
 
 async function collect(
-  { channel, player, isHeld }: Line,
+  { channel, player, typeAhead, isHeld }: Line,
   options: GatherOptions,
   earlier = '',
   changed?: (keys: string) => void,
 ): Promise<string> {
-  const { prompt, until = '', timeoutMs = audioLimits.keyWaitMs } = options;
+  const prompts = promptsOf(options);
+  const { until = '', timeoutMs = audioLimits.keyWaitMs } = options;
   const digits = Math.min(options.digits ?? Infinity, audioLimits.keysMax);
   const complete = new AbortController();
   const over = firstOf(complete.signal, channel.signal, options.signal);
@@ -50,14 +77,15 @@ async function collect(
   if (keys.length >= digits) return keys;
   using _listening = channel.on('key', ({ key }) => {
     if (over.aborted) return;
+    typeAhead.take();
     if (!until.includes(key)) keys += key;
     changed?.(keys);
     if (until.includes(key) || keys.length >= digits) complete.abort();
     // The caller also interrupts the sounds that the prompt has been waiting for.
-    if (prompt !== undefined) player.clear();
+    if (prompts.length > 0) player.clear();
     pressed.abort();
   });
-  if (prompt !== undefined) await player.play(prompt, { signal: over });
+  await Promise.all(prompts.map((prompt) => player.play(prompt, { signal: over })));
   while (!over.aborted) {
     const wasHeld = isHeld();
     pressed = new AbortController();

@@ -14,31 +14,42 @@ export class Listeners {
     this.#count = count;
   }
 
-  /** @throws {RangeError} if the reader has fallen too far behind; it first gets all that has been kept */
-  async *listen(signal: AbortSignal | undefined): AsyncGenerator<Int16Array> {
-    const overflow = new AbortController();
-    const over = firstOf(signal, overflow.signal, this.#channel.signal);
+  /**
+   * Begins to keep the frames at once, even if they are read later. If the reader falls too far behind, it gets all that has
+   * been kept, and then a `RangeError`.
+   */
+  listen(signal: AbortSignal | undefined): AsyncGenerator<Int16Array> {
+    const stop = new AbortController();
+    const over = firstOf(signal, stop.signal, this.#channel.signal);
     const unread: Int16Array[] = [];
     let arrived: PromiseWithResolvers<void> = Promise.withResolvers();
-    using _listening = this.#channel.on('heard', ({ samples }) => {
-      if (over.aborted) return;
-      if (unread.push(samples) * frameMs >= audioLimits.unreadMsMax) overflow.abort();
+    let overflow: RangeError | undefined;
+    const listening = this.#channel.on('heard', ({ samples }) => {
       arrived.resolve();
+      if (over.aborted || unread.push(samples) * frameMs < audioLimits.unreadMsMax) return;
+      this.#count('audio-unread');
+      overflow = new RangeError(
+        `${audioLimits.unreadMsMax} ms of a call's audio were waiting to be read; its reader or disk is too slow`,
+      );
+      stop.abort();
     });
     this.#change(1);
-    try {
-      while (unread.length > 0 || !over.aborted) {
-        if (unread.length > 0) yield unread.shift()!;
-        else await unlessAborted(over, (arrived = Promise.withResolvers()).promise);
-      }
-    } finally {
+    void unlessAborted(over).then(() => {
+      listening[Symbol.dispose]();
       this.#change(-1);
+    });
+    async function* frames(): AsyncGenerator<Int16Array> {
+      try {
+        while (unread.length > 0 || !over.aborted) {
+          if (unread.length > 0) yield unread.shift()!;
+          else await unlessAborted(over, (arrived = Promise.withResolvers()).promise);
+        }
+      } finally {
+        stop.abort();
+      }
+      if (overflow !== undefined) throw overflow;
     }
-    if (!overflow.signal.aborted) return;
-    this.#count('audio-unread');
-    throw new RangeError(
-      `Over ${audioLimits.unreadMsMax} ms of a call's audio were waiting to be read; its reader or disk is too slow`,
-    );
+    return frames();
   }
 
   #change(by: number): void {

@@ -1,9 +1,8 @@
-import { createWriteStream } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import type { AudioCall, RecordOptions } from '../interface.ts';
 import { audioLimits } from '../limits.ts';
-import { frameMs, frameSamples } from '../sound/frame.ts';
+import { frameMs } from '../sound/frame.ts';
 import { wavHeader } from '../sound/wav.ts';
 import { firstOf } from './abort.ts';
 import type { Channel } from './channel.ts';
@@ -12,7 +11,7 @@ import type { Listeners } from './listeners.ts';
 /** The number of frames in one write. */
 const framesPerWrite = 25;
 
-/** Writes a WAV file, and resolves with its length in ms. Only a file can get that length into its header afterwards. */
+/** Writes a WAV file, and resolves with its length in ms. */
 export async function record(
   { channel, listeners }: { readonly channel: Channel; readonly listeners: Listeners },
   destination: Parameters<AudioCall['record']>[0],
@@ -22,26 +21,40 @@ export async function record(
   using _listening = channel.on('key', ({ key }) => {
     if (until.includes(key)) stop.abort();
   });
+  const frames = listeners.listen(firstOf(signal, stop.signal));
   let frameCount = 0;
   async function* chunks(): AsyncGenerator<Uint8Array> {
-    const parts: Uint8Array[] = [wavHeader()];
-    for await (const frame of listeners.listen(firstOf(signal, stop.signal))) {
+    const parts: Uint8Array[] = [];
+    for await (const frame of frames) {
       parts.push(new Uint8Array(frame.buffer, frame.byteOffset, frame.byteLength));
       if (++frameCount * frameMs >= maxMs) break;
       if (parts.length >= framesPerWrite) yield Buffer.concat(parts.splice(0));
     }
     yield Buffer.concat(parts);
   }
-  const isPath = typeof destination === 'string' || destination instanceof URL;
   try {
-    // A dialogue that runs again after a move must not overwrite what it has recorded before.
-    const output = isPath
-      ? createWriteStream(destination, { flags: 'wx', mode: 0o640 })
-      : destination;
-    await pipeline(chunks, output as NodeJS.WritableStream);
+    if (typeof destination === 'string' || destination instanceof URL)
+      await writeFile(destination, chunks());
+    else await pipeline(() => withHeader(chunks()), destination as NodeJS.WritableStream);
   } finally {
     stop.abort();
   }
-  if (isPath) await writeFile(destination, wavHeader(frameCount * frameSamples), { flag: 'r+' });
   return frameCount * frameMs;
+}
+
+async function* withHeader(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield wavHeader();
+  yield* chunks;
+}
+
+/** The header follows each write, so that a crash leaves a valid file. A dialogue that runs again must not overwrite it. */
+async function writeFile(path: string | URL, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  await using file = await open(path, 'wx', 0o640);
+  await file.writeFile(wavHeader(0));
+  let dataBytes = 0;
+  for await (const chunk of chunks) {
+    await file.writeFile(chunk);
+    const header = wavHeader((dataBytes += chunk.length) / 2);
+    await file.write(header, 0, header.length, 0);
+  }
 }

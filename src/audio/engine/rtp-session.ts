@@ -1,4 +1,5 @@
-import { clipped, frameSamples } from '../sound/frame.ts';
+import { audioLimits } from '../limits.ts';
+import { clipped, frameMs, frameSamples } from '../sound/frame.ts';
 import { codecOf, g711 } from '../sound/g711.ts';
 import { JitterBuffer } from './jitter-buffer.ts';
 import { Keypad } from './keypad.ts';
@@ -38,6 +39,7 @@ export class RtpSession {
   #law = g711.PCMU;
   #sequence: number;
   #sentTick = -Infinity;
+  #spokenMs = 0;
   #isListening = false;
   #isMuted = false;
 
@@ -68,7 +70,8 @@ export class RtpSession {
   }
 
   close(): void {
-    if (this.#sentTick >= 0 && !this.#party.wasHeard) this.#count('nothing-received');
+    const isLong = this.#spokenMs >= audioLimits.unheardMsMin;
+    if (isLong && !this.#party.wasHeard) this.#count('nothing-received');
     for (const socket of this.#sockets ?? []) socket.close();
     for (const stream of this.#streams.values()) stream.stop();
   }
@@ -118,6 +121,7 @@ export class RtpSession {
   speak(tick: number, conference: Int32Array | undefined, unconfirmed: UnconfirmedPackets): void {
     const media = this.#media;
     if (media?.receives !== true) return;
+    this.#spokenMs += frameMs;
     if (conference === undefined) sum.fill(0);
     else sum.set(conference);
     this.#sounds.mixInto(sum);

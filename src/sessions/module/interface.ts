@@ -347,7 +347,7 @@ export interface Dialog {
   readonly remoteAddress: string | undefined;
   /**
    * Aborts with an `AbortError` when the dialog ends or leaves this instance, or the peer stops. If the peer hangs up, it
-   * aborts as the BYE leaves. Release the resources of a call then.
+   * aborts as the BYE leaves. Release the resources of a call then. The error's `cause` is `ended` or `moved`.
    */
   readonly signal: AbortSignal;
   /** Resolves once no 2xx of this instance awaits its ACK. The result is false if the ACK has not come, or the dialog is ending. */

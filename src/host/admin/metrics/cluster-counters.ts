@@ -94,7 +94,7 @@ export const clusterCounters: CounterTexts = {
     uncaught-exception unhandled-rejection reported`,
   module_events: `Events that a module has counted with context.count, by the module's own reasons. Those of sailring/audio begin with audio.
     reason-limit audio-no-port audio-offer-rejected audio-answer-rejected audio-move-failed audio-nothing-received
-    audio-foreign-packets audio-unconfirmed-address audio-jitter-full audio-thread-late audio-unread audio-stream-limit
+    audio-foreign-packets audio-unconfirmed-address audio-jitter-full audio-thread-late audio-steps-full audio-unread audio-stream-limit
     audio-stream-failed audio-stream-broken audio-stream-silent audio-stream-queue-full audio-stream-bad-message`,
   module_alarms: `Alarms of a module that were fired, failed, were rejected at the limit or found no handler.
     fired handler-error timeout limit no-handler`,

@@ -392,7 +392,7 @@ export class DialogClient {
         },
       });
       // The media session ends with the BYE, whose response can take 32 s (RFC 3261 section 15.1.1).
-      dialog.release();
+      dialog.release('ended');
     });
   }
 

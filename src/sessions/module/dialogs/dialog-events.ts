@@ -1,6 +1,8 @@
 /** Runs module code, and catches and logs its errors. */
 type Guard = (call: () => unknown) => void;
 
+export type Release = 'ended' | 'moved';
+
 /** What a module waits for in one dialog. Only a dialog whose module uses one of these events has this object. */
 export class DialogEvents {
   readonly #guard: Guard;
@@ -40,17 +42,18 @@ export class DialogEvents {
     for (const listener of this.#ackListeners.splice(0)) listener(isAcknowledged);
   }
 
-  release(): void {
+  release(cause: Release): void {
     const abort = this.#abort;
     this.#bridgeListeners.length = 0;
     this.ackSettled(false);
     if (abort === undefined) return;
     this.#guard(() => {
-      abort.abort(releasedError());
+      abort.abort(releasedError(cause));
     });
   }
 }
 
-export function releasedError(): DOMException {
-  return new DOMException('The dialog has ended or has left this instance', 'AbortError');
+export function releasedError(cause: Release): DOMException {
+  const message = cause === 'ended' ? 'The dialog has ended' : 'The dialog has left this instance';
+  return new DOMException(message, { name: 'AbortError', cause });
 }

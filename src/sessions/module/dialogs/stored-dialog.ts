@@ -8,7 +8,7 @@ import type { Party } from '../bridge/identity.ts';
 import type { Login } from '../client-requests.ts';
 import type { SentOrigin } from '../messages/sdp-origin.ts';
 import type { SessionTimer } from '../supervision/session-timer.ts';
-import { DialogEvents, releasedError } from './dialog-events.ts';
+import { DialogEvents, releasedError, type Release } from './dialog-events.ts';
 import { dialogValue, withDialogValue, type DialogValues } from './dialog-values.ts';
 import type { Ending } from './ending.ts';
 import type { OpenTransfers } from './open-transfers.ts';
@@ -164,7 +164,7 @@ export class StoredDialog implements Dialog {
   #acknowledged: ((ack: SipMessage | undefined) => void)[] | undefined;
   readonly #closed: (() => void)[] = [];
   #events: DialogEvents | undefined;
-  #isReleased = false;
+  #release: Release | undefined;
 
   constructor(id: string, session: KeyedSession, record: DialogRecord, actions: DialogActions) {
     this.id = id;
@@ -225,8 +225,8 @@ export class StoredDialog implements Dialog {
   }
 
   get signal(): AbortSignal {
-    if (this.#isReleased && this.#events?.hasSignal !== true)
-      return AbortSignal.abort(releasedError());
+    if (this.#release !== undefined && this.#events?.hasSignal !== true)
+      return AbortSignal.abort(releasedError(this.#release));
     return this.#usedEvents().signal;
   }
 
@@ -303,13 +303,13 @@ export class StoredDialog implements Dialog {
 
   #ackResult(): boolean | undefined {
     const isEnding = this.ending !== undefined || this.record.isEnding === true;
-    if (this.isOver || this.#isReleased || isEnding) return false;
+    if (this.isOver || this.#release !== undefined || isEnding) return false;
     if (this.isAwaitingAck || this.reinviteAwaitingAck !== undefined) return undefined;
     return !this.hasMissedAck;
   }
 
   onBridge(listener: () => void): void {
-    if (!this.#isReleased) this.#usedEvents().onBridge(listener);
+    if (this.#release === undefined) this.#usedEvents().onBridge(listener);
   }
 
   /** Calls the listeners of {@link onBridge}. */
@@ -322,10 +322,10 @@ export class StoredDialog implements Dialog {
   }
 
   /** Aborts {@link signal}. It runs module code, so the dialog's session must be in a consistent state. */
-  release(): void {
-    if (this.#isReleased) return;
-    this.#isReleased = true;
-    this.#events?.release();
+  release(cause: Release): void {
+    if (this.#release !== undefined) return;
+    this.#release = cause;
+    this.#events?.release(cause);
   }
 
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The parameter saves the caller an assertion.
@@ -335,7 +335,7 @@ export class StoredDialog implements Dialog {
 
   set(name: string, value: unknown): void {
     const values = withDialogValue(this.record.values, name, value);
-    if (!this.#isReleased) this.#actions.storeValues(this, values, name);
+    if (this.#release === undefined) this.#actions.storeValues(this, values, name);
   }
 
   /** Calls the listener when the dialog ends or moves to another instance. */

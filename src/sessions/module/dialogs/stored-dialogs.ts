@@ -111,7 +111,7 @@ export class StoredDialogs implements SessionOwner {
 
   stop(): void {
     this.#sweepTimer.stop();
-    for (const dialog of this.#dialogs.values()) dialog.release();
+    for (const dialog of this.#dialogs.values()) dialog.release('moved');
   }
 
   /** Lists the dialogs that wait for an ACK, each with the key of its session. */
@@ -426,7 +426,7 @@ export class StoredDialogs implements SessionOwner {
     ) {
       this.#ended.set(id, { key: session.key, atMs: now() });
     }
-    dialog.release();
+    dialog.release('ended');
     this.#reportEnd(dialog, ending, held);
   }
 
@@ -634,7 +634,7 @@ export class StoredDialogs implements SessionOwner {
   #leave(dialog: StoredDialog): void {
     this.#forget(dialog);
     this.#options.callTaken(dialog.record.state.callId);
-    dialog.release();
+    dialog.release('moved');
   }
 
   /**
@@ -686,7 +686,7 @@ export class StoredDialogs implements SessionOwner {
   #closed(name: string, key: KeyDigest, record: DialogRecord): StoredDialog {
     const dialog = this.#create(name, key, record);
     dialog.close();
-    dialog.release();
+    dialog.release('ended');
     return dialog;
   }
 
