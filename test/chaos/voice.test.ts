@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { Call } from '../../src/audio/call/call.ts';
 import { Channel } from '../../src/audio/call/channel.ts';
-import { Steps } from '../../src/audio/call/steps.ts';
+import { Course } from '../../src/audio/call/steps.ts';
 import { Keypad } from '../../src/audio/engine/keypad.ts';
 import { MediaStream } from '../../src/audio/engine/media-stream.ts';
 import { RtpSession } from '../../src/audio/engine/rtp-session.ts';
@@ -28,7 +28,7 @@ describe('the voice series finds', { skip: 'SAILRING_CHAOS_SEEDS' in process.env
   type Plant = (mock: TestContext['mock']) => void;
   const nothing = (): void => undefined;
   const { press } = Keypad.prototype;
-  const { run } = Steps.prototype;
+  const { step: run } = Course.prototype;
   const planted: [name: string, role: string, plant: Plant, kinds: string[]][] = [
     [
       'a silent call',
@@ -72,9 +72,9 @@ describe('the voice series finds', { skip: 'SAILRING_CHAOS_SEEDS' in process.env
       'rtp',
       (mock) =>
         mock.method(
-          Steps.prototype,
-          'run',
-          function (this: Steps, ...step: Parameters<typeof run>) {
+          Course.prototype,
+          'step',
+          function (this: Course, ...step: Parameters<typeof run>) {
             return step[0] === 'book' ? Promise.resolve() : run.apply(this, step);
           },
         ),
