@@ -92,7 +92,9 @@ async function dial({ port, user }: Row, rtpPort: number, ends: AsyncDisposableS
   const sdp = `v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\nm=audio ${rtpPort} RTP/AVP 0\r\n`;
   const phone = new Phone({ user: 'caller', domain: `127.0.0.1:${port}`, password: '', line, sdp });
   const callId = await phone.call(user);
-  ends.defer(async () => void (await phone.hangUp(callId)));
+  ends.defer(async () => {
+    await phone.hangUp(callId);
+  });
   return `${rtpPort}:${/^m=audio (\d+)/mu.exec(phone.remoteSdp(callId))![1]}`;
 }
 
@@ -143,7 +145,9 @@ export async function runAudio(
     for (const row of rows) {
       const run = await measure(row, loadProgram, measureMs);
       row.runs.push(run);
-      const figures = Object.entries(run).map(([name, value]) => `${name} ${value.toFixed(3)}`);
+      const figures = Object.entries(run).map(
+        ([name, value]: [string, number]) => `${name} ${value.toFixed(3)}`,
+      );
       progress(`round ${round}: ${row.subject}, ${row.user}: ${figures.join(', ')}`);
     }
   }

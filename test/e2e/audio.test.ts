@@ -197,7 +197,7 @@ describe('Audio with real phones', () => {
       const outcome = await outcomeOf({ stream: { url, headers } }, async (stream) => {
         assert.equal(stream.headers.authorization, headers.Authorization);
         const heard = phone.hears({ user: 'the service', hertz: promptHertz });
-        const payload = g711.PCMU.encode(tone(promptHertz, 1_000)).toBase64();
+        const payload = Buffer.from(g711.PCMU.encode(tone(promptHertz, 1_000))).toString('base64');
         stream.send({ event: 'media', media: { payload } });
         stream.send({ event: 'mark', mark: { name: 'greeted' } });
         await heard;
@@ -225,9 +225,9 @@ describe('Audio with real phones', () => {
 
     await t.test('an oversized message rejects', async () => {
       const payload = 'A'.repeat(audioLimits.streamMessageBytesMax);
-      const outcome = await outcomeOf({ stream: { url } }, (stream) =>
-        stream.send({ event: 'media', media: { payload } }),
-      );
+      const outcome = await outcomeOf({ stream: { url } }, (stream) => {
+        stream.send({ event: 'media', media: { payload } });
+      });
       assert.match(String(outcome), /has failed: Max payload size exceeded/u);
     });
 

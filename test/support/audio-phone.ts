@@ -15,7 +15,7 @@ export interface AudioPhoneOptions {
 export interface AudioPhone {
   readonly phone: Baresip;
   /** Returns the samples that the phone has received in all its calls. */
-  received(): Buffer;
+  readonly received: () => Buffer;
 }
 
 /** baresip's own resampler would damp the higher tones. */
