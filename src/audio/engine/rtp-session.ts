@@ -1,5 +1,5 @@
 import { clipped, frameSamples } from '../sound/frame.ts';
-import { codecOf, g711 } from '../sound/g711.ts';
+import { codecOf, g711, type Codec } from '../sound/g711.ts';
 import { JitterBuffer } from './jitter-buffer.ts';
 import { Keypad } from './keypad.ts';
 import { MediaStream } from './media-stream.ts';
@@ -153,8 +153,7 @@ export class RtpSession {
     const packet = readPacket(bytes);
     if (packet === undefined) return;
     const { payloadType, ssrc, sequence, timestamp, payload } = packet;
-    const codec = codecOf(payloadType);
-    const law = payloadType === media.payloadType ? this.#law : codec && g711[codec];
+    const law = payloadType === media.payloadType ? this.#law : staticLawOf(payloadType);
     const isKey = media.keyTypes.includes(payloadType);
     if (law === undefined && !isKey && payloadType !== comfortNoise) return;
     const nowMs = this.#world.now();
@@ -187,4 +186,9 @@ export class RtpSession {
     this.#counted.add(reason);
     this.#report({ kind: 'count', reason });
   }
+}
+
+function staticLawOf(payloadType: number): (typeof g711)[Codec] | undefined {
+  const codec = codecOf(payloadType);
+  return codec && g711[codec];
 }
