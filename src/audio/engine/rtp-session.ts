@@ -153,7 +153,7 @@ export class RtpSession {
     const packet = readPacket(bytes);
     if (packet === undefined) return;
     const { payloadType, ssrc, sequence, timestamp, payload } = packet;
-    const law = payloadType === media.payloadType ? this.#law : staticLawOf(payloadType);
+    const law = this.#lawOf(payloadType);
     const isKey = media.keyTypes.includes(payloadType);
     if (law === undefined && !isKey && payloadType !== comfortNoise) return;
     const nowMs = this.#world.now();
@@ -161,6 +161,12 @@ export class RtpSession {
     if (isKey) this.#keypad.event(ssrc, timestamp, payload, nowMs);
     else if (law && !this.#jitter.put(ssrc, timestamp, law.decode(payload)))
       this.#count('jitter-full');
+  }
+
+  #lawOf(payloadType: number): (typeof g711)[Codec] | undefined {
+    if (payloadType === this.#media?.payloadType) return this.#law;
+    const codec = codecOf(payloadType);
+    return codec && g711[codec];
   }
 
   #pressed(key: string): void {
@@ -186,9 +192,4 @@ export class RtpSession {
     this.#counted.add(reason);
     this.#report({ kind: 'count', reason });
   }
-}
-
-function staticLawOf(payloadType: number): (typeof g711)[Codec] | undefined {
-  const codec = codecOf(payloadType);
-  return codec && g711[codec];
 }
