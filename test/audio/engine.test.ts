@@ -154,6 +154,15 @@ describe('A key', () => {
     assert.equal(keys(), '11#');
   });
 
+  it('counts once if a transcoder advances the timestamp of its repeated ends', () => {
+    const { call, keys } = keypad();
+    // The event has ended after 2,240 samples, and the last packet is a second press.
+    const payload = Uint8Array.of(5, 0x8a, 8, 192);
+    for (const timestamp of [0, 160, 320, 2_400])
+      call.deliver(phone, { payloadType: 101, timestamp, payload });
+    assert.equal(keys(), '55');
+  });
+
   it('counts once if it also comes in an INFO, and twice if it is pressed twice', () => {
     const { bench, call, event, keys } = keypad();
     const info = (): void => call.send({ kind: 'info-key', key: '5' });

@@ -1,6 +1,6 @@
 import { audioLimits } from '../limits.ts';
 import { clipped, frameMs, frameSamples } from '../sound/frame.ts';
-import { codecOf, g711 } from '../sound/g711.ts';
+import { codecOf, g711, type Codec } from '../sound/g711.ts';
 import { JitterBuffer } from './jitter-buffer.ts';
 import { Keypad } from './keypad.ts';
 import { MediaStream } from './media-stream.ts';
@@ -157,15 +157,20 @@ export class RtpSession {
     const packet = readPacket(bytes);
     if (packet === undefined) return;
     const { payloadType, ssrc, sequence, timestamp, payload } = packet;
-    const codec = codecOf(payloadType);
-    const law = payloadType === media.payloadType ? this.#law : codec && g711[codec];
+    const law = this.#lawOf(payloadType);
     const isKey = media.keyTypes.includes(payloadType);
     if (law === undefined && !isKey && payloadType !== comfortNoise) return;
     const nowMs = this.#world.now();
     if (!this.#party.admits(from, ssrc, sequence, nowMs) || !media.sends) return;
-    if (isKey) this.#keypad.event(ssrc, timestamp, payload, nowMs);
+    if (isKey) this.#keypad.event(packet, nowMs);
     else if (law && !this.#jitter.put(ssrc, timestamp, law.decode(payload)))
       this.#count('jitter-full');
+  }
+
+  #lawOf(payloadType: number): (typeof g711)[Codec] | undefined {
+    if (payloadType === this.#media?.payloadType) return this.#law;
+    const codec = codecOf(payloadType);
+    return codec && g711[codec];
   }
 
   #pressed(key: string): void {
