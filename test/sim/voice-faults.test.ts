@@ -31,6 +31,24 @@ describe('After a partition', () => {
         assert.throws(() => cluster.holderOf(call), /No instance/u);
       });
 
+  for (const seed of [1, 2, 3, 4])
+    it(`a call has audio although either side has answered its holds, with seed ${seed}`, async () => {
+      const { dial, cluster } = await voiceSite((call) => call.play(prompt, { loop: true }), {
+        seed,
+        peers: 2,
+      });
+      const call = await dial();
+      cluster.partition([cluster.holderOf(call)]);
+      await cluster.run(4_000);
+      for (let count = 0; count < seed; count++) {
+        await call.hold();
+        await call.resume();
+      }
+      cluster.heal();
+      await cluster.run(6_000);
+      assert.equal(call.hasHeard(prompt, { lastMs: 1_400 }), true);
+    });
+
   for (const side of ['p1', 'p2'])
     it(`the calls that each side has answered share their conference, if ${side} is cut off`, async () => {
       const { dial, cluster } = await voiceSite((call) => call.conference(), { peers: 2 });

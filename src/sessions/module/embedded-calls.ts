@@ -162,6 +162,7 @@ export class EmbeddedCalls implements DialogActions {
       application,
       guard,
       unixMs,
+      instance,
       actions: this,
       stored: options.stored,
       gates: options.gates,

@@ -138,10 +138,8 @@ export class StoredDialog implements Dialog {
   isJoining = false;
   /** True if the ACK to our last 2xx has never arrived. */
   hasMissedAck = false;
-  /** True from a takeover until this instance has sent SDP in the dialog. */
-  isInherited = false;
-  /** The entry about the latest takeover of the media that this instance knows of. */
-  takeover: string | undefined;
+  /** Identifies the SDP that other instances had sent when this one took the dialog over. */
+  foreignSdp = '';
   /** The length of the remote SDP in the stored record. */
   storedSdpCharacters = 0;
   #pendingRequests: readonly SipMessage[] = [];

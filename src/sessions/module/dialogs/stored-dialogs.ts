@@ -40,11 +40,12 @@ import { Timer } from '../../../base/timer.ts';
 
 /**
  * The name prefixes of session entries: dialogs, unacknowledged 2xx responses, recently ended dialogs, and the
- * takeovers of media. `session-entries.ts` has those of the module's values and alarms, and `receipts.ts` that of its debts.
+ * instances that have sent SDP in a dialog. `session-entries.ts` has those of the module's values and alarms, and `receipts.ts` that of its debts.
  */
-const prefixes = { dialog: 'd:', answer: 'a:', ended: 'x:', takeover: 'o:' } as const;
+const prefixes = { dialog: 'd:', answer: 'a:', ended: 'x:', sdp: 'o:' } as const;
 
 export interface StoredDialogsOptions extends SessionParts {
+  readonly instance: string;
   readonly application: Pick<EmbeddedApplication, 'ended' | 'refreshed' | 'resumed'>;
   readonly actions: DialogActions;
   /** Runs module code as a visit of its own, ends that visit afterwards, and catches and logs any error. */
@@ -380,21 +381,29 @@ export class StoredDialogs implements SessionOwner {
     const last = dialog.record.origin;
     const { body, origin } = continueOrigin(last, fromModule);
     if (origin?.line !== last?.line) this.change(dialog, { origin });
-    if (dialog.isInherited && hasState(dialog)) this.#recordTakeover(dialog);
+    if (hasState(dialog)) this.#recordSdp(dialog);
     return body;
   }
 
   /**
-   * Records that a new primary has redirected the media of a dialog. A former primary that still runs may overwrite the
-   * dialog's record, so only a separate entry reaches that primary in every merge.
+   * Records that this instance has sent SDP in a dialog. Two primaries overwrite each other's records, so only an entry for
+   * each instance shows in every merge that the party may send its media elsewhere.
    */
-  #recordTakeover(dialog: StoredDialog): void {
-    const { store, unixMs } = this.#options;
+  #recordSdp(dialog: StoredDialog): void {
+    const { store, unixMs, instance } = this.#options;
     const held = dialog.isOver ? undefined : store.find(dialog.session.key);
-    const text = String(unixMs());
-    dialog.isInherited = false;
-    if (held && hasRoom(() => held.set(prefixes.takeover + dialog.id, text, useOf(dialog))))
-      dialog.takeover = text;
+    const entry = sdpEntryOf(dialog.id, instance);
+    hasRoom(() => held?.set(entry, String(unixMs()), useOf(dialog)));
+  }
+
+  /** Returns a text that changes whenever another instance sends SDP in a dialog. */
+  #foreignSdpOf(held: HeldSession, id: string): string {
+    const own = sdpEntryOf(id, this.#options.instance);
+    const others = sdpEntriesOf(held, id).filter((entry) => entry !== own);
+    return others
+      .map((entry) => held.get(entry))
+      .sort()
+      .join();
   }
 
   /**
@@ -418,7 +427,8 @@ export class StoredDialogs implements SessionOwner {
     const held = store.find(session.key);
     held?.set(prefixes.dialog + id, undefined);
     held?.set(prefixes.answer + id, undefined);
-    if (dialog.takeover !== undefined) held?.set(prefixes.takeover + id, undefined);
+    for (const entry of held && hasState(dialog) ? sdpEntriesOf(held, id) : [])
+      held?.set(entry, undefined);
     if (held !== undefined) trimEnded(held);
     if (
       held !== undefined &&
@@ -521,7 +531,7 @@ export class StoredDialogs implements SessionOwner {
 
   merged(held: HeldSession): void {
     const isOutdated = this.#dialogsOf(held).some(
-      ({ id, takeover }) => (held.get(prefixes.takeover + id) ?? takeover) !== takeover,
+      ({ id, foreignSdp }) => this.#foreignSdpOf(held, id) !== foreignSdp,
     );
     this.#adopt(held, isOutdated);
   }
@@ -531,7 +541,7 @@ export class StoredDialogs implements SessionOwner {
     if (!hasState(dialog)) return;
     const { store, now, schedule } = this.#options;
     // If the other primary wins a merge before the timer fires, this entry makes it begin again.
-    this.#recordTakeover(dialog);
+    this.#recordSdp(dialog);
     schedule(now() + applicationLimits.overtakenMs, () => {
       const held = dialog.isOver ? undefined : store.find(dialog.session.key);
       if (held !== undefined) this.#adopt(held, true);
@@ -654,8 +664,9 @@ export class StoredDialogs implements SessionOwner {
       if (entry.startsWith(prefixes.ended)) {
         this.#ended.set(name, { key: held.key, atMs: this.#options.now() });
       }
-      // Another primary may have taken over a dialog that has ended here.
-      if (entry.startsWith(prefixes.takeover) && held.get(prefixes.dialog + name) === undefined)
+      // Another primary may have sent SDP in a dialog that has ended here.
+      const id = name.slice(name.indexOf(' ') + 1);
+      if (entry.startsWith(prefixes.sdp) && held.get(prefixes.dialog + id) === undefined)
         held.set(entry, undefined);
       if (!entry.startsWith(prefixes.dialog) || this.#dialogs.has(name)) continue;
       const record = JSON.parse(held.get(entry)!) as DialogRecord;
@@ -670,8 +681,7 @@ export class StoredDialogs implements SessionOwner {
   #takeOver(held: HeldSession, name: string, record: DialogRecord): StoredDialog {
     const dialog = this.#create(name, held.key, skippingNumbers(record));
     dialog.storedSdpCharacters = record.remoteSdp?.length ?? 0;
-    dialog.isInherited = true;
-    dialog.takeover = held.get(prefixes.takeover + name);
+    dialog.foreignSdp = this.#foreignSdpOf(held, name);
     this.#track(dialog);
     if (record.method === 'INVITE') this.#options.callResumed(record.state, record.isCaller);
     this.#answerAgain(held, dialog);
@@ -757,6 +767,14 @@ function trimEnded(held: HeldSession): void {
     if (excess-- <= 0) return;
     held.set(name, undefined);
   }
+}
+
+function sdpEntryOf(id: string, instance: string): string {
+  return `${prefixes.sdp}${instance} ${id}`;
+}
+
+function sdpEntriesOf(held: HeldSession, id: string): string[] {
+  return [...held.namesWith(prefixes.sdp)].filter((entry) => entry.endsWith(` ${id}`));
 }
 
 /** A module that keeps values in a dialog serves that call itself, and needs `resumed` to go on with it. */
