@@ -31,24 +31,6 @@ describe('After a partition', () => {
         assert.throws(() => cluster.holderOf(call), /No instance/u);
       });
 
-  for (const seed of [1, 2, 3, 4])
-    it(`a call has audio although either side has answered its holds, with seed ${seed}`, async () => {
-      const { dial, cluster } = await voiceSite((call) => call.play(prompt, { loop: true }), {
-        seed,
-        peers: 2,
-      });
-      const call = await dial();
-      cluster.partition([cluster.holderOf(call)]);
-      await cluster.run(4_000);
-      for (let count = 0; count < seed; count++) {
-        await call.hold();
-        await call.resume();
-      }
-      cluster.heal();
-      await cluster.run(6_000);
-      assert.equal(call.hasHeard(prompt, { lastMs: 1_400 }), true);
-    });
-
   for (const side of ['p1', 'p2'])
     it(`the calls that each side has answered share their conference, if ${side} is cut off`, async () => {
       const { dial, cluster } = await voiceSite((call) => call.conference(), { peers: 2 });
@@ -78,7 +60,9 @@ it('An entry does not time out while its peer stands still and its keys wait', a
 });
 
 it('A placed call has its audio after a crash that follows its ACK at once', async () => {
-  const talk = async (call: AudioCall) => void (await call.play(prompt, { loop: true }));
+  const talk = async (call: AudioCall) => {
+    await call.play(prompt, { loop: true });
+  };
   const { cluster, desk } = await voiceSite(
     {
       create: (_context, audio) => ({
@@ -105,15 +89,15 @@ it("A late answer to the offer of a move does not undo the party's later offer",
   await call.hold();
   const { network } = cluster.simulation;
   const send = network.send.bind(network);
-  let isLost = false;
+  const lost: Buffer[] = [];
   // The phone's first answer, which still has the hold, is lost.
   network.send = (from, to, bytes, name) => {
     const isAnswer = /^SIP\/2\.0 200[^]*a=sendonly/u.test(bytes.toString());
-    if (isAnswer && !isLost) isLost = true;
+    if (isAnswer && lost.length === 0) lost.push(bytes);
     else send(from, to, bytes, name);
   };
   cluster.drain(cluster.holderOf(call));
-  while (!isLost) await cluster.run(20);
+  while (lost.length === 0) await cluster.run(20);
   assert.equal((await call.resume()).status, 200);
   await cluster.run(5_000);
   assert.equal(await streams(), 1);

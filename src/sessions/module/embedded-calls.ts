@@ -359,7 +359,9 @@ export class EmbeddedCalls implements DialogActions {
           return resolve(localAnswer(503));
         }
         for (const [name, value] of Object.entries(call.values ?? {}))
-          this.guard(() => dialog.set(name, value), dialog);
+          this.guard(() => {
+            dialog.set(name, value);
+          }, dialog);
         this.dialogs.label(key, { name: call.session?.name });
         this.dialogs.whenReplicated(key, () => {
           acknowledge(plainAcknowledgement);

@@ -7,9 +7,15 @@ type Inject = (cluster: ModuleCluster, peer: string, durationMs: number) => unkn
 
 /** Each function returns or resolves when its fault is over. */
 const faults = {
-  kill: (cluster, peer) => cluster.kill(peer),
-  leave: (cluster, peer) => cluster.leave(peer),
-  drain: (cluster, peer) => cluster.drain(peer),
+  kill(cluster, peer) {
+    cluster.kill(peer);
+  },
+  leave(cluster, peer) {
+    cluster.leave(peer);
+  },
+  drain(cluster, peer) {
+    cluster.drain(peer);
+  },
   async pause(cluster, peer, durationMs) {
     if (!cluster.simulation.peer(peer).isStill) cluster.standStill(peer, durationMs);
     await cluster.run(durationMs);

@@ -75,9 +75,10 @@ export class Parties {
 
   async #hold(call: Call): Promise<void> {
     const isUp = (): boolean => call.state === 'established' && !this.isOver;
-    while (!this.isCalm) {
+    for (;;) {
       await this.#pause(500, 2_500);
-      if (!isUp() || this.isCalm) continue;
+      if (this.isCalm) return;
+      if (!isUp()) continue;
       await call.hold();
       do await this.#pause(100, 1_000);
       while (isUp() && (await call.resume()).status >= 300);

@@ -1,6 +1,7 @@
+import assert from 'node:assert/strict';
 import { withAudio } from '../../../src/audio/index.ts';
 import { simulate } from '../../../src/testing/index.ts';
-import type { ModuleCluster } from '../../../src/testing/module-cluster.ts';
+import { ModuleCluster } from '../../../src/testing/module-cluster.ts';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
 import { inject, type VoiceHistory } from './histories.ts';
 import { Parties, type Leg } from './parties.ts';
@@ -28,7 +29,7 @@ export interface VoiceOutcome {
   readonly faults: readonly string[];
   readonly figures: Readonly<Record<string, number>>;
   /** Returns the hops of the calls that the violations name. */
-  trace(): string;
+  readonly trace: () => string;
 }
 
 const isUp = ({ call }: Leg): boolean => call.state === 'established';
@@ -38,7 +39,8 @@ export async function playVoice(history: VoiceHistory): Promise<VoiceOutcome> {
   const random = seededRandom(history.options.seed);
   const service = new VoiceService();
   const module = withAudio(() => service.create());
-  const cluster = (await simulate(module, { rules, ...history.options })) as ModuleCluster;
+  const cluster = await simulate(module, { rules, ...history.options });
+  assert.ok(cluster instanceof ModuleCluster);
   const { trace } = cluster.simulation;
   const wiretap = new Wiretap(cluster);
   const parties = new Parties(cluster, wiretap, random);

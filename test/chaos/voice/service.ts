@@ -40,7 +40,9 @@ export class VoiceService {
       await call.step('mute', () => (call.isMuted = true));
       await call.conference();
     },
-    stream: async (call) => void (await call.stream(speechUrl)),
+    async stream(call) {
+      await call.stream(speechUrl);
+    },
     blind: (call) => transferOften(call, 'blind'),
     warm: (call) => transferOften(call, 'warm', (person) => person.play(soundOf('music'))),
   };

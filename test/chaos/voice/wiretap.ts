@@ -36,7 +36,11 @@ export class Wiretap {
       const [socket, name] = [bind(own, receiver), nameOf(own)];
       if (socket === undefined || !hosts.has(own.address)) return socket;
       this.bound.add(name);
-      return { ...socket, close: () => (this.bound.delete(name), socket.close()) };
+      const close = (): void => {
+        this.bound.delete(name);
+        socket.close();
+      };
+      return { ...socket, close };
     };
     audio.filter = ({ from, to, bytes }) => {
       const port = this.at(nameOf(to));
@@ -52,7 +56,9 @@ export class Wiretap {
     };
     cluster.webSocketServer(speechUrl, (socket) => {
       this.streamCount++;
-      socket.onClose(() => void this.streamCount--);
+      socket.onClose(() => {
+        this.streamCount--;
+      });
       socket.onMessage((text) => socket.send(text));
     });
   }

@@ -491,7 +491,7 @@ export class StoredDialogs implements SessionOwner {
 
   resumed(held: HeldSession): void {
     const { store } = this.#options;
-    const loaded = [...this.#load(held)];
+    const loaded = [...this.#load(held, false)];
     const completeHangUps = (): void => {
       for (const dialog of loaded.splice(0).filter(({ isOver }) => !isOver)) {
         this.#completeHangUp(dialog, dialog.record);
@@ -651,23 +651,20 @@ export class StoredDialogs implements SessionOwner {
    * Creates and returns the dialogs of a session that this instance does not have yet.
    * @param isOutdated whether another primary may have sent requests and SDP that the records lack
    */
-  #load(held: HeldSession, isOutdated = false): readonly StoredDialog[] {
+  #load(held: HeldSession, isOutdated: boolean): readonly StoredDialog[] {
     this.expiry.merged(held);
     const stored = this.#options.stored?.for(held.key);
     const copy = stored?.moved(held.key);
     if (copy === undefined) this.#options.alarms.load(held);
     // The hooks and alarms of a call cannot wait for a load.
     else if (held.namesWith(prefixes.dialog).size > 0) stored?.load(copy, false);
+    dropSdpEntriesOfEnded(held);
     const loaded: StoredDialog[] = [];
     for (const entry of held.names()) {
       const name = entry.slice(prefixes.dialog.length);
       if (entry.startsWith(prefixes.ended)) {
         this.#ended.set(name, { key: held.key, atMs: this.#options.now() });
       }
-      // Another primary may have sent SDP in a dialog that has ended here.
-      const id = name.slice(name.indexOf(' ') + 1);
-      if (entry.startsWith(prefixes.sdp) && held.get(prefixes.dialog + id) === undefined)
-        held.set(entry, undefined);
       if (!entry.startsWith(prefixes.dialog) || this.#dialogs.has(name)) continue;
       const record = JSON.parse(held.get(entry)!) as DialogRecord;
       loaded.push(this.#takeOver(held, name, isOutdated ? overtaking(record) : record));
@@ -775,6 +772,14 @@ function sdpEntryOf(id: string, instance: string): string {
 
 function sdpEntriesOf(held: HeldSession, id: string): string[] {
   return [...held.namesWith(prefixes.sdp)].filter((entry) => entry.endsWith(` ${id}`));
+}
+
+/** Another primary may have sent SDP in a dialog that has ended here. */
+function dropSdpEntriesOfEnded(held: HeldSession): void {
+  for (const entry of held.names().filter((name) => name.startsWith(prefixes.sdp))) {
+    const id = entry.slice(entry.indexOf(' ') + 1);
+    if (held.get(prefixes.dialog + id) === undefined) held.set(entry, undefined);
+  }
 }
 
 /** A module that keeps values in a dialog serves that call itself, and needs `resumed` to go on with it. */
