@@ -776,7 +776,7 @@ function sdpEntriesOf(held: HeldSession, id: string): string[] {
 
 /** Another primary may have sent SDP in a dialog that has ended here. */
 function dropSdpEntriesOfEnded(held: HeldSession): void {
-  for (const entry of held.names().filter((name) => name.startsWith(prefixes.sdp))) {
+  for (const entry of [...held.namesWith(prefixes.sdp)]) {
     const id = entry.slice(entry.indexOf(' ') + 1);
     if (held.get(prefixes.dialog + id) === undefined) held.set(entry, undefined);
   }
