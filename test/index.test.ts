@@ -6,10 +6,11 @@ import ts from 'typescript';
 
 const index = fileURLToPath(new URL('../src/index.ts', import.meta.url));
 const testing = fileURLToPath(new URL('../src/testing/interface.ts', import.meta.url));
+const audio = fileURLToPath(new URL('../src/audio/interface.ts', import.meta.url));
 const sourceFolder = dirname(index);
 
 // The types of Node and of the language are left out, because only our own declarations matter here.
-const program = ts.createProgram([index, testing], {
+const program = ts.createProgram([index, testing, audio], {
   module: ts.ModuleKind.NodeNext,
   allowImportingTsExtensions: true,
   noEmit: true,
@@ -56,8 +57,12 @@ describe('the types of the package', () => {
     assert.deepEqual(missingTypes(index, exportsOf(index)), []);
   });
 
-  it('include every type that sailring/testing refers to', () => {
-    assert.deepEqual(missingTypes(testing, [...exportsOf(index), ...exportsOf(testing)]), []);
+  it('include every type that sailring/audio and sailring/testing refer to', () => {
+    const exported = [index, audio, testing].flatMap(exportsOf);
+    assert.deepEqual(
+      [audio, testing].flatMap((entry) => missingTypes(entry, exported)),
+      [],
+    );
   });
 
   it('are followed through several levels by this test', () => {

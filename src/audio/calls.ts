@@ -2,7 +2,13 @@ import type { ApplicationContext, CallAnswer, Dialog, EmbeddedSipRequest } from 
 import { Call } from './call/call.ts';
 import type { Channel } from './call/channel.ts';
 import { descriptionFor, isUsable, offerOf, rejectOffer } from './call/negotiation.ts';
-import { signallingOf, storedCallOf, valueNames, type StoredCall } from './call/stored-call.ts';
+import {
+  signallingOf,
+  signallingOfCallee,
+  storedCallOf,
+  valueNames,
+  type StoredCall,
+} from './call/stored-call.ts';
 import type { Consult } from './call/transfer.ts';
 import { Channels } from './channels.ts';
 import type { Audio, CallOptions, VoiceApplication } from './interface.ts';
@@ -92,7 +98,8 @@ export class Calls implements Audio {
     return (await (request.dialog && this.of(request.dialog))?.take(request)) === true;
   }
 
-  async #place(call: Parameters<Audio['call']>[0], stored: StoredCall): Promise<CallAnswer> {
+  async #place(call: Parameters<Audio['call']>[0], given: StoredCall): Promise<CallAnswer> {
+    const stored = { ...given, signalling: signallingOfCallee(call.uri) };
     const channel = await this.channels.open();
     if (channel === undefined) return noPort;
     try {

@@ -142,14 +142,15 @@ export interface AudioCall {
   onKey(listener: (key: string) => void | Promise<void>): void;
   /**
    * Runs `work`, and stores its result as JSON with the call. When `talk` runs again, the steps return their results at once,
-   * in their order, and the sounds before them are skipped. That ends at the first step whose name or preceding sounds differ.
+   * and the sounds before them are skipped. That ends at the first step that follows other sounds. Steps of one name are told
+   * apart by their order, so concurrent steps need different names.
    *
    * A move can interrupt `work` or lose its result, so it must be safe to repeat.
    */
   step<Result>(name: string, work: () => Result | Promise<Result>): Promise<Result>;
   /** Resolves after a time in ms. Without one, it keeps the call up until the party hangs up. */
   wait(durationMs?: number, options?: Stoppable): Promise<void>;
-  /** Yields what the party says, as 160 samples at 8 kHz every 20 ms. The iteration ends with the audio. */
+  /** Yields what the party says, as 160 samples at 8 kHz every 20 ms. The iteration ends with the call, and throws after a move. */
   listen(options?: Stoppable): AsyncIterable<Int16Array>;
   /**
    * Writes what the party says as a WAV file, closes the destination, and resolves with the length in ms. It also resolves

@@ -14,6 +14,8 @@ export const audioLimits = {
   headStartMs: 300,
   /** The silence of a source after which its stream may continue from another port. */
   rebindingMs: 100,
+  /** The time after an offer within which the party's former stream may still arrive. */
+  formerStreamMs: 1_000,
   /** The audio that one call may send to addresses from which nothing has come. */
   unconfirmedMsMax: 5_000,
   /** The number of calls that may do so at the same time, to one address and to all addresses. */
@@ -36,6 +38,8 @@ export const audioLimits = {
   interruptedEntryMs: 2_000,
   /** The longest pause after a digit that no `gather` has taken, if it is to count for the next one. */
   typeAheadMs: 1_500,
+  /** The size of a dialogue's steps as JSON. It leaves room for the other values of the dialog. */
+  stepsCharactersMax: 6_144,
   /** The number of sounds and pauses between two steps that a replay skips. */
   skippedMax: 100,
   /** The audio that a call must have sent before it counts as one that has received nothing. */

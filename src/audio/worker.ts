@@ -64,7 +64,7 @@ const connect: EngineWorld['connect'] = (url, headers, listener) => {
   }, streamConnectMs);
   // The host of a service can die without closing the connection.
   const ping = (): void => {
-    if (openPings++ < pingsPerSilence) return socket.ping();
+    if (++openPings < pingsPerSilence) return socket.ping();
     report([0, { kind: 'count', reason: 'stream-silent' }]);
     socket.terminate();
   };

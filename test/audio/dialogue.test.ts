@@ -4,6 +4,7 @@ import { buffer } from 'node:stream/consumers';
 import { describe, it } from 'node:test';
 import { tone, type AudioCall } from '../../src/audio/index.ts';
 import { audioLimits } from '../../src/audio/limits.ts';
+import { simulation, type StartThread, type ThreadListener } from '../../src/audio/thread.ts';
 import { levelAt } from './signal.ts';
 import { voiceSite } from './voice-site.ts';
 
@@ -83,6 +84,45 @@ describe('A dialogue', () => {
       [result, isCancelled, call.hasHeard(low), call.hasHeard(low, { lastMs: 1_000 })],
       [false, true, true, false],
     );
+  });
+
+  it('cancels the streams that are stalled or queued when the caller hangs up', async () => {
+    let cancelled = 0;
+    const { dial, cluster } = await voiceSite(async (call) => {
+      const stalled = () =>
+        new ReadableStream<Uint8Array>({
+          cancel: () => {
+            cancelled++;
+          },
+        });
+      await Promise.all([call.play(stalled()), call.play(stalled())]);
+    });
+    await (await dial()).hangUp();
+    await cluster.run(100);
+    assert.deepEqual([cancelled, cluster.logs], [2, []]);
+  });
+
+  it('gets its audio back and records again after the audio thread has failed', async (t) => {
+    t.mock.method(console, 'error', () => undefined);
+    const { starter } = simulation;
+    const listeners: ThreadListener[] = [];
+    t.mock.method(simulation as Required<typeof simulation>, 'starter', (): StartThread => {
+      const start = starter!()!;
+      return (settings, listener) => (listeners.push(listener), start(settings, listener));
+    });
+    const lengths: number[] = [];
+    const talk = async (call: AudioCall): Promise<void> => {
+      await call.play(low);
+      lengths.push(await call.record(new PassThrough().resume(), { maxMs: 2_000 }));
+    };
+    const { dial, cluster, errors } = await voiceSite(talk, { peers: 1 });
+    const call = await dial();
+    await call.hear(low);
+    await cluster.run(500);
+    listeners[0]!.failed(new Error('out of memory'));
+    await call.hear(low);
+    await cluster.run(3_000);
+    assert.deepEqual([lengths, errors().length], [[2_000], 1]);
   });
 
   it('runs for a placed call and for a call that gets audio later, with its data', async () => {

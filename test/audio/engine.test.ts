@@ -192,6 +192,19 @@ describe('A caller behind NAT', () => {
       assert.deepEqual([tonesIn(call.heard(5)), call.packets().at(-1)!.to], [[1_000], nat]);
     });
 
+  it('is followed to the port of a new offer, although its former stream overlaps', () => {
+    const bench = new EngineBench();
+    const call = bench.call(behindNat, { addresses: [nat.address] });
+    const stop = call.speak(500, nat);
+    bench.run(2_000);
+    call.negotiate({ port: 4_002 });
+    bench.run(60);
+    stop();
+    call.speak(1_000, { ...nat, port: 61_002 });
+    bench.run(400);
+    assert.deepEqual([tonesIn(call.heard(5)), call.packets().at(-1)!.to.port], [[1_000], 61_002]);
+  });
+
   it('is followed to a new port with the same stream, and with a new one after a hold', () => {
     const bench = new EngineBench();
     const call = bench.call(behindNat, { addresses: [nat.address] });

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { tone, type AudioCall, type TransferOptions } from '../../src/audio/index.ts';
 import { audioLimits } from '../../src/audio/limits.ts';
 import { voiceSite } from './voice-site.ts';
@@ -124,6 +125,79 @@ describe('After a move', () => {
       await site.cluster.run(500);
       assert.deepEqual([deleted, call.hasHeard(middle, { lastMs: 1_500 })], [[400], true]);
     });
+
+  it('concurrent steps get their own results, in whichever order they begin', async () => {
+    const [results, runs, delaysMs] = [[] as string[], [] as string[], [10, 500]];
+    const site = await voiceSite(async (call) => {
+      const balanceOf = async (account: string, at: number): Promise<string> => {
+        await sleep(delaysMs[at]);
+        return call.step(account, () => (runs.push(account), `balance of ${account}`));
+      };
+      await call.play(tone(400, 20));
+      results.push((await Promise.all(['checking', 'savings'].map(balanceOf))).join());
+      const twins = await Promise.allSettled([1, 2].map(() => call.step('twin', () => 1)));
+      results.push(twins.map(({ status }) => status).join());
+      await call.wait();
+    });
+    await site.dial();
+    await site.cluster.run(1_000);
+    delaysMs.reverse();
+    await crash(site);
+    await site.cluster.run(1_000);
+    const run = ['balance of checking,balance of savings', 'fulfilled,rejected'];
+    assert.deepEqual(
+      [results, runs],
+      [
+        [...run, ...run],
+        ['checking', 'savings'],
+      ],
+    );
+  });
+
+  it('a step that has thrown throws again, and a sound may be repeated while a step runs', async () => {
+    const [effects, errors] = [[] as string[], [] as string[]];
+    const site = await voiceSite(async (call) => {
+      const payment = { isDone: false };
+      const charging = call.step('card', async () => {
+        effects.push('card');
+        await sleep(2_000);
+        throw new RangeError('declined');
+      });
+      void charging
+        .catch((error: unknown) => errors.push(String(error)))
+        .finally(() => (payment.isDone = true));
+      while (!payment.isDone) await call.play(low);
+      await call.step('invoice', () => effects.push('invoice'));
+      await call.wait();
+    });
+    await site.dial();
+    await site.cluster.run(3_000);
+    await crash(site);
+    assert.deepEqual(
+      [effects, errors],
+      [
+        ['card', 'invoice'],
+        ['RangeError: declined', 'RangeError: declined'],
+      ],
+    );
+  });
+
+  it('the former peer neither finishes listening nor begins a step', async () => {
+    const effects: string[] = [];
+    const site = await voiceSite(async (call) => {
+      const isAtFirstPeer = effects.push('began') === 1;
+      try {
+        for await (const samples of call.listen()) assert.equal(samples.length, 160);
+        effects.push('listened');
+      } finally {
+        if (isAtFirstPeer) await call.step('order', () => effects.push('ordered'));
+      }
+    });
+    const call = await site.dial();
+    site.cluster.drain(site.cluster.holderOf(call));
+    await site.cluster.run(10_000);
+    assert.deepEqual([effects, site.cluster.logs], [['began', 'began'], []]);
+  });
 
   it('a loop that waits for an event ends the replay', async () => {
     let [rounds, isOpen] = [0, true];
@@ -272,6 +346,22 @@ describe('A transfer', () => {
       assert.match(desk.calls[0]!.state, /^(?:ended|refused)$/u);
       assert.deepEqual([await streams(), statuses, cluster.logs], [0, [], []]);
     });
+
+  it('that a listener has begun outlasts the dialogue', async () => {
+    const { dial, desk, cluster } = await voiceSite(async (call) => {
+      call.onKey(async () => {
+        await call.transfer({ uri: 'sip:desk@192.0.2.2' });
+      });
+      await call.gather('key', { digits: 1 });
+    });
+    desk.whenCalled = 'ring';
+    const call = await dial();
+    await call.press('0');
+    await cluster.run(3_000);
+    desk.calls[0]!.answer();
+    await cluster.run(3_000);
+    assert.deepEqual([call.state, desk.calls[0]!.state], ['established', 'established']);
+  });
 
   it('calls the person again after a crash during the introduction', async () => {
     const site = await transferring({ introduce: asking });

@@ -12,8 +12,11 @@ import { seedsOf } from './play.ts';
 import { voiceHistory, type VoiceHistory } from './voice/histories.ts';
 import { playVoice } from './voice/play.ts';
 
+/** In this seed, the primary that loses the merge has answered the party's last offer. */
+const lastAnswerSeed = 199;
+
 describe('a voice service keeps its audio and its dialogues', () => {
-  for (const seed of seedsOf(bySuite({ full: 5, release: 60 }))) {
+  for (const seed of [...seedsOf(bySuite({ full: 5, release: 60 })), lastAnswerSeed]) {
     const history = voiceHistory(seed);
     it(`seed ${seed}: ${history.faults.map(({ kind }) => kind).join(', ')}`, async () => {
       const { violations, faults, figures } = await playVoice(history);
@@ -27,8 +30,8 @@ describe('a voice service keeps its audio and its dialogues', () => {
 describe('the voice series finds', { skip: 'SAILRING_CHAOS_SEEDS' in process.env }, () => {
   type Plant = (mock: TestContext['mock']) => void;
   const nothing = (): void => undefined;
-  const { press } = Keypad.prototype;
-  const { step: run } = Course.prototype;
+  const press = Reflect.get(Keypad.prototype, 'press');
+  const run = Reflect.get(Course.prototype, 'step');
   const planted: [name: string, role: string, plant: Plant, kinds: string[]][] = [
     [
       'a silent call',
@@ -90,7 +93,7 @@ describe('the voice series finds', { skip: 'SAILRING_CHAOS_SEEDS' in process.env
     [
       'a person who is not hung up',
       'warm',
-      (mock) => mock.method(StoredDialog.prototype, 'end', async () => undefined),
+      (mock) => mock.method(StoredDialog.prototype, 'end', () => Promise.resolve()),
       ['call-left'],
     ],
   ];

@@ -60,7 +60,9 @@ it('An entry does not time out while its peer stands still and its keys wait', a
 });
 
 it('A placed call has its audio after a crash that follows its ACK at once', async () => {
-  const talk = async (call: AudioCall) => void (await call.play(prompt, { loop: true }));
+  const talk = async (call: AudioCall) => {
+    await call.play(prompt, { loop: true });
+  };
   const { cluster, desk } = await voiceSite(
     {
       create: (_context, audio) => ({
@@ -87,15 +89,15 @@ it("A late answer to the offer of a move does not undo the party's later offer",
   await call.hold();
   const { network } = cluster.simulation;
   const send = network.send.bind(network);
-  let isLost = false;
+  const lost: Buffer[] = [];
   // The phone's first answer, which still has the hold, is lost.
   network.send = (from, to, bytes, name) => {
     const isAnswer = /^SIP\/2\.0 200[^]*a=sendonly/u.test(bytes.toString());
-    if (isAnswer && !isLost) isLost = true;
+    if (isAnswer && lost.length === 0) lost.push(bytes);
     else send(from, to, bytes, name);
   };
   cluster.drain(cluster.holderOf(call));
-  while (!isLost) await cluster.run(20);
+  while (lost.length === 0) await cluster.run(20);
   assert.equal((await call.resume()).status, 200);
   await cluster.run(5_000);
   assert.equal(await streams(), 1);

@@ -1,3 +1,5 @@
+import type { Dialog } from '../../index.ts';
+
 /** The error with which a call's operations end when it has lost its audio. */
 export class AudioEndedError extends Error {
   override readonly name = 'AbortError';
@@ -5,6 +7,11 @@ export class AudioEndedError extends Error {
   constructor() {
     super('The call has ended, has moved to another instance, or has been bridged');
   }
+}
+
+/** Whether a dialogue goes on at another instance, so that it must not go on here too. */
+export function hasMoved({ signal }: Dialog): boolean {
+  return signal.aborted && (signal.reason as Error).cause === 'moved';
 }
 
 /** Returns a signal that aborts with the first of the given ones. */

@@ -14,7 +14,7 @@ import type {
 } from '../interface.ts';
 import { audioLimits } from '../limits.ts';
 import { frameMs } from '../sound/frame.ts';
-import { AudioEndedError, firstOf, pause, quietAtEnd, unlessAborted } from './abort.ts';
+import { AudioEndedError, firstOf, hasMoved, pause, quietAtEnd, unlessAborted } from './abort.ts';
 import type { Channel } from './channel.ts';
 import { gather, keyInInfo, promptsOf, TypeAhead } from './gather.ts';
 import { Listeners } from './listeners.ts';
@@ -48,6 +48,7 @@ export class Call implements AudioCall {
   readonly #negotiation: Negotiation;
   #line: Line | undefined;
   readonly #recordings = new Set<Promise<unknown>>();
+  readonly #transfers = new Set<Promise<unknown>>();
   #keyListeners: ((key: string) => void)[] = [];
 
   constructor(
@@ -78,6 +79,8 @@ export class Call implements AudioCall {
     while (await this.whenReady()) {
       this.#keyListeners = [];
       const outcome = await this.#outcomeOf(talk);
+      // A listener may have begun a transfer, as when a speech service hands the call over and closes.
+      await Promise.all(this.#transfers);
       if (outcome === 'interrupted' || this.#negotiation.channel === undefined) continue;
       await pause(audioLimits.lingerMs, dialog.signal);
       if (dialog.partner !== undefined) continue;
@@ -145,7 +148,7 @@ export class Call implements AudioCall {
       if (options.loop === true) return play();
       const course = courseOf(this.dialog);
       course.add(sound);
-      return course.skips(play) || play();
+      return course.skips(play) ? this.#skipped(true) : play();
     });
   }
 
@@ -157,7 +160,11 @@ export class Call implements AudioCall {
     return this.#withLine((line) => {
       const course = courseOf(this.dialog);
       for (const sound of promptsOf(options)) course.add(sound);
-      return course.step(stepName(name), (progress) => gather(line, options, progress));
+      return course.step(stepName(name), async (progress) => {
+        const keys = await gather(line, options, progress);
+        course.endReplay();
+        return keys;
+      });
     });
   }
 
@@ -171,7 +178,9 @@ export class Call implements AudioCall {
 
   wait(durationMs = Infinity, options: Stoppable = {}): Promise<void> {
     return this.#withLine(async ({ channel }) => {
-      if (durationMs < Infinity && courseOf(this.dialog).skips()) return;
+      const course = courseOf(this.dialog);
+      if (durationMs < Infinity && course.skips()) return this.#skipped(undefined);
+      await course.playSkipped();
       await pause(durationMs, firstOf(channel.signal, options.signal));
       channel.signal.throwIfAborted();
     });
@@ -180,11 +189,13 @@ export class Call implements AudioCall {
   async *listen(options: Stoppable = {}): AsyncGenerator<Int16Array> {
     const course = courseOf(this.dialog);
     await course.playSkipped();
+    const line = await this.#withLine((present) => present);
     try {
-      yield* await this.#withLine(({ listeners }) => listeners.listen(options.signal));
+      yield* line.listeners.listen(options.signal);
     } finally {
       course.endReplay();
     }
+    this.#checkComplete(line);
   }
 
   record(
@@ -194,14 +205,10 @@ export class Call implements AudioCall {
     const recording = this.#withParty(async (line) => {
       const lengthMs = await record(line, destination, options);
       line.typeAhead.take();
-      // The dialogue goes on at another instance, so it must not go on here too.
-      if (hasMoved(this.dialog)) throw new AudioEndedError();
+      this.#checkComplete(line);
       return lengthMs;
     });
-    const over = (): boolean => this.#recordings.delete(written);
-    const written: Promise<unknown> = recording.then(over, over);
-    this.#recordings.add(written);
-    return quietAtEnd(recording);
+    return tracked(this.#recordings, recording);
   }
 
   conference(name = '', options: Stoppable = {}): Promise<void> {
@@ -235,7 +242,7 @@ export class Call implements AudioCall {
   }
 
   transfer(options: TransferOptions): Promise<number> {
-    return this.#withLine(async (line) => {
+    const transferring = this.#withLine(async (line) => {
       const status = await courseOf(this.dialog).step(`transfer ${options.uri}`, async () => {
         const result = await transfer(line, this.dialog, this.#services.consult, options);
         if (result !== 200) line.channel.signal.throwIfAborted();
@@ -244,6 +251,20 @@ export class Call implements AudioCall {
       if (!(await this.whenReady())) throw new AudioEndedError();
       return status;
     });
+    return tracked(this.#transfers, transferring);
+  }
+
+  /** Resolves after a turn of the event loop, so that the steps beside a skipped operation can finish. */
+  async #skipped<Result>(result: Result): Promise<Result> {
+    await pause(1, this.dialog.signal);
+    return result;
+  }
+
+  /** What the party has said is complete after a hang-up or a bridge, but not after a move or a failure of the audio thread. */
+  #checkComplete({ channel }: Line): void {
+    const { dialog } = this;
+    const isOver = dialog.signal.aborted ? !hasMoved(dialog) : dialog.partner !== undefined;
+    if (!isOver) channel.signal.throwIfAborted();
   }
 
   /** Runs an operation in which the party speaks, and which a replay therefore cannot skip. */
@@ -301,12 +322,19 @@ export class Call implements AudioCall {
   }
 }
 
+/** Keeps an operation in a set while it runs. The promise in the set never rejects. */
+function tracked<Result>(
+  running: Set<Promise<unknown>>,
+  operation: Promise<Result>,
+): Promise<Result> {
+  const over = (): boolean => running.delete(settled);
+  const settled: Promise<unknown> = operation.then(over, over);
+  running.add(settled);
+  return quietAtEnd(operation);
+}
+
 /** @throws {TypeError} if the options of `gather` have been passed in place of its name */
 function stepName(name: unknown): string {
   if (typeof name === 'string') return name;
   throw new TypeError("The first argument of gather() and step() is a name, such as 'pin'");
-}
-
-function hasMoved({ signal }: Dialog): boolean {
-  return signal.aborted && (signal.reason as Error).cause === 'moved';
 }

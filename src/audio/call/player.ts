@@ -1,3 +1,4 @@
+import { addAbortSignal, Readable } from 'node:stream';
 import type { PlayOptions, Sound } from '../interface.ts';
 import { audioLimits } from '../limits.ts';
 import { samplesOf } from '../sound/decoder.ts';
@@ -24,10 +25,11 @@ export class Player {
     const channel = this.#channel;
     const [number, stop] = [channel.newNumber(), new AbortController()];
     const signal = firstOf(stop.signal, channel.signal, options.signal);
+    const source = cancelledBy(signal, sound);
     const earlier = this.#fed;
     const feeding = unlessAborted(
       signal,
-      earlier.then(() => this.#feed(number, sound, { ...options, signal })),
+      earlier.then(() => this.#feed(number, source, { ...options, signal })),
     );
     this.#fed = Promise.allSettled([earlier, feeding]).then(() => undefined);
     this.#stops.add(stop);
@@ -76,4 +78,13 @@ export class Player {
     this.#channel.send({ kind: 'mark', sound, mark });
     return played;
   }
+}
+
+/** A stream would otherwise keep its connection while it waits for its turn or for a chunk. Its reader gets its errors. */
+function cancelledBy(signal: AbortSignal, sound: Sound): Sound {
+  const stream =
+    sound instanceof ReadableStream ? Readable.fromWeb(sound, { objectMode: true }) : sound;
+  return stream instanceof Readable
+    ? addAbortSignal(signal, stream).on('error', () => undefined)
+    : stream;
 }

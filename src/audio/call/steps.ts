@@ -1,22 +1,31 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { crc32 } from 'node:zlib';
 import type { ApplicationContext, Dialog } from '../../index.ts';
 import type { Sound } from '../interface.ts';
 import { audioLimits } from '../limits.ts';
-import { identityOf } from '../sound/identity.ts';
+import { SoundsDigest } from '../sound/sounds-digest.ts';
+import { AudioEndedError, hasMoved } from './abort.ts';
 import { valueNames } from './stored-call.ts';
 
 /*
  * Lets a dialogue that runs again go on where it was.
  *
- * The dialog stores the steps of the dialogue in their order. A later run replays them: each finished step returns its result
- * at once, and the sounds before it are skipped. A result answers what the party had heard, so it is replayed only if the step
- * has the same name and follows the same sounds. Otherwise the dialogue has taken another course, as over a list that has
- * changed. The remaining steps are then forgotten, and the skipped sounds are played after all.
+ * The dialog stores the steps of the dialogue. A later run replays them: each finished step returns its result at once, and
+ * the sounds before it are skipped. Steps are found by their names, and those of one name by their order. A result answers
+ * what the party had heard, so it is replayed only after the same sounds. Otherwise the dialogue has taken another course, as
+ * over a list that has changed. The remaining steps are then forgotten, and the skipped sounds are played after all.
  */
 
-/** `value` holds the result. A step that is not finished has its progress there, and has inner steps. */
-type Entry = [name: string, soundsDigest: number, value: [unknown?], inner?: Entry[]];
+/** The members of an error that a replay restores. */
+interface Failure {
+  readonly name: string;
+  readonly message: string;
+  readonly code: string | undefined;
+}
+
+/** `value` holds the result. A step that is not finished has its progress there, and its inner steps as its `state`. */
+type Entry = [name: string, soundsDigest: number, value: [unknown?], state?: Entry[] | Failure];
+
+const messageCharactersMax = 200;
 
 /** What the work of a step can see and store. */
 export interface Progress {
@@ -25,6 +34,8 @@ export interface Progress {
   readonly value: unknown;
   save(value: unknown): void;
 }
+
+type Work<Result> = (progress: Progress) => Result | Promise<Result>;
 
 const running = new AsyncLocalStorage<Course | undefined>();
 
@@ -47,21 +58,27 @@ export function runDialogue(
 ): Promise<unknown> {
   const entries = dialog.get<Entry[]>(valueNames.steps) ?? [];
   let hasWarned = false;
-  // The stored steps then stay as they were, so a later run only goes on from an earlier point.
   const store = (): void => {
-    try {
-      dialog.set(valueNames.steps, entries);
-    } catch {
-      if (hasWarned) return;
-      hasWarned = true;
-      context.count('audio-steps-full');
-      context.log(
-        'warn',
-        `the steps of the call ${dialog.callId} have no more room, so a move would repeat the later ones; keep large results in the session, and make each round of a long loop one step`,
-      );
-    }
+    if (hasStored(dialog, entries) || hasWarned) return;
+    hasWarned = true;
+    context.count('audio-steps-full');
+    context.log(
+      'warn',
+      `the steps of the call ${dialog.callId} have no more room, so a move would repeat the later ones; keep large results in the session, and make each round of a long loop one step`,
+    );
   };
   return new Course(dialog, entries, store).follow(talk);
+}
+
+/** Without room, the stored steps stay as they were, so a later run only goes on from an earlier point. */
+function hasStored(dialog: Dialog, entries: readonly Entry[]): boolean {
+  if (JSON.stringify(entries).length > audioLimits.stepsCharactersMax) return false;
+  try {
+    dialog.set(valueNames.steps, entries);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** The steps of a dialogue, or those within one step. */
@@ -69,18 +86,19 @@ export class Course {
   readonly dialog: Dialog;
   readonly #entries: Entry[];
   readonly #store: () => void;
-  /** The number of entries that this run has reached. */
-  #reached = 0;
-  /** The digest of the sounds since the latest step began. */
-  #sounds = Promise.resolve(0);
+  readonly #outer: Course | undefined;
+  /** The entries of earlier runs that this run has not reached. */
+  readonly #ahead: Set<Entry>;
+  readonly #runningNames = new Set<string>();
+  readonly #sounds = new SoundsDigest();
   #skipped: (() => Promise<unknown>)[] = [];
-  /** Keeps concurrent steps in the order in which they were begun. */
-  #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(dialog: Dialog, entries: Entry[], store: () => void) {
+  constructor(dialog: Dialog, entries: Entry[], store: () => void, outer?: Course) {
     this.dialog = dialog;
     this.#entries = entries;
+    this.#ahead = new Set(entries);
     this.#store = store;
+    this.#outer = outer;
   }
 
   async follow<Result>(work: () => Result | Promise<Result>): Promise<Result> {
@@ -89,43 +107,33 @@ export class Course {
     return result;
   }
 
-  /** @throws {TypeError} if the result cannot be stored as JSON */
-  async step<Result>(
-    name: string,
-    work: (progress: Progress) => Result | Promise<Result>,
-  ): Promise<Result> {
-    const [sounds, skipped] = [this.#sounds, this.#skipped.splice(0)];
-    this.#sounds = Promise.resolve(0);
-    const reaching = Promise.all([sounds, this.#turn]).then(([digest]) =>
-      this.#reach(name, digest),
-    );
-    this.#turn = reaching;
-    const { entry, isResumed } = await reaching;
-    if (!isResumed) for (const play of skipped) await play();
-    const inner = entry[3];
-    if (inner !== undefined) {
-      const save = (value: unknown): void => {
-        entry[2] = [value];
-        this.#store();
-      };
-      const progress = { isResumed, value: entry[2][0], save };
-      const result = await new Course(this.dialog, inner, this.#store).follow(() => work(progress));
-      // The first run gets the result as a later one would.
-      entry[2] = JSON.parse(JSON.stringify(result === undefined ? [] : [result])) as Entry[2];
-      entry.length = 3;
-      this.#store();
+  /** @throws {TypeError} if a step of this name is running, or if the result cannot be stored as JSON */
+  async step<Result>(name: string, work: Work<Result>): Promise<Result> {
+    if (this.#runningNames.has(name))
+      throw new TypeError(
+        `The step "${name}" is already running; give concurrent steps different names`,
+      );
+    this.#runningNames.add(name);
+    try {
+      const skipped = this.#skipped.splice(0);
+      const { entry, isResumed } = this.#reach(name, await this.#sounds.take());
+      if (!isResumed) for (const play of skipped) await play();
+      const [, , value, state] = entry;
+      if (Array.isArray(state)) return await this.#run(entry, state, isResumed, work);
+      if (state !== undefined) throw Object.assign(new Error(), state);
+      return structuredClone(value[0]) as Result;
+    } finally {
+      this.#runningNames.delete(name);
     }
-    return structuredClone(entry[2][0]) as Result;
   }
 
   /** Records a sound that the party is to hear before the next step. */
   add(sound: Sound): void {
-    const parts = Promise.all([identityOf(sound), this.#sounds]);
-    this.#sounds = parts.then(([identity, digest]) => crc32(identity, digest));
+    this.#sounds.add(sound);
   }
 
   /**
-   * Returns whether a replay skips a sound or a pause. A loop that waits for some event would spin, so it ends the replay.
+   * Returns whether a replay skips a sound or a pause. A loop that waits for some event would never end, so it ends the replay.
    * @param play is called if the party must hear the sound after all
    */
   skips(play: () => Promise<unknown> = () => Promise.resolve()): boolean {
@@ -133,8 +141,9 @@ export class Course {
       this.#skipped = [];
       this.endReplay();
     }
-    if (this.#reached < this.#entries.length) this.#skipped.push(play);
-    return this.#reached < this.#entries.length;
+    const isReplaying = this.#ahead.has(this.#entries.at(-1)!);
+    if (isReplaying) this.#skipped.push(play);
+    return isReplaying;
   }
 
   /** Must be awaited before an operation that no replay skips. */
@@ -144,16 +153,58 @@ export class Course {
 
   /** Must be called when the party has said something new, which the stored results do not take into account. */
   endReplay(): void {
-    if (this.#entries.splice(this.#reached).length > 0) this.#store();
+    this.#outer?.endReplay();
+    if (this.#ahead.size === 0) return;
+    for (const entry of this.#ahead) this.#entries.splice(this.#entries.indexOf(entry), 1);
+    this.#ahead.clear();
+    this.#store();
   }
 
   #reach(name: string, digest: number): { entry: Entry; isResumed: boolean } {
-    const at = this.#reached++;
-    const known = this.#entries[at];
-    if (known?.[0] === name && known[1] === digest) return { entry: known, isResumed: true };
+    const known = this.#ahead.values().find(([other]) => other === name);
+    if (known?.[1] === digest) return { entry: known, isResumed: this.#ahead.delete(known) };
+    if (known !== undefined) this.endReplay();
     const entry: Entry = [name, digest, [], []];
-    this.#entries.splice(at, Infinity, entry);
+    this.#entries.push(entry);
     this.#store();
     return { entry, isResumed: false };
   }
+
+  /** A failure is stored too, because the dialogue may have done something else in place of this work. */
+  async #run<Result>(
+    entry: Entry,
+    inner: Entry[],
+    isResumed: boolean,
+    work: Work<Result>,
+  ): Promise<Result> {
+    if (hasMoved(this.dialog)) throw new AudioEndedError();
+    const save = (value: unknown): void => {
+      entry[2] = [value];
+      this.#store();
+    };
+    const course = new Course(this.dialog, inner, this.#store, this);
+    try {
+      const result = await course.follow(() => work({ isResumed, value: entry[2][0], save }));
+      // The first run gets the result as a later one would.
+      entry[2] = JSON.parse(JSON.stringify(result === undefined ? [] : [result])) as Entry[2];
+      entry.length = 3;
+    } catch (error) {
+      if (!(error instanceof AudioEndedError)) entry[3] = failureOf(error);
+      throw error;
+    } finally {
+      this.#store();
+    }
+    if (hasMoved(this.dialog)) throw new AudioEndedError();
+    return structuredClone(entry[2][0]) as Result;
+  }
+}
+
+function failureOf(thrown: unknown): Failure {
+  const error: NodeJS.ErrnoException =
+    thrown instanceof Error ? thrown : new Error('The step has failed');
+  return {
+    name: error.name,
+    message: error.message.slice(0, messageCharactersMax),
+    code: error.code,
+  };
 }

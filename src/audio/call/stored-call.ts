@@ -36,7 +36,15 @@ export function signallingOf(request: EmbeddedSipRequest): Signalling {
   };
 }
 
-/** Adds the address of the dialog's flow, which is all that is known of a callee. */
+export function signallingOfCallee(uri: string): Signalling {
+  return {
+    addresses: [],
+    reported: [],
+    isTrusted: /^sips?:[^@]*@[^@;?]+\.trunk\.invalid(?:$|[;?])/iu.test(uri),
+  };
+}
+
+/** Adds the address of the dialog's flow. */
 export function presentSignalling(dialog: Dialog): Signalling {
   const {
     addresses = [],

@@ -59,6 +59,8 @@ export class RemoteParty {
   #addresses: readonly string[] = [];
   #source: Source | undefined;
   #candidate: Source | undefined;
+  /** The source before the latest change of the media. */
+  #former: Source | undefined;
   #standing: Standing = 'barred';
   #unconfirmedLeftMs: number = audioLimits.unconfirmedMsMax;
 
@@ -75,6 +77,7 @@ export class RemoteParty {
       isAt(before, media) && before?.sends === media.sends && before.receives === media.receives;
     if (isUnchanged) return;
     this.#sinceMs = nowMs;
+    this.#former = this.#source;
     this.#source = this.#candidate = undefined;
     const wasConfirmed = this.#standing === 'confirmed' && before?.address === address;
     this.#standing = standingOf(media, signalling, wasConfirmed);
@@ -116,11 +119,19 @@ export class RemoteParty {
     return this.#media;
   }
 
+  /** Whether a source is only the end of the stream that the party's latest offer has replaced. */
+  #isRemnant(source: Source): boolean {
+    return (
+      isAt(this.#former, source) && source.heardAtMs - this.#sinceMs < audioLimits.formerStreamMs
+    );
+  }
+
   #learns(heard: Source): boolean {
     const { ssrc, address, heardAtMs } = heard;
     const source = this.#source;
-    if (source !== undefined)
-      return ssrc === source.ssrc && heardAtMs - source.heardAtMs >= audioLimits.rebindingMs;
+    if (source !== undefined && heardAtMs - source.heardAtMs < audioLimits.rebindingMs)
+      return false;
+    if (source !== undefined && !this.#isRemnant(source)) return ssrc === source.ssrc;
     const previous = this.#candidate;
     this.#candidate = heard;
     const isEarly = heardAtMs - this.#sinceMs < audioLimits.headStartMs;

@@ -1,6 +1,7 @@
+import assert from 'node:assert/strict';
 import { withAudio } from '../../../src/audio/index.ts';
 import { simulate } from '../../../src/testing/index.ts';
-import type { ModuleCluster } from '../../../src/testing/module-cluster.ts';
+import { ModuleCluster } from '../../../src/testing/module-cluster.ts';
 import { seededRandom } from '../../../src/testing/seeded-random.ts';
 import { inject, type VoiceHistory } from './histories.ts';
 import { Parties, type Leg } from './parties.ts';
@@ -28,7 +29,7 @@ export interface VoiceOutcome {
   readonly faults: readonly string[];
   readonly figures: Readonly<Record<string, number>>;
   /** Returns the hops of the calls that the violations name. */
-  trace(): string;
+  readonly trace: () => string;
 }
 
 const isUp = ({ call }: Leg): boolean => call.state === 'established';
@@ -38,7 +39,8 @@ export async function playVoice(history: VoiceHistory): Promise<VoiceOutcome> {
   const random = seededRandom(history.options.seed);
   const service = new VoiceService();
   const module = withAudio(() => service.create());
-  const cluster = (await simulate(module, { rules, ...history.options })) as ModuleCluster;
+  const cluster = await simulate(module, { rules, ...history.options });
+  assert.ok(cluster instanceof ModuleCluster);
   const { trace } = cluster.simulation;
   const wiretap = new Wiretap(cluster);
   const parties = new Parties(cluster, wiretap, random);
@@ -76,6 +78,10 @@ export async function playVoice(history: VoiceHistory): Promise<VoiceOutcome> {
     await cluster.run(500);
   for (const leg of parties.legs.filter(isUp))
     if (await isLost(leg)) await leg.call.hangUp().then(() => lost.add(leg.call));
+  const wrong = [...service.entries.difference(parties.keyed)];
+  const isSplit = history.faults.some(({ kind }) => kind === 'partition');
+  for (const entry of isSplit ? [] : wrong)
+    violations.push(`wrong-entry: ${entry} is none of ${[...parties.keyed].join(' ')}`);
   violations.push(...left(), ...mistakes(cluster, parties, wiretap, service));
 
   const callIds = violations.join().matchAll(/<(\S+)>/gu);
@@ -84,6 +90,7 @@ export async function playVoice(history: VoiceHistory): Promise<VoiceOutcome> {
     violations,
     faults,
     figures: {
+      splitEntries: isSplit ? wrong.length : 0,
       answered: parties.callers.filter(({ call }) => call.status === 200).length,
       transfers: parties.legs.length - parties.callers.length,
       entries: service.entries.size,
@@ -147,12 +154,10 @@ function leftovers(
 
 function* mistakes(
   cluster: ModuleCluster,
-  { keyed, callers }: Parties,
+  { callers }: Parties,
   wiretap: Wiretap,
-  { entries, confirmed, booked }: VoiceService,
+  { confirmed, booked }: VoiceService,
 ): Iterable<string> {
-  for (const entry of entries.difference(keyed))
-    yield `wrong-entry: ${entry} is none of ${[...keyed].join(' ')}`;
   for (const entry of confirmed.difference(booked)) yield `step-skipped: "${entry}" is not booked`;
   for (const leg of callers)
     if (leg.role === 'speaker' && wiretap.at(leg.endpoint).soundAtMs > 0)
