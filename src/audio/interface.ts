@@ -142,7 +142,7 @@ export interface AudioCall {
   onKey(listener: (key: string) => void | Promise<void>): void;
   /**
    * Runs `work`, and stores its result as JSON with the call. When `talk` runs again, the steps return their results at once,
-   * and the sounds before them are skipped. That ends at the first step that follows other sounds. Steps of one name are told
+   * and the sounds before them are skipped. That ends at the first question that follows other sounds. Steps of one name are told
    * apart by their order, so concurrent steps need different names.
    *
    * A move can interrupt `work` or lose its result, so it must be safe to repeat.

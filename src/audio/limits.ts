@@ -40,7 +40,7 @@ export const audioLimits = {
   typeAheadMs: 1_500,
   /** The size of a dialogue's steps as JSON. It leaves room for the other values of the dialog. */
   stepsCharactersMax: 6_144,
-  /** The number of sounds and pauses between two steps that a replay skips. */
+  /** The number of sounds between two steps that a replay skips. */
   skippedMax: 100,
   /** The audio that a call must have sent before it counts as one that has received nothing. */
   unheardMsMin: 3_000,

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { PassThrough, Readable } from 'node:stream';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { tone, type AudioCall, type TransferOptions } from '../../src/audio/index.ts';
@@ -86,7 +87,7 @@ describe('After a move', () => {
     await call.press('23');
     await call.press('4');
     await crash(site);
-    await site.cluster.run(1_000);
+    await site.cluster.run(2_000);
     await call.press('56');
     assert.deepEqual(done, ['greeting', '1 23', '4 56']);
   });
@@ -199,10 +200,58 @@ describe('After a move', () => {
     assert.deepEqual([effects, site.cluster.logs], [['began', 'began'], []]);
   });
 
+  it('an effect is not repeated after other sounds or a stopped recording, and a time limit does not fire', async () => {
+    const [effects, streams] = [[] as string[], [] as Readable[]];
+    const speech = (): Readable => streams[streams.push(Readable.from([tone(400, 100)])) - 1]!;
+    const site = await voiceSite(async (call) => {
+      const [isFirstRun, recording] = [streams.length === 0, new AbortController()];
+      void call.wait(3_600_000).then(
+        () => call.dialog.end(),
+        () => undefined,
+      );
+      const recorded = call.record(new PassThrough().resume(), { signal: recording.signal });
+      await call.play(speech());
+      await call.gather('menu', { prompt: speech(), digits: 1 });
+      recording.abort();
+      await recorded;
+      if (isFirstRun) await call.play(low);
+      await call.step('charge', () => effects.push('charge'));
+      await call.wait();
+    });
+    const call = await site.dial();
+    await call.press('1');
+    await site.cluster.run(1_000);
+    await crash(site);
+    assert.deepEqual([effects, call.state], [['charge'], 'established']);
+    assert.deepEqual(
+      streams.map(({ destroyed }) => destroyed),
+      [true, true, true, true],
+    );
+  });
+
+  it('an announcement to members that have no audio yet ends no call', async () => {
+    const site = await voiceSite({
+      create: (_, audio) => ({
+        async talk(call) {
+          for (const dialog of call.dialog.session.dialogs)
+            await audio.of(dialog)?.play(tone(400, 40));
+          await call.conference();
+        },
+      }),
+    });
+    const calls = [await site.dial(), await site.dial(), await site.dial()];
+    await crash(site);
+    await site.cluster.run(1_000);
+    assert.deepEqual(
+      [new Set(calls.map(({ state }) => state)), site.cluster.logs],
+      [new Set(['established']), []],
+    );
+  });
+
   it('a loop that waits for an event ends the replay', async () => {
     let [rounds, isOpen] = [0, true];
     const site = await voiceSite(async (call) => {
-      for (; !isOpen; rounds++) await call.wait(1_000);
+      for (; !isOpen; rounds++) await call.play(tone(400, 1_000));
       await call.gather('first', { digits: 1, timeoutMs: 60_000 });
     });
     await site.dial();

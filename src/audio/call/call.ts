@@ -19,10 +19,10 @@ import type { Channel } from './channel.ts';
 import { gather, keyInInfo, promptsOf, TypeAhead } from './gather.ts';
 import { Listeners } from './listeners.ts';
 import { Negotiation, type CallServices } from './negotiation.ts';
-import { Player } from './player.ts';
+import { discard, Player } from './player.ts';
 import { record } from './recording.ts';
 import { streamToService } from './service-stream.ts';
-import { courseOf, outsideCourse, runDialogue } from './steps.ts';
+import { courseOf, isInOtherDialogue, outsideCourse, runDialogue } from './steps.ts';
 import { storedCallOf, valueNames } from './stored-call.ts';
 import { transfer, type Consult } from './transfer.ts';
 
@@ -98,7 +98,8 @@ export class Call implements AudioCall {
     } catch (error) {
       if (error instanceof AudioEndedError && line?.channel.signal.aborted === true)
         return 'interrupted';
-      this.#report(error);
+      if (error instanceof AudioEndedError) this.#services.context.report(error, this.dialog);
+      else this.#report(error);
       return 'failed';
     }
   }
@@ -143,12 +144,21 @@ export class Call implements AudioCall {
   }
 
   play(sound: Sound, options: PlayOptions = {}): Promise<boolean> {
-    return this.#withLine(async ({ player }) => {
+    const playing = this.#withLine(async ({ player }) => {
       const play = (): Promise<boolean> => player.play(sound, options);
       if (options.loop === true) return play();
       const course = courseOf(this.dialog);
       course.add(sound);
-      return course.skips(play) ? this.#skipped(true) : play();
+      if (!course.skips({ play, discard: () => discard(sound) })) return play();
+      // A turn of the event loop lets the steps beside this sound finish.
+      await pause(1, this.dialog.signal);
+      return true;
+    });
+    if (!isInOtherDialogue(this.dialog)) return playing;
+    // An announcement to the members of a conference must not fail because one of them has left.
+    return playing.catch((error: unknown) => {
+      if (error instanceof AudioEndedError) return false;
+      throw error;
     });
   }
 
@@ -157,14 +167,16 @@ export class Call implements AudioCall {
   }
 
   gather(name: string, options: GatherOptions = {}): Promise<string> {
-    return this.#withLine((line) => {
-      const course = courseOf(this.dialog);
-      for (const sound of promptsOf(options)) course.add(sound);
-      return course.step(stepName(name), async (progress) => {
-        const keys = await gather(line, options, progress);
-        course.endReplay();
-        return keys;
-      });
+    return this.#withLine(async (line) => {
+      const [course, prompts] = [courseOf(this.dialog), promptsOf(options)];
+      for (const sound of prompts) course.add(sound);
+      try {
+        return await course.step(stepName(name), (progress) =>
+          this.#asking(undefined, () => gather(line, options, progress)),
+        );
+      } finally {
+        for (const sound of prompts) discard(sound);
+      }
     });
   }
 
@@ -178,9 +190,7 @@ export class Call implements AudioCall {
 
   wait(durationMs = Infinity, options: Stoppable = {}): Promise<void> {
     return this.#withLine(async ({ channel }) => {
-      const course = courseOf(this.dialog);
-      if (durationMs < Infinity && course.skips()) return this.#skipped(undefined);
-      await course.playSkipped();
+      if (durationMs === Infinity) await courseOf(this.dialog).playSkipped();
       await pause(durationMs, firstOf(channel.signal, options.signal));
       channel.signal.throwIfAborted();
     });
@@ -189,11 +199,12 @@ export class Call implements AudioCall {
   async *listen(options: Stoppable = {}): AsyncGenerator<Int16Array> {
     const course = courseOf(this.dialog);
     await course.playSkipped();
+    course.asks();
     const line = await this.#withLine((present) => present);
     try {
       yield* line.listeners.listen(options.signal);
     } finally {
-      course.endReplay();
+      if (options.signal?.aborted !== true) course.endReplay();
     }
     this.#checkComplete(line);
   }
@@ -202,7 +213,7 @@ export class Call implements AudioCall {
     destination: Parameters<AudioCall['record']>[0],
     options: RecordOptions = {},
   ): Promise<number> {
-    const recording = this.#withParty(async (line) => {
+    const recording = this.#withParty(options, async (line) => {
       const lengthMs = await record(line, destination, options);
       line.typeAhead.take();
       this.#checkComplete(line);
@@ -212,7 +223,7 @@ export class Call implements AudioCall {
   }
 
   conference(name = '', options: Stoppable = {}): Promise<void> {
-    return this.#withParty(async (line) => {
+    return this.#withParty(options, async (line) => {
       const { channel } = line;
       line.leaving?.abort();
       const leaving = (line.leaving = new AbortController());
@@ -227,7 +238,7 @@ export class Call implements AudioCall {
   stream(url: string | URL, options: StreamOptions = {}): Promise<StreamEnd> {
     const { onMessage = () => undefined } = options;
     const guarded = { ...options, onMessage: this.#guarded(onMessage) };
-    return this.#withParty(async (line) => {
+    return this.#withParty(options, async (line) => {
       if (line.streamCount >= audioLimits.streamsMax) {
         this.#services.context.count('audio-stream-limit');
         throw new RangeError(`A call may have ${audioLimits.streamsMax} streams at a time`);
@@ -254,12 +265,6 @@ export class Call implements AudioCall {
     return tracked(this.#transfers, transferring);
   }
 
-  /** Resolves after a turn of the event loop, so that the steps beside a skipped operation can finish. */
-  async #skipped<Result>(result: Result): Promise<Result> {
-    await pause(1, this.dialog.signal);
-    return result;
-  }
-
   /** What the party has said is complete after a hang-up or a bridge, but not after a move or a failure of the audio thread. */
   #checkComplete({ channel }: Line): void {
     const { dialog } = this;
@@ -268,14 +273,26 @@ export class Call implements AudioCall {
   }
 
   /** Runs an operation in which the party speaks, and which a replay therefore cannot skip. */
-  #withParty<Result>(operation: (line: Line) => Promise<Result>): Promise<Result> {
+  #withParty<Result>(
+    { signal }: Stoppable,
+    operation: (line: Line) => Promise<Result>,
+  ): Promise<Result> {
     return this.#withLine(async (line) => {
-      const course = courseOf(this.dialog);
-      await course.playSkipped();
-      const result = await operation(line);
-      course.endReplay();
-      return result;
+      await courseOf(this.dialog).playSkipped();
+      return this.#asking(signal, () => operation(line));
     });
+  }
+
+  /** New input ends a replay. An operation that the module has stopped, such as a recording in the background, has none. */
+  async #asking<Result>(
+    signal: AbortSignal | undefined,
+    ask: () => Promise<Result>,
+  ): Promise<Result> {
+    const course = courseOf(this.dialog);
+    course.asks();
+    const result = await ask();
+    if (signal?.aborted !== true) course.endReplay();
+    return result;
   }
 
   #withLine<Result>(operation: (line: Line) => Result | Promise<Result>): Promise<Result> {

@@ -80,6 +80,11 @@ export class Player {
   }
 }
 
+/** Closes a stream that is not going to be played. */
+export function discard(sound: Sound): void {
+  if (!(sound instanceof ReadableStream && sound.locked)) cancelledBy(AbortSignal.abort(), sound);
+}
+
 /** A stream would otherwise keep its connection while it waits for its turn or for a chunk. Its reader gets its errors. */
 function cancelledBy(signal: AbortSignal, sound: Sound): Sound {
   const stream =

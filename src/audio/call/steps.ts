@@ -10,8 +10,8 @@ import { valueNames } from './stored-call.ts';
  * Lets a dialogue that runs again go on where it was.
  *
  * The dialog stores the steps of the dialogue. A later run replays them: each finished step returns its result at once, and
- * the sounds before it are skipped. Steps are found by their names, and those of one name by their order. A result answers
- * what the party had heard, so it is replayed only after the same sounds. Otherwise the dialogue has taken another course, as
+ * the sounds before it are skipped. Steps are found by their names, and those of one name by their order. A step that asks
+ * the party something is replayed only after the same sounds, because its result answers what the party had heard. Otherwise the dialogue has taken another course, as
  * over a list that has changed. The remaining steps are then forgotten, and the skipped sounds are played after all.
  */
 
@@ -22,8 +22,29 @@ interface Failure {
   readonly code: string | undefined;
 }
 
-/** `value` holds the result. A step that is not finished has its progress there, and its inner steps as its `state`. */
-type Entry = [name: string, soundsDigest: number, value: [unknown?], state?: Entry[] | Failure];
+/**
+ * `soundsDigest` is null unless the step has asked the party something. `value` holds the result. A step that is not finished
+ * has its progress there, and its inner steps as its `state`.
+ */
+type Entry = [
+  name: string,
+  soundsDigest: number | null,
+  value: [unknown?],
+  state?: Entry[] | Failure,
+];
+
+/** A sound that a replay has skipped. */
+interface Skipped {
+  play(): Promise<unknown>;
+  discard(): void;
+}
+
+/** The step to which inner steps belong. */
+interface Outer {
+  readonly course: Course;
+  /** Makes the step depend on the sounds before it. */
+  asks(): void;
+}
 
 const messageCharactersMax = 200;
 
@@ -48,6 +69,11 @@ export function outsideCourse<Result>(work: () => Result): Result {
 export function courseOf(dialog: Dialog): Course {
   const course = running.getStore();
   return course?.dialog === dialog ? course : new Course(dialog, [], () => undefined);
+}
+
+/** Whether the running code belongs to the dialogue of another call. */
+export function isInOtherDialogue(dialog: Dialog): boolean {
+  return (running.getStore()?.dialog ?? dialog) !== dialog;
 }
 
 /** Runs a dialogue, and replays the steps that the dialog has stored. */
@@ -86,14 +112,14 @@ export class Course {
   readonly dialog: Dialog;
   readonly #entries: Entry[];
   readonly #store: () => void;
-  readonly #outer: Course | undefined;
+  readonly #outer: Outer | undefined;
   /** The entries of earlier runs that this run has not reached. */
   readonly #ahead: Set<Entry>;
   readonly #runningNames = new Set<string>();
   readonly #sounds = new SoundsDigest();
-  #skipped: (() => Promise<unknown>)[] = [];
+  #skipped: Skipped[] = [];
 
-  constructor(dialog: Dialog, entries: Entry[], store: () => void, outer?: Course) {
+  constructor(dialog: Dialog, entries: Entry[], store: () => void, outer?: Outer) {
     this.dialog = dialog;
     this.#entries = entries;
     this.#ahead = new Set(entries);
@@ -114,17 +140,27 @@ export class Course {
         `The step "${name}" is already running; give concurrent steps different names`,
       );
     this.#runningNames.add(name);
+    const skipped = this.#skipped.splice(0);
+    let reached: Entry | undefined;
     try {
-      const skipped = this.#skipped.splice(0);
-      const { entry, isResumed } = this.#reach(name, await this.#sounds.take());
-      if (!isResumed) for (const play of skipped) await play();
+      const digest = await this.#sounds.digest();
+      const { entry, isResumed } = this.#reach(name, digest);
+      reached = entry;
+      for (const sound of isResumed ? [] : skipped) await sound.play();
       const [, , value, state] = entry;
-      if (Array.isArray(state)) return await this.#run(entry, state, isResumed, work);
+      if (Array.isArray(state)) return await this.#run(entry, digest, state, isResumed, work);
       if (state !== undefined) throw Object.assign(new Error(), state);
       return structuredClone(value[0]) as Result;
     } finally {
       this.#runningNames.delete(name);
+      for (const sound of skipped) sound.discard();
+      if (reached?.[1] !== null) this.#sounds.reset();
     }
+  }
+
+  /** Must be called when an operation begins to take keys or speech from the party. */
+  asks(): void {
+    this.#outer?.asks();
   }
 
   /** Records a sound that the party is to hear before the next step. */
@@ -132,28 +168,25 @@ export class Course {
     this.#sounds.add(sound);
   }
 
-  /**
-   * Returns whether a replay skips a sound or a pause. A loop that waits for some event would never end, so it ends the replay.
-   * @param play is called if the party must hear the sound after all
-   */
-  skips(play: () => Promise<unknown> = () => Promise.resolve()): boolean {
+  /** Returns whether a replay skips a sound. A loop that waits for some event would never end, so it ends the replay. */
+  skips(sound: Skipped): boolean {
     if (this.#skipped.length >= audioLimits.skippedMax) {
-      this.#skipped = [];
+      for (const each of this.#skipped.splice(0)) each.discard();
       this.endReplay();
     }
     const isReplaying = this.#ahead.has(this.#entries.at(-1)!);
-    if (isReplaying) this.#skipped.push(play);
+    if (isReplaying) this.#skipped.push(sound);
     return isReplaying;
   }
 
   /** Must be awaited before an operation that no replay skips. */
   async playSkipped(): Promise<void> {
-    for (const play of this.#skipped.splice(0)) await play();
+    for (const sound of this.#skipped.splice(0)) await sound.play();
   }
 
   /** Must be called when the party has said something new, which the stored results do not take into account. */
   endReplay(): void {
-    this.#outer?.endReplay();
+    this.#outer?.course.endReplay();
     if (this.#ahead.size === 0) return;
     for (const entry of this.#ahead) this.#entries.splice(this.#entries.indexOf(entry), 1);
     this.#ahead.clear();
@@ -162,9 +195,10 @@ export class Course {
 
   #reach(name: string, digest: number): { entry: Entry; isResumed: boolean } {
     const known = this.#ahead.values().find(([other]) => other === name);
-    if (known?.[1] === digest) return { entry: known, isResumed: this.#ahead.delete(known) };
+    if (known !== undefined && (known[1] ?? digest) === digest)
+      return { entry: known, isResumed: this.#ahead.delete(known) };
     if (known !== undefined) this.endReplay();
-    const entry: Entry = [name, digest, [], []];
+    const entry: Entry = [name, null, [], []];
     this.#entries.push(entry);
     this.#store();
     return { entry, isResumed: false };
@@ -173,6 +207,7 @@ export class Course {
   /** A failure is stored too, because the dialogue may have done something else in place of this work. */
   async #run<Result>(
     entry: Entry,
+    digest: number,
     inner: Entry[],
     isResumed: boolean,
     work: Work<Result>,
@@ -182,7 +217,12 @@ export class Course {
       entry[2] = [value];
       this.#store();
     };
-    const course = new Course(this.dialog, inner, this.#store, this);
+    const asks = (): void => {
+      entry[1] = digest;
+      if (this.#outer === undefined) this.#store();
+      else this.asks();
+    };
+    const course = new Course(this.dialog, inner, this.#store, { course: this, asks });
     try {
       const result = await course.follow(() => work({ isResumed, value: entry[2][0], save }));
       // The first run gets the result as a later one would.

@@ -4,6 +4,7 @@ import { tone } from '../sound/tone.ts';
 import { AudioEndedError, firstOf, unlessAborted } from './abort.ts';
 import type { Channel } from './channel.ts';
 import type { Player } from './player.ts';
+import { outsideCourse } from './steps.ts';
 import { valueNames } from './stored-call.ts';
 
 /** Places a call without a dialogue, and resolves once it has audio. It has no `person` if it has failed. */
@@ -52,7 +53,9 @@ async function isAccepted(
   introduce: NonNullable<TransferOptions['introduce']>,
 ): Promise<boolean> {
   try {
-    return (await introduce(person)) !== false && !person.dialog.signal.aborted;
+    return (
+      (await outsideCourse(() => introduce(person))) !== false && !person.dialog.signal.aborted
+    );
   } catch (error) {
     if (error instanceof AudioEndedError) return false;
     throw error;

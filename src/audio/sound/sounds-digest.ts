@@ -6,23 +6,22 @@ import type { Sound } from '../interface.ts';
 /** The number of bytes from the middle of a sound in memory that identify it. */
 const sampledBytes = 4_096;
 
-/** Identifies the latest run of sounds. How often a sound is repeated may depend on timing, so it counts once. */
+/** Identifies a sequence of sounds. How often a sound is repeated may depend on timing, so it counts once. */
 export class SoundsDigest {
-  #run = Promise.resolve({ digest: 0, identity: '' });
-  #isTaken = false;
+  #run: Promise<{ readonly digest: number; readonly identity: string }> | undefined;
 
   add(sound: Sound): void {
-    const before = this.#isTaken ? undefined : this.#run;
-    this.#isTaken = false;
-    this.#run = Promise.all([identityOf(sound), before]).then(([identity, run]) =>
+    this.#run = Promise.all([identityOf(sound), this.#run]).then(([identity, run]) =>
       run?.identity === identity ? run : { digest: crc32(identity, run?.digest), identity },
     );
   }
 
-  /** The next sound begins a new run. Until then the result stays the same, whatever the order of concurrent steps is. */
-  async take(): Promise<number> {
-    this.#isTaken = true;
-    return (await this.#run).digest;
+  async digest(): Promise<number> {
+    return (await this.#run)?.digest ?? 0;
+  }
+
+  reset(): void {
+    this.#run = undefined;
   }
 }
 

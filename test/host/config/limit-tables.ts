@@ -329,7 +329,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Lateness of the audio thread', time(audioLimits.catchUpMsMax), 'The thread skips the time instead of sending a burst.', 'module_events{audio-thread-late}'],
     ['WAV file', `${count(audioLimits.sampleRateMin)} to ${count(audioLimits.sampleRateMax)} Hz, and ${bytes(audioLimits.wavHeaderBytesMax)} before the samples`, '`play` rejects.'],
     ['Steps of a dialogue', `${count(audioLimits.stepsCharactersMax)} characters as JSON, or about 200 short steps`, 'Further steps run again after a move.', 'module_events{audio-steps-full}'],
-    ['Sounds and pauses between two steps', count(audioLimits.skippedMax), 'After a move, the later steps run again.'],
+    ['Sounds between two steps', count(audioLimits.skippedMax), 'After a move, the later steps run again.'],
     ['Keys in one entry', count(audioLimits.keysMax), '`gather` returns.'],
     ['Audio that waits for the reader of `listen` or the destination of `record`', time(audioLimits.unreadMsMax), 'The operation rejects, after it has delivered that audio.', 'module_events{audio-unread}'],
     ['Streams of one call', count(audioLimits.streamsMax), '`stream` rejects.', 'module_events{audio-stream-limit}'],
