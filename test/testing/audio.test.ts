@@ -85,7 +85,7 @@ describe('a simulated phone with audio', () => {
     for (const sound of [path, middle, high]) await call.hear(sound);
     assert.ok(call.hasHeard(bytes));
     assert.ok(call.hasHeard(Buffer.from(tone(550, 600).buffer), { sampleRate: 16_000 }));
-    assert.throws(() => call.hasHeard(bytes.subarray(0, 20)), /Cannot read the sound/);
+    assert.throws(() => call.hasHeard(bytes.subarray(0, 20)), /Cannot play the sound/);
   });
 
   it('repeats a sound without advancing time, until it is stopped', async () => {

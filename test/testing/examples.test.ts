@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { it } from 'node:test';
+import { tone } from '../../src/audio/index.ts';
 import type { CreateApplication } from '../../src/sessions/module/interface.ts';
 import { simulate } from '../../src/testing/index.ts';
+import '../support/package-names.ts';
 
 async function example(name: string): Promise<CreateApplication> {
   const file = new URL(`../../docs/examples/${name}.mjs`, import.meta.url);
@@ -19,7 +21,6 @@ function listed(body: Uint8Array | string | undefined): readonly string[] {
 it('the conference tells who takes part and puts them out, also when its instance dies', async () => {
   const rules = readFileSync(new URL('../../dcr-examples/conference.xml', import.meta.url), 'utf8');
   const cluster = await simulate(await example('conference'), { rules });
-  const mixer = cluster.phone('sip:42@127.0.0.1:5090');
   const [ann, bob, eve] = ['ann', 'bob', 'eve'].map((name) =>
     cluster.phone(`sip:${name}@192.0.2.1`),
   );
@@ -29,7 +30,8 @@ it('the conference tells who takes part and puts them out, also when its instanc
   assert.equal(status, 200);
   const calls = [ann!.call(room), bob!.call(room)];
   await cluster.run(1_000);
-  assert.equal(mixer.calls.length, 2);
+  await calls[0]!.say(tone(500, 400));
+  await calls[1]!.hear(tone(500, 300));
   assert.deepEqual(listed(eve!.requests.at(-1)?.body), [ann!.uri, bob!.uri]);
 
   cluster.kill(cluster.holderOf(calls[0]!));
