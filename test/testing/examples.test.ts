@@ -28,7 +28,9 @@ it('the conference tells who takes part and puts them out, also when its instanc
   const event = ['Event', 'conference'] as const;
   const { status } = await eve!.send({ method: 'SUBSCRIBE', uri: room, headers: [event] });
   assert.equal(status, 200);
-  const calls = [ann!.call(room), bob!.call(room)];
+  const calls = [ann!.call(room)];
+  await cluster.run(1_000);
+  calls.push(bob!.call(room));
   await cluster.run(1_000);
   await calls[0]!.say(tone(500, 400));
   await calls[1]!.hear(tone(500, 300));
