@@ -140,18 +140,21 @@ export async function checkConference(
     return received.find((text) => text.startsWith(start))!;
   };
   const own = `127.0.0.1:${phone.address().port}`;
-  const request = (method: string, uri: string, lines: readonly string[]): string =>
+  const request = (method: string, uri: string, lines: readonly string[], body = ''): string =>
     [
       `${method} ${uri} SIP/2.0`,
       `Via: SIP/2.0/UDP ${own};branch=z9hG4bK${method}${room}`,
       `From: <sip:ines@phones.example>;tag=f\r\nCall-ID: room-${room}\r\nCSeq: 1 ${method}`,
       `Contact: <sip:ines@${own}>\r\nMax-Forwards: 70`,
       ...lines,
-      'Content-Length: 0\r\n\r\n',
+      `Content-Length: ${body.length}\r\n\r\n${body}`,
     ].join('\r\n');
+  const offer =
+    'v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\nm=audio 9 RTP/AVP 0\r\na=inactive\r\n';
   const number = `sip:${room}@${publicAddress}`;
-  send(request('INVITE', number, [`To: <${number}>`]));
+  send(request('INVITE', number, [`To: <${number}>`, 'Content-Type: application/sdp'], offer));
   const ok = await next('SIP/2.0 200');
+  assert.match(ok, /^m=audio [1-9]/mu);
   const uris = (name: string): string[] =>
     linesOf(ok, name).flatMap((line) => line.match(/(?<=<)[^>]+/gu) ?? []);
   const routes = uris('Record-Route').reverse();
