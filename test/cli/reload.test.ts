@@ -139,12 +139,16 @@ describe('a configuration that is read again', () => {
     given.rules(rule('Team'));
     assert.equal((await given.ask('instance', 'weight', 'peer-1', '7')).exitCode, 0);
     assert.equal((await given.ask('log', 'error')).out, 'log level: error\n');
-    const { out } = await given.ask('reload');
+    const { out, exitCode } = await given.ask('reload');
+    assert.equal(exitCode, 1);
     assert.match(
       out,
       /^applied: hep\.address, hep\.captureId, log\.level\nnot applied: weight has a runtime override; .* instance weight NAME default\n$/u,
     );
     assert.equal(await given.weight(), 7);
+    // An edit that adopts the override is in force.
+    given.write('weight: 7');
+    assert.equal((await given.ask('reload')).exitCode, 0);
 
     given.child.process.kill('SIGTERM');
     await given.child.complains(/"reason":"SIGTERM"/u);

@@ -777,6 +777,31 @@ describe('a ban', () => {
     assert.equal(rig.status(phone, { user: 'anna' }), 200);
   });
 
+  test('of an operator returns from the file of a stopped peer, unless it has ended meanwhile', () => {
+    const rig = new GuardedSite();
+    const [kept, brief, lifted, shortened] = [1, 2, 3, 4].map((at) => `198.18.${at}.0/24`);
+    rig.list().add(brief!, 300_000);
+    for (const network of [kept, lifted, shortened]) rig.list().add(network!, undefined);
+    rig.run(1_000);
+    const stale = rig.list('p2').manual.all();
+    rig.list().remove(lifted!);
+    rig.list().add(shortened!, 5_000);
+    rig.run(200_000);
+    const recent = rig.list().manual.all();
+
+    // All peers have restarted, and the tombstones are gone.
+    const next = new GuardedSite();
+    next.run(201_000);
+    next.list('p2').manual.restore(stale);
+    next.list('p1').manual.restore(recent);
+    next.run(5_000);
+    next.assertBans([`manual ${kept} *`, `manual ${brief} *`]);
+    assert.deepEqual(next.list('p2').manualAround('198.18.3.7'), []);
+    next.list('p3').add(lifted!, undefined);
+    next.run(100_000);
+    next.assertBans([`manual ${kept} *`, `manual ${lifted} *`]);
+  });
+
   test('of an operator is not evicted by a flood of automatic ones, and both tables are bounded', () => {
     const rig = new GuardedSite({ peers: 1 });
     const list = rig.list();

@@ -102,6 +102,23 @@ describe('the calls of an instance', () => {
 });
 
 describe('instance drain --wait', () => {
+  it('takes a peer without an application out of the rotation, and the overview says so', async () => {
+    const cluster = startRemote();
+    const [first, ...others] = cluster.running.map(({ name }) => name);
+    assert.match(await drain(cluster, first!), /now fails the sprayer's health check.*\nexit 0$/u);
+    const { summary, peers } = await look(cluster, others[0]);
+    assert.equal(summary, `1 of 1 instance up, peer ${first} draining; no problems`);
+    assert.deepEqual(
+      peers.map(({ state }) => state),
+      ['draining', ...others.map(() => 'up')],
+    );
+    for (const name of others) await drain(cluster, name);
+    assert.partialDeepStrictEqual((await look(cluster)).problems[0], {
+      severity: 'critical',
+      text: "all peers are draining, so none passes the sprayer's health check",
+    });
+  });
+
   it('lists the calls of a remote server and ends with the last one', async () => {
     const simulation = startRemote();
     simulation.clock.after(15_000, placeCalls(simulation, 12));

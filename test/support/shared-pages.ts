@@ -53,6 +53,9 @@ export class SharedPages {
       get previousRules() {
         return state.previousRules;
       },
+      get fileRevision() {
+        return state.fileRevision;
+      },
       get policy() {
         return state.policy;
       },

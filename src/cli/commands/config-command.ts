@@ -32,8 +32,8 @@ export function addConfig(program: Command, out: CliOutput, done: Done): void {
       const { readConfig } = await import('../read-config.ts');
       const config = await readConfig(file, out);
       if (config !== undefined) {
-        const { shownConfig } = await import('../../host/config/index.ts');
-        const answer = { config: shownConfig(config), needsRestart: [], overruled: [] };
+        const { effectiveConfig } = await import('../../host/config/index.ts');
+        const answer = { config: effectiveConfig(config), needsRestart: [], overruled: [] };
         client.print({ status: 200, body: answer }, text);
       }
       done(config === undefined ? 1 : 0);

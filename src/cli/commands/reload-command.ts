@@ -9,7 +9,7 @@ export function addReload(program: Command, out: CliOutput, done: Done): void {
     .command('reload')
     .summary('reload the configuration file of a peer')
     .description(
-      'Makes one running peer reload its configuration file and the files that it refers to. If any of them is invalid, nothing changes and the exit code is 1. Changed keys that need a restart are listed. SIGHUP does the same, but reports only to the log.',
+      'Makes one running peer reload its configuration file and the files that it refers to. If any of them is invalid, nothing changes and the exit code is 1. It is 1 too if a runtime override keeps an edit out. Changed keys that need a restart are listed. SIGHUP does the same, but reports only to the log.',
     );
   withAdminOptions(command)
     .addHelpText(
@@ -17,8 +17,12 @@ export function addReload(program: Command, out: CliOutput, done: Done): void {
       '\nExamples:\n  sailring reload\n  sailring reload -c peer.yaml\n  sailring reload --admin 192.0.2.11:7948 --token-file token',
     )
     .action(async (options: AdminOptions) => {
-      const text = (body: unknown): string => reloadedText(body as ApiBody<'Reloaded'>);
-      done(await new AdminClient(options, out).send({ method: 'POST', path: '/reload' }, text));
+      const client = new AdminClient(options, out);
+      const answer = await client.request('POST', '/reload');
+      if (answer === undefined) return done(1);
+      const reloaded = answer.body as ApiBody<'Reloaded'>;
+      client.print(answer, () => reloadedText(reloaded));
+      done(reloaded.overruled.length === 0 ? 0 : 1);
     });
 }
 

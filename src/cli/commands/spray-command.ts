@@ -9,6 +9,7 @@ interface SprayOptions {
   readonly address: string;
   readonly sipPort: number;
   readonly httpPort: number;
+  readonly proxyProtocol?: boolean;
 }
 
 /** Adds `sailring spray`, which runs the built-in sprayer in front of peers that run elsewhere. */
@@ -17,7 +18,7 @@ export function addSpray(program: Command, out: CliOutput, done: Done): void {
     .command('spray')
     .summary('run a layer-4 load balancer in front of peers')
     .description(
-      'Distributes UDP clients, SIP connections and HTTP connections round robin over the peers that accept TCP connections on their SIP port. The peers see the address of this sprayer instead of the addresses of clients.',
+      'Distributes UDP clients, SIP connections and HTTP connections round robin over the peers that accept TCP connections on their SIP port. The peers see the address of this sprayer instead of the addresses of clients, except on connections with --proxy-protocol.',
     )
     .argument('<peers...>', 'IP addresses of the peers', (text, earlier: string[] | undefined) => [
       ...(earlier ?? []),
@@ -26,6 +27,10 @@ export function addSpray(program: Command, out: CliOutput, done: Done): void {
     .option('--address <ip>', 'address to listen on', ipAddress, '127.0.0.1')
     .option('--sip-port <port>', 'SIP port of the sprayer and of the peers', port, 5060)
     .option('--http-port <port>', 'HTTP port of the sprayer and of the peers', port, 8080)
+    .option(
+      '--proxy-protocol',
+      'name each TCP client to the peers, whose listeners need proxyProtocol',
+    )
     .addHelpText('after', '\nExample:\n  sailring spray --address 0.0.0.0 172.28.0.11 172.28.0.12')
     .action(async (peers: string[], options: SprayOptions) => {
       done(await spray(peers, options, out));
@@ -35,7 +40,7 @@ export function addSpray(program: Command, out: CliOutput, done: Done): void {
 /** Runs the sprayer until SIGTERM or SIGINT, and returns the exit code. */
 async function spray(
   peers: readonly string[],
-  { address, sipPort, httpPort }: SprayOptions,
+  { address, sipPort, httpPort, proxyProtocol = false }: SprayOptions,
   out: CliOutput,
 ): Promise<number> {
   const conflict = addressConflict(peers, address);
@@ -55,6 +60,7 @@ async function spray(
       http: formatHostPort(peer, httpPort),
     })),
     counters: new Counters(),
+    sendsProxyHeader: proxyProtocol,
   });
   try {
     const { sip, http } = await sprayer.start();

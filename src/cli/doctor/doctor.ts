@@ -5,7 +5,7 @@ import { announcedDigest, combinedDigest } from '../../cluster/state/index.ts';
 import { canonicalHost } from '../../host/config/address.ts';
 import { readBoundedFile } from '../../host/config/bounded-file.ts';
 import { pemFile } from '../../host/config/certificate-pair.ts';
-import { loadConfig, shownConfig } from '../../host/config/index.ts';
+import { loadConfig, effectiveConfig } from '../../host/config/index.ts';
 import { configLimits } from '../../host/config/limits.ts';
 import { dcrLimits } from '../../protocol/dcr/limits.ts';
 import { relativeFilesDigest } from '../../host/io/application/module-version.ts';
@@ -47,7 +47,7 @@ export async function doctor(options: AdminOptions, out: CliOutput): Promise<num
   const file = options.config ?? defaultConfigFile;
   const [ofFile, peer] = await Promise.all([fileFindings(file), queryOwnPeer(options)]);
   const loaded = loadConfig(file);
-  const onDisk = loaded.ok ? (shownConfig(loaded.config) as Settings) : undefined;
+  const onDisk = loaded.ok ? (effectiveConfig(loaded.config) as Settings) : undefined;
   // The file may be invalid, or need environment variables that only the service has.
   const settings = onDisk ?? peer.running;
   // A peer that was started with --sip-server or --http-server has no file.

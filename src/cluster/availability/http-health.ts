@@ -19,7 +19,7 @@ import { ProbePace, type Quota } from './probe-pace.ts';
 /** The keys of the `health` section that apply to HTTP servers. */
 export interface HttpHealthRules {
   readonly probeMs: number;
-  readonly probeUp?: boolean;
+  readonly probeUp?: boolean | undefined;
   readonly path?: string;
   readonly host?: string;
   readonly port?: number;

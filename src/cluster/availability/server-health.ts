@@ -16,7 +16,7 @@ export interface HealthRules {
   /** The final statuses with which the server signals that it wants no new calls. */
   readonly statuses: readonly number[];
   /** Whether the server is also probed while it is up. */
-  readonly probeUp?: boolean;
+  readonly probeUp?: boolean | undefined;
 }
 
 /** The reason why a server is not up: a transport error, no response, or a status in `health.statuses`. */

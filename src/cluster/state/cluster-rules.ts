@@ -33,3 +33,11 @@ export function readPreviousRules(value: unknown): PreviousRules | undefined {
   const rules = readClusterRules(previous);
   return rules && typeof fileRevision === 'string' ? { ...rules, fileRevision } : rules;
 }
+
+/** Identifies the text that the rule file had at the latest change, if that change replaced the files or returned to them. */
+export function readFileRevision(value: unknown): string | undefined {
+  const previous = readPreviousRules(value);
+  if (previous !== 'files') return previous?.fileRevision;
+  const { fileRevision } = value as Readonly<Record<string, unknown>>;
+  return typeof fileRevision === 'string' ? fileRevision : undefined;
+}

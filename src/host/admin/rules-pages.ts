@@ -11,6 +11,7 @@ export interface SharedRulesSource {
   /** The cluster-wide rules, or undefined if each peer uses its own rule file. */
   readonly rules: ClusterRules | undefined;
   readonly previousRules: PreviousRules | undefined;
+  readonly fileRevision: string | undefined;
   /** Sets the cluster-wide rules, or removes them if `rules` is undefined. */
   setRules(rules: ClusterRules | undefined, fileRevision?: string): Promise<ChangeOutcome>;
 }
@@ -50,12 +51,9 @@ export function rulesPages(
 ): readonly Route[] {
   const fileRevision = (): string => hash('sha256', running.configuredText ?? '', 'base64url');
 
-  /** An edit of the rule file is then the latest change, and a rollback would revive rules that were discarded before it. */
-  const hasFileChanged = (): boolean => {
-    const previous = shared.previousRules;
-    const cleared = previous === 'files' ? undefined : previous?.fileRevision;
-    return cleared !== undefined && cleared !== fileRevision();
-  };
+  /** After an edit of the rule file, a rollback would activate a file that was never in force, or revive discarded rules. */
+  const hasFileChanged = (): boolean =>
+    shared.fileRevision !== undefined && shared.fileRevision !== fileRevision();
 
   const show = (): Answer => {
     const { rules } = shared;
@@ -79,7 +77,7 @@ export function rulesPages(
       return json(422, { error, faults });
     }
     audit(`admin: cluster rules set by ${by}`);
-    const outcome = await shared.setRules({ format: 'xml', text });
+    const outcome = await shared.setRules({ format: 'xml', text }, fileRevision());
     const warnings = cluster.poolWarnings(name);
     return changeAnswer(outcome, shared.status, {
       rules: running.status().digest,
@@ -96,7 +94,8 @@ export function rulesPages(
   const rollBack = async (by: string): Promise<Answer> => {
     const previous = shared.previousRules;
     if (previous === undefined) return json(409, { error: noPreviousRules });
-    if (hasFileChanged()) return json(409, { error: fileHasChanged });
+    if (hasFileChanged())
+      return json(409, { error: previous === 'files' ? fileWasNotInForce : fileHasChanged });
     return previous === 'files' ? clear(by) : set(previous.text, 'previous rules', by);
   };
 
@@ -115,6 +114,9 @@ export function rulesPages(
 
 const noPreviousRules =
   'the cluster has stored no previous rules; apply a file with "sailring rules set", or return to the rule files with "sailring rules clear"';
+
+const fileWasNotInForce =
+  'the rule file of this peer differs from the one that "sailring rules set" replaced, so a rollback would activate other rules; restore that file and run "sailring reload" on each peer, or activate the edited files with "sailring rules clear"';
 
 const fileHasChanged =
   'the rule file of this peer differs from the one to which the cluster returned, and a rollback cannot undo an edit; restore that file and run "sailring reload" on each peer';

@@ -33,6 +33,6 @@ export { configReference } from './reference.ts';
 export { checkTlsFiles } from './tls-files.ts';
 export * from './processes.ts';
 export { configJsonSchema, isReloadable } from './schema.ts';
-export { shownConfig } from './shown.ts';
+export { effectiveConfig, shownConfig } from './shown.ts';
 export { YamlSource } from './yaml-source.ts';
 export { decodeYaml } from './yaml-text.ts';

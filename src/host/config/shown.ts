@@ -1,6 +1,7 @@
 import { formatHostPort } from '../../base/network.ts';
 import type { ApplicationConfig, Config, SipListenerConfig } from './config.ts';
 import { defaultProbePath } from './sections/health.ts';
+import { automatic } from './values.ts';
 import { healthLimits } from '../../cluster/availability/limits.ts';
 import { credentialNames, mask, withoutUrlSecrets } from '../../base/secret-text.ts';
 import type { Server } from '../../base/server.ts';
@@ -56,6 +57,23 @@ export function shownConfig({
     },
   };
   return withoutSecrets(shown) as object;
+}
+
+/**
+ * Adds the switches that the file leaves to the peer. {@link shownConfig} lacks them, because the peers compare digests
+ * of it, which must be the same in every release.
+ */
+export function effectiveConfig(config: Config): object {
+  const shown = shownConfig(config) as Config;
+  const { sip, health, media } = shown;
+  const { budget = automatic, failFast = true } = sip.failover;
+  const { probeUp = automatic, probeCalls = automatic } = health;
+  return {
+    ...shown,
+    sip: { ...sip, failover: { ...sip.failover, budget, failFast } },
+    health: { ...health, probeUp, probeCalls },
+    ...(media && { media: { ...media, recover: media.recover ?? automatic } }),
+  };
 }
 
 function shownApplication(application: ApplicationConfig): object {

@@ -167,3 +167,11 @@ export const proxySources = z
 export const advertisedToPeers = z
   .exactOptional(hostPort)
   .describe('`host:port` at which other peers reach this socket. Defaults to the listen address.');
+
+export const automatic = 'auto';
+
+/** A switch whose default differs from both `true` and `false`. `auto` names that default, and is read as an omitted key. */
+export const automaticSwitch = z
+  .union([z.boolean(), z.literal(automatic)])
+  .transform((value) => (value === automatic ? undefined : value))
+  .optional();

@@ -309,10 +309,12 @@ export class Monitor {
     );
   }
 
-  #application(): Pick<PeerReport, 'application'> {
+  #application(): Pick<PeerReport, 'application' | 'isOutOfRotation'> {
     const { application } = this.#node.config;
-    if (application.kind !== 'upstream')
-      return application.kind === 'none' ? {} : { application: {} };
+    const { status } = this.#node.life;
+    if (application.kind === 'none')
+      return status === 'draining' || status === 'disabled' ? { isOutOfRotation: true } : {};
+    if (application.kind !== 'upstream') return { application: {} };
     const text = (address: ServerAddress | undefined): string | undefined =>
       address && formatHostPort(address.host, address.port);
     return { application: { sip: text(application.sip), http: text(application.http) } };

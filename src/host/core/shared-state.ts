@@ -32,7 +32,7 @@ import type { StateStore } from './world.ts';
 import type { Json } from '../../cluster/state/json.ts';
 
 export interface SharedStateOptions {
-  readonly config: Pick<Config, 'name' | 'instance'>;
+  readonly config: Pick<Config, 'name' | 'instance' | 'sip' | 'weight'>;
   readonly log: Log<'info' | 'warn' | 'error'>;
   readonly clock: Clock;
   readonly store: StateStore | undefined;
@@ -155,6 +155,10 @@ export class SharedState {
     return this.#state.previousRules;
   }
 
+  get fileRevision(): string | undefined {
+    return this.#state.fileRevision;
+  }
+
   get policy(): Policy {
     return this.#policy;
   }
@@ -164,14 +168,20 @@ export class SharedState {
     return this.#state.instance(instanceOf(this.#options.config));
   }
 
-  /** The configuration keys over which a runtime override currently takes precedence. */
-  get overruled(): readonly string[] {
-    const decided = {
-      'rules.file': this.rules,
-      'sip.algorithm': this.policy.algorithm,
-      weight: this.flags?.weight,
+  /**
+   * Returns the configuration keys whose value a runtime override replaces with another one.
+   * @param fileRules the text of this peer's rule file
+   */
+  overruled(fileRules: string | undefined): readonly string[] {
+    const { config } = this.#options;
+    const values = {
+      'rules.file': [this.rules?.text, fileRules],
+      'sip.algorithm': [this.policy.algorithm, config.sip.algorithm],
+      weight: [this.flags?.weight, config.weight],
     };
-    return Object.entries(decided).flatMap(([key, value]) => (value === undefined ? [] : [key]));
+    return Object.entries(values).flatMap(([key, [decided, configured]]) =>
+      decided === undefined || decided === configured ? [] : [key],
+    );
   }
 
   instance(name: string): InstanceFlags | undefined {

@@ -89,8 +89,8 @@ export interface HostedPart {
    * unless its route has `isForEach`.
    */
   readonly routes?: readonly Route[];
-  /** Starts after the stored cluster state has been read, and stops after the sockets have closed. */
-  readonly service?: Service;
+  /** They start after the stored cluster state has been read, and stop after the sockets have closed. */
+  readonly services?: readonly Service[];
   /**
    * Reads the feature's own files for a reload, and rejects if that must fail. It changes nothing.
    * @param undo takes what must be released if the reload is rejected afterwards
@@ -99,7 +99,7 @@ export interface HostedPart {
   prepareReload?(config: Config, undo: DisposableStack): Promise<() => readonly string[]>;
   /** The digest of a file that must be the same on all peers. It joins the announced digest of the rules. */
   readonly rulesDigest?: string | undefined;
-  /** Runs when a reload has changed these configuration keys, before the core learns of them, and possibly before the service has started. */
+  /** Runs when a reload has changed these configuration keys, before the core learns of them, and possibly before the services have started. */
   reload?(keys: readonly string[]): void;
 }
 

@@ -16,7 +16,7 @@ export class HostedFeatures implements SipMirror {
   readonly issued: IssuedPairs = (names) => this.#supplier?.(names);
 
   get services(): Service[] {
-    return this.#parts.flatMap(({ service }) => service ?? []);
+    return this.#parts.flatMap(({ services }) => services ?? []);
   }
 
   get routes(): Route[] {

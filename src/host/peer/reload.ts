@@ -9,7 +9,7 @@ import {
   isReloadable,
   changedOwnHealth,
   poolHealth,
-  shownConfig,
+  effectiveConfig,
   copyKey,
   copyListenerKeys,
   type Config,
@@ -61,6 +61,7 @@ export interface ReloadParts {
     /** Announces the digest of the rules again, after the file of a feature has changed. */
     replaced(): void;
     readonly document?: RuleDocument | undefined;
+    readonly configuredText?: string | undefined;
   };
   readonly hosted: Pick<HostedFeatures, 'prepareReload' | 'reload'>;
   /** Applies `instances.overrides` and the health settings of pools to the connections to remote SIP servers. */
@@ -93,9 +94,9 @@ export class Reload implements ConfigSource {
   get shown(): ConfigAnswer {
     const { config, core } = this.#parts;
     return {
-      config: shownConfig(config),
+      config: effectiveConfig(config),
       needsRestart: this.#restartKeys(),
-      overruled: core.state.overruled,
+      overruled: core.state.overruled(this.#parts.rules.configuredText),
     };
   }
 
@@ -242,7 +243,9 @@ export class Reload implements ConfigSource {
     const report = {
       changed: [...changed].sort(),
       needsRestart: this.#restartKeys(),
-      overruled: core.state.overruled.filter((key) => changed.has(key)),
+      overruled: core.state
+        .overruled(this.#parts.rules.configuredText)
+        .filter((key) => changed.has(key)),
       warnings,
     };
     const isPartial = report.needsRestart.length > 0;

@@ -12,6 +12,7 @@ import { createOutgoingResolver, type SipResolver } from '../io/dns/index.ts';
 import { EngineSockets } from '../io/engine-sockets.ts';
 import { FloatingAddresses } from '../io/sip/floating-addresses.ts';
 import { SipListeners } from '../io/sip/index.ts';
+import { isSprayed } from '../io/sip/sprayed-address.ts';
 import { sampleTurns } from '../io/turn-sampler.ts';
 import { applicationAt, type SenderPlace } from '../io/upstream-sip/application-sender.ts';
 import { NamedApplications } from '../io/upstream-sip/named-applications.ts';
@@ -44,6 +45,7 @@ export class SipIo {
     const listeners = (this.listeners = new SipListeners({
       ...common,
       floating,
+      isSprayed: (address) => isSprayed(address, sip.publicAddress, core.membership.members()),
       listeners: sip.listeners,
       ...(sip.publicAddress === undefined ? {} : { publicAddress: sip.publicAddress }),
       connections: sip.connections,

@@ -1,5 +1,5 @@
 import type { Steps } from '../../base/steps.ts';
-import type { Check, Verdict, Evidence } from './check.ts';
+import type { Check, Verdict, Evidence, JudgedPeer } from './check.ts';
 import { unconfirmedCallCheck } from './checks/call-counts.ts';
 import { engineCheck } from './checks/engines.ts';
 import { fileCheck } from './checks/files.ts';
@@ -27,6 +27,7 @@ import { overviewLimits } from './limits.ts';
 import type { LocalKnowledge } from './report.ts';
 import { Load, type Reports } from './reports.ts';
 import type { InstanceOverview, Overview, Problem, Note } from './shape.ts';
+import { namesText } from './words.ts';
 
 const featureCheck: Check = { judge: ({ known }) => ({ notes: known.featureNotes() }) };
 
@@ -83,7 +84,7 @@ export function* composeOverview(known: LocalKnowledge, reports: Reports): Steps
     peer: known.self,
     atUnixMs: known.unixMs,
     severity: problems[0]?.severity ?? 'ok',
-    summary: summaryOf(instances, problems),
+    summary: summaryOf(instances, peers, problems),
     problems,
     ...(notes.length > 0 && { notes }),
     windowMs: overviewLimits.windowMs,
@@ -119,13 +120,22 @@ function* runChecks(
   return { found, notes, sections };
 }
 
-function summaryOf(instances: readonly InstanceOverview[], problems: readonly Problem[]): string {
+function summaryOf(
+  instances: readonly InstanceOverview[],
+  peers: readonly JudgedPeer[],
+  problems: readonly Problem[],
+): string {
   const { length } = instances;
   const up = `${instances.filter(isServing).length} of ${length} ${length === 1 ? 'instance' : 'instances'} up`;
   const resting = (['draining', 'disabled', 'joining'] as const).flatMap((state) => {
     const count = instances.filter((row) => row.state === state).length;
     return count === 0 ? [] : [`${count} ${state}`];
   });
+  // A peer with an application is among the instances.
+  const balancers = peers
+    .filter(({ row, reports }) => row.state === 'draining' && reports[0]?.isOutOfRotation === true)
+    .map(({ row }) => row.name);
+  if (balancers.length > 0) resting.push(`peer ${namesText(balancers)} draining`);
   const others = problems.length - 1;
   const more = others > 0 ? `; ${others} more ${others === 1 ? 'problem' : 'problems'}` : '';
   return `${[up, ...resting].join(', ')}; ${problems[0]?.text ?? 'no problems'}${more}`;

@@ -92,6 +92,8 @@ export interface PeerReport {
   readonly uptimeMs: number;
   /** The addresses of the local instance's servers; omitted if the peer has no application. */
   readonly application?: { readonly sip?: string | undefined; readonly http?: string | undefined };
+  /** Set at a peer without an application that drains, so that it fails its sprayer's health check. */
+  readonly isOutOfRotation?: true;
   /** The time that `traffic` covers. It is shorter than the window just after a start. */
   readonly spanMs: number;
   readonly traffic: readonly TrafficRow[];

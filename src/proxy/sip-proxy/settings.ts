@@ -60,6 +60,6 @@ export interface OutboundRoute {
 /** The keys of `sip.failover`. `failover/pool-failover.ts` turns them into the policy of a pool. */
 interface FailoverSettings extends Required<Omit<FailoverPolicy, 'responseMs'>> {
   readonly responseMs?: number;
-  readonly budget?: boolean;
+  readonly budget?: boolean | undefined;
   readonly failFast?: boolean;
 }

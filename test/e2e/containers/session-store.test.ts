@@ -56,6 +56,26 @@ async function killAll(containers: readonly Container[]): Promise<void> {
   await Promise.all(containers.map(({ exited }) => exited));
 }
 
+it('Compose never begins an empty database beside that of another PostgreSQL', async (t) => {
+  const { services } = parse(shipped('deploy/compose-store.yml')) as {
+    services: Record<string, Service>;
+  };
+  const start = (files: Record<string, string>) => {
+    const script = services['postgres']!.entrypoint.at(-1)!
+      .replaceAll('$$', '$')
+      .replaceAll('/var/lib/postgresql', temporaryTree(t, files))
+      .replace('exec docker-entrypoint.sh', 'echo');
+    return promisify(execFile)('/bin/sh', ['-c', script], { env: { PG_MAJOR: '19' } });
+  };
+  assert.equal((await start({})).stdout, 'postgres\n');
+  assert.equal((await start({ '19/docker/PG_VERSION': '19\n' })).stdout, 'postgres\n');
+  for (const files of [{ PG_VERSION: '17\n' }, { '18/docker/PG_VERSION': '18\n' }])
+    await assert.rejects(start(files), {
+      code: 1,
+      stderr: /PostgreSQL 1[78], [^]*"Upgrade PostgreSQL"/u,
+    });
+});
+
 it("Compose keeps a module's values in PostgreSQL, and restores their backup", async (t) => {
   if (!requireNamespaces(t) || !requireTool('postgres', t)) return;
   if (!requireTool('docker-compose', t) || !requireTool('openssl', t)) return;

@@ -56,6 +56,23 @@ describe('the rules of the cluster, for operators', () => {
     assert.equal((await given.ask('GET', '/rules')).json['previous'], undefined);
   });
 
+  it('do not go back to a rule file that was edited while they overrode it', async () => {
+    const given = new Given();
+    const replaced = given.fileText;
+    await given.ask('PUT', '/rules', 'good A');
+    given.fileText = 'edited and reloaded';
+    const refused = await given.ask('POST', '/rules/rollback');
+    assert.deepEqual([refused.status, given.state.rules?.text], [409, 'good A']);
+    assert.match(String(refused.json['error']), /"sailring rules clear"/u);
+    given.fileText = replaced;
+    assert.equal((await given.ask('POST', '/rules/rollback')).status, 200);
+
+    await given.ask('PUT', '/rules', 'good A');
+    await given.ask('PUT', '/rules', 'good B');
+    given.fileText = 'edited again';
+    assert.equal((await given.ask('POST', '/rules/rollback')).status, 200);
+  });
+
   it('are refused with the places of their faults, and nobody gets them', async () => {
     const given = new Given();
     const refused = await given.ask('PUT', '/rules?file=my.xml', 'bad');

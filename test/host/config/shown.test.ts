@@ -4,6 +4,7 @@ import { stringify } from 'yaml';
 import {
   parseConfig,
   poolHealth,
+  effectiveConfig,
   shownConfig,
   type Config,
 } from '../../../src/host/config/index.ts';
@@ -127,6 +128,20 @@ application: { kind: embedded, module: demo }`,
     });
 
   const demo = 'http: { listeners: [{}] }\napplication: { kind: embedded, module: demo }';
+
+  it('names the switches that the file leaves to the peer, and reads them back as omitted', () => {
+    const engines = "media: { engines: [{ name: a, address: '127.0.0.1:2223' }] }";
+    const switches = ({ sip, health, media }: Config) => {
+      const { budget, failFast } = sip.failover;
+      return [budget, failFast, health.probeUp, health.probeCalls, media!.recover];
+    };
+    const config = read(`${demo}\n${engines}\nhealth: { probeCalls: false }`);
+    const shown = effectiveConfig(config) as Config;
+    assert.deepEqual(switches(shown), ['auto', true, 'auto', false, 'auto']);
+    const again = read(stringify(shown));
+    assert.deepEqual(switches(again), [undefined, true, undefined, false, undefined]);
+    assert.deepEqual(effectiveConfig(again), shown);
+  });
 
   it('has the default of health.path, which turns no active check on', () => {
     const config = read(

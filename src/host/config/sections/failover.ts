@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { targetFailover } from '../../../base/failover-policy.ts';
 import { failoverConfigLimits } from '../limits.ts';
-import { milliseconds } from '../values.ts';
+import { automaticSwitch, milliseconds } from '../values.ts';
 import { candidateLimits } from '../../../cluster/routing/limits.ts';
 
 /*
@@ -39,9 +39,7 @@ export const sipFailover = z
       .default(candidateLimits.candidatesMax)
       .describe('Number of instances that get one call, including the first.')
       .meta(reloadable),
-    budget: z
-      .boolean()
-      .exactOptional()
+    budget: automaticSwitch
       .describe(
         'Stops the retries of rejected requests while they do not help, for example when all servers pass on the 503 of one carrier. By default, this applies to a call only if it has a routing key from a rule and its server did not reject it at once. With `true` it applies to all calls, so a call can fail although a server has room.',
       )

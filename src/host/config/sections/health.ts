@@ -1,7 +1,14 @@
 import { z } from 'zod';
 import { healthLimits } from '../../../cluster/availability/limits.ts';
 import { parseStatusRanges, type StatusRanges } from '../../../base/status-ranges.ts';
-import { absolutePath, hostOrHostPort, milliseconds, port, type Parsed } from '../values.ts';
+import {
+  automaticSwitch,
+  absolutePath,
+  hostOrHostPort,
+  milliseconds,
+  port,
+  type Parsed,
+} from '../values.ts';
 
 /** The path that probes request unless the file sets `health.path`. */
 export const defaultProbePath = '/';
@@ -60,18 +67,12 @@ export const health = z.strictObject({
     .describe(
       'SIP or HTTP status codes with which a server signals that it accepts no new sessions. For HTTP, a status below 500 counts only in the response to a probe of `path`.',
     ),
-  probeUp: z
-    .boolean()
-    .exactOptional()
-    .describe(
-      'Active health checks: also probes servers that are up. SIP servers get OPTIONS. HTTP servers are probed only if `path`, `host`, `port` or `expectedStatuses` is set too. By default, only a configured `path` is probed in this way.',
-    ),
-  probeCalls: z
-    .boolean()
-    .exactOptional()
-    .describe(
-      'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. By default, only a server that names itself Asterisk is asked, and only where that is unlikely to harm the call. `true` asks about all calls, also for `sip.lostCalls`, and suits only Asterisk and FreeSWITCH. Without probes, a call whose BYE is lost counts until its session timer expires, or for 24 hours. It must be the same on all peers.',
-    ),
+  probeUp: automaticSwitch.describe(
+    'Active health checks: also probes servers that are up. SIP servers get OPTIONS. HTTP servers are probed only if `path`, `host`, `port` or `expectedStatuses` is set too. By default, only a configured `path` is probed in this way.',
+  ),
+  probeCalls: automaticSwitch.describe(
+    'Asks a SIP server with an in-dialog OPTIONS whether it still has a call that is in doubt. By default, only a server that names itself Asterisk is asked, and only where that is unlikely to harm the call. `true` asks about all calls, also for `sip.lostCalls`, and suits only Asterisk and FreeSWITCH. Without probes, a call whose BYE is lost counts until its session timer expires, or for 24 hours. It must be the same on all peers.',
+  ),
   // Parsing does not fill in this default, because only a path that the file sets allows active checks.
   path: absolutePath
     .exactOptional()

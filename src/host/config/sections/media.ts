@@ -3,7 +3,7 @@ import { mediaSettings, type MediaKeys } from '../../../base/media-profile.ts';
 import { mediaLimits } from '../../../proxy/media/limits.ts';
 import { parseHostPort } from '../address.ts';
 import { repeats, valueError, type ConfigError, type KeyPath } from '../problem.ts';
-import { nameText, pattern, text, type Parsed } from '../values.ts';
+import { automaticSwitch, nameText, pattern, text, type Parsed } from '../values.ts';
 
 const engine = z.strictObject({
   name: nameText.describe(
@@ -51,9 +51,7 @@ export const media = z
         "Whether the engines follow a party whose media comes from a new address or port. Anybody who finds a call's port can then take its stream over.",
       )
       .meta({ reloadable: true }),
-    recover: z
-      .boolean()
-      .exactOptional()
+    recover: automaticSwitch
       .describe(
         'Whether the audio of a dead engine moves to another one, by a re-INVITE to both parties of each call. By default it does. With `true`, so does that of an engine that is silent while its host runs. It must be the same on all peers.',
       )

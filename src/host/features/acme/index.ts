@@ -27,6 +27,6 @@ export const acme: FeatureDefinition<Challenges> = {
     const service = new PeerAcme(peer.node, settings, peer.reloadCertificates);
     challenges.certificates = service.certificates;
     peer.supplyCertificates((names) => service.pairFor(names));
-    return { service };
+    return { services: [service] };
   },
 };

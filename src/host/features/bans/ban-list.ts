@@ -1,8 +1,9 @@
-import { NetworkMap, networksOverlap } from '../../../base/network.ts';
+import { networksOverlap } from '../../../base/network.ts';
 import { globalShard, type SharedTable } from '../../../cluster/tables/index.ts';
 import { isAmong, keyOf, sourceIn, type Identity } from './identity.ts';
 import { banDefaults, banLimits } from './limits.ts';
 import type { Logins } from './logins.ts';
+import { ManualBans, type ManualBan } from './manual-bans.ts';
 import type { BanParts } from './parts.ts';
 import { Trickle, type Applicant } from './trickle.ts';
 
@@ -39,11 +40,6 @@ interface Listed {
   readonly untilUnixMs: number;
 }
 
-interface Manual {
-  readonly sinceUnixMs: number;
-  readonly forMs: number | null;
-}
-
 interface BanListParts extends BanParts {
   /** Called at every process when a guesser has been found, and when it is found again. */
   readonly onFound: (ban: Ban) => void;
@@ -60,49 +56,37 @@ export interface BanScreen {
   isExempt(address: string): boolean;
 }
 
-/** The bans of the cluster, which every peer keeps. Manual ones have their own table, so that no flood evicts them. */
+/** The bans of the cluster, which every peer keeps. */
 export class BanList {
+  readonly manual: ManualBans;
   readonly #parts: BanListParts;
   readonly #automatic: SharedTable<Listed>;
-  readonly #manual: SharedTable<Manual>;
-  readonly #networks = new NetworkMap<string>();
   readonly #trickle: Trickle;
   /** Derived on first use after a change. */
   #all: readonly Ban[] | undefined;
 
   constructor(parts: BanListParts) {
     const { tables, counters } = parts;
-    const onEvicted = (): void => counters.count('sip_bans', 'bans-full');
     this.#parts = parts;
     this.#trickle = new Trickle(parts.clock.now);
     this.#automatic = tables.define<Listed>({
       name: 'bans',
       entriesMax: banLimits.automaticMax,
-      onEvicted,
+      onEvicted: () => counters.count('sip_bans', 'bans-full'),
       lifeMs: ({ forMs }) => forMs,
       onChange: ({ key, value, before }) => this.#changed(key, value, before),
     });
-    this.#manual = tables.define<Manual>({
-      name: 'manual-bans',
-      entriesMax: banLimits.manualMax,
-      onEvicted,
-      lifeMs: ({ forMs }) => forMs ?? Infinity,
-      onChange: ({ key, value }) => {
-        if (value === undefined) this.#networks.delete(key);
-        else this.#networks.getOrInsert(key, key);
-        this.#all = undefined;
-      },
-    });
+    this.manual = new ManualBans(parts, () => (this.#all = undefined));
   }
 
   get isEmpty(): boolean {
-    return this.#manual.sizeOf(globalShard) === 0 && this.#automatic.sizeOf(globalShard) === 0;
+    return this.manual.size === 0 && this.#automatic.sizeOf(globalShard) === 0;
   }
 
   /** Lists all entries, the newest first. The result is cached until the list changes. */
   all(): readonly Ban[] {
     return (this.#all ??= [
-      ...Array.from(this.#manual.entriesOf(globalShard), (entry) => manualBan(...entry)),
+      ...Array.from(this.manual.entries(), (entry) => manualBan(...entry)),
       ...this.#automaticBans(),
     ].sort((one, other) => other.sinceUnixMs - one.sinceUnixMs));
   }
@@ -139,7 +123,7 @@ export class BanList {
 
   /** Returns the networks with a manual ban that contain an address or a whole network. */
   manualAround(network: string): readonly string[] {
-    return this.#manual.sizeOf(globalShard) === 0 ? [] : this.#networks.around(network);
+    return this.manual.around(network);
   }
 
   /** Publishes a ban or a report. A report is renewed while the guessing goes on. */
@@ -182,15 +166,8 @@ export class BanList {
    * @returns undefined if the table is full
    */
   add(network: string, forMs: number | undefined): Ban | undefined {
-    const isNew = this.#manual.get(globalShard, network) === undefined;
-    if (isNew && this.#manual.sizeOf(globalShard) >= banLimits.manualMax) {
-      this.#parts.counters.count('sip_bans', 'manual-full');
-      return undefined;
-    }
-    const value = { sinceUnixMs: Math.round(this.#parts.clock.unixMs()), forMs: forMs ?? null };
-    this.#manual.set(globalShard, network, value);
-    this.#parts.counters.count('sip_bans', 'manual');
-    return manualBan(network, value);
+    const ban = this.manual.add(network, forMs);
+    return ban && manualBan(network, ban);
   }
 
   /** Removes the manual ban of exactly this network and the automatic bans in it, and returns them. */
@@ -198,10 +175,8 @@ export class BanList {
     const automatic = this.#automaticBans().filter((it) => networksOverlap(it.address, network));
     for (const { address, account } of automatic)
       this.#automatic.delete(globalShard, keyOf(address, account));
-    const manual = this.#manual.get(globalShard, network);
-    if (manual === undefined) return automatic;
-    this.#manual.delete(globalShard, network);
-    return [manualBan(network, manual), ...automatic];
+    const manual = this.manual.remove(network);
+    return manual === undefined ? automatic : [manualBan(network, manual), ...automatic];
   }
 
   #get(source: string, account: string | undefined): Listed | undefined {
@@ -225,7 +200,7 @@ export class BanList {
   }
 }
 
-function manualBan(address: string, { sinceUnixMs, forMs }: Manual): Ban {
+function manualBan(address: string, { sinceUnixMs, forMs }: ManualBan): Ban {
   const until = forMs === null ? {} : { untilUnixMs: sinceUnixMs + forMs };
   return { address, kind: 'manual', failures: 0, sinceUnixMs, ...until, isLonePhone: false };
 }

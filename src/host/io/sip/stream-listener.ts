@@ -114,7 +114,9 @@ export class StreamListener {
   /** Returns the source address for an outgoing connection, or undefined to let the kernel choose. */
   sourceFor(destination: string): string | undefined {
     const { address } = this.#options.listener;
-    const { floating } = this.#options.context;
+    const { floating, isSprayed } = this.#options.context;
+    // The sprayer would send the replies to any host.
+    if (isSprayed?.(address) === true) return undefined;
     // The replies to a floating address go to the host that holds it, so no other host can connect from it.
     if (floating?.isHeld === false && floating.public.includes(canonicalHost(address)))
       return undefined;

@@ -38,6 +38,8 @@ export interface TransportContext {
   readonly trunks?: (() => readonly Pick<TrunkConfig, 'name' | 'tls'>[]) | undefined;
   /** The addresses of `sip.floating`, if it is set. */
   readonly floating?: FloatingSources | undefined;
+  /** Whether a sprayer spreads the packets for a listener's address over several hosts, as with direct server return. */
+  readonly isSprayed?: ((address: string) => boolean) | undefined;
   readonly issued?: IssuedPairs | undefined;
   readonly limits: SipSocketLimits;
   /** The file descriptor budget that the whole peer shares. Without one, the file descriptor limit is not checked. */

@@ -31,6 +31,8 @@ export interface SprayerOptions {
   /** The SIP and HTTP addresses of the peers, each as `ip:port`. At least one peer is required. */
   readonly peers: readonly { readonly sip: string; readonly http: string }[];
   readonly counters: Counters;
+  /** Whether each connection to a peer begins with a PROXY header, which names the client. */
+  readonly sendsProxyHeader?: boolean;
 }
 
 /** The `host:port` of each public socket. */
@@ -48,9 +50,9 @@ export class Sprayer {
   readonly #http: StreamRelay;
 
   constructor(options: SprayerOptions) {
-    const { counters, mode } = options;
+    const { counters, mode, sendsProxyHeader = false } = options;
     this.#options = options;
-    this.#targets = options.peers.map((peer) => new Target(peer.sip, peer.http));
+    this.#targets = options.peers.map((peer) => new Target(peer.sip, peer.http, sendsProxyHeader));
     const rotation = (): Rotation<Target> => new Rotation(this.#targets);
     const { clientsMax, connectionsMax } = sprayerCapacity(readDescriptorLimit());
     this.#datagrams = new DatagramRelay(mode, this.#targets, rotation(), counters, clientsMax);

@@ -94,6 +94,7 @@ export class StreamRelay {
       upstream.off('close', failed);
       upstream.setTimeout(0);
       this.#count('joined');
+      target.introduce(upstream, client);
       join(client, upstream);
     });
   }

@@ -1,5 +1,5 @@
 import { isIP, type Socket, connect } from 'node:net';
-import { formatHostPort } from '../../../base/network.ts';
+import { formatHostPort, plainAddress } from '../../../base/network.ts';
 import { parseHostPort } from '../../config/address.ts';
 import { sprayerLimits } from './limits.ts';
 import { rejectSelfConnection } from '../self-connection.ts';
@@ -31,11 +31,12 @@ export function sourceFor(client: string | undefined, { host }: Endpoint): strin
 
 /**
  * One peer behind the sprayer. Its health check is an idle TCP connection to its SIP port: the kernel closes the
- * connection as soon as the process dies, and the reconnect is then refused. No data is sent over the connection.
+ * connection as soon as the process dies, and the reconnect is then refused. It carries no data but a PROXY header.
  */
 export class Target implements Candidate {
   readonly sip: Endpoint;
   readonly http: Endpoint;
+  readonly #expectsProxyHeader: boolean;
   #isAlive = true;
   #isRefusing = false;
   #returnedAtMs = -Infinity;
@@ -43,7 +44,8 @@ export class Target implements Candidate {
   #retry: NodeJS.Timeout | undefined;
   #isStopped = false;
 
-  constructor(sip: string, http: string) {
+  constructor(sip: string, http: string, expectsProxyHeader = false) {
+    this.#expectsProxyHeader = expectsProxyHeader;
     this.sip = parseEndpoint(sip);
     this.http = parseEndpoint(http);
   }
@@ -59,6 +61,11 @@ export class Target implements Candidate {
 
   get mayBeJoining(): boolean {
     return performance.now() - this.#returnedAtMs < sprayerLimits.joinMs;
+  }
+
+  /** Begins a connection to the peer with a header of PROXY protocol version 1, if the peer expects one. */
+  introduce(upstream: Socket, client?: Socket): void {
+    if (this.#expectsProxyHeader) upstream.write(`PROXY ${endpointsOf(client)}\r\n`);
   }
 
   start(): void {
@@ -83,6 +90,7 @@ export class Target implements Candidate {
     socket.on('connect', () => {
       if (rejectSelfConnection(socket)) return;
       isConnected = true;
+      this.introduce(socket);
       if (!this.#isAlive) this.#returnedAtMs = performance.now();
       this.#isAlive = true;
       socket.setTimeout(sprayerLimits.recheckMs);
@@ -103,4 +111,12 @@ export class Target implements Candidate {
       else this.#retry = setTimeout(() => this.#connect(false), sprayerLimits.watchIntervalMs);
     });
   }
+}
+
+/** The sprayer's own connection has no client, and one that the client has closed has lost its addresses. */
+function endpointsOf(client: Socket | undefined): string {
+  const { remoteAddress, localAddress, remotePort, localPort } = client ?? {};
+  if (remoteAddress === undefined || localAddress === undefined) return 'UNKNOWN';
+  const [from, to] = [remoteAddress, localAddress].map((it) => plainAddress(it).split('%')[0]!);
+  return `TCP${isIP(from!)} ${from} ${to} ${remotePort} ${localPort}`;
 }

@@ -59,7 +59,7 @@ export class PersistedFile {
 
   /** Names the folder and not the file, so that a full disk is one problem. */
   notices(): Notice[] {
-    const loss = 'Runtime overrides, gossip keys and logins are kept only in memory.';
+    const loss = 'Runtime overrides, gossip keys, manual bans and logins are kept only in memory.';
     return this.failure.notices(loss, `to dataDir ${this.#options.folder}`);
   }
 

@@ -8,8 +8,23 @@ import { byName, conditionOf, findingText, namesText, type Finding } from '../wo
 import { processesWithoutGossip } from './gossip.ts';
 
 export const peerCheck: Check = {
-  judge: ({ peers }) => ({ problems: peers.flatMap(({ problems }) => problems) }),
+  judge: ({ peers }) => ({
+    problems: [...peers.flatMap(({ problems }) => problems), ...rotationProblems(peers)],
+  }),
 };
+
+/** Whether all processes of a peer without an application fail the sprayer's health check. */
+function isOutOfRotation(reports: readonly PeerReport[]): boolean {
+  return reports.length > 0 && reports.every((report) => report.isOutOfRotation === true);
+}
+
+function rotationProblems(peers: readonly JudgedPeer[]): Problem[] {
+  const running = peers.filter(({ row }) => row.processes > 0);
+  if (running.length === 0 || !running.every(({ reports }) => isOutOfRotation(reports))) return [];
+  const text = "all peers are draining, so none passes the sprayer's health check";
+  const advice = 'Run "sailring instance enable NAME" for a peer.';
+  return [{ severity: 'critical', kind: 'peer', subject: '', text, advice }];
+}
 
 type PeerFinding = Finding<PeerOverview['state']>;
 
@@ -106,7 +121,7 @@ function judgePeer(
     gossipFinding(member, reports.length > 0, context) ??
     absence(name, member, reports.length > 0, known) ??
     linkFinding(name, links) ??
-    processFinding(processes, reports.length);
+    processFinding(processes, reports);
   const linked = reports.flatMap(({ linksUp }) => linksUp.map((to) => peerOf.get(to) ?? to));
   const broken = new Map(links.from.get(name)?.map((link) => [link.to, link]));
   const row: PeerOverview = {
@@ -203,7 +218,10 @@ function linkFinding(name: string, links: LinkMap): PeerFinding | undefined {
       };
 }
 
-function processFinding(processes: readonly AnnouncedMember[], reporting: number): PeerFinding {
+function processFinding(
+  processes: readonly AnnouncedMember[],
+  reports: readonly PeerReport[],
+): PeerFinding {
   const announced = processes.filter(isLiving).map((member) => member.announced!);
   const dead = processes.filter(({ state }) => state === 'dead').map(({ name }) => name);
   const warning = (state: PeerFinding['state'], cause: string, advice: string): PeerFinding => ({
@@ -220,7 +238,9 @@ function processFinding(processes: readonly AnnouncedMember[], reporting: number
     return warning('up', `worker process ${namesText(dead)} has died`, 'Check its log.');
   for (const state of ['joining', 'draining'] as const)
     if (announced.every(({ status }) => status === state)) return { state, severity: 'ok' };
-  if (reporting === announced.length) return { state: 'up', severity: 'ok' };
+  if (isOutOfRotation(reports))
+    return { state: 'draining', severity: 'ok', cause: 'its health check asks for no traffic' };
+  if (reports.length === announced.length) return { state: 'up', severity: 'ok' };
   const cause = 'it sent no report, so the figures lack its traffic';
   return warning('up', cause, 'If this persists, check its load and its log.');
 }

@@ -37,6 +37,33 @@ it('A target is down once it refuses new connections', async (t) => {
   await asked(() => !target.isAlive && target.isRefusing);
 });
 
+it('A sprayer with the PROXY protocol names each client, and nobody for its health check', async (t) => {
+  const received = new Set<string>();
+  const server = createServer((socket) => {
+    let text = '';
+    socket.on('data', (bytes) => received.add((text += bytes.toString())));
+    socket.on('error', () => undefined);
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const peer = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const listen = { address: '127.0.0.1', port: 0 };
+  const sprayer = new Sprayer({
+    ...{ mode: 'flow', sip: listen, http: listen, peers: [{ sip: peer, http: peer }] },
+    ...{ counters: new Counters(), sendsProxyHeader: true },
+  });
+  t.after(() => sprayer.stop().then(() => server.close()));
+  const { sip, http } = await sprayer.start();
+  for (const address of [sip.tcp, http]) {
+    const { host, port } = parseHostPort(address)!;
+    const client = connect({ host, port, localAddress: '127.0.0.7' }).on('error', () => undefined);
+    await once(client, 'connect');
+    client.write('hello');
+    const header = `PROXY TCP4 127.0.0.7 127.0.0.1 ${client.localPort} ${port}\r\n`;
+    await asked(() => received.has(`${header}hello`));
+  }
+  assert.ok(received.has('PROXY UNKNOWN\r\n'));
+});
+
 interface Setup {
   readonly peers: readonly FakePeer[];
   readonly addresses: SprayerAddresses;

@@ -11,7 +11,7 @@ export function hostCapture({ node, log, tapSip }: FeatureHost): HostedPart {
   };
   mirror.secrets.addTrunks(config.trunks);
   return {
-    service: { start: () => configure(config.hep), stop: () => configure(undefined) },
+    services: [{ start: () => configure(config.hep), stop: () => configure(undefined) }],
     reload(keys) {
       if (keys.some((key) => key.startsWith('hep.'))) configure(config.hep);
       if (keys.includes('trunks')) mirror.secrets.addTrunks(config.trunks);

@@ -17,11 +17,13 @@ export async function hostScript(routing: ScriptRouting, peer: FeatureHost): Pro
 
 /** Closes each script that it has imported exactly once: when it is replaced, when its reload is rejected, or at the stop. */
 class ScriptHost implements HostedPart {
-  readonly service: Service = {
-    start: () => undefined,
-    stop: () => this.#stop(),
-    notices: () => this.#routing.runner.notices(),
-  };
+  readonly services: readonly Service[] = [
+    {
+      start: () => undefined,
+      stop: () => this.#stop(),
+      notices: () => this.#routing.runner.notices(),
+    },
+  ];
   readonly #routing: ScriptRouting;
   readonly #peer: FeatureHost;
   #running: LoadedScript | undefined;

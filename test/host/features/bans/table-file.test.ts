@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { Counters } from '../../../../src/base/counters.ts';
-import { LoginFile } from '../../../../src/host/features/bans/hosted/login-file.ts';
+import { loginFile } from '../../../../src/host/features/bans/hosted/index.ts';
+import { TableFile } from '../../../../src/host/features/bans/hosted/table-file.ts';
 import type { Logins } from '../../../../src/host/features/bans/logins.ts';
 import { useIdleClock } from '../../../support/idle-clock.ts';
 
@@ -31,7 +32,14 @@ async function started(folder: string, isNeeded = true) {
     onChange: undefined,
   };
   const log = { error: () => undefined };
-  const file = new LoginFile({ folder, counters, log, logins, isNeeded: () => isNeeded });
+  const file = new TableFile({
+    ...loginFile,
+    folder,
+    counters,
+    log,
+    table: logins,
+    isNeeded: () => isNeeded,
+  });
   await file.start();
   return { file, logins, restored, counters };
 }
