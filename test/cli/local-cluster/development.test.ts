@@ -73,10 +73,10 @@ describe('sailring cluster as a development loop', () => {
     const first = { instance: 'peer-1', version: 1, greeting: 'good day', count: 1, calls: 0 };
     assert.deepEqual(await page(), first);
     await child.complains(/^peer-1: printed$/mu);
-    await child.complains(/INFO +peer-1: logged$/mu);
+    await child.complains(/INFO +peer-1: logged keyDigest=\S+ method=GET path=\/$/mu);
     assert.equal((await ask('/fail')).status, 500);
     await child.complains(
-      /Error: outer\n +at .*main\.mjs:9:[^]*\n +Caused by: Error: inner\n +at /u,
+      /Error: outer .*path=\/fail\n +at .*main\.mjs:9:[^]*\n +Caused by: Error: inner\n +at /u,
     );
     const call = await (await openUdpCaller(t)).call('7', cluster.sip.udp);
     assert.equal(call.instance, 'carrier');
