@@ -16,6 +16,7 @@ const processMembers: ReadonlySet<string> = new Set([
   'others',
   'isShared',
   'hasDefaultDataDir',
+  'hasDerivedName',
   'memberSecret',
 ]);
 /** Matches a value that begins with an authentication scheme (RFC 9110 section 11.4), whatever its header is called. */

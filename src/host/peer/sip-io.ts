@@ -2,6 +2,8 @@ import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
 import { formatHostPort } from '../../base/network.ts';
 import { Backlog } from '../../proxy/overload/backlog.ts';
+import { instanceNameOf } from '../../cluster/view/index.ts';
+import { canonicalHost } from '../config/address.ts';
 import { hasSipServers } from '../config/index.ts';
 import { maySendFromInternal } from '../config/sections/floating.ts';
 import type { Core } from '../core/core.ts';
@@ -12,7 +14,7 @@ import { createOutgoingResolver, type SipResolver } from '../io/dns/index.ts';
 import { EngineSockets } from '../io/engine-sockets.ts';
 import { FloatingAddresses } from '../io/sip/floating-addresses.ts';
 import { SipListeners } from '../io/sip/index.ts';
-import { isSprayed } from '../io/sip/sprayed-address.ts';
+import { sprayedAddresses } from '../io/sip/sprayed-address.ts';
 import { sampleTurns } from '../io/turn-sampler.ts';
 import { applicationAt, type SenderPlace } from '../io/upstream-sip/application-sender.ts';
 import { NamedApplications } from '../io/upstream-sip/named-applications.ts';
@@ -42,10 +44,15 @@ export class SipIo {
     this.#core = core;
     this.#load = new Backlog(sip.overload.eventLoopDelayMs, now);
     const floating = sip.floating && new FloatingAddresses(sip.floating);
+    let sprayed: ReadonlySet<string> = new Set();
+    void sprayedAddresses(sip.listeners, sip.publicAddress).then((found) => (sprayed = found));
+    // A single peer gets all packets for that address, and its carriers may allow no other one.
+    const hasOtherPeers = (): boolean =>
+      core.membership.members().some((member) => instanceNameOf(member) !== core.instance);
     const listeners = (this.listeners = new SipListeners({
       ...common,
       floating,
-      isSprayed: (address) => isSprayed(address, sip.publicAddress, core.membership.members()),
+      isSprayed: (address) => sprayed.has(canonicalHost(address)) && hasOtherPeers(),
       listeners: sip.listeners,
       ...(sip.publicAddress === undefined ? {} : { publicAddress: sip.publicAddress }),
       connections: sip.connections,

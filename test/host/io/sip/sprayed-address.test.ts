@@ -1,21 +1,24 @@
 import assert from 'node:assert/strict';
+import dns from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { it } from 'node:test';
-import { isSprayed } from '../../../../src/host/io/sip/sprayed-address.ts';
+import { sprayedAddresses } from '../../../../src/host/io/sip/sprayed-address.ts';
 
-it('only the public address of several peers on the loopback interface counts as sprayed', (t) => {
+it("only the cluster's one public address counts as sprayed, and only on the loopback interface", async (t) => {
   const [virtual, routed, own] = ['198.51.100.10', '198.51.100.11', '192.0.2.11'];
   t.mock.method(os, 'networkInterfaces', () => ({
     lo: ['127.0.0.1', virtual, routed].map((address) => ({ address, internal: true })),
     eth0: [{ address: own, internal: false }],
   }));
+  const names = { 'one.example': [virtual], 'each.example': [routed, '198.51.100.12'] };
+  t.mock.method(dns, 'lookup', async (host) =>
+    (names[host] ?? [host]).map((address) => ({ address, family: 4 })),
+  );
   syncBuiltinESMExports();
-  const [one, two] = [[{ name: 'a' }], [{ name: 'a' }, { name: 'b' }]];
-  assert.equal(isSprayed(virtual, `${virtual}:5060`, two), true);
-  assert.equal(isSprayed(virtual, `${virtual}:5060`, one), false);
-  assert.equal(isSprayed(routed, `${virtual}:5060`, two), false);
-  assert.equal(isSprayed(routed, undefined, two), false);
-  assert.equal(isSprayed(own, `${own}:5060`, two), false);
-  assert.equal(isSprayed('127.0.0.1', '127.0.0.1:5060', two), false);
+  const listeners = [virtual, routed, own, '127.0.0.1'].map((address) => ({ address }));
+  const sprayed = async (host) => [...(await sprayedAddresses(listeners, host && `${host}:5060`))];
+  for (const host of [virtual, 'one.example']) assert.deepEqual(await sprayed(host), [virtual]);
+  for (const host of ['each.example', own, '127.0.0.1', undefined])
+    assert.deepEqual(await sprayed(host), []);
 });
