@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A SIPp phone that answers each call, accepts one re-INVITE, and waits for BYE:
+<!-- A SIPp phone that answers each call, accepts re-INVITEs, and waits for BYE:
      sipp -sf phone.xml -i 127.0.0.1 -p 5091 -->
 <scenario name="phone">
   <recv request="INVITE"/>
@@ -40,6 +40,7 @@
     ]]>
   </send>
   <recv request="ACK"/>
+  <label id="connected"/>
   <recv request="INVITE" optional="true" next="changed"/>
   <recv request="BYE"/>
   <send next="over">
@@ -76,20 +77,7 @@
       m=audio [media_port] RTP/AVP 0 8
     ]]>
   </send>
-  <recv request="ACK"/>
-  <recv request="BYE"/>
-  <send>
-    <![CDATA[
-      SIP/2.0 200 OK
-      [last_Via:]
-      [last_From:]
-      [last_To:]
-      [last_Call-ID:]
-      [last_CSeq:]
-      Content-Length: 0
-
-    ]]>
-  </send>
+  <recv request="ACK" next="connected"/>
   <label id="over"/>
   <timewait milliseconds="2000"/>
 </scenario>
