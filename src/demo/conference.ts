@@ -168,11 +168,12 @@ class Conference implements VoiceApplication {
   }
 
   /**
-   * A phone that insists on encryption or another codec takes part without sound. So does SIPp's built-in caller, which has
-   * no audio, and would ignore the re-INVITE after a failover.
+   * A phone that insists on encryption or another codec takes part without sound. So do test tools: one that offers no
+   * SDP would not answer ours, and SIPp's built-in caller would ignore the re-INVITE after a failover.
    */
   async #answer(request: EmbeddedSipRequest): Promise<Dialog | undefined> {
-    const hasSound = request.from.user !== 'sipp' && this.#audio.canAnswer(request);
+    const isTool = request.body.length === 0 || request.from.user === 'sipp';
+    const hasSound = !isTool && this.#audio.canAnswer(request);
     return hasSound ? this.#audio.answer(request) : request.accept();
   }
 
