@@ -127,9 +127,9 @@ describe("The programs of a release, with today's package", () => {
       });
 
       await t.test('has typed programs that compile', () => {
-        // No user can import the module host, and it expects the release's own types.
+        // No user can import the module host or its cluster, and they expect the release's own types.
         const typed = matching(/(?:from |import\()'sailring[/']/u).filter(
-          (file) => !read(file).includes('/src/testing/module-host.ts'),
+          (file) => !/\/src\/testing\/module-(?:host|cluster)\.ts/u.test(read(file)),
         );
         // The examples and tests have untyped parts, which fail the strict check with the release's own types too.
         const known = typeErrors(folder, typed, folder);
