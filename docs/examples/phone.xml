@@ -41,7 +41,13 @@
   </send>
   <recv request="ACK"/>
   <label id="connected"/>
-  <recv request="INVITE" optional="true" next="changed"/>
+  <!-- SIPp would respond to the source of the first INVITE, and that peer may have died since. -->
+  <recv request="INVITE" optional="true" next="changed">
+    <action>
+      <ereg regexp="SIP/2.0/UDP ([0-9.]+):([0-9]+)" search_in="msg" assign_to="via,host,port"/>
+      <setdest host="[$host]" port="[$port]" protocol="udp"/>
+    </action>
+  </recv>
   <recv request="BYE"/>
   <send next="over">
     <![CDATA[
@@ -80,4 +86,5 @@
   <recv request="ACK" next="connected"/>
   <label id="over"/>
   <timewait milliseconds="2000"/>
+  <Reference variables="via"/>
 </scenario>
