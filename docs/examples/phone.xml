@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A SIPp phone that answers each call, accepts one re-INVITE, and waits for BYE:
+<!-- A SIPp phone that answers each call, accepts re-INVITEs, and waits for BYE:
      sipp -sf phone.xml -i 127.0.0.1 -p 5091 -->
 <scenario name="phone">
   <recv request="INVITE"/>
@@ -40,7 +40,14 @@
     ]]>
   </send>
   <recv request="ACK"/>
-  <recv request="INVITE" optional="true" next="changed"/>
+  <label id="connected"/>
+  <!-- SIPp would respond to the source of the first INVITE, and that peer may have died since. -->
+  <recv request="INVITE" optional="true" next="changed">
+    <action>
+      <ereg regexp="SIP/2.0/UDP ([0-9.]+):([0-9]+)" search_in="msg" assign_to="via,host,port"/>
+      <setdest host="[$host]" port="[$port]" protocol="udp"/>
+    </action>
+  </recv>
   <recv request="BYE"/>
   <send next="over">
     <![CDATA[
@@ -76,20 +83,8 @@
       m=audio [media_port] RTP/AVP 0 8
     ]]>
   </send>
-  <recv request="ACK"/>
-  <recv request="BYE"/>
-  <send>
-    <![CDATA[
-      SIP/2.0 200 OK
-      [last_Via:]
-      [last_From:]
-      [last_To:]
-      [last_Call-ID:]
-      [last_CSeq:]
-      Content-Length: 0
-
-    ]]>
-  </send>
+  <recv request="ACK" next="connected"/>
   <label id="over"/>
   <timewait milliseconds="2000"/>
+  <Reference variables="via"/>
 </scenario>
