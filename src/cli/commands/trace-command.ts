@@ -14,7 +14,7 @@ export function addTrace(program: Command, out: CliOutput, done: Done): void {
     )
     .argument(
       '[text]',
-      'a Call-ID, user, client address, path or routing key (default: the latest calls)',
+      'a Call-ID, user, client address, URL, path or routing key (default: the latest calls)',
     )
     .option('--call-id <id>', 'the call with this Call-ID')
     .option('--caller <user>', 'calls from this user; the last digits of a number are enough')
@@ -23,6 +23,13 @@ export function addTrace(program: Command, out: CliOutput, done: Done): void {
     .option('--path <path>', 'HTTP requests whose path starts with this prefix')
     .option('--key <key>', 'SIP and HTTP requests with this routing key or key digest')
     .option('--pool <name>', 'requests that were routed in this pool')
+    .option('--status <list>', 'requests with a final status such as 403 or 5xx, or "failed" calls')
+    .option('--trunk <name>', 'requests from or to this trunk')
+    .option(
+      '--since <time>',
+      'requests since an age such as 1h, or a time such as 2026-03-02T09:00Z',
+    )
+    .option('--until <time>', 'requests until this age or time')
     .option('-f, --follow', 'keep printing new requests')
     .addOption(new Option('--peer <address>', 'alias of --admin').argParser(adminUrl));
   withAdminOptions(command)
@@ -35,6 +42,7 @@ Query strings, cookies, bodies and passwords are never recorded.
 Examples:
   sailring trace --call-id 4711@192.0.2.7 --peer 192.0.2.11:7948
   sailring trace --callee 493012345 --follow
+  sailring trace --status failed --trunk acme --since 1h
   sailring trace --path /conference`,
     )
     .action(async (text: string | undefined, options: TraceOptions) => {

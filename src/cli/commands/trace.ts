@@ -15,6 +15,10 @@ export interface TraceOptions extends AdminOptions {
   readonly path?: string;
   readonly key?: string;
   readonly pool?: string;
+  readonly status?: string;
+  readonly trunk?: string;
+  readonly since?: string;
+  readonly until?: string;
   readonly follow?: boolean;
 }
 
@@ -42,16 +46,31 @@ export async function trace(
   out: CliOutput,
   clock: TraceClock = ownClock,
 ): Promise<number> {
-  const { peer, callId, caller, callee, from, path, key, pool, follow = false, ...admin } = options;
+  const {
+    peer,
+    callId,
+    caller,
+    callee,
+    from,
+    path,
+    key,
+    pool,
+    follow = false,
+    ...further
+  } = options;
+  const { status, trunk, since, until, ...admin } = further;
   const client = new AdminClient({ ...admin, admin: peer ?? admin.admin }, out);
   const conditions = { text, 'call-id': callId, caller, callee, from, path, key, pool };
+  const outcome = { status, trunk, since, until };
+  // These filters judge whole calls, so each poll needs the older entries too.
+  const needsAll = Object.values(outcome).some((value) => value !== undefined);
   const query = new URLSearchParams();
-  for (const [name, value] of Object.entries(conditions))
+  for (const [name, value] of Object.entries({ ...conditions, ...outcome }))
     if (value !== undefined) query.set(name, value);
   const ladder = new Ladder();
   /** Fetches the trace entries of the last `lastMs` milliseconds, or all trace entries if `lastMs` is undefined. */
   const poll = async (lastMs?: number): Promise<boolean> => {
-    if (lastMs !== undefined) query.set('last', String(lastMs));
+    if (lastMs !== undefined && !needsAll) query.set('last', String(lastMs));
     const answer = await client.request('GET', `/trace?${query.toString()}`);
     if (answer === undefined) return false;
     const { peers } = answer.body as { peers: readonly TracedPeer[] };

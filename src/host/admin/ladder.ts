@@ -146,9 +146,11 @@ function allLines(peers: readonly TracedPeer[]): readonly LadderLine[] {
 /** Returns a notice for the ladder diagram if a peer returned no trace, or left earlier requests out of its trace. */
 function gapsOf(each: TracedPeer): readonly string[] {
   if ('silent' in each) return [`${each.peer} returned no trace: ${each.silent}`];
-  return each.omitted === 0
-    ? []
-    : [`${each.peer} has ${each.omitted} earlier requests that are not shown`];
+  const { peer, omitted, incomplete } = each;
+  return [
+    ...(omitted === 0 ? [] : [`${peer} has ${omitted} earlier requests that are not shown`]),
+    ...(incomplete === undefined ? [] : [`requests of ${peer} may be missing: ${incomplete}`]),
+  ];
 }
 
 function emptyText(peers: readonly TracedPeer[]): string {
@@ -206,17 +208,30 @@ function whyOf(hop: ShownHop, step: LadderLine['step']): string {
   if (step === 'failure') return failureWords[hop.failure ?? 'broken'];
   if (step === 'ringing') return `after ${hop.ringing?.afterMs ?? 0} ms`;
   const failure = hop.failure === undefined ? '' : `; ${failureWords[hop.failure]}`;
-  return `after ${hop.answer?.afterMs ?? 0} ms${failure}`;
+  const failover =
+    hop.answer?.isFailedOver === true ? '; not forwarded, the request failed over' : '';
+  return `after ${hop.answer?.afterMs ?? 0} ms${statedText(hop)}${failover}${failure}`;
+}
+
+/** The reason phrase is quoted, so that a server's words cannot pass for those of the peer. */
+function statedText({ answer }: ShownHop): string {
+  const { reasonPhrase, reasonHeader, warning } = answer ?? {};
+  const phrase = reasonPhrase === undefined ? '' : `: ${JSON.stringify(reasonPhrase)}`;
+  return `${phrase}${labelled('Reason:', reasonHeader)}${labelled('Warning:', warning)}`;
+}
+
+function labelled(label: string, text: string | undefined): string {
+  return text === undefined ? '' : `; ${label} ${text}`;
 }
 
 function requestText(hop: ShownHop): string {
   const { protocol, name, repeats, repair, border, script } = hop;
-  const decision = script === undefined ? '' : `; script: ${script}`;
-  const trunk = border === undefined ? '' : `; ${border}`;
+  const decision = labelled('script:', script);
+  const trunk = border === undefined ? labelled('trunk', hop.trunk) : `; ${border}`;
   const purpose = repair === undefined ? '' : `${repair}: `;
   const path = protocol === 'http' ? `${name}: ` : '';
   const again = repeats === 0 ? '' : `; received ${repeats + 1} times`;
-  return `${path}${purpose}${fateText(hop)}${decision}${trunk}${again}`;
+  return `${path}${purpose}${fateText(hop)}${decision}${trunk}${again}${labelled('Reason:', hop.reasonHeader)}`;
 }
 
 function fateText(hop: ShownHop): string {
@@ -227,7 +242,7 @@ function fateText(hop: ShownHop): string {
     case 'answered':
       if (hop.withheld !== undefined)
         return `this peer did not send its ${answer?.status ?? ''} (${instead}), because it would amplify the UDP request`;
-      return `this peer responded ${answer?.status ?? ''}${instead === '' ? '' : `: ${instead}`}`;
+      return `this peer responded ${answer?.status ?? ''}${instead === '' ? '' : `: ${instead}`}${statedText(hop)}`;
     case 'dropped':
       return `dropped: ${instead}`;
     case 'sent':
@@ -241,7 +256,7 @@ function engineText({ engine }: ShownHop): string {
 
 function reasonText({ reason, protocol, keyDigest, key: named, pool }: ShownHop): string {
   const inPool = pool === undefined ? '' : `, pool ${pool}`;
-  const key = keyDigest === '' ? inPool : `${inPool}, key ${named ?? keyDigest}`;
+  const key = keyDigest === '' ? inPool : `${inPool}, key ${named ?? `digest ${keyDigest}`}`;
   if (reason === 'fallback') {
     return `${protocol === 'sip' ? 'no rule, hashed by Call-ID' : 'no rule, hashed by client address'}${key}`;
   }
@@ -252,8 +267,8 @@ function reasonText({ reason, protocol, keyDigest, key: named, pool }: ShownHop)
 export const reasonWords: Readonly<Record<Exclude<RoutingReason, 'fallback'> | 'issuer', string>> =
   {
     flow: 'flow token',
-    stamp: 'stamp',
-    'stamp-key': 'stamp, failed over',
+    stamp: 'same instance as before (stamp in its Route or cookie)',
+    'stamp-key': 'failed over, because its former instance (stamp) is unavailable',
     addressed: 'addressed to the instance',
     memory: 'known call or transaction',
     claim: 'routing key in use or pinned',

@@ -8,6 +8,7 @@ import { gossipCheck } from './checks/gossip.ts';
 import { handshakeCheck } from './checks/handshakes.ts';
 import { hopCheck } from './checks/hops.ts';
 import { judgeInstances, instanceCheck } from './checks/instances.ts';
+import { missingAckCheck } from './checks/missing-acks.ts';
 import { moduleErrorCheck } from './checks/module-errors.ts';
 import { moduleCheck } from './checks/modules.ts';
 import { noticeCheck } from './checks/notices.ts';
@@ -42,6 +43,7 @@ export const checks: readonly Check[] = [
   instanceCheck,
   sessionCheck,
   rejectionCheck,
+  missingAckCheck,
   splitCheck,
   unconfirmedCallCheck,
   poolCheck,

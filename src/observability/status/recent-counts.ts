@@ -4,10 +4,17 @@ import { overviewLimits } from './limits.ts';
 export class RecentCounts<Key extends string> {
   readonly #keys: readonly Key[];
   readonly #read: (key: Key) => number;
+  readonly #windowMs: number;
   /** The first sample has the values at the start of the period. */
   readonly #samples: { readonly atMs: number; readonly counts: readonly number[] }[] = [];
 
-  constructor(keys: readonly Key[], read: (key: Key) => number, nowMs: number) {
+  constructor(
+    keys: readonly Key[],
+    read: (key: Key) => number,
+    nowMs: number,
+    windowMs: number = overviewLimits.longWindowMs,
+  ) {
+    this.#windowMs = windowMs;
     this.#keys = keys;
     this.#read = read;
     this.sample(nowMs);
@@ -15,10 +22,10 @@ export class RecentCounts<Key extends string> {
 
   sample(nowMs: number): void {
     this.#samples.push({ atMs: nowMs, counts: this.#keys.map((key) => this.#read(key)) });
-    while (nowMs - this.#samples[0]!.atMs > overviewLimits.longWindowMs) this.#samples.shift();
+    while (nowMs - this.#samples[0]!.atMs > this.#windowMs) this.#samples.shift();
   }
 
-  /** Returns the increases of the last `overviewLimits.longWindowMs`, and omits the counters that have none. */
+  /** Returns the increases within the window, and omits the counters that have none. */
   increases(): Record<string, number> {
     const before = this.#samples[0]!.counts;
     const recent = this.#keys.map((key, at) => [key, this.#read(key) - before[at]!] as const);

@@ -29,6 +29,10 @@ export interface SipEvents {
   sent(request: SipRequest, destination: string, trunk: string | undefined): void;
   /** A response is returned to the sender of its request, whose Via is `sender`. */
   responded(response: SipMessage, sender: Via, flow: FlowId, isForServer: boolean): void;
+  /** A destination has rejected a request, and the peer looks for another one. Without one, `responded` follows. */
+  attemptRejected(request: SipRequest, response: SipMessage): void;
+  /** The request has left the instance or `host:port` that has rejected it, so its sender does not get that response. */
+  failedOver(request: SipRequest, response: SipMessage, from: string | undefined): void;
   /** The peer responds to a request itself. */
   rejected(request: SipRequest, rejection: Rejection): void;
   /** The response of the last `rejected` event was not sent. */
@@ -73,6 +77,8 @@ export const noEvents: SipEvents = {
   unreached: ignore,
   sent: ignore,
   responded: ignore,
+  attemptRejected: ignore,
+  failedOver: ignore,
   rejected: ignore,
   withheld: ignore,
   failed: ignore,

@@ -56,7 +56,49 @@ describe('sailring trace', () => {
     const { admin } = await start(t, () => [{ ...told, hops }]);
     for (const args of [['42'], ['--key', '42']]) {
       const { out } = await run(['trace', ...args, '--peer', admin]);
-      assert.deepEqual(out.match(/(?<=key ).*/gu), ['42', digestOf('43')]);
+      assert.deepEqual(out.match(/(?<=key ).*/gu), ['42', `digest ${digestOf('43')}`]);
+    }
+  });
+
+  it('prints a routing key that is the callee or is in a pasted URL', async (t) => {
+    const hops = ['bob', '42', 'secret'].map((key) => ({
+      ...call,
+      id: key,
+      keyDigest: digestOf(key),
+    }));
+    const { admin } = await start(t, () => [{ ...told, hops }]);
+    const { out } = await run(['trace', 'http://example.com/room?name=42', '--peer', admin]);
+    assert.deepEqual(out.match(/(?<=key ).*/gu), ['bob', '42', `digest ${digestOf('secret')}`]);
+  });
+
+  it('filters by status, trunk and time', async (t) => {
+    const { admin, asked } = await start(t);
+    const filters = [
+      '--status',
+      'failed, 3XX',
+      '--trunk',
+      'acme',
+      '--since',
+      '1h',
+      '--until',
+      '1970-01-01T01:01+01:00',
+    ];
+    await run(['trace', ...filters, '--peer', admin]);
+    const { nowMs, ...outcome } = asked[0]![0].outcome!;
+    assert.deepEqual(outcome, {
+      statuses: ['failed', '3xx'],
+      trunk: 'acme',
+      sinceMs: nowMs - 3_600_000,
+      untilMs: 60_000,
+    });
+    for (const invalid of [
+      ['--status', '40'],
+      ['--since', '60'],
+      ['--until', '2026-03-02T09:00'],
+    ]) {
+      const { exitCode, err } = await run(['trace', ...invalid, '--peer', admin]);
+      assert.equal(exitCode, 1);
+      assert.match(err, /invalid (?:status|time) ".+"; write /u);
     }
   });
 
@@ -75,6 +117,8 @@ describe('sailring trace', () => {
       [['--from', '192.0.2.7'], { address: '192.0.2.7' }],
       [['--from', '[2001:db8::7]:5060'], { address: '2001:db8::7', port: 5060 }],
       [['--path', '/shop', '--key', 'room-7'], { path: '/shop', keyDigest: digest }],
+      [['http://127.0.0.1:8080/room?name=42#top'], { text: '/room' }],
+      [['--path', '/room;id=1?name=42'], { path: '/room' }],
       [['--key', digest], { keyDigest: digest }],
     ];
     for (const [args, wanted, calls] of cases) {

@@ -68,15 +68,15 @@ describe('Ladder', () => {
     ]);
     assert.deepEqual(lines, [
       'Call-ID 1-4711@192.0.2.7, from alice to 42',
-      '09:30:15.120Z  INVITE    192.0.2.7:5060  --> peer-1 --> peer-3  routing rule, key c0dctApWjo2ooEXO0RATfg',
+      '09:30:15.120Z  INVITE    192.0.2.7:5060  --> peer-1 --> peer-3  routing rule, key digest c0dctApWjo2ooEXO0RATfg',
       '09:30:15.126Z    180                     <-- peer-1             after 6 ms',
       '09:30:16.101Z    200                     <-- peer-1             after 981 ms',
-      '09:30:16.120Z  ACK       192.0.2.7:5060  --> peer-2 --> peer-3  stamp, key c0dctApWjo2ooEXO0RATfg; received 2 times',
+      '09:30:16.120Z  ACK       192.0.2.7:5060  --> peer-2 --> peer-3  same instance as before (stamp in its Route or cookie), key digest c0dctApWjo2ooEXO0RATfg; received 2 times',
       '',
       'HTTP from 192.0.2.7',
       '09:30:20.120Z  GET       192.0.2.7:41234 --> peer-1 --> peer-1  /shop: round robin',
       '09:30:20.120Z    -                       <-- peer-1             unreachable',
-      '09:30:20.121Z  GET       192.0.2.7:41234 --> peer-1 --> peer-3  /shop: routing rule, key c0dctApWjo2ooEXO0RATfg; failed over from peer-1',
+      '09:30:20.121Z  GET       192.0.2.7:41234 --> peer-1 --> peer-3  /shop: routing rule, key digest c0dctApWjo2ooEXO0RATfg; failed over from peer-1',
       '09:30:20.125Z    200                     <-- peer-1             after 4 ms',
       '',
       'Call-ID x, from alice to 42',

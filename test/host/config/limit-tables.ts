@@ -23,6 +23,8 @@ import { hopLimits } from '../../../src/observability/status/checks/hops.ts';
 import { seedLimits } from '../../../src/observability/status/checks/seeds.ts';
 import { overviewLimits } from '../../../src/observability/status/limits.ts';
 import { pathLimits } from '../../../src/observability/diagnostics/paths/limits.ts';
+import { missingAckLimits } from '../../../src/observability/status/checks/missing-acks.ts';
+import { reasonLimits } from '../../../src/observability/diagnostics/stated-reason.ts';
 import { traceLimits } from '../../../src/observability/diagnostics/trace/limits.ts';
 import { gossipLimits } from '../../../src/protocol/gossip/limits.ts';
 import { httpLimits, httpTimeouts } from '../../../src/protocol/http/limits.ts';
@@ -376,6 +378,8 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Calls that are listed for a draining instance', count(overviewLimits.listedCallsMax), 'Only the oldest calls are listed. The count includes all calls.'],
     ['Calls that `sailring calls` lists', count(callQueryLimits.listedMax), 'Only the oldest calls are listed. All of them are counted, checked or forgotten.'],
     ["Peers that export the cluster's problems as metrics", count(overviewLimits.problemExportersMax), 'Only the first peers by name export them, so scrape all peers.'],
+    ['Calls with a repeated 2xx whose ACK a process awaits', count(missingAckLimits.watchedMax), 'Further missing ACKs are not counted.', 'sip_missing_acks{not-watched}'],
+    ['Reason phrase, Reason or Warning in the trace and the logs', `${count(reasonLimits.textBytesMax)} bytes each`, 'The text is cut, and ends in an ellipsis.'],
     ['Calls in the trace buffer', count(traceLimits.callsKept), 'The oldest call disappears from `sailring trace`.', 'trace'],
     ['Unfinished call records, or SIP lines of the access log, at one peer', count(recordLimits.entriesMax), 'The oldest is written early.', 'sip_log_events{evicted}'],
     ['Reports for those logs that wait for one peer', count(recordLimits.queuedReportsMax), 'Reports are dropped, and records are incomplete or missing.', 'sip_log_events{queue-full}'],

@@ -161,12 +161,13 @@ export class Dashboard {
 
   async #search(): Promise<Answer> {
     const { went = '', key = '', pool = '' } = Object.fromEntries(this.#request.query);
-    if (went !== '') {
+    const { status = '', trunk = '', since = '' } = Object.fromEntries(this.#request.query);
+    if (went + status + trunk + since !== '') {
       const { isOk, body, errors } = await this.#api.call('GET', '/trace', {
-        query: { text: went },
+        query: { text: went, status, trunk, since },
       });
       const traced = isOk ? (body as { peers: readonly TracedPeer[] }).peers : undefined;
-      return this.#tracePage({ went, traced }, errors);
+      return this.#tracePage({ went, status, trunk, since, traced }, errors);
     }
     if (key === '') return this.#tracePage({}, []);
     const query = pool === '' ? { key } : { key, pool };

@@ -12,6 +12,10 @@ import { sequenceDiagrams } from './sequence.ts';
 export interface Queries {
   /** The text to search the traces for. */
   readonly went?: string;
+  /** The further filters of the trace. */
+  readonly status?: string;
+  readonly trunk?: string;
+  readonly since?: string;
   readonly traced?: readonly TracedPeer[] | undefined;
   readonly key?: string;
   readonly pool?: string;
@@ -22,12 +26,15 @@ export interface Queries {
 
 /** Renders the forms for trace, explain and locate, each followed by its result. */
 export function traceTab(queries: Queries, hasPools: boolean): Html {
-  const { went, traced, key, pool, located, message, explained } = queries;
+  const { went, status, trunk, since, traced, key, pool, located, message, explained } = queries;
   const poolInput = markup`<input name="pool" aria-label="Pool" placeholder="Pool" size="10" value="${pool}" />`;
   return markup`<section class="card">
       <h2><label for="went">Trace a recent call or HTTP request</label></h2>
       <form action="./">
-        <input id="went" name="went" value="${went}" placeholder="Call-ID, number, IP or path" required /><button>Trace</button>
+        <input id="went" name="went" value="${went}" placeholder="Call-ID, number, IP or URL" />
+        <input name="status" value="${status}" aria-label="Status" placeholder="Status: failed, 5xx" size="16" />
+        <input name="trunk" value="${trunk}" aria-label="Trunk" placeholder="Trunk" size="10" />
+        <input name="since" value="${since}" aria-label="Since" placeholder="Since: 1h" size="10" /><button>Trace</button>
       </form>
       ${traced && sequenceDiagrams(traced)}
     </section>

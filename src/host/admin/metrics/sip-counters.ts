@@ -82,6 +82,8 @@ export const sipCounters: CounterTexts = {
     ${decisions}`,
   sip_resolutions: `Resolutions of SIP destinations (RFC 3263), by result.
     found nowhere limit`,
+  sip_missing_acks: `Answered calls from outside that got no ACK: from a trunk, from a public caller that was given a private address, or from another caller. not-watched counts the repeated answers beyond the limit.
+    trunk private-address other not-watched`,
   sip_responses: `SIP responses that this peer forwarded, by return path.
     answered relayed answered-for-lost-peer failed-over flow-redialled`,
   sip_send_failures: `SIP datagrams that the operating system failed to send.

@@ -5,9 +5,9 @@ import { recordLimits } from './limits.ts';
 import { elapsedMs, isoTime } from './line.ts';
 import type { RecordKind } from './record-kind.ts';
 import {
-  causeOf,
   finalOf,
   isSuccess,
+  resultOf,
   routingOf,
   type Report,
   type SeenRepair,
@@ -72,7 +72,7 @@ export const callRecord: RecordKind = {
     const { first, invite, final } = call;
     const { atMs, callId, from, to, uri } = first.request;
     const answeredMs = final !== undefined && isSuccess(final) ? final.atMs : undefined;
-    const { end, endedMs, endedBy } =
+    const { end, endedMs, endedBy, endReason } =
       answeredMs === undefined ? failureOf(call) : hangUpOf(call, reports);
     return {
       type: 'call',
@@ -82,8 +82,7 @@ export const callRecord: RecordKind = {
       callee: to,
       uri,
       ...routingOf(invite),
-      status: final?.status,
-      cause: causeOf(invite),
+      ...resultOf(invite),
       ringMs: elapsedMs(atMs, invite.ringingMs),
       setupMs: elapsedMs(atMs, final?.atMs),
       answerTime: isoTime(answeredMs),
@@ -91,6 +90,7 @@ export const callRecord: RecordKind = {
       durationMs: answeredMs === undefined ? 0 : elapsedMs(answeredMs, endedMs),
       end: endedMs === undefined ? (cutShort ?? end) : end,
       endedBy,
+      endReason,
       ...mediaOf(call, reports),
       repairs: repairMembers(reports),
     };
@@ -146,6 +146,7 @@ interface Ending {
   readonly end: string;
   readonly endedMs?: number;
   readonly endedBy?: 'caller' | 'callee' | 'peer';
+  readonly endReason?: string | undefined;
 }
 
 /** Names the cause of a BYE that a peer has sent itself. */
@@ -158,18 +159,24 @@ function peersEndOf(reports: readonly Report[]): Ending {
 
 function hangUpOf({ first, bye }: Call, reports: readonly Report[]): Ending {
   if (bye === undefined) return { end: 'no-bye' };
-  const { atMs, party, isStandIn } = bye.request;
-  if (isStandIn) return { ...peersEndOf(reports), endedMs: atMs };
+  const { atMs, party, isStandIn, endReason } = bye.request;
+  if (isStandIn) return { ...peersEndOf(reports), endedMs: atMs, endReason };
   return {
     end: 'bye',
     endedMs: atMs,
     endedBy: party === first.request.party ? 'caller' : 'callee',
+    endReason,
   };
 }
 
 function failureOf({ final, cancel }: Call): Ending {
   if (cancel !== undefined && (final === undefined || final.status === 487))
-    return { end: 'cancelled', endedMs: cancel.request.atMs, endedBy: 'caller' };
+    return {
+      end: 'cancelled',
+      endedMs: cancel.request.atMs,
+      endedBy: 'caller',
+      endReason: cancel.request.endReason,
+    };
   if (final === undefined) return { end: 'timeout' };
   const endedBy = final.cause === undefined ? 'callee' : 'peer';
   return { end: 'rejected', endedMs: final.atMs, endedBy };
@@ -248,6 +255,7 @@ function partialRecord(reports: readonly Report[]): object | undefined {
     endTime: time,
     end: 'bye',
     ...(bye.request.isStandIn && peersEndOf(reports)),
+    endReason: bye.request.endReason,
     partial: true,
     ...sessionMembers(sessionsOf(bye, reports)),
     repairs: repairMembers(reports),

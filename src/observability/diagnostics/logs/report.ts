@@ -1,5 +1,6 @@
 import type { Quality } from '../../../proxy/media/quality.ts';
 import type { ShownOutcome } from '../../../sessions/recovery/outcomes.ts';
+import type { StatedReason } from '../stated-reason.ts';
 import { recordLimits } from './limits.ts';
 
 /** A request as it entered the cluster. */
@@ -24,6 +25,8 @@ export interface SeenRequest {
   readonly dialog: string | undefined;
   /** The number of Via values, which grows each time that a server proxies the request through the cluster again. */
   readonly vias: number;
+  /** The Reason of a BYE or CANCEL. */
+  readonly endReason?: string | undefined;
 }
 
 /** A place to which a request was sent: an instance, or a `destination` outside the cluster. */
@@ -45,6 +48,16 @@ export interface SeenResponse {
   readonly dialog: string;
   /** Why the peer responded itself; undefined for a forwarded response. */
   readonly cause?: string;
+  readonly stated?: StatedReason;
+}
+
+/** A rejection that the sender did not get, because the request then went to another destination. */
+export interface SeenFailover {
+  readonly atMs: number;
+  /** The instance or `host:port` that has rejected the request. */
+  readonly from: string | undefined;
+  readonly status: number;
+  readonly stated: StatedReason;
 }
 
 /** A media session that a BYE has released. */
@@ -77,6 +90,7 @@ export interface Facts {
   ringingMs?: number | undefined;
   /** The final responses, earliest first. A forked INVITE can have several. */
   responses?: readonly SeenResponse[] | undefined;
+  failovers?: readonly SeenFailover[] | undefined;
   /** The instance that sent a 2xx to the INVITE. */
   answeredBy?: string | undefined;
   /** The `scriptDecision` of the request. */
@@ -119,6 +133,8 @@ function mergeMarks(known: Facts, added: Facts): void {
   known.dropCause ??= added.dropCause;
   if (added.sessions !== undefined)
     known.sessions = union(known.sessions, added.sessions, (one, other) => one.id === other.id);
+  if (added.failovers !== undefined)
+    known.failovers = union(known.failovers, added.failovers, isSameFailover);
   if (added.repairs !== undefined)
     known.repairs = union(known.repairs, added.repairs, isSameRepair);
 }
@@ -146,6 +162,10 @@ function isSamePlace(one: SeenRoute, other: SeenRoute): boolean {
 
 function isSameResponse(one: SeenResponse, other: SeenResponse): boolean {
   return one.status === other.status && one.dialog === other.dialog;
+}
+
+function isSameFailover(one: SeenFailover, other: SeenFailover): boolean {
+  return one.from === other.from && one.status === other.status;
 }
 
 function isSameRepair(one: SeenRepair, other: SeenRepair): boolean {
@@ -186,8 +206,19 @@ function directionOf(sender: string | undefined, receiver: string | undefined): 
   return receiver === undefined ? 'outgoing' : 'internal';
 }
 
+/** Returns the members of a line that say how a request has ended, and why. */
+export function resultOf(facts: Facts): object {
+  const final = finalOf(facts);
+  return {
+    status: final?.status,
+    ...final?.stated,
+    cause: causeOf(facts),
+    failovers: facts.failovers?.map(({ from, status, stated }) => ({ from, status, ...stated })),
+  };
+}
+
 /** Returns why a peer rejected or dropped a request, or undefined if none did. */
-export function causeOf(facts: Facts): string | undefined {
+function causeOf(facts: Facts): string | undefined {
   const final = finalOf(facts);
   return final === undefined ? facts.dropCause : final.cause;
 }

@@ -12,6 +12,7 @@ import {
 import type { SipEvents } from '../../../proxy/sip-proxy/events.ts';
 import type { SipRequest } from '../../../proxy/sip-proxy/request.ts';
 import { scriptDecision } from '../script-decision.ts';
+import { reasonOfEnding, reasonOfRejection, reasonOfResponse } from '../stated-reason.ts';
 import { concernsCall } from './call-record.ts';
 import { clipped, shownUri } from './line.ts';
 import type { Facts, Report, SeenRepair, SeenResponse } from './report.ts';
@@ -52,6 +53,7 @@ export class SipObserver implements Partial<SipEvents> {
       party: hash64(message.fromTag ?? ''),
       dialog: message.toTag === undefined ? undefined : dialogOf(message),
       vias: message.headers('via').length,
+      endReason: reasonOfEnding(message),
     };
     this.#report(message, { request });
   }
@@ -102,6 +104,11 @@ export class SipObserver implements Partial<SipEvents> {
     this.#report(request, { responses: [this.#ownResponse(rejection)] });
   }
 
+  failedOver({ message }: SipRequest, response: SipMessage, from: string | undefined): void {
+    const failover = { atMs: this.#parts.unixMs(), from, status: response.status };
+    this.#report(message, { failovers: [{ ...failover, stated: reasonOfResponse(response) }] });
+  }
+
   /** Observes a message of an instance, to learn which of the instances that were tried has answered a call. */
   sentBy(instance: string, message: SipMessage): void {
     const isAnswer = message.status >= 200 && message.status < 300;
@@ -114,14 +121,18 @@ export class SipObserver implements Partial<SipEvents> {
     if (!this.#isWanted(response)) return;
     const { status } = response;
     const atMs = this.#parts.unixMs();
-    if (status >= 200)
-      this.#report(response, { responses: [{ atMs, status, dialog: dialogOf(response) }] });
-    else if (response.cseqMethod === 'INVITE')
+    if (status >= 200) {
+      const seen = { atMs, status, dialog: dialogOf(response) };
+      const responses = [status < 300 ? seen : { ...seen, stated: reasonOfResponse(response) }];
+      this.#report(response, { responses });
+    } else if (response.cseqMethod === 'INVITE')
       this.#report(response, { isProceeding: true, ringingMs: status > 100 ? atMs : undefined });
   }
 
-  #ownResponse({ status, cause }: Rejection): SeenResponse {
-    return { atMs: this.#parts.unixMs(), status, dialog: '', cause };
+  #ownResponse(rejection: Rejection): SeenResponse {
+    const { status, cause } = rejection;
+    const seen = { atMs: this.#parts.unixMs(), status, dialog: '', cause };
+    return status < 300 ? seen : { ...seen, stated: reasonOfRejection(rejection) };
   }
 
   #decisionOf(request: SipRequest, rejection?: Rejection): string | undefined {

@@ -2,7 +2,7 @@ import { transactionLimits } from '../../../protocol/sip/limits.ts';
 import { recordLimits } from './limits.ts';
 import { elapsedMs, isoTime } from './line.ts';
 import type { RecordKind } from './record-kind.ts';
-import { causeOf, finalOf, routingOf } from './report.ts';
+import { finalOf, resultOf, routingOf } from './report.ts';
 
 /** The access log's line for a SIP transaction. It is written after the final response, or when none has come. */
 export const transactionLine: RecordKind = {
@@ -30,8 +30,8 @@ export const transactionLine: RecordKind = {
       cseq: report.cseq,
       ...routingOf(report),
       script: report.script,
-      status: final?.status,
-      cause: causeOf(report),
+      ...resultOf(report),
+      endReason: report.request.endReason,
       durationMs: elapsedMs(atMs, final?.atMs),
       end: final === undefined ? (cutShort ?? 'timeout') : 'completed',
     };

@@ -22,6 +22,8 @@ import {
   type Wanted,
 } from './index.ts';
 import { traceLimits } from './limits.ts';
+import { outcomeOf, outcomeTest, type OutcomeFilter } from './outcome-filter.ts';
+import type { FoundCalls } from './peer-query.ts';
 
 export interface ClusterTraceOptions {
   /** The name of this peer. */
@@ -34,6 +36,8 @@ export interface ClusterTraceOptions {
   /** The trace buffers of this peer; undefined if tracing is off. */
   readonly local: TraceResult | undefined;
 }
+
+const olderPeer = `it runs an older release, which records no trunk, and only the latest ${traceLimits.callsReturnedMax} calls of such peers were searched`;
 
 /** Searches the trace buffers of all peers, because the INVITE and the BYE of a call may enter at different peers. */
 export class ClusterTrace {
@@ -49,10 +53,22 @@ export class ClusterTrace {
     lastMs: number | undefined,
   ): Promise<readonly TracedPeer[]> {
     const last = lastMs === undefined ? {} : { lastMs };
-    if (calls !== undefined) return this.#tell({ calls, ...last });
-    const found = await this.#askAll<readonly FoundCall[]>({ find: wanted });
-    const all = [...found.values()].flatMap((each) => (typeof each === 'string' ? [] : each));
-    return this.#tell({ calls: lastCalls(all), web: wanted, ...last });
+    const { outcome } = wanted;
+    if (calls !== undefined) return matching(await this.#tell({ calls, ...last }), outcome);
+    const filtered: FoundCall[] = [];
+    const unfiltered = new Map<string, readonly FoundCall[]>();
+    for (const [peer, found] of await this.#askAll<FoundCalls>({ find: wanted })) {
+      if (typeof found === 'string') continue;
+      if ('filtered' in found) filtered.push(...found.filtered);
+      else unfiltered.set(peer, found);
+    }
+    // The latest calls of an older peer must not displace the calls that are known to match.
+    const selected = [...lastCalls(filtered), ...lastCalls([...unfiltered.values()].flat())];
+    const told = await this.#tell({ calls: selected, web: wanted, ...last });
+    if (outcome === undefined) return told;
+    return matching(told, outcome).map((each) =>
+      'hops' in each && unfiltered.has(each.peer) ? { ...each, incomplete: olderPeer } : each,
+    );
   }
 
   async #tell(tell: TraceQuery): Promise<readonly TracedPeer[]> {
@@ -101,6 +117,24 @@ export class ClusterTrace {
     counters.count('trace', 'unanswered');
     return 'it did not answer';
   }
+}
+
+/** Applies a filter to the records of all peers together, because a call that has failed at one may have succeeded at another. */
+function matching(
+  peers: readonly TracedPeer[],
+  filter: OutcomeFilter | undefined,
+): readonly TracedPeer[] {
+  if (filter === undefined) return peers;
+  const all = peers.flatMap((each) => ('hops' in each ? each.hops : []));
+  const test = outcomeTest(filter, all.map(outcomeOf));
+  const calls = new Set(
+    all.filter((hop) => hop.protocol === 'sip' && test(outcomeOf(hop))).map(({ name }) => name),
+  );
+  const isShown = (hop: Hop): boolean =>
+    hop.protocol === 'sip' ? calls.has(hop.name) : test(outcomeOf(hop));
+  return peers.map((each) =>
+    'hops' in each ? { ...each, hops: each.hops.filter(isShown) } : each,
+  );
 }
 
 function isFailedPeer({ state, announced, isServer }: AnnouncedMember): boolean {

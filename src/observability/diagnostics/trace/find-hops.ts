@@ -10,6 +10,7 @@ import { digestOf } from '../../../cluster/routing/routing-key.ts';
 import type { Hop } from './hop.ts';
 import type { HopTable } from './hop-table.ts';
 import { failures, kinds, fields, reasons, transports } from './hop-codes.ts';
+import { outcomeTest, type Outcome } from './outcome-filter.ts';
 import { userOf, type Wanted } from './wanted.ts';
 
 /** Returns whether the request that is recorded in a slot of the trace buffer matches the search filter. */
@@ -29,10 +30,11 @@ export function findSlots(table: HopTable, fits: Test, sinceMs: number): number[
   return slots.sort((one, other) => table.at[one]! - table.at[other]!);
 }
 
-export function fitsSip(table: HopTable, wanted: Wanted): Test {
+/** @param holdsCall returns whether a slot is one for an initial INVITE */
+export function fitsSip(table: HopTable, wanted: Wanted, holdsCall: Test = () => false): Test {
   const { caller, callee, path, text } = wanted;
   if (path !== undefined) return () => false;
-  const tests = commonTests(table, wanted);
+  const tests = [...commonTests(table, wanted), ...outcomeTests(table, wanted, holdsCall)];
   // In a dialog, From names whichever party sends the request (RFC 3261 section 12.2.1.1).
   if ((caller ?? callee) !== undefined) tests.push((slot) => table.isInDialog[slot] === 0);
   if (caller !== undefined) tests.push(ends(table, fields.from, userOf(caller)));
@@ -48,7 +50,7 @@ export function fitsSip(table: HopTable, wanted: Wanted): Test {
 export function fitsHttp(table: HopTable, wanted: Wanted): Test {
   const { caller, callee, path, text } = wanted;
   if ((caller ?? callee) !== undefined) return () => false;
-  const tests = commonTests(table, wanted);
+  const tests = [...commonTests(table, wanted), ...outcomeTests(table, wanted, undefined)];
   if (path !== undefined) tests.push(begins(table, fields.name, path));
   if (text !== undefined) tests.push(anyOf(textTests(table, text)));
   return (slot) => tests.every((test) => test(slot));
@@ -61,6 +63,25 @@ function commonTests(table: HopTable, { address, port, keyDigest, pool }: Wanted
     ...(keyDigest === undefined ? [] : [hasRoutingKey(table, placeOfDigest(keyDigest))]),
     ...(pool === undefined ? [] : [isInPool(table, pool)]),
   ];
+}
+
+/** @param holdsCall undefined for a table of HTTP requests */
+function outcomeTests(table: HopTable, { outcome }: Wanted, holdsCall: Test | undefined): Test[] {
+  if (outcome === undefined) return [];
+  const outcomeAt = (slot: number): Outcome => ({
+    call: holdsCall?.(slot) === true ? table.name[slot] : undefined,
+    isHttp: holdsCall === undefined,
+    atMs: table.at[slot]!,
+    trunk: table.trunk(slot),
+    status: table.status[slot]!,
+    hasRung: table.ringing[slot] !== 0,
+    isLost: table.failure[slot] !== 0 || kinds[table.kind[slot]!] === 'dropped',
+  });
+  const calls = table.at
+    .keys()
+    .filter((slot) => table.at[slot] !== 0 && holdsCall?.(slot) === true);
+  const test = outcomeTest(outcome, calls.map(outcomeAt));
+  return [(slot) => test(outcomeAt(slot))];
 }
 
 /** The digests of one routing key in different pools differ only at their start. */
@@ -104,12 +125,22 @@ function is(table: HopTable, field: number, text: string): Test {
   return (slot) => isBegun(slot) && isEnded(slot);
 }
 
+function answerAt(table: HopTable, slot: number): NonNullable<Hop['answer']> {
+  return {
+    status: table.status[slot]!,
+    afterMs: table.statusMs[slot]!,
+    ...table.statedReason(slot),
+    ...(table.isFailedOver[slot] === 1 && { isFailedOver: true }),
+  };
+}
+
 /** Decodes the request that is recorded in a slot of the trace buffer into a {@link Hop} for display. */
 export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']): Hop {
   const text = (field: keyof typeof fields): string => table.text(slot, fields[field]);
   const [address, port] = [text('source'), table.port[slot]!];
   const kind = kinds[table.kind[slot]!]!;
-  const [ringing, status] = [table.ringing[slot]!, table.status[slot]!];
+  const ringing = table.ringing[slot]!;
+  const trunk = table.trunk(slot);
   const failure = failures[table.failure[slot]! - 1];
   const [sender, instead] = kind === 'sent' ? [text('instead'), ''] : ['', text('instead')];
   return {
@@ -128,11 +159,12 @@ export function hopAt(table: HopTable, slot: number, protocol: Hop['protocol']):
     ...(kind === 'given' ? { reason: reasons[table.reason[slot]!]! } : {}),
     keyDigest: text('keyDigest') as KeyDigest,
     ...table.marks(slot),
+    ...(trunk === undefined ? {} : { trunk }),
     ...(sender === '' ? {} : { sender }),
     instead,
     repeats: table.repeats[slot]!,
     ...(ringing === 0 ? {} : { ringing: { status: ringing, afterMs: table.ringingMs[slot]! } }),
-    ...(status === 0 ? {} : { answer: { status, afterMs: table.statusMs[slot]! } }),
+    ...(table.status[slot] === 0 ? {} : { answer: answerAt(table, slot) }),
     ...(failure === undefined ? {} : { failure }),
   };
 }

@@ -1,4 +1,5 @@
 import { own } from '../../../base/bounded-cache.ts';
+import type { StatedReason } from '../stated-reason.ts';
 import { traceLimits } from './limits.ts';
 
 const { textBytes } = traceLimits;
@@ -10,8 +11,8 @@ const lengthBits = 0x7f;
 /** The bit in which upper and lower case differ in ASCII. */
 const caseBit = 0x20;
 
-type Mark = readonly [text: string, atMs: number, identity: number];
-type MarkName = 'engine' | 'repair' | 'border' | 'script' | 'withheld';
+type Mark<Value = string> = readonly [value: Value, atMs: number, identity: number];
+type MarkName = 'engine' | 'repair' | 'border' | 'script' | 'withheld' | 'reasonHeader';
 
 /**
  * A table of traced requests, with one typed array for each numeric column. The texts of a slot are stored in sequence,
@@ -46,6 +47,8 @@ export class HopTable {
   readonly ringingMs: Uint32Array;
   readonly status: Uint16Array;
   readonly statusMs: Uint32Array;
+  /** 1 if the final response has caused a failover, and otherwise 0. */
+  readonly isFailedOver: Uint8Array;
   readonly #texts: Uint8Array;
   /** The texts that few requests have, by slot. An entry names its request, so that other requests need not clear it. */
   readonly #marks = {
@@ -54,7 +57,11 @@ export class HopTable {
     border: new Map<number, Mark>(),
     script: new Map<number, Mark>(),
     withheld: new Map<number, Mark>(),
+    reasonHeader: new Map<number, Mark>(),
   };
+  readonly #reasons = new Map<number, Mark<StatedReason>>();
+  /** The name of each slot's trunk. A site without trunks never allocates this column. */
+  #trunks: (string | undefined)[] | undefined;
   /**
    * The offset at which the next text field is written (`#next`), and the offset at which the text space of the current
    * slot ends (`#end`).
@@ -79,6 +86,7 @@ export class HopTable {
     this.ringingMs = new Uint32Array(slots);
     this.status = new Uint16Array(slots);
     this.statusMs = new Uint32Array(slots);
+    this.isFailedOver = new Uint8Array(slots);
     this.#texts = new Uint8Array(slots * textBytes);
   }
 
@@ -93,6 +101,8 @@ export class HopTable {
     this.repeats[slot] = 0;
     this.ringing[slot] = 0;
     this.status[slot] = 0;
+    this.isFailedOver[slot] = 0;
+    if (this.#trunks !== undefined) this.#trunks[slot] = undefined;
     this.#next = slot * textBytes;
     this.#end = this.#next + textBytes;
   }
@@ -117,11 +127,33 @@ export class HopTable {
 
   marks(slot: number): Partial<Record<MarkName, string>> {
     const present = Object.entries(this.#marks).flatMap(([name, bySlot]) => {
-      const [text = '', atMs, identity] = bySlot.get(slot) ?? [];
-      const isOwn = atMs === this.at[slot] && identity === this.identity[slot];
-      return isOwn ? [[name, text] as const] : [];
+      const text = this.#valueOf(bySlot, slot);
+      return text === undefined ? [] : [[name, text] as const];
     });
     return Object.fromEntries(present);
+  }
+
+  /** Records why the final response of a slot is a failure. */
+  setStatedReason(slot: number, reason: StatedReason): void {
+    this.#reasons.set(slot, [reason, this.at[slot]!, this.identity[slot]!]);
+  }
+
+  statedReason(slot: number): StatedReason | undefined {
+    return this.status[slot]! < 300 ? undefined : this.#valueOf(this.#reasons, slot);
+  }
+
+  setTrunk(slot: number, name: string): void {
+    this.#trunks ??= new Array<string | undefined>(this.slots).fill(undefined);
+    this.#trunks[slot] = name;
+  }
+
+  trunk(slot: number): string | undefined {
+    return this.#trunks?.[slot];
+  }
+
+  #valueOf<Value>(bySlot: ReadonlyMap<number, Mark<Value>>, slot: number): Value | undefined {
+    const [value, atMs, identity] = bySlot.get(slot) ?? [];
+    return atMs === this.at[slot] && identity === this.identity[slot] ? value : undefined;
   }
 
   /** Appends a text of Latin-1 characters to the current slot. */

@@ -24,7 +24,7 @@ export const traceLimits = {
   /** The timeout of a trace query to another peer. */
   askMs: 2_000,
   /** The maximum size of another peer's reply. */
-  answerBytesMax: 1_048_576,
+  answerBytesMax: 2_097_152,
   /** The polling interval of `sailring trace --follow`. */
   followMs: 1_000,
   /** The time after which `sailring trace --follow` exits, in case it was left running. */

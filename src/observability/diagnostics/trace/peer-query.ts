@@ -6,8 +6,11 @@ import type { Wanted } from './wanted.ts';
 /** A trace query to one peer. `find` returns the matching calls, and `tell` then returns all records of those calls. */
 export type PeerQuery = { readonly find: Wanted } | { readonly tell: TraceQuery };
 
+/** The reply to `find`. A peer that has applied `outcome` says so by the second form, because 1.0.0 ignores that filter. */
+export type FoundCalls = readonly FoundCall[] | { readonly filtered: readonly FoundCall[] };
+
 /** The calls or hops that a peer found, or a text that explains why the peer has no result. */
-export type PeerReply = readonly FoundCall[] | FoundHops | string;
+export type PeerReply = FoundCalls | FoundHops | string;
 
 export const traceRequest = new PeerRequest<PeerQuery, PeerReply>(
   'GET',
@@ -22,5 +25,7 @@ export const traceRequest = new PeerRequest<PeerQuery, PeerReply>(
  */
 export function answerTo(query: PeerQuery, traceBuffer: TraceResult | undefined): PeerReply {
   if (traceBuffer === undefined) return 'its configuration says `trace: false`';
-  return 'find' in query ? traceBuffer.calls(query.find) : traceBuffer.hops(query.tell);
+  if ('tell' in query) return traceBuffer.hops(query.tell);
+  const calls = traceBuffer.calls(query.find);
+  return query.find.outcome === undefined ? calls : { filtered: calls };
 }

@@ -9,6 +9,16 @@ const count = z.int().min(0);
 /** A response and its delay after the request. */
 const answer = z.object({ status: count, afterMs: count });
 
+const finalAnswer = answer.extend({
+  reasonPhrase: text.exactOptional().describe('of a SIP failure other than a challenge'),
+  reasonHeader: text.exactOptional().describe('the Reason of that failure'),
+  warning: text.exactOptional().describe('the Warning of that failure'),
+  isFailedOver: z
+    .literal(true)
+    .exactOptional()
+    .describe('the peer has tried another destination instead of forwarding this response'),
+});
+
 export const hop = z.object({
   id: text.describe('unique within its peer'),
   /** The time at which the request arrived, by the peer's clock. */
@@ -30,11 +40,19 @@ export const hop = z.object({
   reason: z.enum(reasons).exactOptional(),
   /** The digest of the routing key, or empty if none was needed. */
   keyDigest,
-  key: text.exactOptional().describe('the routing key, if the filter `key` or `text` has named it'),
+  key: text
+    .exactOptional()
+    .describe(
+      'the routing key, if a filter names it, or if the result shows it anyway as a user, a Call-ID or a segment of a path',
+    ),
   pool: text.exactOptional().describe('omitted in a cluster without pools, or if it is unknown'),
   engine: text
     .exactOptional()
     .describe('the media engine, if the request negotiates anchored media'),
+  trunk: text
+    .exactOptional()
+    .describe('the trunk from which the request came, or to which it went'),
+  reasonHeader: text.exactOptional().describe('the Reason of a BYE or CANCEL'),
   /** The trunk's name is followed by its `borderSummary`. */
   border: text
     .exactOptional()
@@ -52,11 +70,17 @@ export const hop = z.object({
   ),
   repeats: count.describe('number of retransmissions'),
   ringing: answer.exactOptional().describe('the last provisional response'),
-  answer: answer.exactOptional().describe('the final response'),
+  answer: finalAnswer.exactOptional().describe('the final response'),
   failure: z.enum(failures).exactOptional(),
 });
 
 export const tracedPeer = z.union([
-  z.object({ peer: text, hops: z.array(hop), omitted: count, callsSinceMs: count }),
+  z.object({
+    peer: text,
+    hops: z.array(hop),
+    omitted: count,
+    callsSinceMs: count,
+    incomplete: text.exactOptional().describe('why matching requests of this peer may be missing'),
+  }),
   z.object({ peer: text, silent: text.describe('why the peer returned no trace') }),
 ]);

@@ -1,6 +1,11 @@
 import { noDigest, type KeyDigest } from '../../../base/key-digest.ts';
 import { traceLimits } from './limits.ts';
-import { HeaderId, type Rejection, type SipMessage } from '../../../protocol/sip/index.ts';
+import {
+  HeaderId,
+  isChallenge,
+  type Rejection,
+  type SipMessage,
+} from '../../../protocol/sip/index.ts';
 import { placeOfDigest } from '../../../protocol/ring/index.ts';
 import type { Arrival } from '../../../proxy/sip-proxy/arrival.ts';
 import type { Located } from '../../../cluster/routing/locate.ts';
@@ -8,6 +13,7 @@ import type { SipEvents } from '../../../proxy/sip-proxy/events.ts';
 import type { SipRequest } from '../../../proxy/sip-proxy/request.ts';
 import { fnv1aBytes, fnv1aText } from '../../../base/fnv1a.ts';
 import { scriptDecision } from '../script-decision.ts';
+import { reasonOfEnding, reasonOfRejection, reasonOfResponse } from '../stated-reason.ts';
 import { HopTable } from './hop-table.ts';
 import { failures, kinds, fields, reasons, transports, type HopKind } from './hop-codes.ts';
 
@@ -55,6 +61,11 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     return this.table.at[this.#calls % this.#callsKept]! || this.#startedAt;
   }
 
+  /** Returns whether a slot belongs to the section of the initial INVITEs. */
+  holdsCall(slot: number): boolean {
+    return slot < this.#callsKept;
+  }
+
   delivering(request: SipRequest, located: Located, receiver: string): void {
     const { message, arrival, media } = request;
     const { keyDigest, reason } = located;
@@ -99,15 +110,35 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     if (media !== undefined) this.table.setMark(slot, 'engine', media.engine);
     // Such a request has no use for the field `instead`, which therefore holds its sender.
     this.#describe(slot, request, noDigest, request.isStandIn ? '' : (request.sender ?? ''));
-    if (trunk !== undefined) this.#markBorder(slot, message, trunk);
+    if (trunk !== undefined) this.#markTrunk(slot, message, trunk);
   }
 
   responded(response: SipMessage, _sender: unknown, flow: string): void {
     const { table } = this;
     if (response.status <= 100) return;
     const slot = this.#slotOf(identityOf(response, flow));
-    if (slot < 0 || table.status[slot] !== 0) return;
-    table.answer(slot, response.status, this.#now());
+    if (slot < 0) return;
+    if (table.status[slot] !== 0) {
+      // A rejection that has found no further destination reaches the sender after all.
+      if (table.isFailedOver[slot] === 0 || response.status < 200) return;
+      table.isFailedOver[slot] = 0;
+    }
+    this.#answer(slot, response);
+  }
+
+  attemptRejected({ message, arrival }: SipRequest, response: SipMessage): void {
+    const slot = this.#slotOf(identityOf(message, arrival.flow));
+    if (slot < 0 || this.table.status[slot] !== 0) return;
+    this.#answer(slot, response);
+    this.table.isFailedOver[slot] = 1;
+  }
+
+  /** The reason of a challenge is not recorded, because successful calls and registrations get challenges too. */
+  #answer(slot: number, response: SipMessage): void {
+    const { status } = response;
+    this.table.answer(slot, status, this.#now());
+    if (status >= 300 && !isChallenge(status))
+      this.table.setStatedReason(slot, reasonOfResponse(response));
   }
 
   /** Returns the slot of a request's latest record, or -1. */
@@ -145,7 +176,7 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     const slot = this.#slotOf(identity);
     if (slot < 0) return false;
     if (kinds[table.kind[slot]!] !== kind || now - table.at[slot]! >= repeatMs) return false;
-    if (table.text(slot, fields.taker) !== receiver) return false;
+    if (table.isFailedOver[slot] === 1 || table.text(slot, fields.taker) !== receiver) return false;
     table.repeats[slot] = Math.min(table.repeats[slot]! + 1, 255);
     table.changedAt[slot] = now;
     return true;
@@ -179,10 +210,16 @@ export class SipTraceBuffer implements Partial<SipEvents> {
     if (isStandIn) table.setMark(slot, 'repair', this.purposeOf(request));
     const decision = scriptDecision(request, rejection);
     if (decision !== undefined) table.setMark(slot, 'script', decision);
-    if (request.trunk !== undefined) this.#markBorder(slot, message, request.trunk.name);
+    // The cause explains any other response of the peer itself, and a flood of those must stay cheap.
+    if (decision !== undefined && rejection !== undefined)
+      table.setStatedReason(slot, reasonOfRejection(rejection));
+    const reason = reasonOfEnding(message);
+    if (reason !== undefined) table.setMark(slot, 'reasonHeader', reason);
+    if (request.trunk !== undefined) this.#markTrunk(slot, message, request.trunk.name);
   }
 
-  #markBorder(slot: number, { toTag }: SipMessage, trunk: string): void {
+  #markTrunk(slot: number, { toTag }: SipMessage, trunk: string): void {
+    this.table.setTrunk(slot, trunk);
     const summary = toTag === undefined ? this.borderOf(trunk) : '';
     if (summary !== '') this.table.setMark(slot, 'border', `trunk ${trunk} (${summary})`);
   }

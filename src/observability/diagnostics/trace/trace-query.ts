@@ -68,7 +68,8 @@ export class TraceResult {
   calls(wanted: Wanted): readonly FoundCall[] {
     const { table } = this.#sip;
     const found = new Map<number, number>();
-    for (const slot of findSlots(table, fitsSip(table, wanted), 0).reverse()) {
+    const fits = fitsSip(table, wanted, (slot) => this.#sip.holdsCall(slot));
+    for (const slot of findSlots(table, fits, 0).reverse()) {
       if (found.size === callsReturnedMax) break;
       const call = table.name[slot]!;
       if (!found.has(call)) found.set(call, table.at[slot]!);

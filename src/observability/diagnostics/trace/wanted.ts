@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
+import type { OutcomeFilter } from './outcome-filter.ts';
 
 /** A trace filter. A request must match all of the given members. Letter case is ignored. */
 export interface Wanted {
@@ -16,6 +17,8 @@ export interface Wanted {
   readonly pool?: string;
   /** A text that may match the Call-ID, a user, the source address, the path or the routing key. */
   readonly text?: string;
+  /** Peers of 1.0.0 ignore this member. */
+  readonly outcome?: OutcomeFilter;
 }
 
 /** Extracts the user part from an operator's input, which may be a number with spaces or a whole URI. */

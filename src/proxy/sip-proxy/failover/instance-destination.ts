@@ -180,6 +180,10 @@ export class InstanceDestination implements Destination {
     return this.rejectedBy.filter((name) => name !== this.#instance);
   }
 
+  get name(): string {
+    return this.#instance;
+  }
+
   get failoverStatuses(): readonly number[] {
     if (this.isBound) return none;
     return this.#mayReturn ? [...this.#failover.statuses, ...refusals] : this.#failover.statuses;

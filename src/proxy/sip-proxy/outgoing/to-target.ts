@@ -371,6 +371,10 @@ class TargetDestination implements Destination {
     this.#outgoing = progress.outgoing;
   }
 
+  get name(): string {
+    return hostPortOf(this.#hop.target);
+  }
+
   /** Begins the attempt, over TCP if the request is too large for a datagram. */
   begin(request: SipRequest): void {
     const options = this.#options;

@@ -12,6 +12,8 @@ export interface Destination {
    * Otherwise they are routed like any request.
    */
   readonly isPinned: boolean;
+  /** The instance or the `host:port`, for the logs. */
+  readonly name?: string;
   /** The flow token, if the destination is a flow and is pinned. */
   readonly pinnedFlow?: string;
   /** Whether an earlier destination that was only slow gets the call back until this one rings. */

@@ -629,7 +629,12 @@ export class Transaction extends StoredRequest implements Stored {
   #failsOverOn(response: SipMessage): boolean {
     const { destination } = this;
     if (this.#isCancelled || !destination.failoverStatuses.includes(response.status)) return false;
-    if (!destination.failOver(this.request(), 'status', response)) return false;
+    const request = this.request();
+    // A challenge that the peer answers is a step of the same attempt.
+    const events = isChallenge(response.status) ? undefined : this.#tools.options.events;
+    events?.attemptRejected(request, response);
+    if (!destination.failOver(request, 'status', response)) return false;
+    events?.failedOver(request, response, destination.name);
     const mayBeNeeded = this.destination.isHopeless !== undefined && this.#tools.store.has(this);
     if (mayBeNeeded && this.#tools.store.grow(this, response.bytes))
       this.#withheldText = textOf(response);

@@ -90,6 +90,28 @@ function brief(peers: readonly TracedPeer[]): Record<string, string> {
 const bye = { method: 'BYE', toTag: 't' };
 
 describe('TraceSide', () => {
+  it('filters the records of a peer that ignores the filter, and says that some may be missing', async () => {
+    const { sip, http } = sidesWith({}, { method: 'OPTIONS', callId: 'ping' });
+    const buffers = traceResultOf(sip.traceBuffer, http.traceBuffer, now)!;
+    const older: Answering = (target, response) => {
+      const head = { method: 'GET', target, framing: { kind: 'none' } } as never;
+      traceRequest.serve(head, response, (query) =>
+        'find' in query ? buffers.calls({}) : buffers.hops(query.tell),
+      );
+    };
+    const { side } = sideOf(sidesWith(bye), { b: older });
+    const found = await side.trace(
+      { outcome: { statuses: ['failed'], nowMs: now() } },
+      undefined,
+      undefined,
+    );
+    assert.deepEqual(brief(found), { a: 'BYE', b: 'INVITE' });
+    assert.deepEqual(
+      found.map((each) => 'incomplete' in each),
+      [false, true],
+    );
+  });
+
   it('brings together what of one call came to several peers', async () => {
     const { side } = sideOf(sidesWith({}), { b: answeringAs(sidesWith(bye, { callId: 'other' })) });
     const whole = { a: 'INVITE', b: 'BYE' };
