@@ -49,7 +49,7 @@ describe('the reason of a failed call', () => {
     for (const status of ['failed', '403', '4xx'])
       assert.deepEqual(callIdsOf(await traced(site, { statuses: [status] })), new Set([callId]));
     const { flows } = callFlows(await traced(site, { statuses: ['failed'] }));
-    assert.match(flows[0]!.steps[1]!.note, /: ".+"; Reason: Q\.850;cause=21; Warning: 399 switch/u);
+    assert.match(flows[0]!.steps[1]!.note, /; ".+"; Reason: Q\.850;cause=21; Warning: 399 switch/u);
     const sinceMs = site.site.cluster.running[0]!.core.world.clock.unixMs() - 10_000;
     assert.equal(callIdsOf(await traced(site, { statuses: ['failed'], sinceMs })).size, 0);
     assert.deepEqual(callIdsOf(await traced(site, { untilMs: sinceMs })), new Set([callId]));
@@ -124,9 +124,9 @@ describe('answered calls without an ACK', () => {
   }
 
   /** Places calls whose caller never gets the 2xx, and therefore sends no ACK. */
-  function placeUnacknowledged(site: CallSite, count: number): void {
+  function placeUnacknowledged(site: CallSite, count: number, host = 'example.com'): void {
     site.phone.admits = ({ status }) => status !== 200;
-    for (let call = 0; call < count; call++) site.phone.call('sip:room@example.com');
+    for (let call = 0; call < count; call++) site.phone.call(`sip:room@${host}`);
     site.run(40_000);
   }
 
@@ -151,9 +151,9 @@ describe('answered calls without an ACK', () => {
     }
   });
 
-  it('are only counted if they come from a stranger who was given a public address', async () => {
+  it('are only counted if they come from a stranger who has dialled the address in Record-Route', async () => {
     const site = monitoredSite();
-    placeUnacknowledged(site, 12);
+    placeUnacknowledged(site, 12, '10.0.0.100');
     assert.equal(site.counter('sip_missing_acks', 'other'), 12);
     assert.equal(await hasWarning(site), false);
   });

@@ -103,7 +103,7 @@ describe('the trace of a request that a routing script has decided', () => {
     assert.equal(sent.call.status, 302);
     assert.match(
       sent.trace,
-      /this peer responded 302: script; script: status 302, headers Contact"/u,
+      /this peer responded 302: script; script: status 302, headers Contact; ."Moved Temporarily/u,
     );
     const withheld = await dial(redirect(60));
     assert.notEqual(withheld.call.status, 302);

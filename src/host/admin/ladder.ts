@@ -216,7 +216,7 @@ function whyOf(hop: ShownHop, step: LadderLine['step']): string {
 /** The reason phrase is quoted, so that a server's words cannot pass for those of the peer. */
 function statedText({ answer }: ShownHop): string {
   const { reasonPhrase, reasonHeader, warning } = answer ?? {};
-  const phrase = reasonPhrase === undefined ? '' : `: ${JSON.stringify(reasonPhrase)}`;
+  const phrase = reasonPhrase === undefined ? '' : `; ${JSON.stringify(reasonPhrase)}`;
   return `${phrase}${labelled('Reason:', reasonHeader)}${labelled('Warning:', warning)}`;
 }
 
@@ -230,8 +230,9 @@ function requestText(hop: ShownHop): string {
   const trunk = border === undefined ? labelled('trunk', hop.trunk) : `; ${border}`;
   const purpose = repair === undefined ? '' : `${repair}: `;
   const path = protocol === 'http' ? `${name}: ` : '';
+  const stated = hop.kind === 'answered' ? statedText(hop) : labelled('Reason:', hop.reasonHeader);
   const again = repeats === 0 ? '' : `; received ${repeats + 1} times`;
-  return `${path}${purpose}${fateText(hop)}${decision}${trunk}${again}${labelled('Reason:', hop.reasonHeader)}`;
+  return `${path}${purpose}${fateText(hop)}${decision}${trunk}${again}${stated}`;
 }
 
 function fateText(hop: ShownHop): string {
@@ -242,7 +243,7 @@ function fateText(hop: ShownHop): string {
     case 'answered':
       if (hop.withheld !== undefined)
         return `this peer did not send its ${answer?.status ?? ''} (${instead}), because it would amplify the UDP request`;
-      return `this peer responded ${answer?.status ?? ''}${instead === '' ? '' : `: ${instead}`}${statedText(hop)}`;
+      return `this peer responded ${answer?.status ?? ''}${instead === '' ? '' : `: ${instead}`}`;
     case 'dropped':
       return `dropped: ${instead}`;
     case 'sent':

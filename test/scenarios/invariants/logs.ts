@@ -43,6 +43,7 @@ export function* callRecords(evidence: Evidence): Iterable<string> {
       caller: shortUri(invite.message.first('from')),
       callee: shortUri(invite.message.first('to')),
       partial: undefined,
+      reasonPhrase: (it: unknown) => (it !== undefined) === Number(found[0]?.['status']) >= 300,
       repairs: (it: unknown) => outcomesIn(it) === repairsOf(ofPeers),
     });
   }

@@ -162,9 +162,12 @@ export class Dashboard {
   async #search(): Promise<Answer> {
     const { went = '', key = '', pool = '' } = Object.fromEntries(this.#request.query);
     const { status = '', trunk = '', since = '' } = Object.fromEntries(this.#request.query);
-    if (went + status + trunk + since !== '') {
+    const filters = Object.entries({ text: went, status, trunk, since }).filter(
+      ([, it]) => it !== '',
+    );
+    if (filters.length > 0) {
       const { isOk, body, errors } = await this.#api.call('GET', '/trace', {
-        query: { text: went, status, trunk, since },
+        query: Object.fromEntries(filters),
       });
       const traced = isOk ? (body as { peers: readonly TracedPeer[] }).peers : undefined;
       return this.#tracePage({ went, status, trunk, since, traced }, errors);

@@ -5,6 +5,7 @@ import {
   missingAckCheck,
   missingAckLimits,
 } from '../../../../src/observability/status/checks/missing-acks.ts';
+import type { Feature } from '../../../../src/host/features/feature.ts';
 import { messageOf } from '../../../../src/protocol/sip/index.ts';
 import { sipNames } from '../../../../src/proxy/sip-proxy/arrival.ts';
 
@@ -25,7 +26,7 @@ function play(changes: Partial<typeof cloud>): { counters: Counters; warnings: s
     clock: { now: () => 0 },
     members: () => [],
   } as never);
-  recorder.start({ options: { names: sipNames('a', cloud.route, [], []) } });
+  (recorder as Feature).start!({ options: { names: sipNames('a', cloud.route, [], []) } } as never);
   recorder.tick!(0);
   const [observer] = recorder.observers!;
   for (let call = 0; call < count; call++) {
@@ -45,7 +46,7 @@ function play(changes: Partial<typeof cloud>): { counters: Counters; warnings: s
       message: { method: 'ACK' },
       recognised: { stamp: {} },
       arrival: { address: ackFrom },
-    });
+    } as never);
   recorder.tick!(33_000);
   const peers = [{ reports: [recorder.report!(33_000, () => undefined), {}] }];
   const { problems = [] } = missingAckCheck.judge({ peers } as never, []);
